@@ -35,3 +35,6 @@ export interface Primitives {
   readonly chachaOpen: (key: Bytes, nonce: Bytes, sealed: Bytes) => Soon<Bytes>
   readonly aesGcm: (key: Bytes) => Soon<AesGcm>
 }
+
+/** PKCS #8 before a raw X25519 secret: the one form that is imported everywhere without its public half. */
+export const PKCS8_X25519 = Uint8Array.from([0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x6e, 4, 0x22, 4, 0x20])

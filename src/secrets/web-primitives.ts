@@ -1,6 +1,6 @@
 import { chacha20poly1305 } from '@noble/ciphers/chacha.js'
 import { concatBytes, fromBase64, toBase64 } from './bytes.ts'
-import type { Primitives } from './primitives.ts'
+import { PKCS8_X25519, type Primitives } from './primitives.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
@@ -8,8 +8,6 @@ const utf8 = new TextEncoder()
 const TAG_BITS = 128
 /** Texts worked on at once; more only fills Web Crypto's queue. */
 const BATCH = 256
-/** PKCS #8 around a raw X25519 secret, the one form that Web Crypto imports. */
-const PKCS8_X25519 = Uint8Array.from([0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x6e, 4, 0x22, 4, 0x20])
 /** u = 9. */
 const BASE_POINT = Uint8Array.from({ length: 32 }, (_, i) => (i === 0 ? 9 : 0))
 

@@ -10,7 +10,7 @@ import {
   hkdfSync,
   randomFillSync,
 } from 'node:crypto'
-import type { Primitives } from '../../secrets/primitives.ts'
+import { PKCS8_X25519, type Primitives } from '../../secrets/primitives.ts'
 import { GcmOfMany } from './gcm-of-many.ts'
 
 const TAG = { authTagLength: 16 }
@@ -47,10 +47,8 @@ export function nodePrimitives(): Primitives {
     hmacSha256: (key, data) => own(createHmac('sha256', key).update(data).digest()),
     hkdfSha256: (secret, salt, info, length) => new Uint8Array(hkdfSync('sha256', secret, salt, info, length)),
     x25519(scalar, point = BASE_POINT) {
-      // As JSON Web Keys, which OpenSSL need not find a decoder for; it works out the point of a scalar itself.
-      const key = { kty: 'OKP', crv: 'X25519', x: base64url(point) }
-      const privateKey = createPrivateKey({ key: { ...key, d: base64url(scalar) }, format: 'jwk' })
-      const publicKey = createPublicKey({ key, format: 'jwk' })
+      const privateKey = createPrivateKey({ key: Buffer.concat([PKCS8_X25519, scalar]), format: 'der', type: 'pkcs8' })
+      const publicKey = createPublicKey({ key: { kty: 'OKP', crv: 'X25519', x: base64url(point) }, format: 'jwk' })
       // It refuses points of low order itself.
       return own(diffieHellman({ privateKey, publicKey }))
     },
