@@ -1,7 +1,6 @@
 import { constants } from 'node:os'
 import { posix } from 'node:path'
-import { Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Client, type ClientChannel } from 'ssh2'
 import { Problem } from '../../src/core/problem.ts'
 import type { SshTarget } from '../../src/core/steps/host.ts'
@@ -31,6 +30,8 @@ const KILL_AFTER_S = 10
 const KEEP_ALIVE_MS = 10_000
 /** sshd allows ten sessions per connection (MaxSessions); two stay free. */
 const MAX_CHANNELS = 8
+/** A session that is refused is asked for again, first soon: sshd frees a place a moment after it has closed its channel. */
+const REFUSED_MS = { first: 20, most: 1_000 }
 /** Most that is kept of each of the two outputs; the end is what tells. */
 const MAX_OUTPUT_BYTES = 1024 * 1024
 
@@ -75,7 +76,11 @@ export function sshRemote(dial: Dial, identity: SshIdentity): Remote {
     async run(target, script, parameters, { timeoutMs, signal }) {
       signal?.throwIfAborted()
       const text = scriptText(script, parameters)
-      return (await line(target)).run(text, timeoutMs, signal)
+      const attempt = async () => (await line(target)).run(text, timeoutMs, signal)
+      // That a machine has restarted shows only when the connection from before is used.
+      const result = (await attempt()) ?? (closed ? undefined : await attempt())
+      if (result === undefined) throw lostProblem(target, 'the connection closed before the script started')
+      return result
     },
     async *download(target, path, options) {
       options.signal?.throwIfAborted()
@@ -126,7 +131,8 @@ class Line {
     })
   }
 
-  async run(text: string, timeoutMs: number, signal?: AbortSignal): Promise<RemoteResult> {
+  /** @returns `undefined` where the connection was gone before anything of the script was sent. */
+  async run(text: string, timeoutMs: number, signal?: AbortSignal): Promise<RemoteResult | undefined> {
     using _turn = await this.#turn()
     return await this.#execute(text, timeoutMs, signal)
   }
@@ -172,9 +178,18 @@ class Line {
     options: Omit<TransferOptions, 'maxBytes'>,
   ): Promise<void> {
     await using transfer = await this.#transfer(this.#asRoot(`sh -c ${shellQuoted(command)}`), options)
-    transfer.channel.resume()
-    await transfer.unlessStopped(pipeline(Readable.from(content), transfer.channel, { end: true }))
-    await transfer.ended(path)
+    const { channel } = transfer
+    channel.resume()
+    const ended = transfer.ended(path)
+    // A command that fails reads no further, and its words are what tells.
+    const early = ended.then(() => Promise.reject(lostProblem(this.#target, 'a file was not read to its end')))
+    const write = async (): Promise<void> => {
+      for await (const part of content) await Promise.race([early, new Promise((sent) => channel.write(part, sent))])
+      channel.end()
+    }
+    early.catch(() => undefined)
+    await transfer.unlessStopped(write())
+    await ended
   }
 
   /** A free place among the channels of this connection. */
@@ -191,17 +206,10 @@ class Line {
 
   /** A command whose input or output is a file's content. */
   async #transfer(command: string, { timeoutMs, signal }: Omit<TransferOptions, 'maxBytes'>): Promise<Transfer> {
-    const channel = await this.#channel(command)
-    const stderr = new Tail()
-    let exit: number | undefined
-    channel.stderr.on('data', (part: Buffer) => stderr.add(part))
-    channel.on('exit', (code: number | null, name?: string) => {
-      exit = code ?? 128 + signalNumber(name)
-    })
-    // What goes wrong is told to whoever reads or writes.
-    channel.on('error', () => undefined)
+    const session = await this.#session(command, timeoutMs, signal)
+    if (session === undefined) throw lostProblem(this.#target, 'the connection closed before a file was begun')
+    const { channel, stderr, closed } = session
     const lost = (): Problem => lostProblem(this.#target, 'the connection ended in the middle of a file')
-    const closed = new Promise<void>((resolve) => channel.once('close', resolve))
     const stopped = Promise.withResolvers<never>()
     stopped.promise.catch(() => undefined)
     const timer = setTimeout(
@@ -218,7 +226,7 @@ class Line {
           throw isPremature(error) ? lost() : error
         }),
       ended: async (path) => {
-        await Promise.race([closed, stopped.promise])
+        const exit = await Promise.race([closed, stopped.promise])
         if (exit === undefined) throw lost()
         if (exit !== 0) throw fileProblem(this.#target, path, stderr.text().trim().slice(-QUOTED_CHARACTERS))
       },
@@ -230,11 +238,13 @@ class Line {
     }
   }
 
-  async #execute(text: string, timeoutMs: number, signal?: AbortSignal): Promise<RemoteResult> {
+  async #execute(text: string, timeoutMs: number, signal?: AbortSignal): Promise<RemoteResult | undefined> {
     const { machine, user } = this.#target
     const seconds = Math.ceil((timeoutMs + HOST_GRACE_MS) / 1_000)
-    const channel = await this.#channel(this.#asRoot(`timeout --kill-after=${KILL_AFTER_S} ${seconds} bash -s`))
-    const result = await this.#result(channel, `echo ${BEGIN}\n${text}`, timeoutMs, signal)
+    const shell = this.#asRoot(`timeout --kill-after=${KILL_AFTER_S} ${seconds} bash -s`)
+    const session = await this.#session(shell, timeoutMs, signal)
+    if (session === undefined) return undefined
+    const result = await this.#result(session, `echo ${BEGIN}\n${text}`, timeoutMs, signal)
     if (user !== 'root' && result.exit === 1 && SUDO_REFUSED.test(result.stderr))
       throw new Problem({
         code: 'ssh.no-sudo',
@@ -251,25 +261,46 @@ class Line {
     return this.#target.user === 'root' ? command : `env LC_ALL=C sudo -n ${command}`
   }
 
-  #channel(command: string): Promise<ClientChannel> {
-    return new Promise((resolve, reject) => {
-      const lost = (): void => reject(lostProblem(this.#target, 'the connection closed before the script started'))
-      if (!this.open) return lost()
-      this.#client.once('close', lost)
-      this.#client.exec(command, (error, channel) => {
-        this.#client.removeListener('close', lost)
-        if (error === undefined) resolve(channel)
-        else reject(lostProblem(this.#target, `starting a session: ${error.message}`))
-      })
+  /** Waits while the server has no place for it (MaxSessions); `undefined` when the connection is gone. */
+  async #session(command: string, timeoutMs: number, signal?: AbortSignal): Promise<Session | undefined> {
+    for (let waited = 0, pause = REFUSED_MS.first; ; pause = Math.min(2 * pause, REFUSED_MS.most)) {
+      signal?.throwIfAborted()
+      const started = await this.#start(command)
+      if (!(started instanceof Error)) return started
+      const refused = 'reason' in started && typeof started.reason === 'number'
+      if (!refused || waited >= timeoutMs) throw lostProblem(this.#target, `starting a session: ${started.message}`)
+      await sleep(pause)
+      waited += pause
+    }
+  }
+
+  #start(command: string): Promise<Session | Error | undefined> {
+    return new Promise((resolve) => {
+      const gone = (): void => resolve(undefined)
+      if (!this.open) return gone()
+      this.#client.once('close', gone)
+      try {
+        this.#client.exec(command, (error, channel) => {
+          this.#client.removeListener('close', gone)
+          resolve(error ?? sessionOn(channel))
+        })
+      } catch {
+        // The other side has ended the connection, which is not closed yet.
+        this.end()
+        gone()
+      }
     })
   }
 
-  #result(channel: ClientChannel, text: string, timeoutMs: number, signal?: AbortSignal): Promise<RemoteResult> {
+  #result(
+    { channel, stderr, closed }: Session,
+    text: string,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<RemoteResult> {
     return new Promise((resolve, reject) => {
       const stdout = new Tail()
-      const stderr = new Tail()
       const asked = afterGreeting()
-      let exit: number | undefined
       let unfinished: unknown
       let overdue: NodeJS.Timeout | undefined
       const stop = (why: unknown): void => {
@@ -285,13 +316,7 @@ class Line {
       )
       signal?.addEventListener('abort', aborted, { once: true })
       channel.on('data', (part: Buffer) => stdout.add(asked(part)))
-      channel.stderr.on('data', (part: Buffer) => stderr.add(part))
-      channel.on('exit', (code: number | null, name?: string) => {
-        exit = code ?? 128 + signalNumber(name)
-      })
-      // A script that ends early leaves nobody to read the rest of its text.
-      channel.on('error', () => undefined)
-      const ended = (): void => {
+      const ended = (exit?: number): void => {
         clearTimeout(timer)
         clearTimeout(overdue)
         signal?.removeEventListener('abort', aborted)
@@ -300,7 +325,7 @@ class Line {
           reject(lostProblem(this.#target, 'the connection ended before the script told its result'))
         else resolve({ exit, stdout: stdout.text(), stderr: stderr.text() })
       }
-      channel.on('close', ended)
+      void closed.then(ended)
       if (signal?.aborted === true) return aborted()
       channel.end(text)
     })
@@ -311,6 +336,27 @@ class Line {
     this.#client.end()
     this.#client.destroy()
   }
+}
+
+/** A command that has been started. */
+interface Session {
+  readonly channel: ClientChannel
+  readonly stderr: Tail
+  /** Its exit status, once its output is read; `undefined` where none came. */
+  readonly closed: Promise<number | undefined>
+}
+
+/** To be called at once: the end of a short command may have come together with the word that it began. */
+function sessionOn(channel: ClientChannel): Session {
+  const stderr = new Tail()
+  let exit: number | undefined
+  channel.stderr.on('data', (part: Buffer) => stderr.add(part))
+  channel.on('exit', (code: number | null, name?: string) => {
+    exit = code ?? 128 + signalNumber(name)
+  })
+  // A command that ends early leaves nobody to read the rest of its input.
+  channel.on('error', () => undefined)
+  return { channel, stderr, closed: new Promise((resolve) => channel.once('close', () => resolve(exit))) }
 }
 
 /** A file on its way. */

@@ -3,16 +3,19 @@ import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import {
   accessSync,
   constants,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir, userInfo } from 'node:os'
 import { delimiter, join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
 import { dialler } from '../../runner/lan/dial.ts'
 import type { Remote } from '../../runner/lan/remote.ts'
@@ -59,14 +62,23 @@ function mayBecomeRoot(): boolean {
 interface Host extends AsyncDisposable {
   readonly target: SshTarget
   readonly remote: Remote
+  /** Is gone with it. */
+  readonly folder: string
   readonly hostKeys: readonly string[]
   connections(): number
   /** Ends every connection, as a power loss does. */
   cut(): void
 }
 
+interface HostOptions {
+  /** Lines of `sshd_config`. */
+  readonly settings?: readonly string[]
+  /** What the server says within so long arrives at once, as over a slow link or at a busy runner. */
+  readonly gatherMs?: number
+}
+
 /** OpenSSH's server for one connection at a time, on a port of our own, with keys of our own, as this user. */
-async function openSshHost(): Promise<Host> {
+async function openSshHost({ settings = [], gatherMs }: HostOptions = {}): Promise<Host> {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-sshd-'))
   const site = await newSshKey('runner')
   // Where the server drops its rights; a service makes it at boot.
@@ -85,6 +97,9 @@ async function openSshHost(): Promise<Host> {
       'StrictModes no',
       'UsePAM no',
       'PidFile none',
+      // What this user's own shell reads at its start may take seconds, and hides races.
+      `SetEnv HOME=${folder}`,
+      ...settings,
       // As a line in ~/.bashrc does, which Debian's bash reads for whoever comes over SSH.
       'ForceCommand echo Welcome to the homelab; eval "$SSH_ORIGINAL_COMMAND"',
       '',
@@ -97,6 +112,12 @@ async function openSshHost(): Promise<Host> {
     const child = spawn(sshd!, ['-i', '-e', '-f', join(folder, 'config')], { stdio: ['pipe', 'pipe', 'ignore'] })
     children.add(child)
     socket.pipe(child.stdin)
+    if (gatherMs !== undefined)
+      child.stdout.on('data', () => {
+        if (socket.writableCorked > 0) return
+        socket.cork()
+        setTimeout(() => socket.uncork(), gatherMs)
+      })
     child.stdout.pipe(socket)
     socket.on('error', () => child.kill())
     socket.on('close', () => child.kill())
@@ -123,9 +144,16 @@ async function openSshHost(): Promise<Host> {
       hostKey: { from: 'spec', key: hostKeys[0]! },
     },
     remote,
+    folder,
     hostKeys,
     connections: () => connections,
-    cut: () => children.forEach((child) => child.kill('SIGKILL')),
+    cut() {
+      for (const child of children) {
+        // What it has started for a user other than root would go on answering.
+        child.stdout?.unpipe()
+        child.kill('SIGKILL')
+      }
+    },
     async [Symbol.asyncDispose]() {
       await remote.close()
       children.forEach((child) => child.kill('SIGKILL'))
@@ -270,14 +298,58 @@ describe.skipIf(missing !== undefined)(`OpenSSH's server${missing === undefined 
     expect(host.connections()).toBe(1)
   })
 
-  test('that goes away leaves the result unknown; the next script opens another connection', async () => {
+  test('that allows two sessions gets the other scripts when there is a place', async () => {
+    await using host = await openSshHost({ settings: ['MaxSessions 2'] })
+    const run = () => host.remote.run(host.target, 'sleep 0.1; echo here', {}, WITHIN)
+    for (const { stdout } of await Promise.all(Array.from({ length: 6 }, run))) expect(stdout).toBe('here\n')
+    expect(host.connections()).toBe(1)
+  })
+
+  test('that allows no session is not waited for longer than the script may take', async () => {
+    await using host = await openSshHost({ settings: ['MaxSessions 0'] })
+    await expect(host.remote.run(host.target, 'true', {}, { timeoutMs: 200 })).rejects.toThrow('starting a session')
+  })
+
+  test('gives a small file whose end arrives together with its beginning', async () => {
+    await using host = await openSshHost({ gatherMs: 200 })
+    const bytes = await buffer(host.remote.download(host.target, '/etc/passwd', { ...WITHIN, maxBytes: PIECE_BYTES }))
+    expect(bytes).toEqual(readFileSync('/etc/passwd'))
+  })
+
+  test('says why it does not take a file', async () => {
     await using host = await openSshHost()
-    await host.remote.run(host.target, 'true', {}, WITHIN)
-    const going = host.remote.run(host.target, 'sleep 20', {}, WITHIN)
-    const lost = going.catch((error: unknown) => error)
+    const path = join(host.folder, 'snapshot')
+    symlinkSync('/dev/full', `${path}.new`)
+    const endless = async function* (): AsyncIterable<Uint8Array> {
+      for (;;) yield Buffer.alloc(PIECE_BYTES)
+    }
+    await expect(host.remote.upload(host.target, path, endless(), WITHIN)).rejects.toMatchObject({
+      code: 'ssh.file',
+      what: expect.stringContaining('No space left on device'),
+    })
+    expect(existsSync(path)).toBe(false)
+  })
+
+  test('that goes away during a script leaves its result unknown; the next one opens another connection', async () => {
+    await using host = await openSshHost()
+    const FILE = join(host.folder, 'begun')
+    const lost = host.remote
+      .run(host.target, 'touch "$FILE"; sleep 30', { FILE }, { timeoutMs: 60_000 })
+      .catch((error: unknown) => error)
+    await expect.poll(() => existsSync(FILE), { timeout: 60_000 }).toBe(true)
     host.cut()
     expect(await lost).toMatchObject({ code: 'ssh.lost', retry: 'now' })
+    expect(host.connections()).toBe(1)
     expect(await host.remote.run(host.target, 'echo again', {}, WITHIN)).toMatchObject({ stdout: 'again\n' })
+  })
+
+  test('that has restarted unnoticed gets the next script once, over a new connection', async () => {
+    await using host = await openSshHost()
+    await host.remote.run(host.target, 'true', {}, WITHIN)
+    host.cut()
+    const FILE = join(host.folder, 'runs')
+    const { stdout } = await host.remote.run(host.target, 'echo once >> "$FILE"; cat "$FILE"', { FILE }, WITHIN)
+    expect([stdout, host.connections()]).toEqual(['once\n', 2])
   })
 
   test('is not waited for when a script does not end in time', async () => {
