@@ -82,6 +82,21 @@ describe('machines that the file no longer has', () => {
     expect(ids.slice(0, 3)).toEqual(['drain-node/desk-2', 'remove-node/desk-2', 'prepare-host/cp-1'])
     const replaced = change(withHosts('desk-1', 'desk-3'))
     expect(replaced.find(({ id }) => id === 'drain-node/desk-2')?.after).toContain('join-node/desk-3')
+    const notes = (wanted: ClusterSpec) => planOf(wanted, seenFrom(made, wanted)).notes
+    expect(notes(withHosts('desk-1', 'desk-3'))).toEqual([expect.stringContaining('may shut desk-2 out')])
+    expect(notes(withHosts('desk-1'))).toBeUndefined()
+  })
+
+  test.each([
+    ['nobody', []],
+    ['a worker', [workers[1]!]],
+    ['a control plane', [plane(3)]],
+  ])('have left etcd before firewalls close it to them, when %s joins', (_, added) => {
+    const kubernetes = { ...homeSpec().kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes']
+    const made = { ...cluster(first!, plane(2), workers[0]!), kubernetes }
+    const wanted = { ...cluster(first!, workers[0]!, ...added), kubernetes }
+    const { steps } = planOf(wanted, seenFrom(made, wanted))
+    expect(steps.find(({ id }) => id === 'prepare-host/cp-1')?.after).toContain('remove-node/cp-2')
   })
 
   test('do not go while nobody is there to take their pods', () => {

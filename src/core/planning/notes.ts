@@ -4,6 +4,7 @@ import { passthroughNotes } from './devices.ts'
 import { extraDiskNotes } from './disks.ts'
 import { fixedNotes } from './fixed.ts'
 import { named } from './named.ts'
+import { shutOutNotes } from './removal.ts'
 import { isInPlace, isLost, isMember, type Situation } from './situation.ts'
 import { updateNotes } from './updates.ts'
 
@@ -25,6 +26,7 @@ export function planNotes(situation: Situation): readonly string[] {
     ...silentNotes(situation),
     ...unansweredNotes(situation),
     ...heldNotes(situation),
+    ...shutOutNotes(situation),
     ...pairNotes(situation),
     ...elsewhereNotes(situation),
     ...diskNotes(situation),

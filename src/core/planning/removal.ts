@@ -39,13 +39,27 @@ function rebuiltSince({ vm, node }: MachineView): string {
  */
 export function planRemovals(situation: Situation, draft: PlanDraft, which: 'first' | 'last'): void {
   for (const leaving of situation.leaving) {
-    const goesFirst =
-      reusesAddress(situation, leaving) ||
-      isLostPlane(leaving) ||
-      isWithoutNode(leaving) ||
-      isShutOut(situation, leaving)
-    if (goesFirst === (which === 'first')) remove(situation, draft, leaving)
+    if (goesFirst(situation, leaving) === (which === 'first')) remove(situation, draft, leaving)
   }
+}
+
+function goesFirst(situation: Situation, leaving: Leaving): boolean {
+  return (
+    reusesAddress(situation, leaving) ||
+    isLostPlane(leaving) ||
+    isWithoutNode(leaving) ||
+    (isShutOut(situation, leaving) && !waitsForOthers(situation, leaving))
+  )
+}
+
+/** Of machines that are cut off while they still have pods. */
+export function shutOutNotes(situation: Situation): readonly string[] {
+  return situation.leaving
+    .filter((leaving) => isShutOut(situation, leaving) && !goesFirst(situation, leaving))
+    .map(
+      ({ name }) =>
+        `The firewalls of the other machines may shut ${name} out before its pods have moved; to avoid that, take it out in a pull of its own`,
+    )
 }
 
 /** What is lost for good with the machines that leave. */
@@ -100,15 +114,19 @@ function reusesAddress({ machines }: Situation, { node }: Leaving): boolean {
   )
 }
 
-/**
- * The firewalls of those that stay let in whom the spec has, and pods that move need both sides; of VMs they let in the whole
- * network. Machines that come have to be let in before, and then nobody waits for those that go; nor does anybody while
- * another node takes no pods.
- */
-function isShutOut({ spec: { kubernetes }, machines }: Situation, { stray }: Leaving): boolean {
+/** The firewalls of those that stay let in whom the spec has; of VMs the whole network, but not to etcd. */
+function isShutOut({ spec: { kubernetes } }: Situation, { stray, node }: Leaving): boolean {
   const managed = kubernetes.distribution === 'kubeadm' && kubernetes.firewall === 'managed'
+  return managed && (stray === undefined || node?.role === 'control-plane')
+}
+
+/**
+ * The pods of a worker need the machines that come, and a node that takes none just now. A control plane does not wait: etcd
+ * counts a member that is shut out, and may have no majority without it.
+ */
+function waitsForOthers({ machines }: Situation, { node }: Leaving): boolean {
   const whole = machines.every((view) => view.skipped || (isMember(view) && view.node?.drained !== true))
-  return managed && stray === undefined && whole
+  return !whole && node?.role !== 'control-plane'
 }
 
 function isLostPlane({ node }: Leaving): boolean {
