@@ -152,6 +152,7 @@ test.each([
       // etcd may still run with both.
       ['renew-certificates/cp-3', true, before === undefined ? [] : [before]],
     ])
+    expect(several.notes?.some((note) => note.includes('restart at the same time'))).toBe(before === undefined)
     // One that ends soon waits for the one that has ended, not the other way round.
     expect(steps({ 'cp-1': '2026-12-01', 'cp-2': '2026-11-10' })).toEqual([
       ['renew-certificates/cp-2', false, ['etcd:home']],

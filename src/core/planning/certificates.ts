@@ -78,7 +78,7 @@ export function planEnded(situation: Situation, draft: PlanDraft): void {
   const { spec, machines } = situation
   const ended = endedPlanes(situation)
   const all = ended.length === planesOf(machines).length
-  const together = all || (spec.kubernetes.distribution === 'k3s' && ended.length > 1)
+  const together = restartTogether(situation)
   for (const view of ended)
     draft.add({
       id: `renew-certificates/${view.machine.name}`,
@@ -89,6 +89,13 @@ export function planEnded(situation: Situation, draft: PlanDraft): void {
       summary: `its certificates ended on ${view.host?.certificatesUntil}: ${consequence(situation, view)}`,
       uses: together ? [] : [`etcd:${spec.name}`],
     })
+}
+
+function restartTogether(situation: Situation): boolean {
+  const ended = endedPlanes(situation).length
+  return (
+    ended === planesOf(situation.machines).length || (situation.spec.kubernetes.distribution === 'k3s' && ended > 1)
+  )
 }
 
 /** What a reader has to know of certificates beside the steps. */
@@ -107,7 +114,13 @@ function endedNotes(situation: Situation): readonly string[] {
     spec.kubernetes.distribution === 'k3s'
       ? 'agents get theirs then'
       : 'a worker that does not get Ready then was off too long: `kubectl delete node NAME`, and the next plan has it join anew'
-  return [`${why}; comment \`/slipway plan\` when they are renewed, for whatever else there is to do; ${workers}`]
+  const together = facts.kubernetes !== undefined && restartTogether(situation) && endedPlanes(situation).length > 1
+  return [
+    ...(together
+      ? [`Control planes of ${spec.name} restart at the same time: its API may be away until they are back`]
+      : []),
+    `${why}; comment \`/slipway plan\` when they are renewed, for whatever else there is to do; ${workers}`,
+  ]
 }
 
 /** Replacing an authority takes every node and everybody's kubeconfig with it, so a person says when. */
