@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 /**
  * Prints the certificates of a node: a line `cert=` for each that is renewed, those that kubeadm made on a control plane or
  * K3s on any node, and a line `ca=` for each authority there, which nothing renews. They are base64 of PEM, as kubeconfigs
- * have them, or of DER. Certificates are public, and no line of a private key is read.
+ * have them, or of DER. Certificates are public, and a private key in the same file is never printed.
  *
  * They are named: releases of K3s leave files behind that later ones do not use, and so do not renew, and people keep certificates
  * of their own beside those of kubeadm, since its API server sees that folder.
@@ -14,11 +14,13 @@ export const CERTIFICATES = `
 # first_of NAME FILE: the first certificate of a file, without a program of its own.
 first_of() {
   [ -r "$2" ] || return 0
-  body=
+  local IFS=$' \\t\\r\\n' line body
   while read -r line; do
-    case $line in -----BEGIN*) body= ;; -----END*) break ;; *) body=$body$line ;; esac
+    [ "\${line:0:27}" = '-----BEGIN CERTIFICATE-----' ] || continue
+    read -r -d - body || break
+    printf %s "$1=" $body $'\\n'
+    break
   done < "$2"
-  echo "$1=$body"
 }
 if [ -e /etc/kubernetes/manifests/kube-apiserver.yaml ]; then
   for name in apiserver apiserver-kubelet-client apiserver-etcd-client front-proxy-client etcd/server etcd/peer \\
