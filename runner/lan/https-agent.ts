@@ -1,5 +1,5 @@
 import { isIP, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
 import { Agent, type buildConnector } from 'undici'
 import { Problem } from '../../src/core/problem.ts'
 
@@ -25,12 +25,16 @@ const CONNECT_TIMEOUT_MS = 10_000
  * request, credentials included, leaves.
  */
 export function httpsAgent(dial: Dial, trust: ServerTrust, answerTimeoutMs: number): Agent {
+  // Authorities and keys are read with the first connection, for all of them.
+  let made: SecureContext | undefined
+  const context = (): SecureContext =>
+    (made ??= createSecureContext({ minVersion: 'TLSv1.2', ca: trust.ca, ...trust.clientCertificate }))
   return new Agent({
     connections: CONNECTIONS,
     headersTimeout: answerTimeoutMs,
     bodyTimeout: answerTimeoutMs,
     connect: (options, callback) => {
-      open(dial, trust, options).then(
+      open(dial, trust, context, options).then(
         (socket) => callback(null, socket),
         (error: unknown) => callback(error instanceof Error ? error : new Error(String(error)), null),
       )
@@ -38,7 +42,12 @@ export function httpsAgent(dial: Dial, trust: ServerTrust, answerTimeoutMs: numb
   })
 }
 
-async function open(dial: Dial, trust: ServerTrust, options: buildConnector.Options): Promise<Socket> {
+async function open(
+  dial: Dial,
+  trust: ServerTrust,
+  context: () => SecureContext,
+  options: buildConnector.Options,
+): Promise<Socket> {
   const host = options.hostname.replace(/^\[|\]$/g, '')
   const secure = options.protocol === 'https:'
   const socket = await dial(host, Number(options.port) || (secure ? 443 : 80), { timeoutMs: CONNECT_TIMEOUT_MS })
@@ -48,11 +57,9 @@ async function open(dial: Dial, trust: ServerTrust, options: buildConnector.Opti
       socket,
       host,
       ...(isIP(host) === 0 ? { servername: host } : {}),
-      minVersion: 'TLSv1.2',
+      secureContext: context(),
       rejectUnauthorized: trust.fingerprint === undefined,
       ALPNProtocols: ['http/1.1'],
-      ...(trust.ca === undefined ? {} : { ca: trust.ca }),
-      ...trust.clientCertificate,
     })
     const timer = setTimeout(() => tls.destroy(new Error(`no TLS answer from ${host}`)), CONNECT_TIMEOUT_MS)
     tls.once('error', (error) => {
