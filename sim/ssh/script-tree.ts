@@ -1,5 +1,5 @@
 import type { CommandNode, ScriptNode, StatementNode, TransformPlugin } from 'just-bash'
-import { parse, serialize } from 'just-bash'
+import { parse, serialize } from './just-bash.ts'
 import { REDIRECT_MARK } from './disk.ts'
 
 const OUTPUT = new Set(['>', '>>', '>|', '&>', '&>>'])
@@ -12,15 +12,13 @@ interface Node {
 const isNode = (value: unknown): value is Node =>
   typeof value === 'object' && value !== null && typeof (value as { type?: unknown }).type === 'string'
 
-/** Calls `visit` for a syntax tree's every node, inner ones first; what it returns takes the node's place. */
+/** Calls `visit` for a syntax tree's every node, inner ones first; what it returns takes the node's place in that tree. */
 function rewrite(value: unknown, visit: (node: Node) => Node): unknown {
-  if (Array.isArray(value)) return value.map((each) => rewrite(each, visit))
-  if (!isNode(value)) {
-    if (typeof value !== 'object' || value === null) return value
-    return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, rewrite(each, visit)]))
-  }
-  const inner = Object.fromEntries(Object.entries(value).map(([name, each]) => [name, rewrite(each, visit)]))
-  return visit(inner as Node)
+  if (typeof value !== 'object' || value === null) return value
+  const fields = value as Record<string, unknown>
+  for (const name of Object.keys(fields))
+    if (typeof fields[name] === 'object') fields[name] = rewrite(fields[name], visit)
+  return isNode(value) ? visit(value) : value
 }
 
 const literal = (text: string): Node => ({ type: 'Word', parts: [{ type: 'Literal', value: text }] })
@@ -121,25 +119,30 @@ const readBefore = new Map<string, ReadScript>()
 
 /** `undefined` for an empty script and one that does not parse; the shell then says what it thinks of it. */
 export function readScript(text: string): ReadScript | undefined {
-  const known = readBefore.get(text)
-  if (known !== undefined) return known
-  // Callers set variables, new ones each time, and append the same long functions.
-  const start = text.search(FUNCTION_LINE)
-  const head = text.slice(0, Math.max(0, start))
-  if (head.trim() !== '' && !head.includes('<<')) {
-    const variables = parsed(head)
-    const rest = variables === undefined ? undefined : readScript(text.slice(start))
+  // Callers set variables, which may hold scripts themselves, and append the same long function.
+  for (const { index } of text.matchAll(FUNCTION_LINE)) {
+    const head = text.slice(0, index)
+    if (head.trim() === '') break
+    if (!ASSIGNMENTS.test(head)) continue
+    const [variables, rest] = [remembered(head), remembered(text.slice(index))]
     if (variables !== undefined && rest !== undefined) return joined(variables, rest)
   }
-  const read = parsed(text)
+  return remembered(text)
+}
+
+function remembered(text: string): ReadScript | undefined {
+  const read = readBefore.get(text) ?? parsed(text)
   if (read === undefined) return undefined
+  // What was asked for last is forgotten last.
+  readBefore.delete(text)
   readBefore.set(text, read)
   const [oldest] = readBefore.keys()
   if (readBefore.size > MAX_READ && oldest !== undefined) readBefore.delete(oldest)
   return read
 }
 
-const FUNCTION_LINE = /^\w+\(\) \{$/m
+const FUNCTION_LINE = /^\w+\(\) \{$/gm
+const ASSIGNMENTS = /^(?:echo [\w-]+\n|\w+=(?:'[^']*'|\\')*\n)*$/
 
 function parsed(text: string): ReadScript | undefined {
   if (text.trim() === '') return undefined

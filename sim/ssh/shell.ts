@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
-import { Bash, defineCommand, latin1FromBytes } from 'just-bash'
-import type { ResolvedCommandContext } from 'just-bash'
+import { Bash, defineCommand, latin1FromBytes } from './just-bash.ts'
+import type { BashExecResult, ResolvedCommandContext } from 'just-bash'
 import type { FileError } from './disk.ts'
 import { DiskError, DiskView, REDIRECT_MARK } from './disk.ts'
 import type { SimHost } from './host.ts'
@@ -188,9 +188,7 @@ function callOf(host: SimHost, { login }: Run, seen: Omit<Call, 'host' | 'login'
   }
 }
 
-type Bashed = Awaited<ReturnType<Bash['exec']>>
-
-async function settle(running: Promise<Bashed>): Promise<Bashed | 'aborted'> {
+async function settle(running: Promise<BashExecResult>): Promise<BashExecResult | 'aborted'> {
   try {
     return await running
   } catch (cause) {
