@@ -50,6 +50,8 @@ export class Engines {
   readonly #seen = new Map<string, string>()
   readonly #busy = new Set<string>()
   readonly #again = new Set<string>()
+  /** A work queue has each object once: of the looks that were put off, only the last one takes place. */
+  readonly #due = new Map<string, () => void>()
   readonly #trees = new Map<string, Tree>()
 
   constructor(parts: EngineParts) {
@@ -99,9 +101,11 @@ export class Engines {
       const { uid } = object.metadata
       if (next === undefined) return
       const again = () => {
+        if (this.#due.get(key) !== again) return
         if (api.store.get(kind, namespace, name)?.metadata.uid === uid && this.#isRunning(reconciler.controller))
           this.#start(key, reconciler, kind, namespace, name)
       }
+      this.#due.set(key, again)
       void setTimeout(LOOKS_APART_MS, undefined, { ref: false }).then(() =>
         controllers.after(Math.max(next, SHORTEST_INTERVAL_MS), again),
       )
@@ -125,10 +129,11 @@ export class Engines {
     if (this.parts.faults.strikes('gitUnreachable', remote.url))
       throw new GitError('unreachable', `connect to host: Connection timed out`)
     const reached = { ...remote, url: this.parts.gitAccess?.resolve(remote.url) ?? remote.url }
-    const commit = /^[0-9a-f]{40}$/.test(remote.ref) ? remote.ref : await remoteCommit(reached)
-    const key = `${remote.url} ${commit}`
-    const known = this.#trees.get(key)
-    if (known !== undefined) return known
+    if (this.#trees.size > 0) {
+      const commit = /^[0-9a-f]{40}$/.test(remote.ref) ? remote.ref : await remoteCommit(reached)
+      const known = this.treeOf(remote.url, commit)
+      if (known !== undefined) return known
+    }
     const tree = await fetchTree(reached)
     this.#trees.set(`${remote.url} ${tree.commit}`, tree)
     const [oldest] = this.#trees.keys()
