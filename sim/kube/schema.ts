@@ -118,22 +118,22 @@ export function typeMismatch(schema: Schema | undefined, value: unknown, path = 
   if (schema === undefined || value === null || value === undefined) return undefined
   const here = resolve(schema)
   if (here['x-kubernetes-int-or-string'] === true) return undefined
-  const got =
+  const got = (): string =>
     Array.isArray(value) || isRecord(value) ? 'map or list' : `&value.valueUnstructured{Value:${shown(value)}}`
   const expected = here.type ?? (here.properties === undefined ? undefined : 'object')
-  if (expected === 'string' && typeof value !== 'string') return `${path}: expected string, got ${got}`
+  if (expected === 'string' && typeof value !== 'string') return `${path}: expected string, got ${got()}`
   if ((expected === 'integer' || expected === 'number') && typeof value !== 'number')
     return `${path}: expected numeric (int or float), got ${goName(value)}`
-  if (expected === 'boolean' && typeof value !== 'boolean') return `${path}: expected boolean, got ${got}`
+  if (expected === 'boolean' && typeof value !== 'boolean') return `${path}: expected boolean, got ${got()}`
   if (expected === 'array') {
-    if (!Array.isArray(value)) return `${path}: expected list, got ${got}`
+    if (!Array.isArray(value)) return `${path}: expected list, got ${got()}`
     for (const [index, item] of value.entries()) {
       const inside = typeMismatch(here.items, item, `${path}[${index}]`, false)
       if (inside !== undefined) return inside
     }
   }
   if (expected === 'object') {
-    if (!isRecord(value)) return `${path}: expected map, got ${got}`
+    if (!isRecord(value)) return `${path}: expected map, got ${got()}`
     for (const [key, item] of Object.entries(value)) {
       const inside = typeMismatch(child(here, key, atRoot), item, `${path}.${key}`, false)
       if (inside !== undefined) return inside

@@ -31,8 +31,8 @@ const objectKey = (namespace: string | undefined, name: string): string => `${na
  */
 export class Store {
   readonly #objects = new Map<string, Map<string, KubeObject>>()
-  /** Entries in the order of their keys, per resource, until the resource changes. */
-  readonly #sorted = new Map<string, readonly (readonly [string, KubeObject])[]>()
+  /** Objects in the order of their keys, per resource and namespace that was asked for, until the resource changes. */
+  readonly #sorted = new Map<string, Map<string | undefined, readonly KubeObject[]>>()
   readonly #listeners = new Set<(event: WatchEvent) => void>()
   #history: WatchEvent[] = []
   /** Some revisions pass before the first object that a client sees. */
@@ -55,12 +55,15 @@ export class Store {
   /** In the order of namespace and name, as etcd lists. */
   list(kind: Pick<ResourceKind, 'group' | 'plural'>, namespace?: string): KubeObject[] {
     const resource = resourceKey(kind)
+    const lists = this.#sorted.get(resource) ?? new Map<string | undefined, readonly KubeObject[]>()
     const sorted =
-      this.#sorted.get(resource) ??
-      [...(this.#objects.get(resource) ?? [])].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0))
-    this.#sorted.set(resource, sorted)
-    const wanted = namespace === undefined ? sorted : sorted.filter(([key]) => key.startsWith(`${namespace}/`))
-    return wanted.map(([, object]) => object)
+      lists.get(namespace) ??
+      [...(this.#objects.get(resource) ?? [])]
+        .filter(([key]) => namespace === undefined || key.startsWith(`${namespace}/`))
+        .sort(([a], [b]) => (a < b ? -1 : 1))
+        .map(([, object]) => object)
+    this.#sorted.set(resource, lists.set(namespace, sorted))
+    return [...sorted]
   }
 
   write(kind: ResourceKind, object: KubeObject): KubeObject {

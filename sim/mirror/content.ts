@@ -64,6 +64,9 @@ function manifest(file: string, version: string): Uint8Array {
   return Buffer.from(readFileSync(new URL(file, CONTENT), 'utf8').replaceAll('VERSION', `v${version}`))
 }
 
+/** Archives by their name: every mirror of a process serves the same. */
+const packed = new Map<string, Uint8Array>()
+
 /** A chart repository: `index.yaml` and an archive for every chart and version. */
 function addRepository(
   files: Map<string, Uint8Array>,
@@ -74,8 +77,9 @@ function addRepository(
   for (const [name, versions] of Object.entries(charts)) {
     index.push(`  ${name}:`)
     for (const version of versions.toReversed()) {
-      const archive = packChart(name, version)
       const file = `${name}-${version}.tgz`
+      const archive = packed.get(file) ?? packChart(name, version)
+      packed.set(file, archive)
       files.set(`${base}/${file}`, archive)
       const digest = createHash('sha256').update(archive).digest('hex')
       index.push(
