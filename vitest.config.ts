@@ -1,8 +1,20 @@
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 
-/** Files run side by side already: threads that collect garbage take time from others, as often as a small space fills. */
-const GARBAGE = ['--single-threaded-gc', '--max-semi-space-size=32']
+/**
+ * Files run side by side already, and nobody minds a pause: garbage is collected seldom, in one go, and by no threads that take time
+ * from others. Code that one file has used is kept for the next.
+ */
+const THROUGHPUT = [
+  '--single-threaded-gc',
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--initial-old-space-size=500',
+  '--no-minor-gc-task',
+  '--no-incremental-marking',
+  '--no-flush-bytecode',
+  '--use-largepages=silent',
+]
 
 /**
  * Node loads these files as it loads the product's: types are taken out, nothing is joined or rewritten. What it made of a
@@ -34,7 +46,8 @@ export default defineConfig({
           exclude: ['test/parts/**', 'test/real/**'],
           // One process runs many files: to load the product anew for each takes a third of all that they compute.
           isolate: false,
-          execArgv: GARBAGE,
+          globalSetup: ['test/temporary-folder.ts'],
+          execArgv: THROUGHPUT,
           testTimeout: UNIT_MS,
           hookTimeout: UNIT_MS,
         },
