@@ -6,8 +6,8 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { newAgeKey, seal, unseal } from '../../src/secrets/age.ts'
 import { goProgram } from './go-program.ts'
 
-const age = await goProgram('age', 'filippo.io/age/cmd/age', 'v1.3.2')
-const keygen = await goProgram('age-keygen', 'filippo.io/age/cmd/age-keygen', 'v1.3.2')
+const age = await goProgram('age')
+const keygen = await goProgram('age-keygen')
 const folder = mkdtempSync(join(tmpdir(), 'slipway-age-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 

@@ -8,7 +8,7 @@ import type { Component } from '../../src/core/component.ts'
 import { ciliumWithEverything, sampleSpec } from '../renderers/sample.ts'
 import { goProgram } from './go-program.ts'
 
-const helm = await goProgram('helm', 'helm.sh/helm/v3/cmd/helm', 'v3.22.0')
+const helm = await goProgram('helm')
 const STAND_IN = join(import.meta.dirname, '../../sim/helm/helm.js')
 
 const charts = [...content()].filter(([path]) => path.endsWith('.tgz'))

@@ -8,7 +8,7 @@ import { ciliumWithEverything, sampleSpec } from '../renderers/sample.ts'
 import { goProgram } from './go-program.ts'
 
 const SCHEMAS = resolve('../shared/schemas')
-const kubeconform = await goProgram('kubeconform', 'github.com/yannh/kubeconform/cmd/kubeconform', 'v0.8.0')
+const kubeconform = await goProgram('kubeconform')
 const missing =
   kubeconform.missing ??
   (existsSync(SCHEMAS) || process.env['CI'] !== undefined ? undefined : 'there are no schemas in ../shared')

@@ -13,7 +13,6 @@ import {
   extractFile,
   parseKeyPath,
   rotateFile,
-  SOPS_VERSION,
   updateKeys,
   type SopsFormat,
 } from '../../src/secrets/sops/index.ts'
@@ -21,7 +20,7 @@ import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { slipway } from '../cli/console.ts'
 import { goProgram } from './go-program.ts'
 
-const sops = await goProgram('sops', 'github.com/getsops/sops/v3/cmd/sops', `v${SOPS_VERSION}`)
+const sops = await goProgram('sops')
 const folder = mkdtempSync(join(tmpdir(), 'slipway-sops-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
