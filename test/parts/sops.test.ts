@@ -289,6 +289,6 @@ describe.skipIf(sops.missing !== undefined)(
         // Upstream loses or moves a few comments about empty values; that is not followed, and this run has none of it.
         { numRuns: 60, seed: 5 },
       )
-    }, 60_000)
+    })
   },
 )
