@@ -7,7 +7,14 @@ import { pullMark } from '../core/report/pull-mark.ts'
 import { rotationSection } from '../core/report/rotation.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { App } from './app.ts'
-import { type ClusterDocument, type FactsDocument, type JobDocument, keys, type PullDocument } from './documents.ts'
+import {
+  type ClusterDocument,
+  type FactsDocument,
+  type JobDocument,
+  keys,
+  type PaceDocument,
+  type PullDocument,
+} from './documents.ts'
 import { keyStatus, ownKeyRows, runnerKeyRows } from './key-status.ts'
 import { runnersFor, runnersOf } from './runners-for.ts'
 
@@ -21,6 +28,7 @@ export async function runComment(app: App, pull: PullDocument, limit: number): P
     if (!document) continue
     const { job, plan } = document
     const facts = (await app.store.get<FactsDocument>(keys.facts(pull.repo, cluster)))?.value.facts
+    const pace = (await app.store.get<PaceDocument>(keys.pace(pull.repo, cluster)))?.value.pace
     const runners = runnersFor(enrolled, cluster, now)
     const runnerSeen = runners
       .flatMap(({ lastSeen }) => (lastSeen === undefined ? [] : [lastSeen]))
@@ -31,6 +39,7 @@ export async function runComment(app: App, pull: PullDocument, limit: number): P
       job,
       runners: runners.length,
       ...(plan && { steps: plan.steps }),
+      ...(pace && { pace }),
       ...(facts && job.state === 'succeeded' && { facts }),
       ...(runnerSeen !== undefined && { runnerSeen }),
       ...(job.state === 'running' && !enrolled.some((runner) => runner.id === job.runner) && { holderRevoked: true }),

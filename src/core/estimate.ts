@@ -91,8 +91,8 @@ export function estimate(plan: { readonly steps: readonly StepOutline[] }, pace:
 }
 
 /** What is left when some steps are done; those that run count in full. */
-export function estimateLeft(steps: readonly StepOutline[], done: ReadonlySet<StepId>): number {
-  return estimate({ steps: steps.filter(({ id }) => !done.has(id)) }).seconds
+export function estimateLeft(steps: readonly StepOutline[], done: ReadonlySet<StepId>, pace?: Pace): number {
+  return estimate({ steps: steps.filter(({ id }) => !done.has(id)) }, pace).seconds
 }
 
 /** `about 14 minutes`, `less than a minute`, `about 2 hours`: no more exact than the values behind it. */

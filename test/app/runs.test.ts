@@ -52,6 +52,20 @@ describe('a job', () => {
     expect(page).toContain('all went well')
   })
 
+  test('counts the time left as its plan did: by what such steps took here before', async () => {
+    const h = await harness()
+    const { runner, order, fence } = await running(h)
+    const slow = { kind: 'step-done', step: 'prepare-host/cp-1', outcome: 'applied', tookMs: 3 * 3_600_000 } as const
+    await runner.events(order.id, fence, numbered([STARTED, slow, DONE]))
+    await h.drain()
+    const number = await merged(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'more' })
+    const next = await runner.take()
+    await runner.events(next.order.id, next.fence, numbered([STARTED]))
+    await h.drain()
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('About 3 hours')
+    expect(h.forge.comments.get(`${number}/run`)).toContain('about 3 hours left')
+  })
+
   test('takes the same report twice without a second effect, the last one included', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)

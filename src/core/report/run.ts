@@ -2,6 +2,7 @@ import { engineProblem } from '../engine-problem.ts'
 import { estimateLeft, roughly } from '../estimate.ts'
 import type { Facts, Instant } from '../facts.ts'
 import type { Job, Progress } from '../job.ts'
+import type { Pace } from '../pace.ts'
 import type { ProblemFields } from '../problem.ts'
 import type { PlannedStep, StepId } from '../step.ts'
 import { type Behind, behindSection } from './behind.ts'
@@ -22,6 +23,8 @@ export interface ClusterRunReport {
   readonly job: Job
   /** Steps of the plan, when it is still kept: for the time left and what is behind a failure. */
   readonly steps?: readonly Omit<PlannedStep, 'step'>[]
+  /** What such steps took here before, as the plan comment counted them. */
+  readonly pace?: Pace
   /** What a runner saw at the end. */
   readonly facts?: Facts
   /** When any runner of the repository was last heard of; absent when none is enrolled or none has called yet. */
@@ -85,7 +88,10 @@ function answered({ text, at, to }: CommandAnswer, now: number): string {
 }
 
 /** `running, 9 of 23 steps, about 8 minutes left`: the state of a run in one line. */
-function runTitle(run: Pick<ClusterRunReport, 'job' | 'steps' | 'runnerSeen' | 'runners'>, now: number): string {
+function runTitle(
+  run: Pick<ClusterRunReport, 'job' | 'steps' | 'pace' | 'runnerSeen' | 'runners'>,
+  now: number,
+): string {
   const { job } = run
   switch (job.state) {
     case 'waiting':
@@ -359,10 +365,10 @@ function done({ done: finished, total }: Progress): string {
   return `${finished.length} of ${count(Math.max(total, finished.length), 'step')}`
 }
 
-function timeLeft({ steps }: Pick<ClusterRunReport, 'steps'>, progress: Progress): string {
+function timeLeft({ steps, pace }: Pick<ClusterRunReport, 'steps' | 'pace'>, progress: Progress): string {
   if (steps === undefined || progress.total === 0) return ''
   const finished = new Set<StepId>(progress.done.map(({ step }) => step))
-  return `, ${roughly(estimateLeft(steps, finished))} left`
+  return `, ${roughly(estimateLeft(steps, finished, pace))} left`
 }
 
 function tookAll({ startedAt, endedAt }: Progress): string {
