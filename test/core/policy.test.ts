@@ -111,3 +111,12 @@ test('a protected cluster has to be one of the repository', () => {
   })
   expect(parsePolicy(text, FILE, ['home', 'hoem']).policy?.apply.protectedClusters).toHaveLength(2)
 })
+
+test('a rule that stands twice makes no policy, and hides no other mistake', () => {
+  const twice = '  destroy: { approvals: 2 }\n  destroy: { approvals: 1 }'
+  expect(policy(twice)).toEqual({ problems: [expect.objectContaining({ code: 'spec.duplicate-field' })] })
+  expect(policy(`${twice}\n  aply: {}`).problems.map(({ code }) => code)).toEqual([
+    'spec.duplicate-field',
+    'spec.unknown-field',
+  ])
+})

@@ -16,7 +16,7 @@ export interface Draft {
   readonly assumed: ReadonlySet<Assumed>
 }
 
-export type Assumed = 'name' | 'kubernetes' | 'cni' | 'gitops'
+export type Assumed = 'name' | 'kubernetes' | 'cni' | 'machines' | 'gitops'
 
 /** One family of rules. Reports everything it finds, changes nothing. */
 export type Check = (draft: Draft) => readonly FileProblem[]

@@ -5,7 +5,7 @@ import { type ClusterDocument, clusterDocument } from './cluster-document.ts'
 import type { ClusterSpec } from './cluster-spec.ts'
 import type { Assumed } from './draft.ts'
 import { resolve, type SpecContext } from './resolve.ts'
-import { flatten, type FlatIssue, nameKnownFields, schemaProblems, valueAt } from './schema-problem.ts'
+import { choiceMeant, flatten, type FlatIssue, formProblems, nameKnownFields, valueAt } from './schema-problem.ts'
 import { type Path, readSource } from './source-text.ts'
 import { unsupported } from './support.ts'
 
@@ -44,16 +44,26 @@ function parse(text: string, file: string, context: SpecContext): Read {
   if (!('source' in read)) return { problems: read.problems }
   const { source } = read
   const { document, issues, origins, assumed } = parseLeniently(source.value)
-  const problems: FileProblem[] = issues.flatMap((issue) => schemaProblems(issue, source))
+  const problems = [...formProblems(issues, source)]
   if (document === undefined) return { problems: inOrder(problems) }
   const resolved = resolve(document, context, source, origins)
-  const dropped = issues.length > 0 && origins.length !== machineCount(source.value)
+  const dropped = assumed.has('machines') || origins.length !== machineCount(source.value)
   const draft = { ...resolved.draft, complete: resolved.draft.complete && !dropped, assumed }
   problems.push(...resolved.problems)
   for (const check of checks) problems.push(...check(draft))
   const places = new Set(problems.map(placeOf))
   problems.push(...unsupported(draft, issues.flatMap(brokenPaths)).filter((problem) => !places.has(placeOf(problem))))
   return problems.length === 0 ? { spec: draft.spec, problems } : { problems: inOrder(problems) }
+}
+
+/** The schema wants one; it is gone again before any check looks. */
+const ANY_MACHINE = {
+  name: 'assumed',
+  role: 'control-plane',
+  provider: 'assumed',
+  node: 'assumed',
+  id: 100,
+  address: '192.0.2.1/24',
 }
 
 /** What stands in for a part that cannot be read, so that the others still can. */
@@ -64,6 +74,7 @@ const ASSUMPTIONS: readonly { readonly path: Path; readonly value: unknown; read
   { path: ['spec', 'kubernetes'], value: { distribution: 'kubeadm', version: DEFAULT_KUBERNETES }, part: 'kubernetes' },
   { path: ['spec', 'network', 'cni'], value: { kind: 'flannel' }, part: 'cni' },
   { path: ['spec', 'network'], value: { cni: { kind: 'flannel' } }, part: 'cni' },
+  { path: ['spec', 'machines'], value: [ANY_MACHINE], part: 'machines' },
   { path: ['spec', 'gitops'], value: { engine: 'flux' }, part: 'gitops' },
 ]
 
@@ -85,19 +96,36 @@ function parseLeniently(value: unknown): Lenient {
   const rest = structuredClone(value)
   const origins = Array.from({ length: machineCount(value) }, (_, i) => i)
   const assumed = new Set<Assumed>()
+  const misspelt: FlatIssue[] = []
   let first: readonly FlatIssue[] | undefined
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
     const result = clusterDocument.safeParse(rest, { error: nameKnownFields })
-    if (result.success) return { document: result.data, issues: first ?? [], origins, assumed }
+    if (result.success) {
+      const { data } = result
+      const document = assumed.has('machines') ? { ...data, spec: { ...data.spec, machines: [] } } : data
+      return { document, issues: first ?? misspelt, origins, assumed }
+    }
     const issues = flatten(result.error.issues)
-    first ??= issues
+    const corrected = first === undefined ? issues.filter((issue) => correctChoice(rest, issue)) : []
+    misspelt.push(...corrected)
+    if (corrected.length > 0) continue
+    first ??= [...misspelt, ...issues]
     // From the end, so that the indices of earlier list entries stay right.
     for (const { issue, path } of issues.toReversed()) {
       if (!brokenPaths({ issue, path }).every((at) => leaveOut(rest, at, origins) || assume(rest, at, assumed)))
         return { document: undefined, issues: first, origins, assumed }
     }
   }
-  return { document: undefined, issues: first ?? [], origins, assumed }
+  return { document: undefined, issues: first ?? misspelt, origins, assumed }
+}
+
+/** Puts what was meant in the place of a misspelt `distribution` or `kind`: only then is it known what may stand beside it. */
+function correctChoice(value: unknown, found: FlatIssue): boolean {
+  const meant = found.issue.code === 'invalid_union' ? choiceMeant(found, value) : undefined
+  if (meant === undefined) return false
+  const holder = valueAt(value, found.path.slice(0, -1)) as Record<string, unknown>
+  holder[String(found.path.at(-1))] = meant
+  return true
 }
 
 /** The fields that an issue is about. */

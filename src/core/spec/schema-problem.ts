@@ -31,9 +31,16 @@ export function readBySchema<S extends z.ZodType>(
   source: SourceText,
 ): { readonly data: z.output<S> } | { readonly problems: readonly FileProblem[] } {
   const result = schema.safeParse(source.value, { error: nameKnownFields })
-  if (result.success) return { data: result.data }
-  const problems = flatten(result.error.issues).flatMap((issue) => schemaProblems(issue, source))
+  if (result.success && source.problems.length === 0) return { data: result.data }
+  const problems = formProblems(flatten(result.error?.issues ?? []), source)
   return { problems: problems.toSorted((a, b) => a.line - b.line || a.column - b.column) }
+}
+
+/** What is wrong with a file's YAML, and what its schema says of all other places. */
+export function formProblems(issues: readonly FlatIssue[], source: SourceText): readonly FileProblem[] {
+  const told = new Set(source.problems.map(({ where }) => where))
+  const found = issues.flatMap((issue) => schemaProblems(issue, source))
+  return [...source.problems, ...found.filter(({ where }) => !told.has(where))]
 }
 
 /** @returns Every issue, those inside unions and record keys included, with absolute paths. */
@@ -84,7 +91,7 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Problems of one issue, each at the key or value it is about. */
-export function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonly FileProblem[] {
+function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonly FileProblem[] {
   const written = valueAt(source.value, path)
   const { name, owner } = nameOf(path, source.value)
   if (issue.code === 'unrecognized_keys') {
@@ -142,7 +149,7 @@ export function schemaProblems({ issue, path }: FlatIssue, source: SourceText): 
     ]
   const choices = choicesOf(issue)
   if (choices !== undefined) {
-    const meant = typeof written === 'string' ? didYouMean(written, choices) : undefined
+    const meant = choiceMeant({ issue, path }, source.value)
     return [
       source.problemAt(path, {
         code: 'spec.unknown-value',
@@ -191,6 +198,12 @@ export function valueAt(value: unknown, path: Path): unknown {
     at = (at as Record<string | number, unknown>)[part]
   }
   return at
+}
+
+/** The one of the possible values of which the written one seems to be a misspelling. */
+export function choiceMeant({ issue, path }: FlatIssue, value: unknown): string | undefined {
+  const written = valueAt(value, path)
+  return typeof written === 'string' ? didYouMean(written, choicesOf(issue) ?? []) : undefined
 }
 
 function choicesOf(issue: Issue): readonly string[] | undefined {

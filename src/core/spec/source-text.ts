@@ -15,6 +15,8 @@ export type { Path } from './yaml-value.ts'
 export interface SourceText {
   /** Plain data. Fractions stay text (`1.30` is a version, not 1.3). */
   readonly value: unknown
+  /** Mistakes of its YAML that leave it readable, such as a field that stands twice; whoever reads it reports them too. */
+  readonly problems: readonly FileProblem[]
   /** A problem at the value of `path`, at its key with `at: 'key'`, or at the nearest parent that exists. */
   problemAt(path: Path, fields: Omit<ProblemFields, 'where'>, at?: 'key' | 'value'): FileProblem
 }
@@ -23,7 +25,7 @@ export interface SourceText {
 export function readSource(
   text: string,
   file: string,
-): { readonly source: SourceText; readonly problems: readonly [] } | { readonly problems: readonly FileProblem[] } {
+): { readonly source: SourceText } | { readonly problems: readonly FileProblem[] } {
   const position = positionsIn(text)
   const problem = (offset: number, fields: Omit<ProblemFields, 'where'>): FileProblem => {
     const at = position(offset)
@@ -66,15 +68,14 @@ export function readSource(
         }),
       ],
     }
-  if (document.errors.length > 0)
-    return {
-      problems: syntaxProblems(document, text, (offset) => position(offset).line)
-        .slice(0, MAX_SYNTAX_PROBLEMS)
-        .map(({ offset, fields }) => problem(offset, fields)),
-    }
+  const syntax = syntaxProblems(document, text, (offset) => position(offset).line)
+    .slice(0, MAX_SYNTAX_PROBLEMS)
+    .map(({ offset, fields }) => problem(offset, fields))
+  if (!syntax.every(leavesReadable)) return { problems: syntax }
   if (second !== undefined)
     return {
       problems: [
+        ...syntax,
         problem(second.range[0], {
           code: 'spec.several-documents',
           what: 'a second YAML document begins here',
@@ -85,11 +86,13 @@ export function readSource(
     }
 
   const converted = plainValue(document.contents, problem)
-  if (converted.problems.length > 0) return { problems: converted.problems }
+  const problems = [...syntax, ...converted.problems]
+  if (!problems.every(leavesReadable)) return { problems }
   const { value, root } = converted
   return {
     source: {
       value,
+      problems,
       problemAt(path, fields, at = 'value') {
         let place = root
         for (const part of path) {
@@ -100,8 +103,11 @@ export function readSource(
         return problem(at === 'key' ? place.key : place.value, fields)
       },
     },
-    problems: [],
   }
+}
+
+function leavesReadable({ code }: FileProblem): boolean {
+  return code === 'spec.duplicate-field' || code === 'spec.ambiguous-number'
 }
 
 /** What puts something into an empty file: `slipway init` keeps every file that is there. */

@@ -93,7 +93,7 @@ export function plainValue(
   const scalar = (value: unknown, source: string | undefined, offset: number): unknown => {
     if ((typeof value !== 'number' && typeof value !== 'bigint') || source === undefined) return value
     if (/^[-+]?0[0-9]/.test(source))
-      return fail(
+      fail(
         offset,
         'spec.ambiguous-number',
         `"${source}" is read as ${Number(source)} by some programs and as octal by others`,

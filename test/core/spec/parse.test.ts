@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { ownerMark } from '../../../src/core/owner-mark.ts'
 import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
-import { home, parse, FILE } from './home.ts'
+import { example, home, parse, FILE } from './home.ts'
 
 const HOST_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl'
 const MACHINES = '  gitops:'
@@ -30,6 +30,55 @@ test('the home example is a spec', () => {
   ])
   expect(spec?.machines.map((one) => (one.kind === 'vm' ? one.vmid : 0))).toEqual([401, 411, 412])
   expect(spec?.gitops).toMatchObject({ engine: 'flux', apps: 'clusters/home/apps', interval: '1m' })
+})
+
+describe('a mistake hides no other one', () => {
+  const OLD = ['version: 1.36', 'version: 1.20'] as const
+  const ENGINE = ['engine: flux', 'engine: flax'] as const
+  const old = at(home(OLD))
+
+  test('a field that stands twice, or a leading zero', () => {
+    expect(
+      at(home(OLD, ['bridge: vmbr0', 'bridge: vmbr0\n      bridge: vmbr1'], ['cores: 2', 'cores: 02'], ENGINE)),
+    ).toEqual([...old, 'spec.duplicate-field @ bridge', 'spec.ambiguous-number @ 02', 'spec.unknown-value @ flax'])
+  })
+
+  test('machines of which none can be read', () => {
+    expect(old).toHaveLength(1)
+    expect(at(home(OLD, ['  machines:', '  machine:']))).toEqual([
+      'spec.missing-field @ spec',
+      ...old,
+      'spec.unknown-field @ machine',
+    ])
+    expect(at(home(OLD, ['role: control-plane', 'role: boss'], ['role: worker', 'role: hand']))).toEqual([
+      ...old,
+      'spec.unknown-value @ boss',
+      'spec.unknown-value @ hand',
+    ])
+  })
+
+  test.each(['a-proxmox-cilium', 'b-k3s-gpu-lab', 'c-kubespray-hosts', 'd-k3s-tailnet'])(
+    'nor is one made up for %s without its machines',
+    (name) => {
+      const { path, text } = example(name)
+      const codes = parse(text.replace('  machines:', '  machine:'), path).problems.map(({ code }) => code)
+      expect(codes.filter((code) => code !== 'spec.not-yet-supported')).toEqual([
+        'spec.missing-field',
+        'spec.unknown-field',
+      ])
+    },
+  )
+
+  test('a misspelt choice, beside which other fields stand', () => {
+    const cni = ['kind: flannel', 'kind: flanel, backend: vxlam, foo: 1'] as const
+    expect(at(home(['distribution: kubeadm', 'distribution: kubadm'], OLD, cni))).toEqual([
+      'spec.unknown-value @ kubadm',
+      ...old,
+      'spec.unknown-value @ flanel',
+      'spec.unknown-value @ vxlam',
+      'spec.unknown-field @ foo',
+    ])
+  })
 })
 
 test('a file is read once for each text and repository, whoever asks', () => {
@@ -116,6 +165,7 @@ describe('form', () => {
       home(['metadata: { name: home }', 'metadata: { name: Home }']),
       ['spec.invalid-value @ Home'],
     ],
+    ['a leading zero in a text, once', home(['bridge: vmbr0', 'bridge: 010']), ['spec.ambiguous-number @ 010']],
     ['a field twice', home(['bridge: vmbr0', 'bridge: vmbr0\n      bridge: vmbr1']), ['spec.duplicate-field @ bridge']],
     ['a tab, once for the lines after it as well', home(['      storage:', '\tstorage:']), ['spec.yaml-syntax @ \t']],
     ['an image that there is not', home(['debian-13', 'debian-14']), ['spec.unknown-value @ debian-14']],

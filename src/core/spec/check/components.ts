@@ -232,7 +232,7 @@ function addressed(draft: Draft): readonly FileProblem[] {
   ]
   const giver = addressGiver(draft.spec)
   const isGiven = (address: string): boolean => {
-    if (giver === 'servicelb') return machines.some((machine) => machine.address === address)
+    if (giver === 'servicelb') return !draft.complete || machines.some((machine) => machine.address === address)
     const number = parseAddress(address) ?? 0
     return servicePool(draft.spec).some((range) => within({ first: number, last: number }, numbersOf(range)))
   }
