@@ -97,7 +97,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       told(`${supplies.versions}, Kubernetes 1.36.3, OpenSSH`)
       site = await engineSite({
         ...supplies,
-        gitops: `{ engine: ${engine}, interval: 10s, secrets: { sops: ${sops} } }`,
+        gitops: `{ engine: ${engine}, ${engine === 'argocd' ? '' : 'interval: 10s, '}secrets: { sops: ${sops} } }`,
       })
     })
     afterAll(async () => {

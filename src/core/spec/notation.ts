@@ -67,7 +67,10 @@ export const size = amount(SIZE, 'must be a size such as 8GiB (MiB, GiB or TiB)'
 
 /** As Kubernetes writes it: `500m`, `2`, `1.5`. */
 export const cpuQuantity = z
-  .union([z.string().regex(/^(?:[0-9]+m|[0-9]+(?:\.[0-9]+)?)$/, 'must be an amount of CPU such as 500m or 2'), z.int()])
+  .union([
+    z.string().regex(/^(?:[0-9]+m|[0-9]+(?:\.[0-9]+)?)$/, 'must be an amount of CPU such as 500m or 2'),
+    z.int().min(0),
+  ])
   .transform(String)
 
 /** As Kubernetes writes it: `512Mi`, `4Gi`. */

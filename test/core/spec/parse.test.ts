@@ -166,6 +166,8 @@ describe('form', () => {
       ['spec.invalid-value @ Home'],
     ],
     ['a leading zero in a text, once', home(['bridge: vmbr0', 'bridge: 010']), ['spec.ambiguous-number @ 010']],
+    ['an interval of no time', home(['engine: flux', 'engine: flux, interval: 0s']), ['spec.invalid-value @ 0s']],
+    ['less than no CPU', home(['cores: 2', 'cores: 2, reserved: { cpu: -2 }']), ['spec.invalid-value @ -2']],
     ['a field twice', home(['bridge: vmbr0', 'bridge: vmbr0\n      bridge: vmbr1']), ['spec.duplicate-field @ bridge']],
     ['a tab, once for the lines after it as well', home(['      storage:', '\tstorage:']), ['spec.yaml-syntax @ \t']],
     ['an image that there is not', home(['debian-13', 'debian-14']), ['spec.unknown-value @ debian-14']],
@@ -465,6 +467,13 @@ describe('parts that do not work together, also where they cannot be planned yet
     expect(compat(home(hostGw, k3s('\n    tailnet: { connection: home-tailnet }')))).toEqual([
       'compat.routing @ host-gw',
     ])
+  })
+
+  test('another interface for Flannel than that of the tailnet', () => {
+    const over = (name: string) =>
+      home(k3s('\n    tailnet: { connection: home-tailnet }'), ['kind: flannel', `kind: flannel, interface: ${name}`])
+    expect(compat(over('eth1'))).toEqual(['compat.tailnet @ eth1'])
+    expect(compat(over('tailscale0'))).toEqual([])
   })
 
   test('machines outside the tailnet, unless the runner has a key with which they join it', () => {

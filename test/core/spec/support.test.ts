@@ -47,6 +47,7 @@ test.each(['gpu-device-plugin', 'longhorn', 'snapshots'])('component %s is refus
 
 test.each([
   ['K3s without CoreDNS', ['distribution: kubeadm', 'distribution: k3s\n    disable: [coredns]'], '"coredns"'],
+  ['an interval of Argo CD', ['engine: flux', 'engine: argocd, interval: 30m'], 'interval in gitops'],
   ['Calico', ['kind: flannel', 'kind: calico'], 'kind "calico"'],
   ['flow metrics', ['kind: flannel', 'kind: cilium, hubble: { metrics: [dns] }'], 'metrics in network.cni.hubble'],
 ] as const)('%s is refused by name', (_name, change, what) => {

@@ -1,12 +1,14 @@
 import type { FileProblem } from '../../problem.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
+import { valueAt } from '../schema-problem.ts'
 import { isInTailnet } from '../../tailnet.ts'
 import { formatSubnet, numbersOf, parseAddress, parseSubnet, rangeOf, subnetOf, within } from '../ipv4.ts'
 
 /** Parts that are fine alone and do not work together. */
 export const combinations: Check = (draft) => [
   ...neighbours(draft),
+  ...argocdInterval(draft),
   ...(draft.assumed.has('kubernetes') ? [] : [...k3s(draft), ...tailnet(draft)]),
 ]
 
@@ -33,6 +35,24 @@ function neighbours(draft: Draft): readonly FileProblem[] {
         `"${direct.value}" needs all machines in one layer-2 network, but ${why}`,
         `Write \`${direct.field}: ${direct.instead}\`.`,
       ],
+    ),
+  ]
+}
+
+/** Argo CD has one interval for all repositories, which its controllers read when they start. */
+function argocdInterval(draft: Draft): readonly FileProblem[] {
+  const path = ['spec', 'gitops', 'interval']
+  if (draft.spec.gitops.engine !== 'argocd' || valueAt(draft.source.value, path) === undefined) return []
+  return [
+    problemAt(
+      draft,
+      path,
+      [
+        'spec.not-yet-supported',
+        'interval in gitops is not yet supported with Argo CD',
+        'Leave it out: Argo CD looks every two to three minutes, and at once at the end of a run.',
+      ],
+      'key',
     ),
   ]
 }
@@ -120,6 +140,19 @@ function tailnet(draft: Draft): readonly FileProblem[] {
       ),
     )
   }
+  const device = kubernetes.tailnet.interface
+  if (network.cni.kind === 'flannel' && (network.cni.interface ?? device) !== device)
+    problems.push(
+      problemAt(
+        draft,
+        ['spec', 'network', 'cni', 'interface'],
+        [
+          'compat.tailnet',
+          `over a tailnet Flannel uses ${device}, not ${network.cni.interface}`,
+          'Leave the interface out, or name it under `tailnet`.',
+        ],
+      ),
+    )
   if (draft.spec.endpoint.keptBy === 'kube-vip')
     problems.push(
       problemAt(

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { DEFAULT_KEY_TYPE, KEY_TYPES } from '../../key-type.ts'
-import { duration, version } from '../notation.ts'
+import { duration, durationSeconds, version } from '../notation.ts'
 
 const common = {
   repository: z
@@ -33,7 +33,12 @@ const common = {
     .refine((path) => !path.split('/').some((part) => part === '..' || part === '.'), 'must not contain `.` or `..`')
     .optional()
     .describe('Folder of your own manifests; `clusters/<name>/apps` when left out.'),
-  interval: duration.default('1m').describe('How often the engine looks for new commits.'),
+  interval: duration
+    .refine((text) => durationSeconds(text) > 0, 'must be at least 1s')
+    .default('1m')
+    .describe(
+      'How often Flux or Fleet looks for new commits. With Argo CD, which does so every two to three minutes, it is refused.',
+    ),
   secrets: z
     .strictObject({
       sops: z
