@@ -1,16 +1,13 @@
 import { type Row, rowOf, rowsOf, table } from './schema-table.ts'
-import { clusterJsonSchema, type JsonSchema, policyJsonSchema } from '../src/core/spec/json-schema.ts'
+import { clusterJsonSchema, type JsonSchema, policyJsonSchema, schemaFiles } from '../src/core/spec/json-schema.ts'
 import { supportOf } from '../src/core/spec/support.ts'
 
 /** The files made from the schemas of `cluster.yaml` and `slipway.policy.yaml`, by path from the root of the repository. */
 export function specPages(): ReadonlyMap<string, string> {
-  const schema = clusterJsonSchema()
-  const policy = policyJsonSchema()
   return new Map([
-    ['schema/cluster.schema.json', `${JSON.stringify(schema, null, 1)}\n`],
-    ['docs/reference/spec.md', reference(schema)],
-    ['schema/policy.schema.json', `${JSON.stringify(policy, null, 1)}\n`],
-    ['docs/reference/policy.md', policyReference(policy)],
+    ...schemaFiles(),
+    ['docs/reference/spec.md', reference(clusterJsonSchema())],
+    ['docs/reference/policy.md', policyReference(policyJsonSchema())],
   ])
 }
 
@@ -36,6 +33,7 @@ function reference(schema: JsonSchema): string {
     '# `cluster.yaml`',
     `<!-- Made by \`npm run docs\` from src/core/spec; edit the descriptions there. -->`,
     'Everything that a cluster file may say. Unknown fields are errors. Fields marked **needed** have no default.',
+    'An editor with yaml-language-server completes and checks them by [the JSON schema](../../schema/cluster.schema.json), which `slipway init` and `slipway schema` write into your repository, where the first line is `# yaml-language-server: $schema=../../schema/cluster.schema.json`.',
     '`a.b` means field `b` of map `a`; `a[]` an entry of a list; `a.<name>` an entry whose name is yours. Where a map has several forms, the field that chooses between them is in brackets: `kubernetes (kubeadm).firewall` exists with `distribution: kubeadm` only.',
     `What this release cannot plan is marked **${NOT_YET}** and refused with \`spec.not-yet-supported\`, never ignored. [Reference setups](../reference-setups.md) say row by row what that means for four real clusters.`,
     '## The file',

@@ -7,6 +7,9 @@ export const clusterFile = (name: string): string => `clusters/${name}/cluster.y
 export const gitopsFolder = (spec: Pick<ClusterSpec, 'name'>): string => `clusters/${spec.name}/gitops`
 /** Policy, read from the default branch only. */
 export const POLICY_FILE = 'slipway.policy.yaml'
+/** For editors: the first line of a cluster file and of the policy names them. */
+export const CLUSTER_SCHEMA_FILE = 'schema/cluster.schema.json'
+export const POLICY_SCHEMA_FILE = 'schema/policy.schema.json'
 
 /** What people call it as well; it is not read, only told of. */
 export const misnamedClusterFile = (name: string): string => `clusters/${name}/cluster.yml`

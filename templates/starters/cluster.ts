@@ -1,3 +1,5 @@
+import { CLUSTER_SCHEMA_FILE } from '../../src/core/layout.ts'
+
 /** What a newcomer is asked before the first file is written; addresses and names of their network. */
 export interface StarterAnswers {
   /** DNS label. */
@@ -30,9 +32,6 @@ export const STARTER: StarterAnswers = {
   firstId: 401,
   engine: 'flux',
 }
-
-/** Where the published schema is found, for editors. */
-const SCHEMA_URL = 'https://slipway.dev/schema/v1alpha1/cluster.schema.json'
 
 /** A `cluster.yaml` that plans as it is: one control plane and two workers. */
 export function starterCluster(answers: StarterAnswers = STARTER): string {
@@ -111,7 +110,7 @@ ${machines.join('')}`,
 type Frame = Pick<HostAnswers, 'name' | 'engine' | 'recovery' | 'distribution'>
 
 function around({ name, engine, recovery, distribution }: Frame, machines: string): string {
-  return `# yaml-language-server: $schema=${SCHEMA_URL}
+  return `# yaml-language-server: $schema=../../${CLUSTER_SCHEMA_FILE}
 apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: ${name} }

@@ -1,6 +1,8 @@
+import { POLICY_SCHEMA_FILE } from '../../src/core/layout.ts'
+
 /** `slipway.policy.yaml` with every rule at its default, to be read and tightened. */
 export function starterPolicy(): string {
-  return `# yaml-language-server: $schema=https://slipway.dev/schema/v1alpha1/policy.schema.json
+  return `# yaml-language-server: $schema=${POLICY_SCHEMA_FILE}
 # Who may do what. Read from the default branch only: protect that branch with reviews.
 apiVersion: slipway.dev/v1alpha1
 kind: Policy

@@ -51,6 +51,27 @@ test('a token that stands where the name of its file belongs is not shown', asyn
   }
 })
 
+test('editors find the schemas that the files name, and a newer release replaces only its own', async () => {
+  using repository = await started()
+  const { folder } = repository
+  const named = (path: string): string => {
+    const [, schema = ''] =
+      /^# yaml-language-server: \$schema=(\S+)\n/.exec(readFileSync(join(folder, path), 'utf8')) ?? []
+    return readFileSync(join(folder, dirname(path), schema), 'utf8')
+  }
+  const written = named(CLUSTER)
+  expect(JSON.parse(written)).toMatchObject({ title: 'Slipway cluster' })
+  expect(JSON.parse(named('slipway.policy.yaml'))).toMatchObject({ title: 'Slipway policy' })
+  change(folder, 'schema/cluster.schema.json', '"lifecycle"', '"older"')
+  expect((await slipway(folder, ['schema', '--json'])).json[0]).toMatchObject({
+    files: [{ changed: true }, { changed: false }],
+  })
+  expect(named(CLUSTER)).toBe(written)
+  writeFileSync(join(folder, 'schema/policy.schema.json'), '{}')
+  expect(await slipway(folder, ['schema'])).toMatchObject({ status: 1, err: expect.stringContaining('cli.schema') })
+  expect(named('slipway.policy.yaml')).toBe('{}')
+})
+
 describe('init', () => {
   test('writes a repository that validates, plans and renders as it is', async () => {
     using repository = temporaryRepository(ORIGIN)
@@ -133,6 +154,8 @@ describe('init', () => {
       'slipway.policy.yaml': 'kept',
       '.sops.yaml': 'kept',
       'runner.example.yaml': 'written',
+      'schema/cluster.schema.json': 'written',
+      'schema/policy.schema.json': 'written',
     })
     for (const [path, text] of Object.entries(mine)) expect(readFileSync(join(folder, path), 'utf8')).toBe(text)
     expect(readdirSync(join(folder, 'clusters/home/apps'))).toEqual(['mine.yaml'])

@@ -43,10 +43,6 @@ describe('the starter cluster', () => {
       machines: [{ vmid: 1200, node: 'px' }, { vmid: 1201 }, { vmid: 1202 }],
     })
   })
-
-  test('tells editors where the schema is', () => {
-    expect(starterCluster().split('\n')[0]).toMatch(/^# yaml-language-server: \$schema=https:\/\/\S+$/)
-  })
 })
 
 describe('.sops.yaml', () => {

@@ -18,6 +18,7 @@ import { runnerEnroll } from './runner-enroll.ts'
 import { runnerList } from './runner-list.ts'
 import { runnerRevoke } from './runner-revoke.ts'
 import { runnerStart } from './runner-start.ts'
+import { schema } from './schema.ts'
 import { secretsCommands } from './secrets.ts'
 import { serve } from './serve.ts'
 import { status } from './status.ts'
@@ -32,6 +33,7 @@ export const commands: readonly AnyCommand[] = [
   validate,
   plan,
   render,
+  schema,
   apply,
   status,
   verify,

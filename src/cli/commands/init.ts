@@ -26,6 +26,7 @@ import {
   parseInterface,
   subnetOf,
 } from '../../core/spec/ipv4.ts'
+import { schemaFiles } from '../../core/spec/json-schema.ts'
 import { parseClusterSpec } from '../../core/spec/parse.ts'
 import { placeOnDisk } from '../../forge/local/working-copy.ts'
 import { newAgeKey } from '../../secrets/age.ts'
@@ -77,7 +78,7 @@ export const init: CommandSpec<InitOptions> = {
   ],
   summary: 'start a repository: a cluster to edit, the policy, what SOPS and Git need to know',
   details:
-    'Writes `clusters/NAME/cluster.yaml`, a first `clusters/NAME/apps/`, `slipway.policy.yaml`, `.sops.yaml`, `runner.example.yaml`, and adds to `.gitignore`. Never overwrites a file: what is there stays as it is. A further cluster gets VM ids and addresses that no other one of the repository has, its rule in `.sops.yaml`, and backups for the same people; what it lacks is said. The host keys of machines that exist are taken from your `known_hosts`, or from the file of `--known-hosts`.',
+    'Writes `clusters/NAME/cluster.yaml`, a first `clusters/NAME/apps/`, `slipway.policy.yaml`, `.sops.yaml`, `runner.example.yaml`, `schema/` for editors, and adds to `.gitignore`. Never overwrites a file: what is there stays as it is. A further cluster gets VM ids and addresses that no other one of the repository has, its rule in `.sops.yaml`, and backups for the same people; what it lacks is said. The host keys of machines that exist are taken from your `known_hosts`, or from the file of `--known-hosts`.',
   output: "{ cluster: string, files: { path: string, outcome: 'written' | 'extended' | 'kept' }[] }",
   exits: { 0: 'done', 1: 'a problem; nothing was written' },
   async run({ options, names, globals, terminal, slipway, say, json }) {
@@ -124,6 +125,7 @@ export const init: CommandSpec<InitOptions> = {
       outcome: sopsBefore === undefined ? 'written' : sops === undefined || sops === sopsBefore ? 'kept' : 'extended',
     })
     put(RUNNER_EXAMPLE, starter.runner)
+    for (const [path, content] of schemaFiles()) put(path, content)
 
     for (const { path, outcome } of files)
       say(`  ${SIGNS[outcome]} ${path}${outcome === 'kept' ? ' (kept as it was)' : ''}\n`)

@@ -1,9 +1,10 @@
 import * as z from 'zod'
+import { CLUSTER_SCHEMA_FILE, POLICY_SCHEMA_FILE } from '../layout.ts'
 import { policyDocument } from '../policy.ts'
 import { clusterDocument } from './cluster-document.ts'
 
-/** Where editors find the schemas once they are published; files in a checkout name a relative path instead. */
-const PUBLISHED = 'https://slipway.dev/schema/v1alpha1'
+/** Names the schemas; nothing is fetched from there. */
+const ID = 'https://slipway.dev/schema/v1alpha1'
 
 /** A JSON schema as far as the generator and the reference read it. */
 export interface JsonSchema {
@@ -35,9 +36,23 @@ export function policyJsonSchema(): JsonSchema {
   return published('policy', 'Slipway policy', policyDocument)
 }
 
+/** Both as files, by their path in a repository. */
+export function schemaFiles(): ReadonlyMap<string, string> {
+  const text = (schema: JsonSchema): string => `${JSON.stringify(schema, null, 1)}\n`
+  return new Map([
+    [CLUSTER_SCHEMA_FILE, text(clusterJsonSchema())],
+    [POLICY_SCHEMA_FILE, text(policyJsonSchema())],
+  ])
+}
+
+/** Whether a text is one of {@link schemaFiles}, of whichever release. */
+export function isSchemaOfOurs(text: string): boolean {
+  return text.includes(`"${ID}/`)
+}
+
 function published(name: string, title: string, document: z.ZodType): JsonSchema {
   const { $schema, ...schema } = z.toJSONSchema(document, { io: 'input', reused: 'inline' })
-  return { $schema, $id: `${PUBLISHED}/${name}.schema.json`, title, ...schema } as JsonSchema
+  return { $schema, $id: `${ID}/${name}.schema.json`, title, ...schema } as JsonSchema
 }
 
 /** The schema at a path of words such as `spec.machines.gpus.sharing`; lists, names and alternatives are passed through. */

@@ -1,0 +1,40 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { Problem } from '../../core/problem.ts'
+import { isSchemaOfOurs, schemaFiles } from '../../core/spec/json-schema.ts'
+import { openFolder, placeOnDisk } from '../../forge/local/working-copy.ts'
+import { workFolder } from '../clusters.ts'
+import type { CommandSpec } from '../command.ts'
+
+export const schema: CommandSpec<unknown> = {
+  name: 'schema',
+  summary: 'write the JSON schemas of this release, by which editors complete and check the files',
+  details:
+    'Writes `schema/cluster.schema.json` and `schema/policy.schema.json`, as `slipway init` does at first; run it after an upgrade. Editors with yaml-language-server find them by the first line of a file: `# yaml-language-server: $schema=../../schema/cluster.schema.json`. Slipway itself never reads them.',
+  output: '{ files: { path: string, changed: boolean }[] }',
+  exits: { 0: 'the files are those of this release', 1: 'a problem; nothing was written' },
+  async run({ globals, terminal, say, json }) {
+    const { root } = await openFolder(workFolder(globals, terminal))
+    const files = [...schemaFiles()].map(([path, text]) => {
+      const target = placeOnDisk(root, path)
+      const before = existsSync(target) ? readFileSync(target, 'utf8') : undefined
+      if (before !== undefined && !isSchemaOfOurs(before))
+        throw new Problem({
+          code: 'cli.schema',
+          what: `${path} is no schema of Slipway, and stays as it is`,
+          where: target,
+          remedy: 'Move it elsewhere, then run this again.',
+          retry: 'never',
+        })
+      return { path, target, text, changed: before !== text }
+    })
+    for (const { path, target, text } of files.filter(({ changed }) => changed)) {
+      mkdirSync(dirname(target), { recursive: true })
+      writeFileSync(target, text)
+      say(`  ~ ${path}\n`)
+    }
+    say('✔ The schemas are those of this release.\n')
+    json({ files: files.map(({ path, changed }) => ({ path, changed })) })
+    return 0
+  },
+}
