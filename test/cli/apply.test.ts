@@ -214,6 +214,15 @@ describe('slipway apply on one’s own machine', () => {
     said.push(status.out)
   })
 
+  test('without the host keys of the forge, they are asked for: no difference is found, and no key is replaced', async () => {
+    for (const command of ['plan', 'status', 'keys rotate home --secrets']) {
+      const { status, out, err } = await slipway(repository.folder, command.split(' '))
+      expect(out + err).toContain('--known-hosts FILE')
+      expect(out).not.toContain('follows main')
+      expect(status).toBe(1)
+    }
+  })
+
   test('the facts of one plan are what another plan can be made from', async () => {
     const { json } = await run(['plan', '--json'])
     const [cluster] = json[0]!['clusters'] as {

@@ -517,6 +517,18 @@ describe('render', () => {
     expect(err).not.toContain('s3cret')
   })
 
+  test('warns of a branch that is followed only because it is the current one', async () => {
+    using repository = await started()
+    const { folder, git } = repository
+    git('symbolic-ref', 'HEAD', 'refs/heads/cluster')
+    for (const command of ['plan', 'render'])
+      expect((await slipway(folder, [command])).err).toContain('is to follow "cluster"')
+    git('commit', '--quiet', '--allow-empty', '--message', 'first')
+    git('update-ref', 'refs/remotes/origin/trunk', 'HEAD')
+    git('symbolic-ref', 'refs/remotes/origin/HEAD', 'refs/remotes/origin/trunk')
+    expect(await slipway(folder, ['render'])).toMatchObject({ status: 0, err: '' })
+  })
+
   test.each(['gh-work', 'github.com-work'])('warns of %s, an alias that only this machine may know', async (alias) => {
     using repository = temporaryRepository(`git@${alias}:ada/homelab.git`)
     const { folder, git } = repository

@@ -13,6 +13,7 @@ import { noOrigin } from '../../forge/local/index.ts'
 import { openWorkspace, readBuildable, takenFromOthers, type Workspace, workspaceAt } from '../clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
 import { awaitDeployKey, deployKeyPage } from '../deploy-key.ts'
+import { followNotes, needHostKeys } from '../followed-address.ts'
 import { limitedPlan } from '../limited-plan.ts'
 import { clusterState } from '../cluster-state.ts'
 import { type Progress, progress } from '../progress.ts'
@@ -59,6 +60,7 @@ export const apply: CommandSpec<ApplyOptions> = {
       return 1
     }
     needRepository(workspace, spec)
+    call.note(followNotes(workspace.copy, [spec]))
     const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
     const { withLan } = await import('../lan-session.ts')
     const { runLocally, runId } = await import('../local-run.ts')
@@ -160,14 +162,7 @@ export const apply: CommandSpec<ApplyOptions> = {
 function needRepository({ copy }: Workspace, spec: ClusterSpec): void {
   // Without it nobody could say whose the machines are.
   if (copy.repository === undefined) throw noOrigin(copy.root, copy)
-  const { repository } = spec.gitops
-  if (repository.knownHosts.length > 0) return
-  throw new Problem({
-    code: 'git.known-hosts',
-    what: `the SSH host keys of ${new URL(repository.sshUrl).host} are not known, and the cluster must not trust whoever answers`,
-    remedy: 'Give them with --known-hosts FILE, from a source that you trust.',
-    retry: 'never',
-  })
+  needHostKeys(spec)
 }
 
 /** The engine reads the default branch of the forge: what is not there yet will not come to the cluster. */

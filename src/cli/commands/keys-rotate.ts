@@ -19,6 +19,7 @@ import { type IdentityRotated, rotateIdentityFromHere } from '../local-identity-
 import { needOwnKeys, rotateFromHere } from '../local-rotation.ts'
 import { findRunnerConfig } from '../runner-file.ts'
 import { INTERRUPTED } from '../terminal.ts'
+import { needHostKeys } from '../followed-address.ts'
 import { lockWriter } from '../writer-lock.ts'
 
 interface RotateOptions {
@@ -99,6 +100,7 @@ async function rotateHere(cluster: string, { options, globals, terminal, say, js
   const signal = terminal.interrupted
   return withLan(config, spec, { fence: lock.fence, repository: LOCAL.id }, async (lan) => {
     needOwnKeys(lan)
+    needHostKeys(spec)
     try {
       if (options.secrets === true) {
         const mirror = gitMirror(

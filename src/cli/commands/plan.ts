@@ -11,6 +11,7 @@ import { openWorkspace, readBuildable, takenFromOthers, type ClusterAt, type Wor
 import type { CommandSpec } from '../command.ts'
 import { asProblem } from '../failure.ts'
 import { type FactsSource, factsSource, readFacts } from '../facts-source.ts'
+import { followNotes, incomparable } from '../followed-address.ts'
 import { findRunnerConfig } from '../runner-file.ts'
 
 interface Planned {
@@ -43,6 +44,8 @@ export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boole
     const config = options.facts === 'none' ? undefined : await findRunnerConfig(workspace.copy.root, globals, terminal)
     const source = factsSource(options.facts, config, terminal)
     if (source.from === 'none' && source.because !== undefined) note(`· ${source.because}\n\n`)
+    const specs = clusters.flatMap(({ spec }) => spec ?? [])
+    note(followNotes(workspace.copy, specs))
     const planned: Planned[] = []
     for (const cluster of clusters) planned.push(await planOne(workspace, cluster, source, config))
     for (const { plan: found, problems, denied } of planned) {
@@ -94,6 +97,8 @@ async function planOne(
   if (spec === undefined) return { cluster, problems, denied: [] }
   try {
     const facts = await readFacts(source, spec)
+    const unknown = incomparable(spec, facts)
+    if (unknown !== undefined) throw unknown
     const taken = source.from === 'none' ? [] : await takenFromOthers(workspace, at, facts)
     if (taken.length > 0) return { cluster, facts, problems: taken, denied: [] }
     const made = planCluster(spec, blueprint(spec), facts)

@@ -11,7 +11,7 @@ import { noOrigin } from '../../forge/local/index.ts'
 import { placeOnDisk } from '../../forge/local/working-copy.ts'
 import { openWorkspace, readClusters, type Workspace } from '../clusters.ts'
 import type { CommandSpec } from '../command.ts'
-import { aliasWarning } from '../followed-address.ts'
+import { followNotes } from '../followed-address.ts'
 
 interface Rendered {
   readonly cluster: string
@@ -47,13 +47,9 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
       return 1
     }
     if (workspace.copy.repository === undefined) throw noOrigin(workspace.copy.root, workspace.copy)
-    for (const { spec } of clusters) {
-      const warning = spec && aliasWarning(spec)
-      if (warning !== undefined) note(`! ${warning.what}\n  → ${warning.remedy}\n`)
-    }
-    const rendered = await Promise.all(
-      clusters.flatMap(({ spec }) => (spec === undefined ? [] : [renderCluster(workspace, spec)])),
-    )
+    const specs = clusters.flatMap(({ spec }) => spec ?? [])
+    note(followNotes(workspace.copy, specs))
+    const rendered = await Promise.all(specs.map((spec) => renderCluster(workspace, spec)))
     const written = options.check !== true && options.stdout !== true
     if (written) for (const one of rendered) write(workspace.copy.root, one)
     const changes = rendered.flatMap((one) => one.changes)

@@ -15,6 +15,7 @@ import { openDatabase } from '../app-database.ts'
 import { openWorkspace, readClusters, type ClusterAt } from '../clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
 import { readFacts } from '../facts-source.ts'
+import { incomparable } from '../followed-address.ts'
 import type { RunnerConfig } from '../../../runner/config.ts'
 import { needRunnerConfig } from '../runner-file.ts'
 import { table } from '../table.ts'
@@ -66,7 +67,8 @@ interface Seen {
 async function look({ cluster, spec, problems }: ClusterAt, config: RunnerConfig): Promise<Seen> {
   if (spec === undefined) return { cluster, problems }
   const facts = await readFacts({ from: 'live', config }, spec)
-  const planned = planCluster(spec, blueprint(spec), facts)
+  const unknown = incomparable(spec, facts)
+  const planned = unknown === undefined ? planCluster(spec, blueprint(spec), facts) : { problems: [unknown.toJSON()] }
   const failure =
     facts.gitops === undefined ? undefined : engineProblem(facts.gitops.engine, facts.gitops.status, cluster)
   const backup = backupState(spec, facts)

@@ -1,7 +1,7 @@
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
 import type { WorkingCopy } from '../../forge/local/working-copy.ts'
-import { aliasWarning } from '../followed-address.ts'
+import { followWarnings, unknownHostKeys } from '../followed-address.ts'
 import type { Finding } from '../../core/finding.ts'
 
 /**
@@ -10,7 +10,20 @@ import type { Finding } from '../../core/finding.ts'
  */
 export function remoteFindings(copy: WorkingCopy, specs: readonly ClusterSpec[]): readonly Finding[] {
   if (copy.repository === undefined) throw noOrigin(copy.root, copy)
-  const warnings = specs.flatMap((spec) => aliasWarning(spec) ?? [])
+  const warnings = [...followWarnings(copy, specs), ...hostKeyWarnings(specs)]
   if (warnings.length > 0) return warnings.map((warning) => ({ about: 'remote', state: 'warning', ...warning }))
   return [{ about: 'remote', state: 'fine', what: copy.repository.sshUrl }]
+}
+
+/** The app asks the forge itself, so whoever leaves the work to it needs none here. */
+function hostKeyWarnings(specs: readonly ClusterSpec[]): readonly Pick<Finding, 'what' | 'remedy'>[] {
+  const [unknown] = specs.flatMap((spec) => unknownHostKeys(spec) ?? [])
+  return unknown === undefined
+    ? []
+    : [
+        {
+          what: unknown.what,
+          remedy: '`apply`, and `plan` and `status` of a cluster that exists, need --known-hosts FILE.',
+        },
+      ]
 }

@@ -23,10 +23,12 @@ export interface WorkingCopy {
   /** What the engine will follow; absent without an origin. */
   readonly repository?: Repository
   readonly branch: string
+  /** Nothing said which branch is the default one, and the current one was taken for it. */
+  readonly branchGuessed?: true
 }
 
 /** Names that Git gives a default branch; asked in this order when the remote has not told. */
-const USUAL_BRANCHES = ['main', 'master'] as const
+const USUAL_BRANCHES: readonly string[] = ['main', 'master']
 
 /**
  * Finds the root of the repository that a folder belongs to, and nothing else: one question to git instead of three.
@@ -47,27 +49,28 @@ export async function openWorkingCopy(folder: string, knownHostsFile?: string): 
     gitLine(folder, 'remote', 'get-url', 'origin'),
   ])
   if (!found.underGit) return { ...found, branch: 'main' }
-  if (url === undefined) return { ...found, branch }
+  if (url === undefined) return { ...found, ...branch }
   const origin = remoteAddress(url)
-  if (origin === undefined) return { ...found, branch, unreadOrigin: withoutCredentials(url) }
+  if (origin === undefined) return { ...found, ...branch, unreadOrigin: withoutCredentials(url) }
   const keys = knownHosts(origin.host, knownHostsFile)
-  return { ...found, branch, origin, repository: { sshUrl: origin.sshUrl, branch, knownHosts: keys } }
+  return { ...found, ...branch, origin, repository: { sshUrl: origin.sshUrl, branch: branch.branch, knownHosts: keys } }
 }
 
-async function defaultBranch(folder: string): Promise<string> {
+async function defaultBranch(folder: string): Promise<Pick<WorkingCopy, 'branch' | 'branchGuessed'>> {
   const usual = USUAL_BRANCHES.flatMap((name) => [`refs/remotes/origin/${name}`, `refs/heads/${name}`])
   const told = 'refs/remotes/origin/HEAD'
   const listed = await git(folder, 'for-each-ref', '--format=%(refname) %(symref)', told, ...usual)
-  if (!listed.ok) return 'main'
+  if (!listed.ok) return { branch: 'main' }
   const there = new Map<string, string>()
   for (const line of listed.output.toString().split('\n')) {
     const [ref = '', target = ''] = line.split(' ')
     there.set(ref, target)
   }
   const found = there.get(told) || usual.find((ref) => there.has(ref))
-  if (found !== undefined) return found.replace(/^refs\/(?:remotes\/origin|heads)\//, '')
+  if (found !== undefined) return { branch: found.replace(/^refs\/(?:remotes\/origin|heads)\//, '') }
   // The branch of a repository without a commit is no ref yet.
-  return (await gitLine(folder, 'symbolic-ref', '--quiet', '--short', 'HEAD')) ?? 'main'
+  const branch = (await gitLine(folder, 'symbolic-ref', '--quiet', '--short', 'HEAD')) ?? 'main'
+  return USUAL_BRANCHES.includes(branch) ? { branch } : { branch, branchGuessed: true }
 }
 
 /** Paths of regular files as they are on disk below a folder. Symbolic links and Git's own files are left out. */
