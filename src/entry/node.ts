@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { serve as listen } from '@hono/node-server'
 import type { App } from '../app/app.ts'
 import { sweep } from '../app/sweep.ts'
+import { Problem } from '../core/problem.ts'
 import { githubForge } from '../forge/github/index.ts'
 import { gitlabForge } from '../forge/gitlab/index.ts'
 import { buildHandler } from '../http/handler.ts'
@@ -117,7 +118,7 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
     })
   } catch (error) {
     await built.close()
-    throw error
+    throw listenProblem(config.listen, error)
   }
   const { port } = server.address() as AddressInfo
   log.info('listening', { host: config.listen.host, port, tls: config.tls !== undefined })
@@ -154,4 +155,18 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
       log.info('stopped')
     },
   }
+}
+
+function listenProblem({ host, port }: AppConfig['listen'], cause: unknown): Problem {
+  const why = cause instanceof Error ? cause.message : String(cause)
+  return new Problem(
+    {
+      code: 'app.listen',
+      what: `the app cannot listen at port ${port} of ${host}: ${why}`,
+      where: 'SLIPWAY_LISTEN',
+      remedy: 'Name an address of this machine and a port that is free, above 1023 for another user than root.',
+      retry: 'never',
+    },
+    { cause },
+  )
 }

@@ -136,6 +136,11 @@ test('the app serves on a real port, survives a forge that is away, and stops', 
     jsonLog((line) => lines.push(line), secretsOf(config)),
   )
   try {
+    const second = serve(
+      { ...config, listen: serving.address },
+      jsonLog(() => undefined, []),
+    )
+    await expect(second).rejects.toMatchObject({ code: 'app.listen', what: expect.stringContaining('EADDRINUSE') })
     const url = `http://127.0.0.1:${serving.address.port}`
     const health = await fetch(`${url}/healthz`)
     expect([health.status, await health.json()]).toMatchObject([200, { ok: true }])
