@@ -101,7 +101,7 @@ export async function readClusters(workspace: Workspace, names: readonly string[
         path !== undefined
           ? `${path} is no cluster of ${root}: each has a file clusters/NAME/cluster.yaml there, and is called NAME`
           : wanted.length === 0
-            ? `there is no clusters/NAME/cluster.yaml in ${root}`
+            ? `there is no clusters/NAME/cluster.yaml in ${root}; only the root of a repository is read`
             : `there is no ${missing.map(clusterFile).join(' or ')} in ${root}`,
       remedy:
         present.length === 0

@@ -26,7 +26,7 @@ const LISTED_RUNS = 50
 export const logs: CommandSpec<LogsOptions> = {
   name: 'logs',
   arguments: '[job]',
-  argumentText: 'id of a run; the newest of this machine when none is given',
+  argumentText: 'id of a run, needed with `--database`; else the newest of this machine when none is given',
   options: [
     ['--list', 'show which runs are kept'],
     ['--database <file>', "read the output that the app kept, on the app's host"],
