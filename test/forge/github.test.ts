@@ -1,3 +1,4 @@
+import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
 import type { ForgeEvent } from '../../src/seams/forge.ts'
 import { FILES, FULL } from '../contracts/forge-places.ts'
@@ -66,4 +67,20 @@ test('GitHub tells of a merge queue by an event of its own and by a push, and bo
   expect(events).toMatchObject({ push: queued, merge_group: queued })
   expect(await forge.mergeQueue?.(repo, 'main')).toEqual([commit])
   expect(await forge.mergeQueue?.(repo, 'mai')).toEqual([])
+})
+
+test('a webhook counts only with the signature of its very bytes', async () => {
+  await using sim = await simGithub({ seed: 1 })
+  const { forge, secret } = await githubWithPull(sim)
+  const received = async (body: Buffer, signed: Buffer | string) => {
+    const signature = `sha256=${createHmac('sha256', secret).update(signed).digest('hex')}`
+    const headers = { 'x-github-delivery': 'one', 'x-github-event': 'ping', 'x-hub-signature-256': signature }
+    return (await forge.receive({ headers, body })).kind
+  }
+  const marked = Buffer.from('\ufeff{}')
+  expect(await received(Buffer.from('{}'), '{}')).toBe('event')
+  expect(await received(marked, marked)).not.toBe('refused')
+  expect(await received(marked, '{}')).toBe('refused')
+  expect(await received(Buffer.from([0x22, 0xff, 0x22]), '"\ufffd"')).toBe('refused')
+  expect(await received(Buffer.alloc(0), '{}')).toBe('refused')
 })

@@ -31,13 +31,22 @@ export function githubWebhooks(client: GithubClient): ForgeWebhooks {
       const signature = headers['x-hub-signature-256'] ?? ''
       if (!/^[\w-]{1,100}$/.test(delivery) || !/^sha256=[0-9a-f]{64}$/.test(signature))
         return { kind: 'refused', why: 'the delivery id or the signature is missing' }
-      // Bytes that are not UTF-8 come out changed, and then the signature does not match either.
-      const text = new TextDecoder().decode(body)
+      const text = exactText(body)
+      if (text === undefined || text === '') return { kind: 'refused', why: 'the body is empty, or not UTF-8' }
       const verdicts = await Promise.all(verifiers.map((verifier) => verifier.verify(text, signature)))
       if (!verdicts.includes(true)) return { kind: 'refused', why: 'the signature does not match' }
       const event = eventOf(headers['x-github-event'] ?? '', delivery, text)
       return event === undefined ? { kind: 'ignored', delivery } : { kind: 'event', event }
     },
+  }
+}
+
+/** The verifier takes text: one that gives these very bytes again, or none. */
+function exactText(body: Uint8Array): string | undefined {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(body)
+  } catch {
+    return undefined
   }
 }
 
