@@ -84,3 +84,35 @@ test('a webhook counts only with the signature of its very bytes', async () => {
   expect(await received(Buffer.from([0x22, 0xff, 0x22]), '"\ufffd"')).toBe('refused')
   expect(await received(Buffer.alloc(0), '{}')).toBe('refused')
 })
+
+test.each([
+  ['the same', 'w', 60],
+  ['other', 'v', 2],
+])(
+  'a check that broke off between its annotations has each once when it is written with %s ones',
+  async (_, word, count) => {
+    await using sim = await simGithub({ seed: 1 })
+    const { forge, repo, number, passed } = await githubWithPull(sim)
+    const failed = (what: string, length: number) => ({
+      ...passed,
+      state: 'failure' as const,
+      annotations: Array.from({ length }, (_, i) => ({
+        file: 'a',
+        line: i + 1,
+        column: 1,
+        code: 'x',
+        what,
+        where: 'a',
+        retry: 'never' as const,
+      })),
+    })
+    await forge.upsertCheck(repo, number, { ...passed, state: 'pending' })
+    await sim.setFaults({ serverError: { calls: [2], match: 'PATCH' } })
+    await expect(forge.upsertCheck(repo, number, failed('w', 60))).rejects.toThrow('updating a check')
+    await forge.upsertCheck(repo, number, failed(word, count))
+    const shown = await sim.annotations(FULL, passed.commit)
+    expect(shown.map(({ line, message }) => `${message}${line}`)).toEqual(
+      Array.from({ length: count }, (_, i) => `${word}${i + 1}`),
+    )
+  },
+)

@@ -20,6 +20,13 @@ const DEPLOYMENT_STATES: Readonly<
   Record<DeploymentState, 'queued' | 'in_progress' | 'success' | 'failure' | 'inactive'>
 > = { queued: 'queued', 'in-progress': 'in_progress', success: 'success', failure: 'failure', inactive: 'inactive' }
 
+interface CheckRun {
+  readonly id: number
+  readonly external_id: string | null
+  readonly status: string
+  readonly output: { readonly annotations_count: number }
+}
+
 export function githubPublisher(client: GithubClient): ForgePublisher {
   const reader = githubReader(client)
   /** Where a comment was last seen: a hint that saves listing them; verified before it is used. */
@@ -112,9 +119,8 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         external_id: id,
         ...(check.detailsUrl === undefined ? {} : { details_url: check.detailsUrl }),
       }
-      const latest = async (): Promise<
-        { readonly id: number; readonly external_id: string | null; readonly status: string } | undefined
-      > => {
+      const begun = `${id}/begun`
+      const latest = async (): Promise<CheckRun | undefined> => {
         const { data } = await named(repo, 'listing checks', ({ octokit, owner, repo: name }) =>
           octokit.rest.checks.listForRef({
             owner,
@@ -131,44 +137,46 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
       }
       const current = await reading(latest)
       if (current?.external_id === id) return
-      // An unfinished run is moved on; a finished one is followed by another, because annotations only ever add up.
-      const target =
-        current !== undefined && current.status !== 'completed'
-          ? current.id
-          : (
-              await ensured(
-                async () => {
-                  const now = await reading(latest)
-                  return now?.external_id === `${id}/begun` ? now : undefined
-                },
-                async () => {
-                  const { data } = await named(repo, 'creating a check', ({ octokit, owner, repo: name }) =>
-                    octokit.rest.checks.create({
-                      owner,
-                      repo: name,
-                      name: check.name,
-                      head_sha: check.commit,
-                      status: 'in_progress',
-                      external_id: `${id}/begun`,
-                      output: { title: output.title, summary: output.summary },
-                    }),
-                  )
-                  return { id: data.id, external_id: data.external_id, status: data.status }
-                },
+      // Annotations only ever add up: a run is moved on while it is unfinished and has none but these, else followed by another.
+      const goesOn = (run: CheckRun | undefined): run is CheckRun =>
+        run !== undefined &&
+        run.status !== 'completed' &&
+        (run.external_id === begun || run.output.annotations_count === 0)
+      const target = goesOn(current)
+        ? current
+        : await ensured(
+            async () => {
+              const now = await reading(latest)
+              return now?.external_id === begun ? now : undefined
+            },
+            async (): Promise<CheckRun> => {
+              const { data } = await named(repo, 'creating a check', ({ octokit, owner, repo: name }) =>
+                octokit.rest.checks.create({
+                  owner,
+                  repo: name,
+                  name: check.name,
+                  head_sha: check.commit,
+                  status: 'in_progress',
+                  external_id: begun,
+                  output: { title: output.title, summary: output.summary },
+                }),
               )
-            ).id
-      const batches = Math.max(1, Math.ceil(annotations.length / ANNOTATIONS_PER_REQUEST))
+              return data
+            },
+          )
+      const unsent = annotations.slice(target.output.annotations_count)
+      const batches = Math.max(1, Math.ceil(unsent.length / ANNOTATIONS_PER_REQUEST))
       for (let i = 0; i < batches; i++) {
         const last = i === batches - 1
         await named(repo, 'updating a check', ({ octokit, owner, repo: name }) =>
           octokit.rest.checks.update({
             owner,
             repo: name,
-            check_run_id: target,
-            ...(last ? fields : {}),
+            check_run_id: target.id,
+            ...(last ? fields : { external_id: begun }),
             output: {
               ...output,
-              annotations: annotations.slice(i * ANNOTATIONS_PER_REQUEST, (i + 1) * ANNOTATIONS_PER_REQUEST),
+              annotations: unsent.slice(i * ANNOTATIONS_PER_REQUEST, (i + 1) * ANNOTATIONS_PER_REQUEST),
             },
           }),
         )
