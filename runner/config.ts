@@ -90,8 +90,14 @@ const Allow = z
       .describe(
         'Ids of templates that machines may be made from: who writes a spec can log in and read what is on them',
       ),
-    nodes: z.array(z.string()).default([]).describe('Proxmox nodes'),
-    storages: z.array(z.string()).default([]).describe('Proxmox storages, for disks and for images'),
+    nodes: z
+      .array(z.string())
+      .default([])
+      .describe('Proxmox nodes on which VMs may be made, started, changed and destroyed'),
+    storages: z
+      .array(z.string())
+      .default([])
+      .describe('Proxmox storages that may get images, and on which disks may be made, enlarged and destroyed'),
     bridges: z.array(z.string()).default([]).describe('Network bridges of machines'),
     vlans: z
       .array(z.int().min(1).max(4094))

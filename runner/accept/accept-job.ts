@@ -153,7 +153,7 @@ export async function acceptJob(
       'See that app and runner run the same version, then comment `/slipway plan`.',
     )
   // The refusals of the plan are the more telling ones.
-  const refusals = policyProblems(planned.plan, offer.fullName, config)
+  const refusals = policyProblems(planned.plan, facts, offer.fullName, config)
   const denied =
     refusals.length > 0 ? refusals : [...siteProblems(spec, offer.fullName, config), ...backupProblems(spec, config)]
   if (denied.length > 0)

@@ -28,7 +28,7 @@ export function planForNow(
     return { refusal: plannedSilent(spec.name) }
   if (moved !== undefined) return { refusal: new Problem(moved) }
   if (fresh.plan === undefined) return { plan, notes: [] }
-  const [denied] = policyProblems(fresh.plan, undefined, config)
+  const [denied] = policyProblems(fresh.plan, seen, undefined, config)
   if (denied !== undefined) return { refusal: denied }
   return { plan: stillNeeded(plan, fresh.plan), notes: fresh.plan.notes ?? [] }
 }

@@ -1,3 +1,4 @@
+import type { DiskFacts, Facts, VmFacts } from '../../src/core/facts.ts'
 import type { Plan } from '../../src/core/plan.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
@@ -9,13 +10,19 @@ const DESTROYS: readonly StepKind[] = ['destroy-vm', 'reset-host']
 
 /**
  * Holds a plan against `runner.yaml`. Deny by default: what a list does not name is refused.
+ * @param facts - What the plan was made from: they say where the VMs and disks are that exist.
  * @returns every refusal, so that the file is edited once; empty when the plan may run.
  */
-export function policyProblems(plan: Plan, repository: string | undefined, config: RunnerConfig): readonly Problem[] {
+export function policyProblems(
+  plan: Plan,
+  facts: Facts,
+  repository: string | undefined,
+  config: RunnerConfig,
+): readonly Problem[] {
   const refusals = [...clusterRefusals(plan.cluster, repository, config)]
   const { allow } = config
   for (const planned of plan.steps)
-    refusals.push(...stepRefusals(planned, config).map((why) => `${planned.id}: ${why}`))
+    refusals.push(...stepRefusals(planned, facts, config).map((why) => `${planned.id}: ${why}`))
   const destroyed = plan.steps.filter(({ step }) => DESTROYS.includes(step.kind)).length
   if (destroyed > allow.destroys)
     refusals.push(`it destroys ${destroyed} machines, \`allow.destroys\` is ${allow.destroys}`)
@@ -58,7 +65,11 @@ function denied(what: string, { file }: RunnerConfig): Problem {
   })
 }
 
-function stepRefusals({ step, impact }: PlannedStep, { allow, connections }: RunnerConfig): readonly string[] {
+function stepRefusals(
+  { step, impact }: PlannedStep,
+  facts: Facts,
+  { allow, connections }: RunnerConfig,
+): readonly string[] {
   const refusals: string[] = []
   if (allow.steps !== 'all' && !allow.steps.includes(step.kind))
     refusals.push(`steps of kind ${step.kind} are not in \`allow.steps\``)
@@ -77,7 +88,9 @@ function stepRefusals({ step, impact }: PlannedStep, { allow, connections }: Run
   if ('node' in step && (step.kind === 'create-vm' || step.kind === 'fetch-image'))
     need(step.node, allow.nodes, 'nodes')
   if (step.kind === 'fetch-image') need(step.storage, allow.storages, 'storages')
-  if (step.kind === 'attach-disks') for (const { storage } of step.disks) need(storage, allow.storages, 'storages')
+  const vm = existingVm(step, facts)
+  need(vm?.node, allow.nodes, 'nodes')
+  for (const storage of changedStorages(step, vm?.disks ?? [])) need(storage, allow.storages, 'storages')
   if (step.kind === 'create-vm') {
     need(step.storage, allow.storages, 'storages')
     if (step.source.kind === 'image') need(step.source.storage, allow.storages, 'storages')
@@ -92,7 +105,32 @@ function stepRefusals({ step, impact }: PlannedStep, { allow, connections }: Run
   }
   const address = addressOf(step)
   if (address !== undefined && !allowedHost(address, allow.hosts)) refusals.push(`${address} is not in \`allow.hosts\``)
-  return refusals
+  return [...new Set(refusals)]
+}
+
+/** The VM that a step changes, where it was seen: somebody may have moved it since it was made. */
+function existingVm(step: Step, { machines, strays }: Facts): Pick<VmFacts, 'node' | 'disks'> | undefined {
+  if (!('vmid' in step && 'machine' in step)) return undefined
+  const stray = strays.find(({ connection, vmid }) => connection === step.connection && vmid === step.vmid)
+  const vm = Object.hasOwn(machines, step.machine) ? machines[step.machine]?.vm : undefined
+  return stray ?? (vm?.vmid === step.vmid ? vm : undefined)
+}
+
+/** Storages on which a step adds, enlarges or deletes disks of a VM that has these. */
+function changedStorages(step: Step, disks: readonly DiskFacts[]): readonly string[] {
+  // A device of the node that is handed through by its path lies on none.
+  const storageOf = ({ volume }: DiskFacts): string | readonly [] => /^([^/:]+):/.exec(volume)?.[1] ?? []
+  if (step.kind === 'destroy-vm') return disks.flatMap(storageOf)
+  if (step.kind === 'resize-vm')
+    return disks
+      .slice(0, 1)
+      .filter(({ sizeGiB }) => sizeGiB < step.diskGiB)
+      .flatMap(storageOf)
+  if (step.kind !== 'attach-disks') return []
+  return step.disks.flatMap(({ purpose, storage }) => {
+    const present = disks.find((disk) => disk.purpose === purpose)
+    return present === undefined ? storage : storageOf(present)
+  })
 }
 
 function addressOf(step: Step): string | undefined {

@@ -90,7 +90,7 @@ describe('init', () => {
     expect(runner.allow.vmids).toEqual(['900-902'])
     const { json } = await slipway(folder, ['plan', '--json'])
     const [made] = json[0]!['clusters'] as { readonly plan: Plan }[]
-    expect(policyProblems(made!.plan, undefined, runner)).toEqual([])
+    expect(policyProblems(made!.plan, noFacts(made!.plan.cluster), undefined, runner)).toEqual([])
   })
 
   test('starts from machines that exist, with the host keys that their owner has accepted', async () => {
@@ -112,7 +112,7 @@ describe('init', () => {
     const { json } = await slipway(folder, ['plan', '--json'])
     const [made] = json[0]!['clusters'] as { readonly plan: Plan }[]
     expect(made!.plan.steps.map(({ id }) => id)).toContain('init-k3s/cp-1')
-    expect(policyProblems(made!.plan, undefined, runner)).toEqual([])
+    expect(policyProblems(made!.plan, noFacts(made!.plan.cluster), undefined, runner)).toEqual([])
   })
 
   test('takes the gateway of the network that its first address is in', async () => {

@@ -100,7 +100,7 @@ export const apply: CommandSpec<ApplyOptions> = {
         return status
       }
       if (plan.steps.length === 0) return end('nothing-to-do', 0)
-      const denied = [...policyProblems(plan, undefined, config), ...backupProblems(spec, config)]
+      const denied = [...policyProblems(plan, seen, undefined, config), ...backupProblems(spec, config)]
       if (denied.length > 0) {
         say(`\n${terminalProblems(denied.map((problem) => problem.toJSON()))}`)
         json({ problems: denied })

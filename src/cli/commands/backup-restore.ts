@@ -96,7 +96,7 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
       if (!over) needNobody(spec, seen, init.target.machine, await restoreState(lan, init, contents))
       const former = await formerPlanes(lan, contents, init.target.machine, config)
       needNoFormer(spec, former.holding)
-      const denied = policyProblems(whole, undefined, config)
+      const denied = policyProblems(whole, seen, undefined, config)
       if (denied.length > 0) {
         say(terminalProblems(denied.map((problem) => problem.toJSON())))
         json({ problems: denied })

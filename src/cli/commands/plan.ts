@@ -105,7 +105,7 @@ async function planOne(
     const denied =
       config === undefined || made.plan === undefined
         ? []
-        : [...policyProblems(made.plan, undefined, config), ...backupProblems(spec, config)]
+        : [...policyProblems(made.plan, facts, undefined, config), ...backupProblems(spec, config)]
     return {
       cluster,
       facts,

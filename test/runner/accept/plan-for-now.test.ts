@@ -38,7 +38,7 @@ const tainted = homeSpec({
 test('a plan that was made as if there were no cluster yet does not get past the policy of its runner', () => {
   const plan = planOf(tainted)
   const job = { plan, spec: tainted, blueprint: blueprint(tainted), facts: noFacts('home') }
-  expect(policyProblems(plan, 'jane/homelab', config('live'))).toEqual([])
+  expect(policyProblems(plan, noFacts('home'), 'jane/homelab', config('live'))).toEqual([])
   expect(planForNow(job, noFacts('home'), config('live'))).toMatchObject({ plan })
   expect(planForNow(job, living, config('live'))).toMatchObject({
     refusal: { code: 'runner.denied', what: expect.stringContaining('label-node/w-1: its impact is drain') },

@@ -1,11 +1,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, describe, expect, test } from 'vitest'
 import { backupProblems } from '../../../runner/accept/backup-policy.ts'
 import { policyProblems, siteProblems } from '../../../runner/accept/policy.ts'
 import { readRunnerConfig } from '../../../runner/config.ts'
-import { noFacts } from '../../../src/core/facts.ts'
+import { type Facts, noFacts, type VmFacts } from '../../../src/core/facts.ts'
+import type { ClusterSpec, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, k3sOf, planOf } from '../../core/plan-spec.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-policy-'))
@@ -33,7 +34,7 @@ test('a machine joins a tailnet only by a connection of that kind', () => {
   const denied = (connection: string) => {
     const file = join(folder, 'runner.yaml')
     writeFileSync(file, `${GIVEN}connections: { lab: ${connection} }\n`, { mode: 0o600 })
-    return policyProblems(plan, 'jane/homelab', readRunnerConfig(file)).filter(
+    return policyProblems(plan, noFacts('home'), 'jane/homelab', readRunnerConfig(file)).filter(
       ({ what }) => what.includes('join-tailnet/') && what.includes('connection'),
     )
   }
@@ -48,7 +49,9 @@ test('a machine is made only from a template that is allowed', () => {
   const denied = (templates: string) => {
     const file = join(folder, 'runner.yaml')
     writeFileSync(file, GIVEN.replace('{ hosts', `{ templates: ${templates}, hosts`), { mode: 0o600 })
-    return policyProblems(plan, 'jane/homelab', readRunnerConfig(file)).filter(({ what }) => what.includes('template'))
+    return policyProblems(plan, noFacts('home'), 'jane/homelab', readRunnerConfig(file)).filter(({ what }) =>
+      what.includes('template'),
+    )
   }
   expect(denied('[]')[0]?.what).toContain('create-vm/cp-1: template 9000 is not in `allow.templates`')
   expect(denied('[9000-9009]')).toEqual([])
@@ -60,7 +63,9 @@ test('a machine gets into another network of its bridge only where that is allow
   const denied = (vlans: string) => {
     const file = join(folder, 'runner.yaml')
     writeFileSync(file, GIVEN.replace('{ hosts', `{ vlans: ${vlans}, hosts`), { mode: 0o600 })
-    return policyProblems(plan, 'jane/homelab', readRunnerConfig(file)).filter(({ what }) => what.includes('VLAN'))
+    return policyProblems(plan, noFacts('home'), 'jane/homelab', readRunnerConfig(file)).filter(({ what }) =>
+      what.includes('VLAN'),
+    )
   }
   expect(denied('[30]')[0]?.what).toContain('create-vm/cp-1: VLAN 99 is not in `allow.vlans`')
   expect(denied('[30, 99]')).toEqual([])
@@ -75,7 +80,7 @@ test('a K3s cluster whose certificates end soon is told the kind of step that ru
     const aged = { ...made.machines['cp-1']!.host!, certificatesUntil: until }
     const machines = { ...made.machines, 'cp-1': { ...made.machines['cp-1'], host: aged } }
     const seen = { ...made, takenAt: '2026-11-21T12:00:00.000Z', machines }
-    return policyProblems(planOf(spec, seen), 'jane/homelab', readRunnerConfig(file)).map(({ what }) => what)
+    return policyProblems(planOf(spec, seen), seen, 'jane/homelab', readRunnerConfig(file)).map(({ what }) => what)
   }
   const before = '[init-k3s, join-k3s, await-cluster]'
   expect(denied(before, '2026-12-23')).toEqual([])
@@ -83,6 +88,58 @@ test('a K3s cluster whose certificates end soon is told the kind of step that ru
     expect.stringContaining('renew-certificates/cp-1: steps of kind renew-certificates are not in `allow.steps`'),
   ])
   expect(denied('[renew-certificates, await-cluster]', '2026-12-22')).toEqual([])
+})
+
+describe('nodes and storages', () => {
+  const spec = homeSpec()
+  const made = applied(planOf(spec), noFacts('home'))
+  const changed = (change: Partial<VirtualMachine>): ClusterSpec => ({
+    ...spec,
+    machines: spec.machines.map((one) => (one.name === 'w-1' && one.kind === 'vm' ? { ...one, ...change } : one)),
+  })
+  const scratch = (sizeGiB: number) => changed({ extraDisks: [{ purpose: 'scratch', storage: 'nvme', sizeGiB }] })
+  /** The cluster after somebody has changed the VM of w-1. */
+  const seen = (change: Partial<VmFacts>): Facts => {
+    const before = made.machines['w-1']!
+    return { ...made, machines: { ...made.machines, 'w-1': { ...before, vm: { ...before.vm!, ...change } } } }
+  }
+  const denied = (wanted: ClusterSpec, facts: Facts, allow: string): readonly string[] => {
+    const file = join(folder, 'runner.yaml')
+    writeFileSync(file, `allow: { ${allow} }\n`, { mode: 0o600 })
+    return policyProblems(planOf(wanted, facts), facts, undefined, readRunnerConfig(file)).flatMap(
+      ({ what }) => /([\w-]+)\/\S+ (\S+) is not in `allow.(?:nodes|storages)`/.exec(what)?.slice(1).join(' ') ?? [],
+    )
+  }
+  const { storage } = spec.providers['pve']!
+  const HERE = `nodes: [pve1, pve2], storages: [local, ${storage}, nvme]`
+  const tank = { volume: 'tank:vm-411-disk-0', sizeGiB: 60 }
+
+  test('of new machines and their image are those of the file', () => {
+    expect(denied(spec, noFacts('home'), HERE)).toEqual([])
+    expect(denied(scratch(10), noFacts('home'), '')).toEqual(
+      expect.arrayContaining([
+        'fetch-image pve1',
+        'fetch-image local',
+        'create-vm pve1',
+        'create-vm local',
+        `create-vm ${storage}`,
+        'attach-disks nvme',
+      ]),
+    )
+  })
+
+  test('of a VM that exists are those where it is, whatever the file says', () => {
+    const moved = seen({ node: 'pve9', disks: [tank, { volume: '/dev/disk/by-id/usb-0:0', sizeGiB: 900 }] })
+    const without = { ...spec, machines: spec.machines.filter(({ name }) => name !== 'w-1') }
+    for (const wanted of [changed({ diskGiB: 4000 }), scratch(10), without])
+      expect(denied(wanted, made, HERE)).toEqual([])
+    expect(denied(changed({ diskGiB: 4000 }), moved, HERE)).toEqual(['resize-vm pve9', 'resize-vm tank'])
+    expect(denied(changed({ diskGiB: 60, cores: 16 }), moved, HERE)).toEqual(['resize-vm pve9'])
+    expect(denied(without, moved, HERE)).toEqual(['destroy-vm pve9', 'destroy-vm tank'])
+    expect(denied(spec, seen({ node: 'pve9', running: false }), HERE)).toEqual(['start-vm pve9'])
+    const disks = [...made.machines['w-1']!.vm!.disks, { ...tank, purpose: 'scratch' }]
+    expect(denied(scratch(100), seen({ disks }), HERE)).toEqual(['attach-disks tank'])
+  })
 })
 
 const MINE = 'age1mine'
