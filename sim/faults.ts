@@ -2,11 +2,13 @@ import type { Random } from './random.ts'
 
 /**
  * When a named fault strikes: with a probability per call, or at exactly these calls (1 is the first call that could
- * suffer it). `match` narrows it to requests or commands whose text contains the string.
+ * suffer it), or `when` a function says so, which is asked at each call.
+ * `match` narrows it to requests or commands whose text contains the string.
  */
 export interface FaultRule {
   readonly probability?: number
   readonly calls?: readonly number[]
+  readonly when?: (call: string) => boolean
   readonly match?: string
 }
 
@@ -33,6 +35,7 @@ export class FaultPlan<Name extends string> {
     if (rule === undefined || (rule.match !== undefined && !call.includes(rule.match))) return false
     const count = (this.#counts.get(name) ?? 0) + 1
     this.#counts.set(name, count)
+    if (rule.when?.(call) === true) return true
     return rule.calls?.includes(count) === true || this.#random() < (rule.probability ?? 0)
   }
 }

@@ -18,3 +18,12 @@ export function told<T>(sites: readonly T[], few: number): readonly T[] {
 export function swept<T>(places: readonly T[], first: number): readonly T[] {
   return SWEEP ? places : places.slice(0, first)
 }
+
+/**
+ * Places at which a run is cut off: all of them where a sweep is asked to be whole, otherwise the one whose turn it is. Turns
+ * begin in the middle, where there is something behind and something ahead.
+ */
+export function sampled<T>(places: readonly T[]): readonly T[] {
+  if (places.length === 0) throw new Error('a sweep has found no places')
+  return SWEEP ? places : [places[(TURN + Math.floor(places.length / 2)) % places.length]!]
+}

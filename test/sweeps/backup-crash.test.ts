@@ -9,10 +9,13 @@ import { takeBackup } from '../../runner/backup/take-backup.ts'
 import type { Step } from '../../src/core/step.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { CP_1, bareSite, only, type Site } from '../runner/actions/bare-site.ts'
+import { trail } from './places.ts'
 
 const DATA = { apiVersion: 'v1', kind: 'ConfigMap', namespace: 'default', name: 'photos' } as const
 /** Real time in which a simulated machine gets from one point of a restore to the next; a failure of the test, not a wait. */
 const PATIENCE_MS = 120_000
+/** Scripts and transfers of one backup, and of one restore. Each test holds them against one that nothing disturbs. */
+const CALLS = [1, 2, 3]
 
 describe('backups and restores that are cut off', () => {
   let site: Site
@@ -61,16 +64,24 @@ describe('backups and restores that are cut off', () => {
     openBackup(fileStream(site.lan.backups.path(one)), [identity], async (_contents, snapshot) => {
       for await (const _part of snapshot);
     })
+  /** Does it undisturbed, and sees that no call of it is left out here. */
+  const clean = async <T>(work: () => Promise<T>): Promise<T> => {
+    const { scripts, places } = trail()
+    site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
+    const result = await work()
+    site.world.setFaults({ hosts: {} })
+    expect(places).toHaveLength(CALLS.length)
+    return result
+  }
   const leftOnNode = () => site.world.hosts.host('cp-1').disk.names('/var/lib/etcd')
 
-  /** Scripts and transfers of one backup: the snapshot, its way here, its removal. */
+  /** The snapshot, its way here, its removal. */
   describe.each(['connectionResetBefore', 'connectionResetAfter'] as const)('a backup with %s', (fault) => {
-    test.each([1, 2, 3])('of call %i leaves the older ones whole, and the next one is taken', async (call) => {
+    test.each(CALLS)('of call %i leaves the older ones whole, and the next one is taken', async (call) => {
       const before = site.lan.backups.list()
       site.world.setFaults({ hosts: { [fault]: { calls: [call] } } })
       await backUp('cut off').catch(() => undefined)
-      site.world.setFaults({ hosts: {} })
-      const after = await backUp('after that')
+      const after = await clean(() => backUp('after that'))
       const list = site.lan.backups.list()
       expect(list[0]).toEqual(after)
       expect(list).toEqual(expect.arrayContaining([...before]))
@@ -100,12 +111,11 @@ describe('backups and restores that are cut off', () => {
 
   /** The snapshot's way there, its taking of its place, the restore itself. */
   describe.each(['connectionResetBefore', 'connectionResetAfter'] as const)('a restore with %s', (fault) => {
-    test.each([1, 2, 3])('of call %i is finished by the next one', async (call) => {
+    test.each(CALLS)('of call %i is finished by the next one', async (call) => {
       await lost()
       site.world.setFaults({ hosts: { [fault]: { calls: [call] } } })
       await expect(restore()).rejects.toMatchObject({ retry: 'now' })
-      site.world.setFaults({ hosts: {} })
-      await restore()
+      await clean(restore)
       await isBack()
     })
   })

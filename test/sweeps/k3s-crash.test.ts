@@ -1,64 +1,68 @@
 import { describe, expect, test } from 'vitest'
-import { seeded } from '../../sim/random.ts'
+import { sampled } from '../breadth.ts'
 import { bareSite, withoutRepository } from '../runner/actions/bare-site.ts'
-import { sweepSite, WHOLE } from './sweep-site.ts'
+import { Crash, trail } from './places.ts'
+import { cleanRun, sweepSite, WHOLE } from './sweep-site.ts'
 
-/** `SLIPWAY_SWEEP=all` tries every place; otherwise a sample, the same each time. */
-const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
-/** Places tried of each kind in a sample; each is a cluster made anew, which takes many seconds. */
-const SAMPLE = 1
-/** Places of a whole run, as a clean one counts them: entries of the journal, and scripts whose answer may be lost. */
-const PLACES = { journal: 32, ssh: 16, upgrade: 13, tailnet: 47 }
 const SERVERS = ['cp-1', 'cp-2', 'cp-3']
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'
 
-const random = seeded(22)
-const places = (count: number): readonly number[] => {
-  const all = Array.from({ length: count }, (_, index) => index + 1)
-  if (ALL) return all
-  return Array.from({ length: SAMPLE }, () => all.splice(Math.floor(random() * all.length), 1)[0]!).toSorted(
-    (a, b) => a - b,
-  )
+async function onTailnet() {
+  const site = await bareSite({
+    kubernetes: '{ distribution: k3s, version: 1.36, tailnet: { connection: home-tailnet } }',
+    cni: '{ kind: flannel }',
+    tailscale: true,
+    machines: SERVERS.map((name, n) => ({ name, address: `10.4.0.1${n}`, role: 'control-plane' })),
+  })
+  site.useTailnetKey(site.world.hosts.tailnet.newKey())
+  return site
 }
 
-class Crash extends Error {}
+async function placesOfLife() {
+  await using site = await sweepSite({ distribution: 'k3s', version: OLD })
+  const making = await cleanRun(site)
+  site.want(NEW)
+  return { making, upgrade: await cleanRun(site) }
+}
 
-const cutAt = (at: number) => ({
-  onEntry: (n: number, _entry: unknown, stop: () => void) => {
-    if (n < at) return
-    stop()
-    throw new Crash('power loss')
-  },
-})
+async function placesOnTailnet() {
+  await using site = await onTailnet()
+  const { scripts, places } = trail()
+  site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
+  const { outcome } = await site.run(site.firstPlan(), withoutRepository)
+  if (outcome.outcome !== 'succeeded') throw new Error(`a clean run has failed: ${JSON.stringify(outcome)}`)
+  return places
+}
+
+const { making, upgrade } = await placesOfLife()
+const tailnet = await placesOnTailnet()
 
 describe('K3s, made by a runner that is cut off', () => {
-  test.each(places(PLACES.journal))('before entry %i of its journal: the next start finishes', async (at) => {
+  test.each(sampled(making.journal))('before its journal has %s: the next start finishes', async (...place) => {
     await using site = await sweepSite({ distribution: 'k3s' })
-    await expect(site.run(cutAt(at))).rejects.toThrow(Crash)
+    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
     expect(await site.state()).toEqual(WHOLE)
   })
 
-  test.each(places(PLACES.ssh))('when the answer to script %i over SSH is lost after its effect', async (at) => {
+  test.each(sampled(making.ssh))('when the answer to %s, time %i, is lost after its effect', async (...place) => {
     await using site = await sweepSite({ distribution: 'k3s' })
-    site.setFaults({ hosts: { connectionResetAfter: { calls: [at] } } })
+    const { scripts, missed } = trail(place)
+    site.setFaults({ hosts: { connectionResetAfter: scripts } })
     await site.finish()
+    expect(missed()).toBe(false)
     expect(await site.state()).toEqual(WHOLE)
   })
 })
 
 describe('three servers that join a tailnet', () => {
-  test.each(places(PLACES.tailnet))('when the answer to script %i is lost after its effect', async (at) => {
-    await using site = await bareSite({
-      kubernetes: '{ distribution: k3s, version: 1.36, tailnet: { connection: home-tailnet } }',
-      cni: '{ kind: flannel }',
-      tailscale: true,
-      machines: SERVERS.map((name, n) => ({ name, address: `10.4.0.1${n}`, role: 'control-plane' })),
-    })
-    site.useTailnetKey(site.world.hosts.tailnet.newKey())
-    site.world.setFaults({ hosts: { connectionResetAfter: { calls: [at] } } })
+  test.each(sampled(tailnet))('when the answer to %s, time %i, is lost after its effect', async (...place) => {
+    await using site = await onTailnet()
+    const { scripts, missed } = trail(place)
+    site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
     await site.run(site.firstPlan(), withoutRepository)
+    expect(missed()).toBe(false)
     site.world.setFaults({ hosts: {} })
     const { plan } = await site.changed((text) => text).plan()
     const then = await site.run(plan!, withoutRepository)
@@ -75,13 +79,13 @@ describe('three servers that join a tailnet', () => {
   })
 })
 
-test.each(places(PLACES.upgrade))(
-  'an upgrade of K3s, cut off before entry %i, is finished by the next start',
-  async (at) => {
+test.each(sampled(upgrade.journal))(
+  'an upgrade of K3s, cut off before its journal has %s, is finished by the next start',
+  async (...place) => {
     await using site = await sweepSite({ distribution: 'k3s', version: OLD })
     await site.finish()
     site.want(NEW)
-    await expect(site.run(cutAt(at))).rejects.toThrow(Crash)
+    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
     expect(await site.state()).toEqual(WHOLE)
     const nodes = await site.world.kube

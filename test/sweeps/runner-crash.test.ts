@@ -2,64 +2,38 @@ import { describe, expect, test } from 'vitest'
 import { actions } from '../../runner/actions/index.ts'
 import type { Action, Actions } from '../../runner/engine/action.ts'
 import type { Lan } from '../../runner/lan/lan.ts'
-import { seeded } from '../../sim/random.ts'
 import type { StepKind } from '../../src/core/step.ts'
-import { swept } from '../breadth.ts'
-import { sweepSite, WHOLE } from './sweep-site.ts'
+import { sampled } from '../breadth.ts'
+import { Crash, trail } from './places.ts'
+import { cleanRun, sweepSite, WHOLE } from './sweep-site.ts'
 
-/** `SLIPWAY_SWEEP=all` tries every place; otherwise a sample, the same each time. */
-const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
-/** Places of each kind in a sample, of which `npm test` tries one; each is a cluster made anew, in a few seconds. */
-const SAMPLE = 2
-/** Places of a whole run, as a clean one counts them: entries of the journal, and calls where an answer may be lost. */
-const PLACES = { journal: 34, ssh: 16, proxmox: 5, kube: 60 }
-
-const random = seeded(20)
-const places = (count: number): readonly number[] => {
-  const all = Array.from({ length: count }, (_, index) => index + 1)
-  if (ALL) return all
-  const sample = Array.from({ length: SAMPLE }, () => all.splice(Math.floor(random() * all.length), 1)[0]!)
-  return swept(sample, 1).toSorted((a, b) => a - b)
+async function placesOfMaking() {
+  await using site = await sweepSite()
+  return await cleanRun(site)
 }
 
-class Crash extends Error {}
+const places = await placesOfMaking()
 
 describe('a runner whose process ends at a boundary', () => {
-  test.each(places(PLACES.journal))('before entry %i of its journal: the next start finishes', async (at) => {
+  test.each(sampled(places.journal))('before its journal has %s: the next start finishes', async (...place) => {
     await using site = await sweepSite()
-    await expect(
-      site.run({
-        onEntry: (n, _entry, stop) => {
-          if (n < at) return
-          stop()
-          throw new Crash('power loss')
-        },
-      }),
-    ).rejects.toThrow(Crash)
+    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
     expect(await site.state()).toEqual(WHOLE)
   })
 })
 
-describe('an answer that is lost after its effect', () => {
-  test.each(places(PLACES.ssh))('of script %i over SSH', async (at) => {
+describe('an answer that is lost after its effect, over SSH, at Proxmox or at the Kubernetes API', () => {
+  test.each(sampled([...places.ssh, ...places.proxmox, ...places.kube]))('of %s, time %i', async (...place) => {
     await using site = await sweepSite()
-    site.setFaults({ hosts: { connectionResetAfter: { calls: [at] } } })
+    const { scripts, writes, missed } = trail(place)
+    site.setFaults({
+      hosts: { connectionResetAfter: scripts },
+      proxmox: { timeoutAfterEffect: writes },
+      kube: { timeoutAfterEffect: writes },
+    })
     await site.finish()
-    expect(await site.state()).toEqual(WHOLE)
-  })
-
-  test.each(places(PLACES.proxmox))('of change %i at Proxmox', async (at) => {
-    await using site = await sweepSite()
-    site.setFaults({ proxmox: { timeoutAfterEffect: { calls: [at], match: 'POST' } } })
-    await site.finish()
-    expect(await site.state()).toEqual(WHOLE)
-  })
-
-  test.each(places(PLACES.kube))('of write %i at the Kubernetes API', async (at) => {
-    await using site = await sweepSite()
-    site.setFaults({ kube: { timeoutAfterEffect: { calls: [at], match: 'PATCH' } } })
-    await site.finish()
+    expect(missed()).toBe(false)
     expect(await site.state()).toEqual(WHOLE)
   })
 })

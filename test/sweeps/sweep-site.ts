@@ -17,6 +17,7 @@ import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import { hastyClock } from '../hasty-clock.ts'
+import { trail } from './places.ts'
 
 /** Simulated seconds for each real one. */
 const SPEED = 1_000
@@ -30,8 +31,8 @@ const clock = hastyClock(HASTE)
 
 export interface RunOptions {
   readonly actions?: Actions<Lan>
-  /** Called before the journal keeps its nth entry, from 1; what it throws is a crash at that boundary. */
-  readonly onEntry?: (n: number, entry: JournalEntry, stop: () => void) => void
+  /** Called before the journal keeps an entry; what it throws is a crash at that boundary. */
+  readonly onEntry?: (entry: JournalEntry, stop: () => void) => void
 }
 
 export interface SweepOptions {
@@ -106,14 +107,13 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
     async run({ actions = shipped, onEntry = () => undefined }: RunOptions = {}): Promise<RunOutcome> {
       await using lan = await open()
       const stop = new AbortController()
-      let entries = 0
       return await runPlan({
         job: 'job-1',
         plan: await planFor(lan),
         actions,
         lan,
         journal: {
-          record: async (entry) => onEntry(++entries, entry, () => stop.abort()),
+          record: async (entry) => onEntry(entry, () => stop.abort()),
           entries: async () => [],
         },
         clock,
@@ -162,6 +162,22 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
     },
   }
   return site
+}
+
+export type SweepSite = Awaited<ReturnType<typeof sweepSite>>
+
+/** The places of the site's next run, which nothing disturbs. */
+export async function cleanRun(site: SweepSite) {
+  const [journal, ssh, proxmox, kube] = [trail(), trail(), trail(), trail()]
+  site.setFaults({
+    hosts: { connectionResetAfter: ssh.scripts },
+    proxmox: { timeoutAfterEffect: proxmox.writes },
+    kube: { timeoutAfterEffect: kube.writes },
+  })
+  const outcome = await site.run({ onEntry: journal.onEntry })
+  if (outcome.outcome !== 'succeeded') throw new Error(`a clean run has failed: ${JSON.stringify(outcome)}`)
+  site.setFaults({ hosts: {}, proxmox: {}, kube: {} })
+  return { journal: journal.places, ssh: ssh.places, proxmox: proxmox.places, kube: kube.places }
 }
 
 /** The one end of all. */

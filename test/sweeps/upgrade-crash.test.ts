@@ -1,25 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { swept } from '../breadth.ts'
-import { seeded } from '../../sim/random.ts'
-import { sweepSite, WHOLE } from './sweep-site.ts'
-
-/** `SLIPWAY_SWEEP=all` tries every place; otherwise a sample, the same each time. */
-const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
-/** Places tried of each kind in a sample; each is a cluster made and upgraded, which takes many seconds. */
-const SAMPLE = 1
-/** Places of a whole upgrade of two nodes: entries of the journal, and scripts whose answer may be lost. */
-const PLACES = { journal: 14, ssh: 16 }
-
-const random = seeded(21)
-const places = (count: number): readonly number[] => {
-  const all = Array.from({ length: count }, (_, index) => index + 1)
-  if (ALL) return all
-  return Array.from({ length: SAMPLE }, () => all.splice(Math.floor(random() * all.length), 1)[0]!).toSorted(
-    (a, b) => a - b,
-  )
-}
-
-class Crash extends Error {}
+import { sampled, swept } from '../breadth.ts'
+import { Crash, trail } from './places.ts'
+import { cleanRun, sweepSite, WHOLE, type SweepSite } from './sweep-site.ts'
 
 async function running() {
   const site = await sweepSite({ version: '1.35.4' })
@@ -28,8 +10,15 @@ async function running() {
   return site
 }
 
+async function placesOfUpgrade() {
+  await using site = await running()
+  return await cleanRun(site)
+}
+
+const places = await placesOfUpgrade()
+
 /** Kubelets, cordons and drains as they must be in the end, however it came to it. */
-async function upgraded(site: Awaited<ReturnType<typeof sweepSite>>) {
+async function upgraded(site: SweepSite) {
   const nodes = await site.world.kube
     .clusterAt('10.4.0.11:6443')
     ?.kubectl(
@@ -66,29 +55,20 @@ const UPGRADED = {
 }
 
 describe('an upgrade that is cut off', () => {
-  test.each(places(PLACES.journal))('before entry %i of the journal: the next start finishes', async (at) => {
+  test.each(sampled(places.journal))('before the journal has %s: the next start finishes', async (...place) => {
     await using site = await running()
-    let entries = 0
-    const crashed = await site
-      .run({
-        onEntry: (n, _entry, stop) => {
-          entries = n
-          if (n < at) return
-          stop()
-          throw new Crash('power loss')
-        },
-      })
-      .catch((error: unknown) => error)
-    expect(crashed, `only ${entries} entries`).toBeInstanceOf(Crash)
+    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
     expect(await upgraded(site)).toEqual(UPGRADED)
     expect(await site.state()).toEqual(WHOLE)
   })
 
-  test.each(places(PLACES.ssh))('by the lost answer of script %i', async (at) => {
+  test.each(sampled(places.ssh))('by the lost answer of %s, time %i', async (...place) => {
     await using site = await running()
-    site.setFaults({ hosts: { connectionResetAfter: { calls: [at] } } })
+    const { scripts, missed } = trail(place)
+    site.setFaults({ hosts: { connectionResetAfter: scripts } })
     await site.finish()
+    expect(missed()).toBe(false)
     expect(await upgraded(site)).toEqual(UPGRADED)
     expect(await site.state()).toEqual(WHOLE)
   })

@@ -323,6 +323,14 @@ describe('a host', () => {
 })
 
 describe('faults', () => {
+  test('strike when a function says so', async () => {
+    await bare('n1', '10.4.0.11')
+    const client = await connect('10.4.0.11', 'admin')
+    hosts.setFaults({ exitSignal: { when: (call) => call.startsWith('id') } })
+    expect((await execute(client, 'hostname')).signal).toBeUndefined()
+    expect((await execute(client, 'id')).signal).toBeDefined()
+  })
+
   test('a connection is lost before or after the effect', async () => {
     await bare('n1', '10.4.0.11')
     hosts.setFaults({
