@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimPull } from '../../sim/forge.ts'
+import { told } from '../breadth.ts'
 import { kindsOf } from './kinds.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from './site.ts'
 
@@ -9,14 +10,14 @@ spec:
   destroy: { approvals: 2, coolingOff: 0s }
 `
 
-describe('the end of a cluster', () => {
+describe.each(told(['gitlab', 'github'] as const, 1))('the end of a cluster on %s', (forge) => {
   let site: StorySite
   let first: SimPull
   const ending = (): string => site.spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
   const vmids = () => site.world.proxmox.control.vms().map(({ vmid }) => vmid)
 
   beforeAll(async () => {
-    site = await storySite({ forge: 'gitlab', allow: { destroys: 3, impact: 'data-loss' } })
+    site = await storySite({ forge, allow: { destroys: 3, impact: 'data-loss' } })
     await site.forge.createUser('grace')
     await site.forge.grant(REPOSITORY, 'grace', 'write')
     await site.forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files: { 'slipway.policy.yaml': POLICY } })

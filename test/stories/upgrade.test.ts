@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { told } from '../breadth.ts'
 import { kindsOf } from './kinds.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from './site.ts'
 
-describe('a Kubernetes version that rises', () => {
+describe.each(told(['github', 'gitlab'] as const, 1))('a Kubernetes version that rises, on %s', (forge) => {
   let site: StorySite
   const at = (version: string): string => site.spec.replace('version: 1.36 #', `version: ${version} #`)
   const versions = () =>
@@ -14,7 +15,7 @@ describe('a Kubernetes version that rises', () => {
     )
 
   beforeAll(async () => {
-    site = await storySite()
+    site = await storySite({ forge })
     site.startRunner()
     const pull = await site.mergedPull({ [FILE]: at('1.35.4') })
     await site.run(pull, (body) => body.includes(': done'))
