@@ -15,9 +15,11 @@ const IN_USR_SBIN =
 
 const words = (list: string): string[] => list.trim().split(/\s+/)
 
+export const programsOfTheShell: readonly string[] = words(OF_THE_SHELL)
+
 export function basePrograms(): string[] {
   return [
-    ...[...words(OF_THE_SHELL), ...words(OF_THE_MODEL)].map((name) => `/usr/bin/${name}`),
+    ...[...programsOfTheShell, ...words(OF_THE_MODEL)].map((name) => `/usr/bin/${name}`),
     ...words(IN_USR_SBIN).map((name) => `/usr/sbin/${name}`),
     '/usr/lib/apt/apt-helper',
   ]

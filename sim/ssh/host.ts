@@ -37,6 +37,8 @@ export interface HostWorld {
   fetch(url: string): Promise<{ readonly status: number; readonly body: Uint8Array } | undefined>
   /** Another host of the network that is up, by its address. */
   hostAt(address: string): SimHost | undefined
+  /** Told of every program that a host starts, with its name and arguments. */
+  started(argv: readonly string[]): void
   /** What `tailscaled` logs in at. */
   readonly tailnet: SimTailnet
 }

@@ -33,6 +33,8 @@ const REBOOT_DELAY_MS = 50
 const HOST_KEY_ATTEMPTS = 10
 /** Commands remembered for tests; more belongs into a longer test's own record. */
 const MAX_COMMANDS = 20_000
+/** The same for lines of the process list; a cluster's first run has 140 different ones. */
+const MAX_PROCESSES = 20_000
 
 export interface BareHost {
   readonly name: string
@@ -92,7 +94,7 @@ export interface SimHosts extends Machines, AsyncDisposable {
   writeFile(name: string, path: string, content: string, mode?: number): void
   /** A copy of the machine's disk, for another one to start from. */
   image(name: string): HostImage
-  /** Runs a command as root, unrecorded. */
+  /** Runs a command as root; it is none of {@link SimHosts.commands}. */
   runAsRoot(name: string, command: string, stdin?: string): Promise<Answer>
   /** Takes the power away in an instant and leaves the machine off. */
   crash(name: string): Promise<void>
@@ -100,6 +102,8 @@ export interface SimHosts extends Machines, AsyncDisposable {
   start(name: string): Promise<void>
   /** Commands that arrived over SSH, in order. */
   commands(name?: string): readonly CommandRecord[]
+  /** What anybody on a machine could have seen with `ps`: each program that was started, with its arguments, once. */
+  processes(): readonly string[]
   /** What changed a machine, in order, e.g. `apt-get install kubelet=1.36.3-1.1`. */
   mutations(name: string): readonly string[]
   setFaults(faults: Faults<HostFault>): void
@@ -127,6 +131,7 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
   const faults = new FaultPlan<HostFault>(options.faults ?? {}, random)
   const machines = new Map<string, Machine>()
   const records: CommandRecord[] = []
+  const processes = new Set<string>()
   const world: HostWorld = {
     lan,
     kube,
@@ -134,6 +139,9 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
     random,
     faults,
     fetch: networkFetch(lan, options.mirror?.url),
+    started(argv) {
+      if (processes.size < MAX_PROCESSES) processes.add(argv.join(' '))
+    },
     tailnet: new SimTailnet(seeded(options.seed ?? 1)),
     hostAt: (address) => all().find(({ power, spec }) => power === 'on' && spec.address === address)?.host,
   }
@@ -335,6 +343,7 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
       await untilOn(made)
     },
     commands: (name) => records.filter((record) => name === undefined || record.host === machine(name).spec.name),
+    processes: () => [...processes],
     mutations: (name) => machine(name).host.mutations.map(({ what }) => what),
     setFaults: (changed) => faults.set(changed),
     async close() {

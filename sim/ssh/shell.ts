@@ -1,6 +1,7 @@
 import { posix } from 'node:path'
 import { Bash, defineCommand, latin1FromBytes } from './just-bash.ts'
 import type { BashExecResult, ResolvedCommandContext } from 'just-bash'
+import { programsOfTheShell } from './base-programs.ts'
 import type { FileError } from './disk.ts'
 import { DiskError, DiskView, REDIRECT_MARK } from './disk.ts'
 import type { SimHost } from './host.ts'
@@ -9,7 +10,7 @@ import { loginEnv } from './login.ts'
 import type { Answer, Call, Program, ShellState, Start } from './program.ts'
 import { quoteAll } from './program.ts'
 import { programs } from './programs/index.ts'
-import { STARTERS } from './programs/shell.ts'
+import { makesProcess, STARTERS } from './programs/shell.ts'
 import { Completing, readScript } from './script-tree.ts'
 import { stoppedBy } from './stopped-by.ts'
 
@@ -17,6 +18,8 @@ import { stoppedBy } from './stopped-by.ts'
 const MAX_SCRIPT_MS = 3_600_000
 /** A polling loop of an hour with a step a second stays far below. */
 const MAX_COMMANDS = 1_000_000
+/** Programs that the shell answers by itself, and that are processes on a real machine. */
+const WATCHED = programsOfTheShell.filter((name) => makesProcess(name) && !(name in programs))
 
 export interface Run extends Start {
   readonly login: Login
@@ -74,9 +77,17 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
       maxCommandCount: MAX_COMMANDS,
       maxLoopIterations: MAX_COMMANDS,
     },
-    customCommands: Object.entries(programs).map(([program, execute]) =>
-      defineCommand(program, (argv, context) => start(program, execute, argv, context)),
-    ),
+    customCommands: [
+      ...Object.entries(programs).map(([program, execute]) =>
+        defineCommand(program, (argv, context) => start(program, execute, argv, context)),
+      ),
+      ...WATCHED.map((program) =>
+        defineCommand(program, (argv, context) => {
+          host.world.started([program, ...argv])
+          return context.origCommand!(argv)
+        }),
+      ),
+    ],
   })
 
   const prologue = [
@@ -177,6 +188,7 @@ function aborted(signal: AbortSignal): Promise<undefined> {
 
 /** One program as a shell starts it. */
 function callOf(host: SimHost, { login }: Run, seen: Omit<Call, 'host' | 'login' | 'run'>): Call {
+  if (makesProcess(seen.name)) host.world.started([seen.name, ...seen.argv])
   return {
     ...seen,
     host,

@@ -84,6 +84,7 @@ export async function placesOf(site: StorySite): Promise<readonly Place[]> {
     { name: 'repository', texts: [await committed(site)] },
     { name: 'arguments and environment of programs', texts: [readFileSync(site.spied, 'utf8')] },
     { name: 'commands on machines', texts: site.world.hosts.commands().map(({ command }) => command) },
+    { name: 'process lists of machines', texts: site.world.hosts.processes() },
     {
       name: 'what the runner keeps',
       texts: filesBelow(site.keys.folder)

@@ -179,6 +179,7 @@ describe.each(told(['github', 'gitlab'] as const, 1))('the life of a cluster on 
     const names = [...new Set(canaries.map(({ name }) => name))]
     const wide = ['database', 'logs', 'comments', 'run pages', 'repository', 'what the runner keeps'].concat(
       'arguments and environment of programs',
+      'process lists of machines',
     )
     expect(found).toEqual(expect.arrayContaining(wide.flatMap((place) => names.map((name) => `${name} in ${place}`))))
     // Of these the forge keeps a line only.
@@ -188,7 +189,10 @@ describe.each(told(['github', 'gitlab'] as const, 1))('the life of a cluster on 
 })
 
 /** Puts secrets where they must never be, by the ways on which they would come there. */
-async function plant({ forge, serving, repo, logs, keys }: StorySite, canaries: readonly Canary[]): Promise<void> {
+async function plant(
+  { forge, serving, repo, logs, keys, world }: StorySite,
+  canaries: readonly Canary[],
+): Promise<void> {
   const text = canaries.map((canary) => canary.text).join('\n')
   const line = canaries.find(({ name }) => name === 'webhook secret')!.text
   const { app } = serving
@@ -218,4 +222,5 @@ async function plant({ forge, serving, repo, logs, keys }: StorySite, canaries: 
   })
   await publisher.registerDeployKey(repo, line, (await newSshKey('planted')).publicKey)
   await promisify(execFile)('git', ['version'], { env: { PATH: process.env['PATH'], PLANTED: text } })
+  await world.hosts.runAsRoot('cp-1', 'basename -- "$(cat)"', text)
 }

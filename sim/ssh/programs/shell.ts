@@ -228,6 +228,10 @@ const BUILTINS: ReadonlySet<string> = new Set(
   ),
 )
 
+/** False for what bash does by itself, and for what stands for that here (see `script-tree.ts`). */
+export const makesProcess = (name: string): boolean =>
+  !BUILTINS.has(name) && name !== 'disown' && name !== 'locate-command'
+
 /** Stands for `command -v` and `type` (see `script-tree.ts`); functions of the script are not known to it. */
 const locateCommand: Program = (call) => {
   const brief = call.argv.some((word) => /^-[vpP]$/.test(word))

@@ -101,7 +101,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
       )
     const left = [`${SERVER}/db`, `${SERVER}/db/snapshots`].flatMap((path) => cp1().disk.names(path))
     expect(left.filter((name) => name.startsWith('slipway'))).toEqual([])
-    expect(JSON.stringify(site.world.hosts.commands())).not.toContain(K3S_TOKEN)
+    expect(JSON.stringify([site.world.hosts.commands(), site.world.hosts.processes()])).not.toContain(K3S_TOKEN)
   })
 
   test('that lives is left alone', async () => {

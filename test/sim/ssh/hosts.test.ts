@@ -234,6 +234,23 @@ echo 'vm.swappiness = 10' > /etc/sysctl.d/90-mine.conf && apt-get -q -y update &
 })
 
 describe('a host', () => {
+  test('shows the arguments of its programs, whoever starts them, and not those of what the shell does itself', async () => {
+    await bare('n1', '10.4.0.11')
+    const client = await connect('10.4.0.11', 'admin')
+    const script = `word=quiet; trap 'echo quiet' EXIT; command -v quiet; [ -n $word ] && printf %s $word | grep -c "$(id -u)"
+      env A=b timeout 5 swapoff -a`
+    await execute(client, 'sudo -n bash -s', script)
+    expect(hosts.processes()).toEqual([
+      'sudo -n bash -s',
+      'bash -s',
+      'id -u',
+      'grep -c 0',
+      'env A=b timeout 5 swapoff -a',
+      'timeout 5 swapoff -a',
+      'run-program swapoff -a',
+    ])
+  })
+
   const run = async (command: string) => {
     const model = hosts.host('n1')
     return model.run({ script: command, login: model.login('admin')! })

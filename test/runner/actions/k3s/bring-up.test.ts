@@ -38,7 +38,7 @@ describe('a server and an agent', () => {
       expect(stdout).toBe('600\n600\n')
       expect(hosts.readFile(name, '/etc/rancher/k3s/config.yaml.d/50-slipway.yaml')).not.toContain(K3S_TOKEN)
     }
-    expect(JSON.stringify([plan, events, hosts.commands()])).not.toContain(K3S_TOKEN)
+    expect(JSON.stringify([plan, events, hosts.commands(), hosts.processes()])).not.toContain(K3S_TOKEN)
   })
 
   test('a second pass changes nothing, and nothing is left to plan', async () => {

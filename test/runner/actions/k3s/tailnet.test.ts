@@ -48,7 +48,9 @@ describe('machines that join a tailnet', () => {
       )
       expect(stdout).toBe('')
     }
-    expect(JSON.stringify([site.firstPlan(), hosts.commands(), hosts.mutations('w-1')])).not.toContain(key)
+    expect(
+      JSON.stringify([site.firstPlan(), hosts.commands(), hosts.processes(), hosts.mutations('w-1')]),
+    ).not.toContain(key)
   })
 
   test('a second pass changes nothing, and nothing is left to plan', async () => {

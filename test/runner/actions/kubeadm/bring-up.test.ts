@@ -246,7 +246,8 @@ test('the token and the kubeconfig stay out of process lists, events and the dis
   const token = site.keys.bootstrapToken()
   expect(token).toMatch(/^[a-z0-9]{6}\.[a-z0-9]{16}$/)
   const secret = token?.split('.')[1] ?? 'none'
-  const seen = JSON.stringify([events, site.world.hosts.commands()])
+  const seen = JSON.stringify([events, site.world.hosts.commands(), site.world.hosts.processes()])
+  expect(seen).toContain('kubeadm join --config')
   expect(seen).not.toContain(secret)
   expect(seen).not.toContain('client-key-data')
   for (const name of ['cp-1', 'w-1'])

@@ -116,6 +116,7 @@ function readable({ world, folder }: Site, { events, outcome }: Awaited<ReturnTy
     .map((entry) => readFileSync(join(entry.parentPath, entry.name), 'latin1'))
   return [
     ...world.hosts.commands().map(({ command }) => command),
+    ...world.hosts.processes(),
     ...world.hosts.names().flatMap((name) => world.hosts.mutations(name)),
     JSON.stringify([events, outcome]),
     ...files,
