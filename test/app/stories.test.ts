@@ -552,3 +552,11 @@ describe('a command', () => {
     expect((await pullOf(h, number))?.plannedAt).not.toBe(before)
   })
 })
+
+test('what cannot be planned yet is refused in the comment, by its field and code', async () => {
+  const h = await harness()
+  const number = await pulled(h, { spec: homeSpec().replace('kind: flannel', 'kind: calico') })
+  const comment = h.forge.comments.get(`${number}/plan`)
+  expect(comment).toMatch(/calico.* in network\.cni is not yet supported/)
+  expect(comment).toContain('spec.not-yet-supported')
+})
