@@ -5,7 +5,7 @@ import type { FileProblem, ProblemFields } from '../problem.ts'
 const MAX_VALUES = 20_000
 /** Nesting of maps and lists; the schema needs 9. */
 export const MAX_DEPTH = 32
-/** Problems shown: after the first few the rest are echoes. */
+/** Problems shown of each sort: after the first few the rest are echoes. */
 const MAX_PROBLEMS = 10
 
 export type Path = readonly (string | number)[]
@@ -33,11 +33,14 @@ export function plainValue(
   // In the order of the text, as YAML has it: an alias means the last anchor of its name before it.
   const anchors = new Map<string, Node>()
   const visited = new Set<Node>()
+  const counts = new Map<string, number>()
   let values = 0
 
   const fail = (offset: number, code: string, what: string, remedy: string): undefined => {
-    const known = problems.some((one) => one.code === code && code.startsWith('spec.too-'))
-    if (!known && problems.length < MAX_PROBLEMS) problems.push(problem(offset, { code, what, remedy, retry: 'never' }))
+    const most = code.startsWith('spec.too-') ? 1 : MAX_PROBLEMS
+    if ((counts.get(code) ?? 0) >= most) return undefined
+    counts.set(code, (counts.get(code) ?? 0) + 1)
+    problems.push(problem(offset, { code, what, remedy, retry: 'never' }))
     return undefined
   }
 

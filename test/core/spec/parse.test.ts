@@ -43,6 +43,11 @@ describe('a mistake hides no other one', () => {
     ).toEqual([...old, 'spec.duplicate-field @ bridge', 'spec.ambiguous-number @ 02', 'spec.unknown-value @ flax'])
   })
 
+  test('nor do many of them hide what makes a file unreadable', () => {
+    const codes = parse(`a: [${'01, '.repeat(20)}*none]`).problems.map(({ code }) => code)
+    expect(new Set(codes)).toEqual(new Set(['spec.ambiguous-number', 'spec.unknown-alias']))
+  })
+
   test('machines of which none can be read', () => {
     expect(old).toHaveLength(1)
     expect(at(home(OLD, ['  machines:', '  machine:']))).toEqual([
