@@ -2,6 +2,7 @@ import type { Facts } from '../core/facts.ts'
 import { Problem } from '../core/problem.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import type { WorkingCopy } from '../forge/local/working-copy.ts'
+import { NO_ORIGIN } from './clusters.ts'
 
 /** What every machine may know: `git.lan`, an address, but no `nas` and no `github.com-work`. */
 const KNOWN_HOST = /:|\.(?:xn--)?[^.-]+$|^localhost$/
@@ -67,5 +68,6 @@ export function needHostKeys(spec: ClusterSpec): void {
 
 /** An engine that is pointed already cannot be compared without them: it would seem to differ. */
 export function incomparable(spec: ClusterSpec, facts: Facts): Problem | undefined {
-  return facts.gitops?.pointedDigest === undefined ? undefined : unknownHostKeys(spec)
+  const hasOrigin = spec.gitops.repository.sshUrl !== NO_ORIGIN.sshUrl
+  return hasOrigin && facts.gitops?.pointedDigest !== undefined ? unknownHostKeys(spec) : undefined
 }
