@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { afterAll, describe, expect, test } from 'vitest'
-import { nodePrimitives } from '../../src/cli/secrets/node-primitives.ts'
-import { newAgeKey, newHybridAgeKey } from '../../src/secrets/age.ts'
+import { nodePrimitives } from '../../../src/cli/secrets/node-primitives.ts'
+import { newAgeKey, newHybridAgeKey } from '../../../src/secrets/age.ts'
 import {
   decryptFile,
   editFile,
@@ -15,9 +15,9 @@ import {
   rotateFile,
   updateKeys,
   type SopsFormat,
-} from '../../src/secrets/sops/index.ts'
-import { newSshKey } from '../../src/secrets/ssh-key.ts'
-import { slipway } from '../cli/console.ts'
+} from '../../../src/secrets/sops/index.ts'
+import { newSshKey } from '../../../src/secrets/ssh-key.ts'
+import { slipway } from '../../cli/console.ts'
 import { goProgram } from './go-program.ts'
 
 const sops = await goProgram('sops')

@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { newSshKey, readSshKey, sshFingerprint } from '../../src/secrets/ssh-key.ts'
-import { newRsaSshKey, readRsaSshKey } from '../../src/secrets/ssh-rsa-key.ts'
+import { newSshKey, readSshKey, sshFingerprint } from '../../../src/secrets/ssh-key.ts'
+import { newRsaSshKey, readRsaSshKey } from '../../../src/secrets/ssh-rsa-key.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-keygen-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))

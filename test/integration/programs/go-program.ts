@@ -3,7 +3,7 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { SOPS_VERSION } from '../../src/secrets/sops/metadata.ts'
+import { SOPS_VERSION } from '../../../src/secrets/sops/metadata.ts'
 
 /** Path of the package, and version, by the name of the program. */
 export const GO_PROGRAMS = {

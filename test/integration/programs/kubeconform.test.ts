@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { blueprint } from '../../src/blueprint/blueprint.ts'
-import { ciliumWithEverything, sampleSpec } from '../renderers/sample.ts'
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { ciliumWithEverything, sampleSpec } from '../../renderers/sample.ts'
 import { goProgram } from './go-program.ts'
 
 const SCHEMAS = resolve('../shared/schemas')

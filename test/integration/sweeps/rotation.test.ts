@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { swept, told } from '../breadth.ts'
-import type { BackupContents } from '../../runner/backup/archive.ts'
-import { restoreKeys } from '../../runner/backup/restore-keys.ts'
+import { swept, told } from '../../breadth.ts'
+import type { BackupContents } from '../../../runner/backup/archive.ts'
+import { restoreKeys } from '../../../runner/backup/restore-keys.ts'
 import { ALL, endingsOn, IN_ORDER, SIDE_BY_SIDE, sweepPlaces } from './breaker.ts'
 import { CLEAN, rotationSite } from './rotation-site.ts'
 

@@ -17,11 +17,11 @@ import { tmpdir, userInfo } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
-import { dialler } from '../../runner/lan/dial.ts'
-import type { Remote } from '../../runner/lan/remote.ts'
-import { sshRemote } from '../../runner/lan/ssh-remote.ts'
-import type { SshTarget } from '../../src/core/steps/host.ts'
-import { newSshKey } from '../../src/secrets/ssh-key.ts'
+import { dialler } from '../../../runner/lan/dial.ts'
+import type { Remote } from '../../../runner/lan/remote.ts'
+import { sshRemote } from '../../../runner/lan/ssh-remote.ts'
+import type { SshTarget } from '../../../src/core/steps/host.ts'
+import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 
 const WITHIN = { timeoutMs: 30_000 }
 /** A snapshot of a small cluster, as it is read from a disk. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import type { JournalEntry } from '../../runner/engine/journal.ts'
-import type { FaultRule } from '../../sim/faults.ts'
+import type { JournalEntry } from '../../../runner/engine/journal.ts'
+import type { FaultRule } from '../../../sim/faults.ts'
 
 /**
  * Where a run can be cut off: at the nth time, from 1, that it does something. Steps go on side by side, so the number of a

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { newAgeKey, seal, unseal } from '../../src/secrets/age.ts'
+import { newAgeKey, seal, unseal } from '../../../src/secrets/age.ts'
 import { goProgram } from './go-program.ts'
 
 const age = await goProgram('age')
