@@ -9,7 +9,7 @@ import { ciliumWithEverything, sampleSpec } from '../../renderers/sample.ts'
 import { goProgram } from './go-program.ts'
 
 const helm = await goProgram('helm')
-const STAND_IN = join(import.meta.dirname, '../../sim/helm/helm.js')
+const STAND_IN = join(import.meta.dirname, '../../../sim/helm/helm.js')
 
 const charts = [...content()].filter(([path]) => path.endsWith('.tgz'))
 /** Values that clusters give to a chart, beside none at all. */

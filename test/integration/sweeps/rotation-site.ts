@@ -159,7 +159,7 @@ proxy: ${world.lan.socksUrl}
 repositories: [${REPOSITORY}]
 clusters: [home]
 allow: { hosts: [10.4.0.0/24], steps: all }
-tools: { helm: ${join(import.meta.dirname, '../../sim/helm/helm.js')} }
+tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
 `,
     { mode: 0o600 },
   )
