@@ -26,6 +26,13 @@ export interface K3sMembership {
   readonly join: K3sConfig
 }
 
+/** A machine's recipe as an earlier release of Slipway built it from the same spec. */
+export interface EarlierRecipe {
+  readonly recipe: HostRecipe
+  /** Descriptions of the fixes that it lacks. */
+  readonly pendingFixes: readonly string[]
+}
+
 /**
  * Everything that a spec implies, worked out by templates and the engine's renderer, before any facts are known.
  * Planning compares this with the facts; nothing in it depends on a clock, a network or the machine it is made on.
@@ -33,6 +40,8 @@ export interface K3sMembership {
 export interface Blueprint {
   /** By machine name. */
   readonly recipes: Readonly<Record<string, HostRecipe>>
+  /** Newest first. Computed on demand, because most nodes have the current recipe. */
+  readonly earlierRecipes: (machine: string) => readonly EarlierRecipe[]
   /** kubeadm documents and files by machine name: the first control plane's are for init, the others' for join. */
   readonly kubeadm: Readonly<Record<string, NodeDocuments>>
   /** The same for K3s; absent with another distribution. */

@@ -1,14 +1,16 @@
-import type { Blueprint, NodeFile } from '../../src/core/blueprint.ts'
+import type { Blueprint, EarlierRecipe, NodeFile } from '../../src/core/blueprint.ts'
 import { KUBE_VIP_MANIFEST } from '../../src/core/kube-vip.ts'
 import { manifest } from '../../src/core/manifest.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec, K3s, Kubeadm, Machine } from '../../src/core/spec/cluster-spec.ts'
+import type { HostRecipe } from '../../src/core/steps/host.ts'
+import { ALL_HOST_FIXES, earlierRecipes, type HostFixes } from './host-fixes.ts'
 import { k3sMembership, k3sRecipe } from './k3s.ts'
 import { kubeVipPod } from './kube-vip.ts'
 import { initDocuments, joinDocuments } from './kubeadm.ts'
 import { hostRecipe } from './recipe.ts'
 
-type Machines = Pick<Blueprint, 'recipes' | 'kubeadm' | 'k3s'>
+type Machines = Pick<Blueprint, 'recipes' | 'earlierRecipes' | 'kubeadm' | 'k3s'>
 
 /**
  * What the machines of a spec need: a recipe for each, and what kubeadm or K3s is given there.
@@ -36,7 +38,7 @@ export function machinesOf(spec: ClusterSpec): Machines {
 function kubeadmMachines(spec: ClusterSpec, kubernetes: Kubeadm): Machines {
   const first = spec.machines.find(({ role }) => role === 'control-plane')
   return {
-    recipes: byName(spec, (machine) => hostRecipe(spec, kubernetes, machine)),
+    ...recipesOf(spec, (machine, fixes) => hostRecipe(spec, kubernetes, machine, fixes)),
     kubeadm: byName(spec, (machine) => ({
       config: machine === first ? initDocuments(spec, kubernetes, machine) : joinDocuments(spec, kubernetes, machine),
       ...(machine === first ? { join: joinDocuments(spec, kubernetes, machine) } : {}),
@@ -47,9 +49,27 @@ function kubeadmMachines(spec: ClusterSpec, kubernetes: Kubeadm): Machines {
 
 function k3sMachines(spec: ClusterSpec, kubernetes: K3s): Machines {
   return {
-    recipes: byName(spec, (machine) => k3sRecipe(spec, kubernetes, machine)),
+    ...recipesOf(spec, (machine, fixes) => k3sRecipe(spec, kubernetes, machine, fixes)),
     kubeadm: {},
     k3s: k3sMembership(spec, kubernetes),
+  }
+}
+
+function recipesOf(
+  spec: ClusterSpec,
+  build: (machine: Machine, fixes: HostFixes) => HostRecipe,
+): Pick<Blueprint, 'recipes' | 'earlierRecipes'> {
+  const machines = new Map(spec.machines.map((machine) => [machine.name, machine]))
+  const cache = new Map<string, readonly EarlierRecipe[]>()
+  return {
+    recipes: byName(spec, (machine) => build(machine, ALL_HOST_FIXES)),
+    earlierRecipes(name) {
+      const machine = machines.get(name)
+      if (machine === undefined) return []
+      const recipes = cache.get(name) ?? earlierRecipes((fixes) => build(machine, fixes))
+      cache.set(name, recipes)
+      return recipes
+    },
   }
 }
 

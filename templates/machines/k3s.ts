@@ -7,6 +7,7 @@ import type { HostDownload, HostFile, HostRecipe } from '../../src/core/steps/ho
 import type { K3sConfig } from '../../src/core/steps/k3s.ts'
 import { joinedTailnet } from '../../src/core/tailnet.ts'
 import { cloudInitFiles } from './cloud-init.ts'
+import type { HostFixes } from './host-fixes.ts'
 import { k3sUnit, tailnetDropIn } from './k3s-unit.ts'
 import { modules, SYSCTLS } from './kernel.ts'
 import { kubeVipDaemonSet } from './kube-vip.ts'
@@ -26,7 +27,7 @@ const HEADING = 'Slipway'
  * Everything that preparation leaves on a machine that is to run K3s: the program, its unit and its settings. Where the
  * machine belongs comes with the step that starts it ({@link k3sMembership}), so a change of that restarts nobody.
  */
-export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine): HostRecipe {
+export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, _fixes: HostFixes): HostRecipe {
   const server = machine.role === 'control-plane'
   const reserved = reservationOf(kubernetes.kubelet, machine)
   return {

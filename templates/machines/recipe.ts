@@ -5,12 +5,13 @@ import { cloudInitFiles } from './cloud-init.ts'
 import { CONTAINERD_SOCKET, containerdFiles, sandboxImage } from './containerd.ts'
 import { CRIO_SOCKET, crioFiles } from './crio.ts'
 import { firewallRules } from './firewall.ts'
+import type { HostFixes } from './host-fixes.ts'
 import { IPVS_MODULES, modules, SYSCTLS } from './kernel.ts'
 import { packages, repositories } from './packages.ts'
 import { reservationFiles, reservationOf } from './reserved.ts'
 
 /** Everything that preparation leaves on a Debian or Ubuntu machine that is to run kubeadm's Kubernetes. */
-export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): HostRecipe {
+export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine, _fixes: HostFixes): HostRecipe {
   const { mirrors } = spec
   const { runtime, version } = kubernetes
   const crio = runtime.kind === 'crio'

@@ -20,6 +20,7 @@ export const prepareHost: Action<'prepare-host', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
     if (step.onlyNew === true && (await isJoined(step.target, lan, context))) return 'done'
+    if (await hasEarlierRecipe(step, lan, context)) return 'done'
     const result = await lan.remote.run(step.target, PREPARATION, parameters(step, lan, 'check'), {
       timeoutMs: CHECK_TIMEOUT_MS,
       signal: context.signal,
@@ -34,6 +35,20 @@ export const prepareHost: Action<'prepare-host', Lan> = {
   async apply(step, lan, context) {
     await withServerAway(step, lan, context, () => prepare(step, lan, context))
   },
+}
+
+const RECORDED_DIGEST = 'if [ -r /var/lib/slipway/prepared ]; then cat /var/lib/slipway/prepared; fi\n'
+
+/** True if the node differs from the recipe only by fixes that wait for its next restart. */
+async function hasEarlierRecipe(
+  { target, earlierDigests }: Step<'prepare-host'>,
+  lan: Lan,
+  { signal }: ActionContext,
+): Promise<boolean> {
+  if (earlierDigests === undefined) return false
+  const result = await lan.remote.run(target, RECORDED_DIGEST, {}, { timeoutMs: CHECK_TIMEOUT_MS, signal })
+  if (result.exit !== 0) throw scriptProblem(target.machine, `inspecting ${target.machine}`, result, HINT)
+  return earlierDigests.includes(result.stdout.trim())
 }
 
 async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionContext): Promise<void> {

@@ -1,18 +1,18 @@
-import { digest } from '../canonical.ts'
 import type { StepId } from '../step.ts'
 import type { HostRecipe } from '../steps/host.ts'
 import { bare } from '../kubernetes-version.ts'
 import { isBehind } from './behind.ts'
 import type { PlanDraft } from './draft.ts'
+import { acceptableDigests, chooseRecipe, recipeDigest } from './host-recipe.ts'
 import { awaitHost } from './proxmox.ts'
-import { isMember, isSilent, isUnknown, own, type MachineView, type Situation } from './situation.ts'
+import { isMember, isSilent, isUnknown, type MachineView, type Situation } from './situation.ts'
 
 /** Reaching machines over SSH, and making them what their recipe says. Nodes to be upgraded get their turn later. */
 export function planHosts(situation: Situation, draft: PlanDraft): void {
   const views = situation.machines.filter(
     (view) => !view.skipped && !isBehind(situation, view) && !isSilentMember(situation, view),
   )
-  const unprepared = views.filter((view) => needsPreparation(situation, view))
+  const unprepared = views.filter((view) => (chooseRecipe(situation, view)?.change ?? 'none') !== 'none')
   for (const view of unprepared) if (view.host?.reachable !== true) awaitHost(draft, view, 'answers SSH')
   const removals = draft.ids('remove-node')
   let restart = draft.steps.findLast(({ impact }) => impact === 'restart')?.id
@@ -29,40 +29,16 @@ export function isSilentMember(situation: Situation, { host }: MachineView): boo
   return isSilent(situation) && host?.kubeadm === 'this-cluster' && host.joining !== true
 }
 
-/** Recipes are long, and each is asked about several times in a plan. */
-const digests = new WeakMap<HostRecipe, string>()
-
-function recipeDigest(recipe: HostRecipe): string {
-  const made = digests.get(recipe) ?? digest(recipe)
-  digests.set(recipe, made)
-  return made
-}
-
-function needsPreparation({ blueprint }: Situation, { host, machine }: MachineView): boolean {
-  const recipe = own(blueprint.recipes, machine.name)
-  return recipe !== undefined && host?.recipeDigest !== recipeDigest(recipe)
-}
-
-/** Whether all that a machine lacks is one kernel module, or one file that restarts nothing, as a newer Slipway brings it. */
-function lacksOneThing(recipe: HostRecipe, { host }: MachineView): boolean {
-  const { files, modules } = recipe
-  const before = [
-    ...files
-      .filter(({ restarts }) => restarts.length === 0)
-      .map((one) => ({ ...recipe, files: files.filter((other) => other !== one) })),
-    ...modules.map((one) => ({ ...recipe, modules: modules.filter((other) => other !== one) })),
-  ]
-  return before.some((earlier) => host?.recipeDigest === digest(earlier))
-}
-
 /** @param after - Steps that it waits for beside the one before it on the same machine. */
 export function prepare(situation: Situation, draft: PlanDraft, view: MachineView, after: readonly StepId[]): void {
-  const { blueprint, spec } = situation
+  const { spec } = situation
   const { machine, target, mark } = view
-  const recipe = own(blueprint.recipes, machine.name)
-  if (recipe === undefined) return
+  const choice = chooseRecipe(situation, view)
+  if (choice === undefined) return
+  const { recipe, change } = choice
+  const earlierDigests = acceptableDigests(situation, view)
   const member = isMember(view)
-  const restarts = member && !lacksOneThing(recipe, view)
+  const restarts = member && change !== 'additive'
   draft.add({
     id: `prepare-host/${machine.name}`,
     step: {
@@ -71,6 +47,7 @@ export function prepare(situation: Situation, draft: PlanDraft, view: MachineVie
       mark,
       recipe,
       recipeDigest: recipeDigest(recipe),
+      ...(earlierDigests.length === 0 ? {} : { earlierDigests }),
       ...(isSilent(situation) || isUnknown(situation, view) ? { onlyNew: true } : {}),
     },
     after,

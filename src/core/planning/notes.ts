@@ -3,6 +3,7 @@ import { certificateNotes, endedPlanes } from './certificates.ts'
 import { passthroughNotes } from './devices.ts'
 import { extraDiskNotes } from './disks.ts'
 import { fixedNotes } from './fixed.ts'
+import { pendingFixNotes } from './host-recipe.ts'
 import { named } from './named.ts'
 import { shutOutNotes } from './removal.ts'
 import { isInPlace, isLost, isMember, type Situation } from './situation.ts'
@@ -37,6 +38,7 @@ export function planNotes(situation: Situation): readonly string[] {
     ...nowhereNotes(situation),
     ...loginNotes(situation),
     ...updateNotes(situation),
+    ...pendingFixNotes(situation),
   ]
 }
 

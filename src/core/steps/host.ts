@@ -118,6 +118,8 @@ export interface HostSteps {
     readonly mark: string
     readonly recipe: HostRecipe
     readonly recipeDigest: string
+    /** Digests of the same settings under earlier releases. A node that has one of them is left unchanged. */
+    readonly earlierDigests?: readonly string[]
     /** Planned while nobody saw a cluster that may be there: a machine that turns out to be in it stays as it is. */
     readonly onlyNew?: true
   }

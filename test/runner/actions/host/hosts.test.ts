@@ -52,6 +52,17 @@ describe('preparing a host', () => {
     expect(since.join('\n')).not.toContain('apt-get')
   })
 
+  test('leaves a node unchanged if it has the recipe of an earlier release', async () => {
+    await using site = await vmSite()
+    await site.run(site.lan, site.plan(), PREPARED)
+    const old = preparation(site)
+    const files = old.recipe.files.map((file) => ({ ...file, content: `${file.content}# fixed\n` }))
+    const fixed = { ...old, recipe: { ...old.recipe, files }, recipeDigest: 'f'.repeat(64) }
+    const check = (earlierDigests: string[]) => prepareHost.check({ ...fixed, earlierDigests }, site.lan, context())
+    expect(await check([old.recipeDigest])).toBe('done')
+    expect(await check(['e'.repeat(64)])).toBe('needed')
+  })
+
   test('whatever somebody changed by hand is found, each thing by its name', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), PREPARED)
