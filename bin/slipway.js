@@ -1,134 +1,77 @@
 #!/usr/bin/env node
-// Runs on any Node far enough to find a new enough one; everything else is TypeScript and starts below.
-// A CommonJS module, since the loader of the others takes a few milliseconds, of which a short command has not many.
-const { existsSync, lstatSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } = require('node:fs')
-const path = require('node:path')
+// The launcher. It must parse on old versions of Node, so it is plain CommonJS.
+const { existsSync, lstatSync, mkdirSync } = require('node:fs')
+const { join } = require('node:path')
 
-const [major = 0] = process.versions.node.split('.').map(Number)
-if (major < 24) {
-  // `npm ci` brings one along on Linux, so the command works from any folder and by its path too.
-  const brought = path.join(__dirname, '../node_modules/.bin/node')
-  if (existsSync(brought)) {
-    const { spawnSync } = require('node:child_process')
-    const { status } = spawnSync(brought, process.argv.slice(1), { stdio: 'inherit' })
-    process.exit(status ?? 1)
+const REQUIRED_NODE = 24
+const BUNDLE = '../dist/main.js'
+const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
+
+if (Number.parseInt(process.versions.node, 10) >= REQUIRED_NODE) void run()
+else relaunch()
+
+async function run() {
+  // If the parent launcher is killed, no runner may keep working unsupervised.
+  if (process.channel) {
+    process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+    process.channel.unref()
   }
-  process.stderr.write(
-    `slipway needs Node 24 or newer; this is ${process.version}, and the checkout has brought none along.\n`,
-  )
-  process.exit(1)
+  enableCompileCache()
+  // A checkout always runs its sources, never a dist/ that may be stale. The package has no sources.
+  const isCheckout = existsSync(join(__dirname, '../src/cli/main.ts'))
+  const { main } = await (isCheckout ? import('../src/cli/main.ts') : import(BUNDLE))
+  process.exitCode = await main(process.argv.slice(2))
 }
 
-const { enableCompileCache } = require('node:module')
-const { setFlagsFromString } = require('node:v8')
-const { Script } = require('node:vm')
-
-/**
- * Functions are compiled to machine code after so many calls instead of some hundreds: a file of a thousand values is
- * done before that pays. A heap of a few megabytes is cleared sooner by one thread than by waking four, and grows to what
- * is needed in one step, since it is cleared before each. Known to be there in this V8; of flags that it does not know,
- * one prints an error.
- */
-const FOR_SHORT_RUNS = process.versions.v8.startsWith('13.6.')
-  ? [
-      '--invocation-count-for-maglev=4000',
-      '--invocation-count-for-maglev-osr=4000',
-      '--no-parallel-scavenge',
-      '--semi-space-growth-factor=8',
-    ]
-  : []
-const argv = process.argv.slice(2)
-const root = path.join(__dirname, '../')
-const { XDG_CACHE_HOME, HOME } = process.env
-const caches = XDG_CACHE_HOME || (HOME && path.join(HOME, '.cache'))
-const cache = caches && path.join(caches, 'slipway')
-// The modules of the commands that are run once a file are kept as one; see docs/decisions/0011-joined-modules.md.
-const isQuick = cache && argv[0] === 'secrets' && /^[a-z]+$/.test(argv[1] ?? '')
-const folder = isQuick && path.join(cache, 'joined', nameOf(root))
-const kept = folder && isOwn(cache) && isOwn(folder) && joined(folder, argv[1])
-void start()
-
-async function start() {
-  if (!kept) keepCompiled()
-  const { quickly } = kept || (await import('../src/cli/quick.ts'))
-  const status = await quickly(argv)
-  if (status === undefined) {
-    keepCompiled()
-    process.exitCode = await (await import('../src/cli/main.ts')).main(argv)
-    return
+/** Runs this file again with the Node runtime that npm installed as an optional dependency. */
+function relaunch() {
+  const runtime = findRuntime()
+  if (runtime === undefined) {
+    process.stderr.write(
+      `slipway needs Node ${REQUIRED_NODE} or newer, but this is ${process.version}.\n` +
+        'Upgrade Node or, on Linux x64 and arm64, reinstall Slipway without --omit=optional.\n',
+    )
+    process.exit(1)
   }
-  process.exitCode = status
-  if (folder && status === 0) {
-    if (isOwn(cache)) await keepJoined(folder)
-    // Everything is written: ending at once spares clearing up a thousand ciphers one by one.
-    process.exit()
-  }
+  const forward = (signal) => child.kill(signal)
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, forward)
+  const child = require('node:child_process').spawn(runtime, [__filename, ...process.argv.slice(2)], {
+    stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+  })
+  child.on('error', (error) => {
+    process.stderr.write(`slipway cannot start ${runtime}: ${error.message}. Install Node ${REQUIRED_NODE} or newer.\n`)
+    process.exit(1)
+  })
+  child.on('exit', (status, signal) => {
+    process.exitCode = status ?? 1
+    for (const forwarded of FORWARDED_SIGNALS) process.off(forwarded, forward)
+    if (signal) process.kill(process.pid, signal)
+  })
 }
 
-/** What is compiled once is kept for the next start: in a folder of this account, since what is in it is run. */
-function keepCompiled() {
-  if (!cache) return
+/** Uses module resolution, because npm may hoist the runtime out of this package. */
+function findRuntime() {
   try {
-    // Node would make it with the rights of other files, which may let a group write.
-    mkdirSync(cache, { recursive: true, mode: 0o700 })
-  } catch {
-    // A home that nobody may write to.
-  }
-  if (isOwn(cache)) enableCompileCache(path.join(cache, 'compiled'))
-}
-
-/** One name in a folder for a path of any length. */
-function nameOf(place) {
-  return require('node:crypto').createHash('sha256').update(place).digest('hex').slice(0, 16)
-}
-
-async function keepJoined(folder) {
-  try {
-    if (kept) kept.keepCode()
-    else (await import('../src/cli/joined-file.ts')).keepJoined(root, folder)
-  } catch {
-    // The next start does without, as this one did.
-  }
-}
-
-/** A folder that nobody else may write to; one that cannot be looked at is none. */
-function isOwn(place) {
-  try {
-    const found = lstatSync(place)
-    return found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o022) === 0
-  } catch {
-    return false
-  }
-}
-
-/** What `keepJoined` left, with what V8 made of it for this command; undefined when there is none, or a module has changed. */
-function joined(folder, command) {
-  try {
-    const { code, files } = JSON.parse(readFileSync(path.join(folder, 'files.json'), 'utf8'))
-    for (const [name, size, mtimeMs, ctimeMs, ino] of files) {
-      const now = statSync(root + name)
-      if (now.size !== size || now.mtimeMs !== mtimeMs || now.ctimeMs !== ctimeMs || now.ino !== ino) return undefined
-    }
-    const filename = path.join(folder, code)
-    const compiled = `${filename}-${command}-${process.version}-${process.arch}`
-    const cachedData = existsSync(compiled) ? readFileSync(compiled) : undefined
-    // Before V8 is told anything: what Node has compiled ahead of its own modules only fits V8 as it was.
-    process.getBuiltinModule('node:crypto')
-    for (const flag of FOR_SHORT_RUNS) setFlagsFromString(flag)
-    const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData })
-    const load = script.runInThisContext()((name) => {
-      if (!name.startsWith('node:')) keepCompiled()
-      return require(name)
-    })
-    return {
-      quickly: load('src/cli/quick.ts').quickly,
-      keepCode() {
-        if (cachedData && !script.cachedDataRejected) return
-        writeFileSync(`${compiled}.${process.pid}`, script.createCachedData(), { mode: 0o600 })
-        renameSync(`${compiled}.${process.pid}`, compiled)
-      },
-    }
+    const name = `node-${process.platform}-${process.arch}`
+    const { version } = require(`${name}/package.json`)
+    return Number.parseInt(version, 10) >= REQUIRED_NODE ? require.resolve(`${name}/bin/node`) : undefined
   } catch {
     return undefined
+  }
+}
+
+/** Node executes what is in the cache, so it is used only if no other user can write to it. */
+function enableCompileCache() {
+  const { XDG_CACHE_HOME, HOME } = process.env
+  const caches = XDG_CACHE_HOME || (HOME && join(HOME, '.cache'))
+  if (!caches) return
+  const directory = join(caches, 'slipway')
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
+    const stats = lstatSync(directory)
+    if (stats.isDirectory() && stats.uid === process.getuid() && (stats.mode & 0o022) === 0)
+      require('node:module').enableCompileCache(join(directory, 'compiled'))
+  } catch {
+    // The home directory is read-only: start without a cache.
   }
 }

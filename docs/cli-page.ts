@@ -1,5 +1,7 @@
-import { type AnyCommand, GLOBAL_OPTIONS } from '../src/cli/command.ts'
+import { type AnyCommand, type CommandEntry, GLOBAL_OPTIONS } from '../src/cli/command.ts'
 import { commands } from '../src/cli/commands/index.ts'
+
+const loaded = await Promise.all(commands.map(async (entry) => ({ ...entry, ...(await entry.load()) })))
 
 /** The page of the command line, made from the commands themselves. */
 export function cliPages(): ReadonlyMap<string, string> {
@@ -28,11 +30,11 @@ function page(): string {
       'With `--json`, standard output holds JSON only; a problem that ends a command is `{ problems: Problem[] }`.',
       '`Problem` is `{ code, what, where?, remedy?, retry }`, `FileProblem` has `file`, `line` and `column` as well.',
     ].join('\n'),
-    ...commands.map(section),
+    ...loaded.map(section),
   ].join('\n\n')}\n`
 }
 
-function section(command: AnyCommand): string {
+function section(command: CommandEntry & AnyCommand): string {
   const { name, arguments: given, argumentText, options = [], summary, details, output, exits } = command
   return [
     `## ${name}`,

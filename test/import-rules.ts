@@ -40,7 +40,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     folder: 'src/cli',
-    ours: ['src', 'templates', 'runner', ...RENDERERS],
+    ours: ['src', 'templates', 'runner', ...RENDERERS, 'package.json'],
     packages: ['node', 'commander', 'yaml', 'zod'],
   },
   {

@@ -29,16 +29,21 @@ export interface Call<Options> {
   readonly json: (value: Readonly<Record<string, unknown>>) => void
 }
 
-/** A command as data: the program and its reference page are both made from it. */
-export interface CommandSpec<Options> {
+/** A row of the command registry: enough to list the command without loading its code. */
+export interface CommandEntry {
   /** `plan`, or `runner enroll` for a command of a group. */
   readonly name: string
+  /** One line, without a full stop. */
+  readonly summary: string
+  load(): Promise<AnyCommand>
+}
+
+/** A command's definition. Its help and its section of the reference page are both generated from it. */
+export interface CommandSpec<Options> {
   /** As Commander takes it: `[cluster...]`, `<name>`, `<file> <path>`. */
   readonly arguments?: string
   readonly argumentText?: string
   readonly options?: readonly (readonly [flags: string, text: string])[]
-  /** One line, without a full stop. */
-  readonly summary: string
   /** More for the reference page, in Markdown. */
   readonly details?: string
   /** What `--json` prints, as an example in TypeScript's type notation. */
@@ -67,28 +72,36 @@ export const GLOBAL_OPTIONS: readonly (readonly [flags: string, text: string])[]
   ['--debug', 'show where an unexpected error came from'],
 ]
 
-/** Builds the program; `finished` is told the exit status of the command that ran. */
-export function buildProgram(
-  commands: readonly AnyCommand[],
+/**
+ * Builds the program for one command line. Every command is listed, but only those whose name occurs in `argv` are
+ * loaded, because Commander cannot run or describe any other.
+ * @param finished - Receives the exit status of the command that ran.
+ */
+export async function buildProgram(
+  commands: readonly CommandEntry[],
+  argv: readonly string[],
   terminal: Terminal,
-  finished: (command: string, status: number) => void,
-): Command {
+  finished: (status: number) => void,
+): Promise<Command> {
   const program = new Command('slipway')
     .description('Merge a pull request, launch a cluster.')
     .exitOverride()
     .configureOutput({ writeOut: terminal.out, writeErr: terminal.err, getOutHasColors: () => false })
-    .configureHelp({ showGlobalOptions: true })
+    .configureHelp({ showGlobalOptions: true, subcommandTerm: (command) => command.name() })
     .helpCommand(true)
   for (const [flags, text] of GLOBAL_OPTIONS) program.addOption(new Option(flags, text))
   const groups = new Map<string, Command>()
-  for (const spec of commands) {
-    const [first = '', second] = spec.name.split(' ')
+  for (const entry of commands) {
+    const words = entry.name.split(' ')
+    const [first = '', second] = words
     let parent = program
     if (second !== undefined) {
       parent = groups.get(first) ?? program.command(first).description(GROUPS[first] ?? '')
       groups.set(first, parent)
     }
-    const command = parent.command(second ?? first).description(spec.summary)
+    const command = parent.command(second ?? first).description(entry.summary)
+    if (!words.every((word) => argv.includes(word))) continue
+    const spec = await entry.load()
     if (spec.arguments?.includes(' ') === true) command.arguments(spec.arguments)
     else if (spec.arguments !== undefined) command.argument(spec.arguments, spec.argumentText)
     for (const [flags, text] of spec.options ?? []) command.addOption(new Option(flags, text))
@@ -96,14 +109,14 @@ export function buildProgram(
       const { options, names } = readArguments(given)
       const globals = program.opts<GivenGlobals>()
       const call = callOf(terminal, globals, options, names)
-      finished(spec.name, await (spec as CommandSpec<unknown>).run(call))
+      finished(await (spec as CommandSpec<unknown>).run(call))
     })
   }
   return program
 }
 
 /** Descriptions of the groups that commands come in. */
-export const GROUPS: Readonly<Record<string, string>> = {
+const GROUPS: Readonly<Record<string, string>> = {
   secrets: 'sealed files (SOPS, age) and who can open them; works on any repository',
   keys: 'deploy keys of clusters: how old they are, and their replacement',
   backup: 'sealed backups of etcd, certificates and keys',

@@ -2,7 +2,7 @@ import { CommanderError } from 'commander'
 import type { ProblemFields } from '../core/problem.ts'
 import { buildProgram } from './command.ts'
 import type { GivenGlobals } from './call.ts'
-import { reportFailure, withoutSecrets } from './failure.ts'
+import { commands } from './commands/index.ts'
 import { processTerminal, type Terminal } from './terminal.ts'
 
 /**
@@ -12,23 +12,19 @@ import { processTerminal, type Terminal } from './terminal.ts'
  */
 export async function main(given: readonly string[], terminal: Terminal = processTerminal()): Promise<number> {
   const argv = asCommand(given)
-  // Those of `secrets` need nothing of clusters and forges, and are started for one file or one commit.
-  const commands =
-    argv[0] === 'secrets'
-      ? (await import('./commands/secrets.ts')).secretsCommands
-      : (await import('./commands/index.ts')).commands
   let status = 0
-  const program = buildProgram(commands, terminal, (_command, exit) => {
+  const program = await buildProgram(commands, argv, terminal, (exit) => {
     status = exit
   })
   try {
     await program.parseAsync([...argv], { from: 'user' })
     return status
   } catch (error) {
-    // Commander has printed its own words: help, or what is wrong with the command line.
+    if (error instanceof CommanderError && error.exitCode === 0) return 0
+    const { reportFailure, withoutSecrets } = await import('./failure.ts')
+    // Commander has already printed what is wrong with the command line.
     if (error instanceof CommanderError) {
-      if (error.exitCode !== 0 && argv.includes('--json'))
-        terminal.out(`${JSON.stringify({ problems: [withoutSecrets(usage(error))] })}\n`)
+      if (argv.includes('--json')) terminal.out(`${JSON.stringify({ problems: [withoutSecrets(usage(error))] })}\n`)
       return error.exitCode
     }
     return reportFailure(error, program.opts<GivenGlobals>(), terminal)

@@ -6,6 +6,12 @@ const MAX_INPUT_CHARACTERS = 64 * 1024
 /** Longest file that is read from standard input: as much as a sealed file may have. */
 const MAX_INPUT_BYTES = 8 * 1024 * 1024 + 1
 
+/**
+ * A terminal or systemd signals the whole process group, and the launcher or npx forwards its own copy as well. Signals
+ * this close to the first are the same request, and must not cut off a running step.
+ */
+const DUPLICATE_SIGNAL_MS = 1_000
+
 /** Where a command runs: what it may write to, ask and look at. Tests give their own. */
 export interface Terminal {
   readonly out: (text: string) => void
@@ -45,9 +51,12 @@ export function processTerminal(): Terminal {
   const interrupting = (): AbortController => {
     if (interrupt !== undefined) return interrupt
     const controller = new AbortController()
+    let firstSignalAt: number | undefined
     for (const signal of ['SIGINT', 'SIGTERM'] as const)
       process.on(signal, () => {
-        if (controller.signal.aborted) process.exit(INTERRUPTED)
+        firstSignalAt ??= performance.now()
+        if (controller.signal.aborted && performance.now() - firstSignalAt > DUPLICATE_SIGNAL_MS)
+          process.exit(INTERRUPTED)
         controller.abort()
       })
     interrupt = controller

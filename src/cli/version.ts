@@ -1,9 +1,6 @@
-import { readFileSync } from 'node:fs'
-import * as z from 'zod'
+import manifest from '../../package.json' with { type: 'json' }
 
-const Package = z.object({ version: z.string() })
-
-/** Version of this release, from its package. */
+/** The version of this release. The bundler inlines it. */
 export function slipwayVersion(): string {
-  return Package.parse(JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'))).version
+  return manifest.version
 }

@@ -13,11 +13,9 @@ interface Options {
 }
 
 export const adopt: CommandSpec<Options> = {
-  name: 'adopt',
   arguments: '<cluster>',
   argumentText: 'a cluster of the repository that runs',
   options: [['--yes', 'do not ask']],
-  summary: 'know the machines of a cluster again after its repository was renamed or moved',
   details:
     'Each machine says which cluster of which repository it belongs to, and nothing touches one that says something else. After a repository was renamed, or the line `slipway:…` was taken out of the notes of a VM, this writes it again: only on machines that answer with their recorded key and belong to a cluster of this name.',
   output:

@@ -29,7 +29,6 @@ interface ApplyOptions {
 }
 
 export const apply: CommandSpec<ApplyOptions> = {
-  name: 'apply',
   arguments: '<cluster>',
   argumentText: 'name of the cluster',
   options: [
@@ -38,7 +37,6 @@ export const apply: CommandSpec<ApplyOptions> = {
     ['--limit <machine...>', 'only the steps of these machines, and what those wait for'],
     ['--steps', 'show every step of the plan'],
   ],
-  summary: 'do what the plan says, from this machine, without an app',
   details:
     'The engine, actions and policy of the runner, with your own `runner.yaml`. Looks at the machines, shows the plan, asks, and goes on where an earlier run stopped. One process at a time works on a cluster. The first Ctrl-C lets running steps end, the second one ends the process; either way the next run finds out what was reached.',
   output:

@@ -9,10 +9,8 @@ import { needRunnerConfig } from '../runner-file.ts'
 import { table } from '../table.ts'
 
 export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
-  name: 'backup list',
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all of the repository when none is given',
-  summary: 'show which backups are kept on this machine',
   output: '{ clusters: { cluster: string, folder: string, backups: BackupRecord[] }[] }',
   exits: { 0: 'shown', 1: 'a problem' },
   async run({ names, globals, terminal, say, json }) {

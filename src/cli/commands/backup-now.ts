@@ -9,10 +9,8 @@ import type { CommandSpec } from '../command.ts'
 import { needRunnerConfig } from '../runner-file.ts'
 
 export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
-  name: 'backup now',
   arguments: '<cluster>',
   argumentText: 'name of the cluster',
-  summary: 'take a sealed backup of the datastore, certificates and keys',
   details:
     'Runs where the cluster was made: on the runner, or where `slipway apply` ran. The runner does the same by itself at the times that `backup.etcd.schedule` names. Only the people behind `backup.etcd.recipients` can open the file. With `backup.etcd.s3` it is copied there as well; a bucket that cannot take it is named, and gets it with the next one.',
   output: '{ cluster: string, file: string, backup: BackupRecord }',

@@ -39,7 +39,6 @@ interface RestoreOptions {
 }
 
 export const backupRestore: CommandSpec<RestoreOptions> = {
-  name: 'backup restore',
   arguments: '<cluster>',
   argumentText: 'name of the cluster',
   options: [
@@ -48,7 +47,6 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
     ['--over <cluster>', 'the name again: what the control plane that is there now holds may be lost'],
     ['--yes', 'do not ask'],
   ],
-  summary: 'make the control plane of a lost cluster out of a sealed backup',
   details:
     "Needs the repository, a `runner.yaml`, the backup and an identity, and nothing that was lost. Prepares the machine as a plan would (a VM is made when there is none), puts back the cluster's keys and authorities, and restores etcd, or the file in which K3s keeps a cluster of one server. Everything since the backup is gone. Works for a file with one control plane; others join afterwards with `slipway apply`. Stop a `slipway runner` on this machine first.",
   output:

@@ -6,11 +6,9 @@ import { readIdentityFile } from '../backup/identity-file.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const backupShow: CommandSpec<{ readonly identity?: string }> = {
-  name: 'backup show',
   arguments: '<file>',
   argumentText: 'the sealed backup, …tar.age',
   options: [['--identity <file>', 'age identity of a recipient; `-` reads it from standard input']],
-  summary: 'open a backup, verify all of it, and say what it holds; prints no secret',
   details:
     'The file is an age file with a tar archive in it: `age -d -i KEY FILE | tar t` shows the same without Slipway.',
   output: '{ manifest: BackupManifest, files: string[] }',

@@ -14,10 +14,8 @@ import { findRunnerConfig } from '../runner-file.ts'
 const APP_TIMEOUT_MS = 10_000
 
 export const doctor: CommandSpec<unknown> = {
-  name: 'doctor',
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all of the repository when none is given',
-  summary: 'look whether this machine has and reaches what it needs; changes nothing',
   details:
     'Programs, `runner.yaml`, the remote of the repository, the app, each Proxmox with the privileges of its token and its storages, existing hosts over SSH, clocks.',
   output:

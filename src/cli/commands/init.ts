@@ -54,7 +54,6 @@ interface InitOptions {
 }
 
 export const init: CommandSpec<InitOptions> = {
-  name: 'init',
   arguments: '[name]',
   argumentText: 'name of the cluster: lower-case letters, digits and hyphens; default: home',
   options: [
@@ -76,7 +75,6 @@ export const init: CommandSpec<InitOptions> = {
     ['--first-id <id>', 'first of three VM ids in a row; default: 401, or the next that are free'],
     ['--recovery <recipient>', 'age recipient (age1…) whose identity you keep; without it a pair is made'],
   ],
-  summary: 'start a repository: a cluster to edit, the policy, what SOPS and Git need to know',
   details:
     'Writes `clusters/NAME/cluster.yaml`, a first `clusters/NAME/apps/`, `slipway.policy.yaml`, `.sops.yaml`, `runner.example.yaml`, `schema/` for editors, and adds to `.gitignore`. Never overwrites a file: what is there stays as it is. A further cluster gets VM ids and addresses that no other one of the repository has, its rule in `.sops.yaml`, and backups for the same people; what it lacks is said. The host keys of machines that exist are taken from your `known_hosts`, or from the file of `--known-hosts`.',
   output: "{ cluster: string, files: { path: string, outcome: 'written' | 'extended' | 'kept' }[] }",

@@ -7,11 +7,9 @@ import { clusterInApp, withApp } from '../app-session.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const keysRevoke: CommandSpec<{ readonly database?: string; readonly confirm?: string }> = {
-  name: 'keys revoke',
   arguments: '<cluster>',
   argumentText: 'name of the cluster',
   options: [DATABASE_OPTION, ['--confirm <code>', 'the first eight letters of the fingerprint, to do it']],
-  summary: 'take a deploy key that is in wrong hands away at once, then give the cluster another one',
   details:
     "Runs on the app's host with the app's settings. Without `--confirm` it says what will stop working, and does nothing. `slipway keys rotate` replaces a key without a gap.",
   output: '{ cluster: string, breaks: string[], code: string, revoked: boolean, problem?: Problem }',

@@ -29,7 +29,6 @@ interface RotateOptions {
 }
 
 export const keysRotate: CommandSpec<RotateOptions> = {
-  name: 'keys rotate',
   arguments: '<cluster>',
   argumentText: 'name of the cluster',
   options: [
@@ -37,7 +36,6 @@ export const keysRotate: CommandSpec<RotateOptions> = {
     ['--secrets', 'its age identity instead, by a pull that seals the repository anew'],
     ['--credential <component>', 'what this component declares instead, by a pull with a new value'],
   ],
-  summary: "replace a cluster's deploy key without a moment in which none works",
   details:
     "Runs on the app's host with the app's settings. The runner makes the new pair; the old one is removed only after the cluster has fetched with the new one. `slipway keys status` shows how far it is.\n\nWhere no database is named, it works on a cluster that `slipway apply` made from this machine, and goes on where an earlier call stopped. It shows which key to register and which one to remove, and waits for both. With `--secrets` it seals the repository anew in the checkout; once that is on the default branch, the same command ends it.",
   output:

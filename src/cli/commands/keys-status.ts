@@ -8,11 +8,9 @@ import type { CommandSpec } from '../command.ts'
 import { table } from '../table.ts'
 
 export const keysStatus: CommandSpec<{ readonly database?: string }> = {
-  name: 'keys status',
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all when none is given',
   options: [DATABASE_OPTION],
-  summary: 'show the keys of clusters: what exists, how old it is, when it has to be replaced',
   details:
     "Reads the app's database; public halves and names only. With no cluster named, the Git keys of the runners, the app's own token at GitLab and its key at GitHub are among them. What is due comes from `spec.rotation` of the policy on the default branch, or from the end that a certificate or a token has.",
   output:

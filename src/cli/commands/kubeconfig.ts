@@ -11,14 +11,12 @@ import type { CommandSpec } from '../command.ts'
 import { needRunnerConfig } from '../runner-file.ts'
 
 export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?: boolean }> = {
-  name: 'kubeconfig',
   arguments: '<cluster>',
   argumentText: 'name of the cluster',
   options: [
     ['-o, --output <file>', 'write a file that only you can read, instead of standard output'],
     ['--force', 'replace the file when it is there'],
   ],
-  summary: "print the administrator's way into a cluster",
   details:
     'Runs where the cluster was made: on the runner, or where `slipway apply` ran. Whoever has this text has the whole cluster.',
   output: '{ cluster: string, file?: string, kubeconfig?: string }',

@@ -24,14 +24,12 @@ interface LogsOptions {
 const LISTED_RUNS = 50
 
 export const logs: CommandSpec<LogsOptions> = {
-  name: 'logs',
   arguments: '[job]',
   argumentText: 'id of a run, needed with `--database`; else the newest of this machine when none is given',
   options: [
     ['--list', 'show which runs are kept'],
     ['--database <file>', "read the output that the app kept, on the app's host"],
   ],
-  summary: 'show what a run did, line by line',
   details:
     'Runs of `slipway apply` are kept with all their events, the newest 50. Of a job that a runner did for the app, this machine has the journal: what it did, and when. The whole output is kept by the app.',
   output:

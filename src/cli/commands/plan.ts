@@ -24,7 +24,6 @@ interface Planned {
 }
 
 export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boolean; readonly at?: string }> = {
-  name: 'plan',
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all of the repository when none is given',
   options: [
@@ -32,7 +31,6 @@ export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boole
     ['--steps', 'show every step'],
     ['--at <commit>', 'read a commit, branch or tag instead of the files on disk'],
   ],
-  summary: 'say what would be done to which machine; changes nothing',
   details:
     'Without `--facts`, machines are looked at when there is a `runner.yaml`; otherwise the plan is that of a new cluster, and says so.',
   output:

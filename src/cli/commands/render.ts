@@ -24,14 +24,12 @@ interface Rendered {
 }
 
 export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: boolean }> = {
-  name: 'render',
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all of the repository when none is given',
   options: [
     ['--check', 'write nothing; exit with 2 when a file is missing, stale or left over'],
     ['--stdout', 'write nothing; print the files'],
   ],
-  summary: 'write the files for the GitOps engine, `clusters/NAME/gitops/`',
   details:
     'The folder belongs to Slipway: files there that the cluster no longer implies are removed. A first `apps/` folder is written with the first bundle, when there is none; nothing else is touched. The app does the same on pull requests.',
   output:

@@ -20,13 +20,11 @@ interface EnrollOptions {
 }
 
 export const runnerEnroll: CommandSpec<EnrollOptions> = {
-  name: 'runner enroll',
   options: [
     ['--app <url>', 'address of the app; default: `app` in runner.yaml'],
     ['--name <name>', "name of this runner; default: this machine's"],
     ['--token-file <file>', `file with the token; without it the variable ${TOKEN_VARIABLE}, then standard input`],
   ],
-  summary: 'make this machine a runner of an app, with a one-time token',
   details:
     "Makes the runner's signing key and its read-only Git key; only the public halves leave this machine. The app's key is pinned from then on. A token is never taken from the command line, where other users could see it.",
   output: '{ runner: string, app: string, repositories: string[], publicKey: string }',

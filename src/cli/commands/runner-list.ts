@@ -4,9 +4,7 @@ import type { CommandSpec } from '../command.ts'
 import { table } from '../table.ts'
 
 export const runnerList: CommandSpec<{ readonly database?: string }> = {
-  name: 'runner list',
   options: [DATABASE_OPTION],
-  summary: 'show the runners that enrolled at the app',
   output:
     '{ runners: { id: string, repositories: { forge: string, id: string }[], enrolledAt: string, lastSeen?: string, version?: string, revoked?: string }[] }',
   exits: { 0: 'always, unless there is a problem', 1: 'a problem' },

@@ -5,11 +5,9 @@ import { DATABASE_OPTION, openDatabase } from '../app-database.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const runnerRevoke: CommandSpec<{ readonly database?: string }> = {
-  name: 'runner revoke',
   arguments: '<runner>',
   argumentText: 'name of the runner',
   options: [DATABASE_OPTION],
-  summary: "take a runner's right to ask for work away, at once",
   details: 'Its read-only key at the forge stays: remove it there.',
   output: '{ runner: string, revoked: boolean }',
   exits: { 0: 'it may not ask any more', 1: 'a problem' },

@@ -5,8 +5,6 @@ import { needRunnerConfig } from '../runner-file.ts'
 import { serviceLog } from '../service-log.ts'
 
 export const runnerStart: CommandSpec<unknown> = {
-  name: 'runner start',
-  summary: 'ask the app for work, and do it, until asked to stop',
   details:
     'Outbound connections only. Stops after SIGTERM or Ctrl-C; running steps end first. A file named `stop` in the state folder keeps it from starting anything.',
   output: 'the log, one JSON document per line, as without a terminal',

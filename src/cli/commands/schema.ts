@@ -7,8 +7,6 @@ import { workFolder } from '../clusters.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const schema: CommandSpec<unknown> = {
-  name: 'schema',
-  summary: 'write the JSON schemas of this release, by which editors complete and check the files',
   details:
     'Writes `schema/cluster.schema.json` and `schema/policy.schema.json`, as `slipway init` does at first; run it after an upgrade. Editors with yaml-language-server find them by the first line of a file: `# yaml-language-server: $schema=../../schema/cluster.schema.json`. Slipway itself never reads them.',
   output: '{ files: { path: string, changed: boolean }[] }',

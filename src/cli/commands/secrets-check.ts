@@ -32,7 +32,6 @@ interface CheckFlags {
 }
 
 export const secretsCheck: CommandSpec<CheckFlags> = {
-  name: 'secrets check',
   arguments: '[path...]',
   argumentText: 'files or folders; the whole repository when none is given',
   options: [
@@ -41,7 +40,6 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
     ['--ci', 'use no key, and print annotations for GitHub Actions'],
     ['--code-quality <file>', 'also write a Code Quality report for GitLab'],
   ],
-  summary: 'say what is not sealed, or not for the right recipients, or not whole',
   details:
     'A file has to be sealed when a creation rule with a `path_regex` of its own names it, or it is in `clusters/NAME/secrets/`; README.md, kustomization.yaml and files of Git may stand beside. A Kubernetes Secret with values has to be sealed in any file. Every sealed file is held against its rule in `.sops.yaml`; one among the manifests of a cluster that opens none is named. Where an identity at hand opens a file, its MAC is checked too.',
   output: '{ files: number, opened: number, problems: FileProblem[] }',

@@ -9,7 +9,6 @@ interface DecryptFlags extends FileFlags {
 }
 
 export const secretsDecrypt: CommandSpec<DecryptFlags> = {
-  name: 'secrets decrypt',
   arguments: '<file...>',
   argumentText: 'sealed files; `-` is standard input',
   options: [
@@ -18,7 +17,6 @@ export const secretsDecrypt: CommandSpec<DecryptFlags> = {
     ...WRITE_OPTIONS,
     ...READ_OPTIONS,
   ],
-  summary: 'print sealed files in clear, after checking that they are whole',
   details:
     'Identities come from SOPS_AGE_KEY, SOPS_AGE_KEY_FILE, SOPS_AGE_SSH_PRIVATE_KEY_FILE or `~/.ssh/id_ed25519`, and the default file of SOPS. Of several YAML files one stream of documents is made.',
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',

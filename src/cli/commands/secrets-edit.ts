@@ -15,14 +15,12 @@ interface EditFlags extends FileFlags, RecipientFlags {
 }
 
 export const secretsEdit: CommandSpec<EditFlags> = {
-  name: 'secrets edit',
   arguments: '<file>',
   argumentText: 'a sealed file, or a new one',
   options: [
     ['--allow-disk', 'where there is no memory file system, let the text in clear come to a disk'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
-  summary: 'open a sealed file in your editor and seal what you saved; what did not change keeps its ciphertext',
   details:
     'The editor is `$SOPS_EDITOR`, `$VISUAL` or `$EDITOR`, else `vi`. The text in clear lies in `$XDG_RUNTIME_DIR` or `/dev/shm`, in a folder of your account alone, only when that is a file system in memory; it goes once the file is sealed, or after a crash with the next `slipway secrets`. Swap may take memory to a disk: encrypt it.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',

@@ -5,11 +5,9 @@ import { RECIPIENT_OPTIONS, sealingOf, type RecipientFlags } from '../secrets/re
 import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/sealed-files.ts'
 
 export const secretsEncrypt: CommandSpec<FileFlags & RecipientFlags> = {
-  name: 'secrets encrypt',
   arguments: '<file...>',
   argumentText: 'files in clear; `-` is standard input',
   options: [...WRITE_OPTIONS, ...READ_OPTIONS, ...RECIPIENT_OPTIONS],
-  summary: 'seal files, for the recipients and by the rule that `.sops.yaml` has for them',
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: { ...SOPS_EXITS, 61: 'no such `.sops.yaml`', 111: 'nobody to seal to', 203: 'sealed already' },
   run: (call) =>

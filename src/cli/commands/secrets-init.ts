@@ -17,13 +17,11 @@ interface InitFlags {
 }
 
 export const secretsInit: CommandSpec<InitFlags> = {
-  name: 'secrets init',
   options: [
     ['--name <name>', 'what to call you in `.sops.yaml`; default: your account'],
     ['--recovery <recipient>', 'another recipient, whose identity lies in a safe'],
     ['--post-quantum', 'make a hybrid identity (ML-KEM-768 with X25519), which sops 3.12 and newer open'],
   ],
-  summary: 'make your age identity and the `.sops.yaml` of the repository, and say what to back up',
   details:
     'The identity goes where `sops` looks for it: `$XDG_CONFIG_HOME/sops/age/keys.txt`, or SOPS_AGE_KEY_FILE, readable by you alone. One that is there is kept. A `.sops.yaml` that is there is never changed: when it does not name you or the recovery recipient, the line to add is shown.',
   output:

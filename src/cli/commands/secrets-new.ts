@@ -8,7 +8,6 @@ export interface NewFlags {
 }
 
 export const secretsNew: CommandSpec<NewFlags> = {
-  name: 'secrets new',
   arguments: '<cluster> [name]',
   argumentText: 'a cluster of the repository, and the name of a Secret of your own',
   options: [
@@ -17,7 +16,6 @@ export const secretsNew: CommandSpec<NewFlags> = {
     ['--namespace <name>', 'namespace of that Secret; default: default'],
     ['--sops-config <file>', '`.sops.yaml` to use instead of the nearest one'],
   ],
-  summary: 'write a sealed Secret for a cluster, with values that you type or nobody ever sees',
   details:
     'Without a name, the credentials that the cluster\'s components declare and the repository lacks are asked for or generated. The manifest has the form that the cluster\'s engine opens (a Secret for Flux, a SopsSecret for Argo CD and Fleet), stands in the folder of its apps and is added to its `kustomization.yaml`. Values are asked for without showing them; where nobody sits, standard input is read as JSON, `{ "key": "value" }`.',
   output: '{ files: string[] }',

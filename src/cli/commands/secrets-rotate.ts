@@ -17,7 +17,6 @@ interface RotateFlags extends FileFlags {
 }
 
 export const secretsRotate: CommandSpec<RotateFlags> = {
-  name: 'secrets rotate',
   arguments: '<file...>',
   argumentText: 'sealed files; a folder stands for every sealed file below it',
   options: [
@@ -26,7 +25,6 @@ export const secretsRotate: CommandSpec<RotateFlags> = {
     ...WRITE_OPTIONS.filter(([flags]) => !flags.startsWith('--output-type')),
     ...READ_OPTIONS,
   ],
-  summary: 'give files new data keys and encrypt every value anew',
   details:
     'A recipient that is gone reads nothing that is written from then on. It may have kept what it read before, and Git keeps the old files: change those secrets themselves.',
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',

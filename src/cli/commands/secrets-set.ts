@@ -17,7 +17,6 @@ const MIN_GENERATED = 16
 const MAX_GENERATED = 1024
 
 export const secretsSet: CommandSpec<SetFlags> = {
-  name: 'secrets set',
   arguments: '<file> <path>',
   argumentText: 'a sealed file, and where in it: `\'["stringData"]["password"]\'` or `stringData.password`',
   options: [
@@ -25,7 +24,6 @@ export const secretsSet: CommandSpec<SetFlags> = {
     ['--generate <bytes>', 'a new random value of so many bytes, in base64url, that nobody sees'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
-  summary: 'set one value of a sealed file; the others keep their ciphertext',
   details:
     'The value is asked for without showing it, or read from standard input, where one line break at the end is taken off. It is no argument, because other accounts of a machine see those.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',

@@ -10,14 +10,12 @@ interface UnsetFlags extends FileFlags {
 }
 
 export const secretsUnset: CommandSpec<UnsetFlags> = {
-  name: 'secrets unset',
   arguments: '<file> <path>',
   argumentText: 'a sealed file, and where in it: `\'["stringData"]["password"]\'` or `stringData.password`',
   options: [
     ['--idempotent', 'change nothing, and succeed, when there is nothing at the path'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
-  summary: 'take one value, or all below a key, out of a sealed file; the others keep their ciphertext',
   details:
     'The result is written over the file, as `sops unset` does. Comments stay. A position in a list counts its items; `sops` counts the comments between them too.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',

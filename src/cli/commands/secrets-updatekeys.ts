@@ -6,11 +6,9 @@ import { SOPS_EXITS } from '../secrets/exit-status.ts'
 import { onFiles, READ_OPTIONS, withFolders, workFolderOf, type FileFlags } from '../secrets/sealed-files.ts'
 
 export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }> = {
-  name: 'secrets updatekeys',
   arguments: '<file...>',
   argumentText: 'sealed files; a folder stands for every sealed file below it',
   options: [['-y, --yes', 'do not ask before a file is written'], ...READ_OPTIONS],
-  summary: 'seal files to the recipients that `.sops.yaml` names now; values keep their ciphertext',
   details:
     'Use it when somebody comes or goes. Who goes may have kept the data key: run `slipway secrets rotate -i` as well, and change the secrets.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',

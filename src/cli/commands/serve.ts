@@ -3,8 +3,6 @@ import type { CommandSpec } from '../command.ts'
 import { serviceLog } from '../service-log.ts'
 
 export const serve: CommandSpec<unknown> = {
-  name: 'serve',
-  summary: 'run the app: webhooks, plans on pull requests, work for runners',
   details: 'Settings come from the environment only. Runs until it is asked to stop (SIGTERM or Ctrl-C).',
   output: 'the log, one JSON document per line, as without a terminal',
   exits: { 0: 'stopped when asked', 1: 'a setting is missing or wrong, or the port is taken' },

@@ -25,11 +25,9 @@ interface StatusOptions {
 }
 
 export const status: CommandSpec<StatusOptions> = {
-  name: 'status',
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all when none is given',
   options: [['--database <file>', 'what the app knows, on its host, instead of looking at the machines']],
-  summary: 'show what exists: nodes, the GitOps engine, and whether anything is left to do',
   details: 'Looks at the machines through `runner.yaml`; changes nothing.',
   output:
     '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with `--database` { clusters: { repo, cluster, orphaned, commit?, pull?, job?: Job, silentSince?: string, facts? }[] }',

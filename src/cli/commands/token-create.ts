@@ -2,12 +2,10 @@ import { resolve } from 'node:path'
 import type { CommandSpec } from '../command.ts'
 
 export const tokenCreate: CommandSpec<{ readonly repo?: readonly string[]; readonly database?: string }> = {
-  name: 'token create',
   options: [
     ['--repo <owner/name...>', 'repositories that the runner shall work for'],
     ['--database <file>', "the app's database; default: SLIPWAY_DATABASE"],
   ],
-  summary: 'make a one-time token with which a runner enrols',
   details:
     "Runs on the app's host with the app's settings. The token is shown once, counts for an hour and for one runner; only its hash is kept.",
   output: '{ token: string, expiresAt: string, repositories: string[] }',

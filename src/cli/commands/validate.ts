@@ -6,11 +6,9 @@ import { clustersIn, openWorkspace, readBuildable } from '../clusters.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const validate: CommandSpec<{ readonly at?: string }> = {
-  name: 'validate',
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all of the repository when none is given',
   options: [['--at <commit>', 'read a commit, branch or tag instead of the files on disk']],
-  summary: 'check cluster files and the policy: all mistakes at once, each with its place and remedy',
   details:
     'Reads text only; nothing is contacted. The same check runs on every pull request. No two clusters of a repository may have the same VM id or address on one connection, or the same host.',
   output:

@@ -8,10 +8,8 @@ import { needRunnerConfig } from '../runner-file.ts'
 import { INTERRUPTED } from '../terminal.ts'
 
 export const verify: CommandSpec<unknown> = {
-  name: 'verify',
   arguments: '<cluster>',
   argumentText: 'a cluster of the repository that runs',
-  summary: 'try out a cluster: pods, names, large packets, volumes, addresses for the LAN',
   details:
     'Small pods on every node ask each other for pages, one writes to a volume of the default storage class, and a Service gets an address that is asked from here. All of it is in the namespace `slipway-verify`, which is removed at the end. It takes about a minute.',
   output:

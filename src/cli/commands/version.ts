@@ -3,8 +3,6 @@ import type { CommandSpec } from '../command.ts'
 import { slipwayVersion } from '../version.ts'
 
 export const version: CommandSpec<unknown> = {
-  name: 'version',
-  summary: 'print the version of this release',
   output: '{ slipway: string, planner: number, node: string }',
   exits: { 0: 'always' },
   async run({ say, json }) {
