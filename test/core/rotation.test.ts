@@ -1,4 +1,3 @@
-import { existsSync, readFileSync } from 'node:fs'
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { argocd } from '../../argocd/index.ts'
@@ -19,7 +18,6 @@ import {
 import { sampleSpec } from '../renderers/sample.ts'
 
 const AT = '2026-11-21T12:00:00.000Z'
-const RECORDED = '../shared/vectors/gitops'
 const key = (id: string): RecordedKey => ({
   id,
   title: deployKeyTitle('home', `SHA256:key-${id}`),
@@ -200,20 +198,6 @@ describe('an engine has fetched', () => {
     expect(state(undefined, theirs)).toBe('waiting')
     expect(state(undefined, undefined)).toBe('waiting')
   })
-
-  test.skipIf(!existsSync(RECORDED) && process.env['CI'] === undefined)(
-    'Flux: as recorded from its controllers, where somebody else had asked (skipped without ../shared)',
-    () => {
-      const read = (name: string) => {
-        const { items = [] } = JSON.parse(readFileSync(`${RECORDED}/${name}.json`, 'utf8')) as {
-          readonly items?: readonly KubeObject[]
-        }
-        return flux.readFetch(items, stamp).state
-      }
-      expect(read('flux-ready')).toBe('fetched')
-      expect(read('flux-wrong-deploy-key')).toBe('failed')
-    },
-  )
 
   test('Argo CD: when the request is gone and the comparison knows its commit', () => {
     const application = (annotations: Record<string, string>, status: object): KubeObject => ({

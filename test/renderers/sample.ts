@@ -144,3 +144,16 @@ export const everyComponent = components.parse({
   },
   valkey: { storage: { size: '2Gi' } },
 })
+
+/** Sample clusters, from the smallest to one with every component. */
+export const CLUSTERS = [
+  { cluster: 'flannel', specFor: (engine: EngineName) => sampleSpec(engine) },
+  { cluster: 'cilium', specFor: (engine: EngineName) => sampleSpec(engine, ciliumWithEverything) },
+  {
+    cluster: 'every component',
+    specFor: (engine: EngineName): ClusterSpec => ({
+      ...sampleSpec(engine, ciliumWithEverything, true),
+      components: everyComponent,
+    }),
+  },
+] as const

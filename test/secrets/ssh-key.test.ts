@@ -1,41 +1,9 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
-import { newSshKey, readSshKey, sameSshKey, sshFingerprint, sshKeyFrom } from '../../src/secrets/ssh-key.ts'
-
-interface Vector {
-  comment: string
-  seedHex: string
-  publicKeyHex: string
-  checkintHex: string
-  privateKeyFile: string
-  publicLine: string
-  fingerprintSha256: string
-}
-const VECTORS = '../shared/vectors/ssh/ed25519.json'
-const bytes = (hex: string) => Uint8Array.from(Buffer.from(hex, 'hex'))
-
-describe.skipIf(!existsSync(VECTORS) && process.env['CI'] === undefined)(
-  'OpenSSH vectors (skipped without ../shared)',
-  () => {
-    const vectors: Vector[] = existsSync(VECTORS) ? JSON.parse(readFileSync(VECTORS, 'utf8')) : []
-    test('there are vectors', () => expect(vectors.length).toBeGreaterThan(5))
-    test.each(vectors)('comment "$comment"', async (vector) => {
-      const made = sshKeyFrom({
-        seed: bytes(vector.seedHex),
-        publicBytes: bytes(vector.publicKeyHex),
-        check: bytes(vector.checkintHex),
-        comment: vector.comment,
-      })
-      expect(made.privateKey).toBe(vector.privateKeyFile)
-      expect(made.publicKey).toBe(vector.publicLine.trimEnd())
-      expect(await sshFingerprint(made.publicKey)).toBe(vector.fingerprintSha256)
-      expect((await readSshKey(vector.privateKeyFile)).comment).toBe(vector.comment)
-    })
-  },
-)
+import { expect, test } from 'vitest'
+import { newSshKey, readSshKey, sameSshKey, sshFingerprint } from '../../src/secrets/ssh-key.ts'
 
 test("OpenSSH's own tool reads a new key and agrees on its public half and fingerprint", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'slipway-key-'))

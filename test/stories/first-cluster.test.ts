@@ -3,7 +3,6 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { JobDocument } from '../../src/app/documents.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
-import { told } from '../breadth.ts'
 import { type Canary, canariesOf, leaks, placesOf } from './canaries.ts'
 import { kindsOf } from './kinds.ts'
 import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from './site.ts'
@@ -12,7 +11,7 @@ const more = (spec: string, workers: number): string => spec.replace('w-{1..2} #
 const labelled = (spec: string): string =>
   spec.replace(/( {4}- name: w-.*\n[\s\S]*?disk: 60GiB\n)/, '$1      labels: { homelab/shelf: upper }\n')
 
-describe.each(told(['github', 'gitlab'] as const, 1))('the life of a cluster on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (forge) => {
   let site: StorySite
   let runner: StoryRunner
   beforeAll(async () => {

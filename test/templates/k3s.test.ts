@@ -1,95 +1,12 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { Ajv } from 'ajv'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { componentsOf } from '../../templates/components/index.ts'
 import { machinesOf } from '../../templates/machines/index.ts'
-import type { ClusterSpec, K3s, Machine } from '../../src/core/spec/cluster-spec.ts'
+import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { homeSpec, host, vm } from '../core/plan-spec.ts'
-
-const SCHEMAS = '../shared/schemas/k3s'
-const K3S: K3s = {
-  distribution: 'k3s',
-  version: '1.36.4+k3s1',
-  datastore: 'etcd',
-  disable: [],
-  secretsEncryption: true,
-  embeddedRegistry: false,
-  kubelet: { featureGates: {} },
-  packages: [],
-}
-const base = homeSpec()
-
-const spec = (kubernetes: Partial<K3s> = {}, change: Partial<ClusterSpec> = {}): ClusterSpec =>
-  homeSpec({ kubernetes: { ...K3S, ...kubernetes }, ...change })
-const file = (of: ClusterSpec, machine: string, path: string): string | undefined =>
-  machinesOf(of).recipes[machine]?.files.find((one) => one.path === path)?.content
-const config = (of: ClusterSpec, machine: string): Record<string, unknown> =>
-  parse(file(of, machine, '/etc/rancher/k3s/config.yaml') ?? '') as Record<string, unknown>
-
-const taints = [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' as const }]
-const planes = ['cp-1', 'cp-2', 'cp-3'].map((name, i) =>
-  vm(name, { role: 'control-plane', vmid: 401 + i, address: `10.4.0.${11 + i}`, taints }),
-)
-const everything = spec(
-  {
-    disable: ['traefik', 'servicelb'],
-    embeddedRegistry: true,
-    kubelet: { maxPods: 200, featureGates: { SomeGate: true, AnotherGate: false } },
-  },
-  {
-    machines: [...planes, vm('w-1', { vmid: 411, address: '10.4.0.21' })],
-    endpoint: { host: '10.4.0.10', port: 6443, keptBy: 'kube-vip', certSANs: ['api.home.example'] },
-    mirrors: { ...base.mirrors, containerImages: { 'docker.io': 'http://10.4.0.5:5000' } },
-  },
-)
-const tailnet = spec(
-  { datastore: 'sqlite', tailnet: { cidr: '100.64.0.0/10', interface: 'tailscale0' } },
-  {
-    machines: [
-      host('desk', { role: 'control-plane', address: '100.101.1.1' }),
-      host('laptop', { address: '100.101.1.2' }),
-    ],
-    endpoint: { host: '100.101.1.1', port: 6443, keptBy: 'control-plane', certSANs: [] },
-  },
-)
+import { base, config, everything, file, spec, tailnet } from './k3s-specs.ts'
 
 describe('settings of K3s', () => {
-  test.skipIf(!existsSync(SCHEMAS) && process.env['CI'] === undefined)(
-    'are valid by its own options, together with what a machine is told when it joins (skipped without ../shared)',
-    () => {
-      const ajv = new Ajv({ strict: false })
-      const schemas = (['server', 'agent'] as const).map((role) =>
-        ajv.compile(JSON.parse(readFileSync(`${SCHEMAS}/k3s-${role}-config.schema.json`, 'utf8')) as object),
-      )
-      const cilium: ClusterSpec = {
-        ...everything,
-        network: {
-          ...base.network,
-          cni: {
-            kind: 'cilium',
-            version: '1.20.0',
-            encryption: 'none',
-            routing: 'tunnel',
-            gatewayApi: false,
-            ingress: false,
-            hubble: { relay: false, ui: false },
-          },
-        },
-      }
-      const saved = { ...everything, backup: { etcd: { schedule: '0 2 * * *', keep: 3, recipients: ['age1x'] } } }
-      for (const one of [everything, saved, tailnet, cilium, spec()])
-        for (const { name, role } of one.machines) {
-          const validate = schemas[role === 'control-plane' ? 0 : 1]!
-          const { init, join } = machinesOf(one).k3s![name]!
-          for (const joining of [init, join].filter((each) => each !== undefined)) {
-            validate({ ...config(one, name), ...joining })
-            expect([name, validate.errors]).toEqual([name, null])
-          }
-        }
-    },
-  )
-
   test('of servers and agents', () => {
     expect(file(everything, 'cp-2', '/etc/rancher/k3s/config.yaml')).toMatchSnapshot('server')
     expect(file(everything, 'w-1', '/etc/rancher/k3s/config.yaml')).toMatchSnapshot('agent')

@@ -1,38 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { Ajv } from 'ajv'
 import { describe, expect, test } from 'vitest'
-import type { ClusterSpec, Kubeadm } from '../../src/core/spec/cluster-spec.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { KubeadmDocument } from '../../src/core/steps/kubeadm.ts'
 import { machinesOf } from '../../templates/machines/index.ts'
-import { homeSpec, host, k3sOf, vm } from '../core/plan-spec.ts'
-import { CHECK_ONCE } from '../check-once.ts'
-
-const SCHEMAS = '../shared/schemas/kubeadm'
-const base = homeSpec()
-const kubeadm = base.kubernetes as Kubeadm
-
-const cilium = homeSpec({
-  network: {
-    ...base.network,
-    cni: {
-      kind: 'cilium',
-      version: '1.20.0',
-      encryption: 'wireguard',
-      routing: 'tunnel',
-      gatewayApi: false,
-      ingress: false,
-      hubble: { relay: false, ui: false },
-    },
-  },
-  kubernetes: { ...kubeadm, kubelet: { maxPods: 200, featureGates: { SomeGate: true } }, firewall: 'managed' },
-  machines: [
-    ...base.machines,
-    vm('cp-2', { role: 'control-plane', vmid: 402, address: '10.4.0.12' }),
-    host('gpu-1', { taints: [{ key: 'nvidia.com/gpu', value: 'present', effect: 'NoSchedule' }] }),
-  ],
-  endpoint: { host: 'api.home.example', port: 6443, keptBy: 'external', certSANs: ['100.64.0.1'] },
-})
-const single = homeSpec({ machines: base.machines.slice(0, 1) })
+import { homeSpec, k3sOf, vm } from '../core/plan-spec.ts'
+import { base, cilium, kubeadm, single } from './kubeadm-specs.ts'
 
 function document(spec: ClusterSpec, machine: string, kind: string): KubeadmDocument {
   const found = machinesOf(spec).kubeadm[machine]?.config.find((each) => each.kind === kind)
@@ -41,41 +12,6 @@ function document(spec: ClusterSpec, machine: string, kind: string): KubeadmDocu
 }
 
 describe('kubeadm documents', () => {
-  test.skipIf(!existsSync(SCHEMAS) && process.env['CI'] === undefined)(
-    'are valid by the official schemas (skipped without ../shared)',
-    () => {
-      const ajv = new Ajv({ ...CHECK_ONCE, validateFormats: false })
-      const check = (doc: KubeadmDocument): void => {
-        const version = doc.apiVersion.split('/')[1]
-        const schema: object = JSON.parse(
-          readFileSync(`${SCHEMAS}/${doc.kind.toLowerCase()}-${version}.schema.json`, 'utf8'),
-        )
-        const validate = ajv.compile(schema)
-        // The runner adds discovery with its token; a placeholder stands for it here.
-        const whole =
-          doc.kind === 'JoinConfiguration'
-            ? {
-                ...doc,
-                discovery: {
-                  bootstrapToken: { token: 'abcdef.0123456789abcdef', apiServerEndpoint: 'a:6443', caCertHashes: [] },
-                },
-              }
-            : doc
-        validate(whole)
-        expect(validate.errors).toBeNull()
-        expect(validate({ ...whole, surprise: 1 })).toBe(false)
-      }
-      let checked = 0
-      for (const spec of [base, cilium, single])
-        for (const { config } of Object.values(machinesOf(spec).kubeadm))
-          for (const doc of config) {
-            check(doc)
-            checked++
-          }
-      expect(checked).toBeGreaterThan(12)
-    },
-  )
-
   test('init carries the exact version, the endpoint and the networks', () => {
     expect(document(base, 'cp-1', 'ClusterConfiguration')).toMatchObject({
       kubernetesVersion: 'v1.36.3',

@@ -1,9 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { clusterJsonSchema, schemaAt } from '../../../src/core/spec/json-schema.ts'
 import { supportOf } from '../../../src/core/spec/support.ts'
-import { requireShared } from './shared.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const rows = readFileSync(join(ROOT, 'docs/reference-setups.md'), 'utf8')
@@ -47,21 +46,3 @@ test('no field of a row that is planned is refused', () => {
     })
   expect(refused).toEqual([])
 })
-
-const source = join(ROOT, '../shared/reference-setups.md')
-describe.skipIf(!requireShared(source))(
-  'against the list of the setups themselves (../shared/reference-setups.md)',
-  () => {
-    test('it has the same rows', () => {
-      const ids = existsSync(source)
-        ? [...listOfRows(readFileSync(source, 'utf8')).matchAll(/^\| ([A-D][0-9]{2}) \|/gm)].map(([, id]) => id)
-        : []
-      expect(rows.map(({ id }) => id)).toEqual(ids)
-    })
-  },
-)
-
-/** Without the part about traps, which names rows again. */
-function listOfRows(text: string): string {
-  return text.split(/^## E\./m)[0] ?? text
-}

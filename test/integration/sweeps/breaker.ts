@@ -1,3 +1,5 @@
+import { ALL } from '../breadth.ts'
+
 /**
  * What lasts of a rotation: the runner's files, the objects of the cluster, what is said to the app, the app's documents,
  * and what it changes at the forge.
@@ -50,13 +52,10 @@ export class Breaker {
   }
 }
 
-/** `SLIPWAY_SWEEP=all` ends the processes at every place; otherwise at one of each kind, the same each time. */
-export const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
-
 /** Sites have nothing in common, so they are visited side by side. */
 export const SIDE_BY_SIDE = { concurrent: true }
 /** What is told of one site is told in its order. Every place of a kind takes a second or two, or ten on a busy machine. */
-export const IN_ORDER = { concurrent: false, timeout: ALL ? 3_600_000 : 300_000 }
+export const IN_ORDER = { concurrent: false, timeout: ALL ? 3_600_000 : 600_000 }
 
 /** Several times what any rotation writes of one kind. */
 const MOST_PLACES = 200

@@ -1,6 +1,6 @@
 import { parse } from 'yaml'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { swept } from '../../breadth.ts'
+import { swept } from '../breadth.ts'
 import { askCredentialRotation, credentialRotations, settleCredentials } from '../../../src/app/rotate-credential.ts'
 import { sweep } from '../../../src/app/sweep.ts'
 import { manifest, yamlDocument } from '../../../src/core/manifest.ts'

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { swept } from '../../breadth.ts'
+import { swept } from '../breadth.ts'
 import { askIdentityRotation, identityRotationOf, settleIdentityOf } from '../../../src/app/rotate-identity.ts'
 import { sweep } from '../../../src/app/sweep.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'

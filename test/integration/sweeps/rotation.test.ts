@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { swept, told } from '../../breadth.ts'
+import { ALL, swept } from '../breadth.ts'
 import type { BackupContents } from '../../../runner/backup/archive.ts'
 import { restoreKeys } from '../../../runner/backup/restore-keys.ts'
-import { ALL, endingsOn, IN_ORDER, SIDE_BY_SIDE, sweepPlaces } from './breaker.ts'
+import { endingsOn, IN_ORDER, SIDE_BY_SIDE, sweepPlaces } from './breaker.ts'
 import { CLEAN, rotationSite } from './rotation-site.ts'
 
 /** What of a list is tried on one site: all of it, or a part that is another one on the next site. */
@@ -34,7 +34,7 @@ const NUMBERED = swept(SITES, 3).map(([engine, forge], at) => [engine, forge, at
  * At every instant the forge lets the key in that the cluster's Secret holds, and at the end there is one key, wherever
  * app, runner, forge or network stop in between.
  */
-describe.each(told(NUMBERED, 1))('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge, at) => {
+describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge, at) => {
   let site: Awaited<ReturnType<typeof rotationSite>>
   let undisturbed: Awaited<ReturnType<typeof site.rotate>>
   /** What the place where it is cut off does not change is swept on one site, or on each. */

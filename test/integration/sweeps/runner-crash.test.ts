@@ -3,7 +3,6 @@ import { actions } from '../../../runner/actions/index.ts'
 import type { Action, Actions } from '../../../runner/engine/action.ts'
 import type { Lan } from '../../../runner/lan/lan.ts'
 import type { StepKind } from '../../../src/core/step.ts'
-import { sampled } from '../../breadth.ts'
 import { Crash, trail } from './places.ts'
 import { cleanRun, sweepSite, WHOLE } from './sweep-site.ts'
 
@@ -12,10 +11,15 @@ async function placesOfMaking() {
   return await cleanRun(site)
 }
 
+// Creating a cluster is interrupted at every point, with or without SLIPWAY_SWEEP.
 const places = await placesOfMaking()
 
+test('a clean run passes crash points of every kind', () => {
+  for (const points of [places.journal, places.ssh, places.proxmox, places.kube]) expect(points).not.toEqual([])
+})
+
 describe('a runner whose process ends at a boundary', () => {
-  test.each(sampled(places.journal))('before its journal has %s: the next start finishes', async (...place) => {
+  test.each(places.journal)('before its journal has %s: the next start finishes', async (...place) => {
     await using site = await sweepSite()
     await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
@@ -24,7 +28,7 @@ describe('a runner whose process ends at a boundary', () => {
 })
 
 describe('an answer that is lost after its effect, over SSH, at Proxmox or at the Kubernetes API', () => {
-  test.each(sampled([...places.ssh, ...places.proxmox, ...places.kube]))('of %s, time %i', async (...place) => {
+  test.each([...places.ssh, ...places.proxmox, ...places.kube])('of %s, time %i', async (...place) => {
     await using site = await sweepSite()
     const { scripts, writes, missed } = trail(place)
     site.setFaults({

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { sampled, swept } from '../../breadth.ts'
+import { sampled, swept } from '../breadth.ts'
 import { Crash, trail } from './places.ts'
 import { cleanRun, sweepSite, WHOLE, type SweepSite } from './sweep-site.ts'
 

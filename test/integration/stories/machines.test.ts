@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { told } from '../breadth.ts'
-import { kindsOf } from './kinds.ts'
-import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from './site.ts'
+import { kindsOf } from '../../stories/kinds.ts'
+import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from '../../stories/site.ts'
 
 const POLICY = `apiVersion: slipway.dev/v1alpha1
 kind: Policy
@@ -18,7 +17,7 @@ const withDisks = (spec: string): string =>
     )
     .replace('  gitops:', '  components: { scratch: { purpose: scratch } }\n  gitops:')
 
-describe.each(told(['github', 'gitlab'] as const, 1))('what may be done to machines, on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %s', (forge) => {
   let site: StorySite
   let runner: StoryRunner
   beforeAll(async () => {
@@ -106,6 +105,6 @@ describe.each(told(['github', 'gitlab'] as const, 1))('what may be done to machi
   })
 
   test('steps of every kind that this story stands for were really performed', () => {
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/stories/machines.test.ts')]))
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/stories/machines.test.ts')]))
   })
 })

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { told } from '../breadth.ts'
-import { FILE, REPOSITORY, storySite } from './site.ts'
+import { FILE, REPOSITORY, storySite } from '../../stories/site.ts'
 
 /** The starter with Cilium and everything that is asked of it here. */
 const withCilium = (spec: string): string =>
@@ -43,7 +42,7 @@ const SITES = [
   ['argocd', 'github'],
   ['fleet', 'gitlab'],
 ] as const
-describe.each(told(SITES, 2))('a cluster that follows its repository with %s on %s', (engine, forge) => {
+describe.each(SITES)('a cluster that follows its repository with %s on %s', (engine, forge) => {
   test('is there after the merge, and nothing is left to do', async () => {
     await using site = await storySite({ engine, forge })
     const { object, name, change, ciliumConfig, definition } = LEADING[engine]

@@ -1,15 +1,14 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { scaledClock } from '../../sim/clock.ts'
-import type { SimForge } from '../../sim/forge.ts'
-import { simGithub } from '../../sim/github/server.ts'
-import { MIRROR_ADDRESS } from '../../sim/lan-world/lan-world.ts'
-import { type SimWorld, simWorld } from '../../sim/lan-world/world.ts'
-import { yamlDocument } from '../../src/core/manifest.ts'
-import { newAgeKey } from '../../src/secrets/age.ts'
-import { told } from '../breadth.ts'
-import { slipway, temporaryRepository } from './console.ts'
+import { scaledClock } from '../../../sim/clock.ts'
+import type { SimForge } from '../../../sim/forge.ts'
+import { simGithub } from '../../../sim/github/server.ts'
+import { MIRROR_ADDRESS } from '../../../sim/lan-world/lan-world.ts'
+import { type SimWorld, simWorld } from '../../../sim/lan-world/world.ts'
+import { yamlDocument } from '../../../src/core/manifest.ts'
+import { newAgeKey } from '../../../src/secrets/age.ts'
+import { slipway, temporaryRepository } from '../../cli/console.ts'
 
 const REPOSITORY = 'ada/homelab'
 
@@ -20,7 +19,7 @@ const CLUSTERS = [
 ] as const
 
 /** From a repository, a sealed file and a key that a person kept: machine, keystore and cluster are lost. */
-describe.each(told(CLUSTERS, 2))('a cluster of %s whose only control plane and runner are lost', (name, kubernetes) => {
+describe.each(CLUSTERS)('a cluster of %s whose only control plane and runner are lost', (name, kubernetes) => {
   let forge: SimForge
   let world: SimWorld
   let repository: ReturnType<typeof temporaryRepository>

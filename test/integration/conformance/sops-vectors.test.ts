@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { Problem } from '../../../src/core/problem.ts'
 import {
@@ -17,6 +17,7 @@ import {
 import { unwrapWith } from '../../../src/secrets/sops/recipient.ts'
 import { webPrimitives } from '../../../src/secrets/web-primitives.ts'
 import { parseValue, readOpened } from '../../../src/secrets/sops/value.ts'
+import { upstream } from '../upstream.ts'
 
 interface Vector {
   id: string
@@ -30,10 +31,9 @@ interface Vector {
   encryptOptions?: unknown
 }
 
-const FOLDER = '../shared/vectors/sops'
-const absent = !existsSync(FOLDER) && process.env['CI'] === undefined
+const FOLDER = upstream('vectors/sops')
 const read = (name: string) => readFileSync(`${FOLDER}/${name}`)
-const json = (name: string) => (existsSync(`${FOLDER}/${name}`) ? JSON.parse(read(name).toString()) : [])
+const json = (name: string) => JSON.parse(read(name).toString())
 const vectors: Vector[] = json('manifest.json')
 const identities = (vector: Vector) =>
   (vector.identities ?? []).flatMap((name) => parseIdentities(read(name).toString(), { file: name }))
@@ -43,7 +43,7 @@ const indentOf = (vector: Vector) => (vector.id === 'gen-indent2' ? 2 : undefine
 const good = vectors.filter(({ expect: outcome }) => outcome === 'ok' || outcome === 'accepted')
 const bytes = (buffer: Uint8Array) => Buffer.from(buffer).toString('latin1')
 
-describe.skipIf(absent)('files of upstream and others (skipped without ../shared)', () => {
+describe('files of upstream and others', () => {
   test('there are vectors', () => expect(vectors.length).toBeGreaterThan(45))
 
   test.each(good)('$id is opened to the plaintext that upstream prints', async (vector) => {
@@ -108,7 +108,7 @@ function addition(format: SopsFormat, input: Buffer): Buffer {
   return Buffer.from(`added: new\n${text}`)
 }
 
-describe.skipIf(absent)('emission (skipped without ../shared)', () => {
+describe('emission', () => {
   const alice = 'age1rem4f64jf4ptuxld8r5nw8eu0l078c6gc9t4qtklaq04tj7mneks87mdfx'
   const throughYaml = async (text: string, format: SopsFormat = 'yaml') => {
     const sealed = await encryptFile(text, { file: 'x', format, keyGroups: [[alice]], now: new Date(0) })
@@ -140,7 +140,7 @@ describe.skipIf(absent)('emission (skipped without ../shared)', () => {
   })
 })
 
-describe.skipIf(absent)('.sops.yaml (skipped without ../shared)', () => {
+describe('.sops.yaml', () => {
   interface Case {
     why: string
     configPath: string
@@ -172,7 +172,7 @@ describe.skipIf(absent)('.sops.yaml (skipped without ../shared)', () => {
   })
 })
 
-describe.skipIf(absent)('sequences (skipped without ../shared)', () => {
+describe('sequences', () => {
   test('updatekeys changes the recipients and nothing else', async () => {
     const before = read('sequences/seq-rotate-before.enc.yaml')
     const after = read('sequences/seq-updatekeys-after-bob-carol.enc.yaml')
@@ -186,7 +186,7 @@ describe.skipIf(absent)('sequences (skipped without ../shared)', () => {
   })
 })
 
-describe.skipIf(absent)('rotation (skipped without ../shared)', () => {
+describe('rotation', () => {
   test('rotate with one recipient more says what upstream says but for what is random', async () => {
     const before = read('sequences/seq-rotate-before.enc.yaml')
     const after = read('sequences/seq-rotate-after-add-bob.enc.yaml')
@@ -207,7 +207,7 @@ describe.skipIf(absent)('rotation (skipped without ../shared)', () => {
   })
 })
 
-describe.skipIf(absent)("upstream's unit tests (skipped without ../shared)", () => {
+describe("upstream's unit tests", () => {
   interface Value {
     keyAscii: string
     aad: string

@@ -1,14 +1,15 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { Ajv } from 'ajv'
 import { describe, expect, test } from 'vitest'
-import { memoryMachines } from '../../sim/proxmox/memory-machines.ts'
-import { simProxmox } from '../../sim/proxmox/proxmox.ts'
-import type { Exchange } from '../../sim/proxmox/proxmox.ts'
-import { caller, ended, fastClock, IMAGE, send, vmParams } from './proxmox-call.ts'
-import { CHECK_ONCE } from '../check-once.ts'
+import { memoryMachines } from '../../../sim/proxmox/memory-machines.ts'
+import { simProxmox } from '../../../sim/proxmox/proxmox.ts'
+import type { Exchange } from '../../../sim/proxmox/proxmox.ts'
+import { caller, ended, fastClock, IMAGE, send, vmParams } from '../../sim/proxmox-call.ts'
+import { CHECK_ONCE } from '../../check-once.ts'
+import { upstream } from '../upstream.ts'
 
 /** The API description of Proxmox VE 9.1, as published for its API viewer. */
-const DESCRIPTION = new URL('../../../shared/schemas/proxmox/pve-endpoints.json', import.meta.url)
+const DESCRIPTION = upstream('schemas/proxmox/pve-endpoints.json')
 
 interface Schema {
   readonly type?: string
@@ -85,9 +86,7 @@ function problemsOf(endpoints: readonly Endpoint[], exchange: Exchange): readonl
   return [...check('request', endpoint.parameters, params), ...check('answer', endpoint.returns, data)]
 }
 
-if (process.env['CI'] !== undefined && !existsSync(DESCRIPTION)) throw new Error(`${DESCRIPTION.pathname} is missing`)
-
-describe.skipIf(!existsSync(DESCRIPTION))('against the published API description (skipped where it is absent)', () => {
+describe('against the published API description', () => {
   test('every route is one of Proxmox VE, and every request and answer of a full life fits', async () => {
     const endpoints = (JSON.parse(readFileSync(DESCRIPTION, 'utf8')) as { endpoints: Endpoint[] }).endpoints
     const exchanges: Exchange[] = []

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -7,23 +7,22 @@ import { Encrypter, armor, generateIdentity, identityToRecipient } from 'age-enc
 import { createCipheriv, randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { stringify } from 'yaml'
-import type { Faults } from '../../sim/faults.ts'
-import { ed25519Key } from '../../sim/git/ed25519-key.ts'
-import { GitRepository } from '../../sim/git/repository.ts'
-import type { GitSshServer } from '../../sim/git/ssh-server.ts'
-import { gitSshServer } from '../../sim/git/ssh-server.ts'
-import type { SimulatedCluster } from '../../sim/kube/control-plane.ts'
-import type { KubeFault } from '../../sim/kube/server.ts'
-import { conditionOf } from '../../sim/kube/conditions.ts'
-import type { KubeObject } from '../../sim/kube/object.ts'
-import { list, text } from '../../sim/kube/object.ts'
-import { content } from '../../sim/mirror/content.ts'
-import { flannel, node, startedCluster, until } from './kube-fixture.ts'
+import type { Faults } from '../../../sim/faults.ts'
+import { ed25519Key } from '../../../sim/git/ed25519-key.ts'
+import { GitRepository } from '../../../sim/git/repository.ts'
+import type { GitSshServer } from '../../../sim/git/ssh-server.ts'
+import { gitSshServer } from '../../../sim/git/ssh-server.ts'
+import type { SimulatedCluster } from '../../../sim/kube/control-plane.ts'
+import type { KubeFault } from '../../../sim/kube/server.ts'
+import { conditionOf } from '../../../sim/kube/conditions.ts'
+import type { KubeObject } from '../../../sim/kube/object.ts'
+import { list, text } from '../../../sim/kube/object.ts'
+import { content } from '../../../sim/mirror/content.ts'
+import { flannel, node, startedCluster, until } from '../../sim/kube-fixture.ts'
+import { upstream } from '../upstream.ts'
 
-const RECORDED = new URL('../../../shared/vectors/gitops/', import.meta.url)
 const recorded = (name: string, kind: string): KubeObject | undefined => {
-  const file = new URL(`${name}.json`, RECORDED)
-  if (!existsSync(file)) return undefined
+  const file = upstream('vectors/gitops', `${name}.json`)
   return (JSON.parse(readFileSync(file, 'utf8')) as { items: KubeObject[] }).items.find((item) => item.kind === kind)
 }
 
@@ -106,7 +105,7 @@ async function apply(cluster: SimulatedCluster, objects: readonly unknown[]): Pr
     .toBe('')
 }
 
-function upstream(ending: string): string {
+function mirrored(ending: string): string {
   const [, bytes] = [...content()].find(([path]) => path.endsWith(ending)) ?? []
   if (bytes === undefined) throw new Error(`the mirror has no ${ending}`)
   return Buffer.from(bytes).toString()
@@ -153,10 +152,9 @@ const conditions = (object: KubeObject | undefined) =>
     ]),
   )
 
-/** Holds conditions against the recording; without `../shared`, which CI has, they are only looked for. */
+/** Compares conditions with those that the real controller wrote. */
 function expectAsRecorded(object: KubeObject | undefined, name: string, ...types: readonly string[]): void {
-  const absent = process.env['CI'] === undefined ? object : undefined
-  const theirs = recorded(name, object?.kind ?? '') ?? absent
+  const theirs = recorded(name, object?.kind ?? '')
   for (const type of types) {
     expect(conditions(object)[type]).toBeDefined()
     expect(conditions(object)[type]).toEqual(conditions(theirs)[type])
@@ -182,7 +180,7 @@ describe('Flux', () => {
   ) {
     const started = await withNetwork(faults)
     const { cluster } = started
-    await install(cluster, upstream('flux2/releases/download/v2.9.4/install.yaml'), 'flux-system')
+    await install(cluster, mirrored('flux2/releases/download/v2.9.4/install.yaml'), 'flux-system')
     await apply(cluster, [
       secret('deploy', 'flux-system', { identity, known_hosts: knownHosts }),
       {
@@ -383,7 +381,7 @@ describe('Argo CD', () => {
     })
     await using started = await withNetwork()
     const { cluster } = started
-    await install(cluster, upstream('argo-cd/v3.4.4/manifests/install.yaml'), 'argocd')
+    await install(cluster, mirrored('argo-cd/v3.4.4/manifests/install.yaml'), 'argocd')
     const hosts = {
       apiVersion: 'v1',
       kind: 'ConfigMap',
@@ -437,7 +435,7 @@ describe('Argo CD', () => {
 })
 
 describe('Fleet', () => {
-  const CHARTS = new URL('../../sim/mirror/content/charts/', import.meta.url)
+  const CHARTS = new URL('../../../sim/mirror/content/charts/', import.meta.url)
   const templates = (chart: string) =>
     readdirSync(new URL(`${chart}/templates/`, CHARTS))
       .map((file) => readFileSync(new URL(`${chart}/templates/${file}`, CHARTS), 'utf8'))
@@ -480,7 +478,7 @@ describe('Fleet', () => {
     expect(text(repo, 'status', 'commit')).toBe(commit)
     const conditionsOf = (object: KubeObject | undefined) =>
       list(object, 'status', 'conditions').map((item) => [text(item, 'type'), text(item, 'status')])
-    expect(conditionsOf(repo)).toEqual(conditionsOf(recorded('fleet-applied', 'GitRepo') ?? repo))
+    expect(conditionsOf(repo)).toEqual(conditionsOf(recorded('fleet-applied', 'GitRepo')))
     const bundle = cluster.api.get(kind('Bundle'), 'fleet-local', 'viagit-apps')
     expect(conditionsOf(bundle)).toEqual([['Ready', 'True']])
     expect(text(bundle, 'status', 'display', 'readyClusters')).toBe('1/1')

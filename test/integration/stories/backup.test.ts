@@ -1,12 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { openBackup } from '../../runner/backup/archive.ts'
-import { fileBackups, fileStream } from '../../runner/backup/backup-folder.ts'
-import { keys, type FactsDocument } from '../../src/app/documents.ts'
-import { newAgeKey } from '../../src/secrets/age.ts'
-import { told } from '../breadth.ts'
-import { FILE, storySite, type StorySite } from './site.ts'
+import { openBackup } from '../../../runner/backup/archive.ts'
+import { fileBackups, fileStream } from '../../../runner/backup/backup-folder.ts'
+import { keys, type FactsDocument } from '../../../src/app/documents.ts'
+import { newAgeKey } from '../../../src/secrets/age.ts'
+import { FILE, storySite, type StorySite } from '../../stories/site.ts'
 
-describe.each(told(['github', 'gitlab'] as const, 1))('backups of a cluster on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)('backups of a cluster on %s', (forge) => {
   let site: StorySite
   beforeAll(async () => {
     site = await storySite({ forge })

@@ -1,10 +1,11 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { beforeAll, afterAll, describe, expect, test } from 'vitest'
 import { stringify } from 'yaml'
-import type { SimulatedCluster } from '../../sim/kube/control-plane.ts'
-import { CONTROL_PLANE_TAINT, TOKEN, flannel, node, startedCluster } from './kube-fixture.ts'
+import type { SimulatedCluster } from '../../../sim/kube/control-plane.ts'
+import { CONTROL_PLANE_TAINT, TOKEN, flannel, node, startedCluster } from '../../sim/kube-fixture.ts'
+import { upstream } from '../upstream.ts'
 
-const RECORDED = new URL('../../../shared/vectors/hosts/kubectl.jsonl', import.meta.url)
+const RECORDED = upstream('vectors/hosts/kubectl.jsonl')
 
 interface Recording {
   readonly name: string
@@ -75,13 +76,11 @@ const normalised = (text: string): string =>
 /** `List` or `Node` where the output is JSON or YAML. */
 const kindOf = (output: string): string | undefined => /^ {0,4}"?kind"?: "?(\w+)/m.exec(output)?.[1]
 
-describe.skipIf(!existsSync(RECORDED) && process.env['CI'] === undefined)('recorded kubectl', () => {
-  const recordings = existsSync(RECORDED)
-    ? readFileSync(RECORDED, 'utf8')
-        .trim()
-        .split('\n')
-        .map((line) => JSON.parse(line) as Recording)
-    : []
+describe('recorded kubectl', () => {
+  const recordings = readFileSync(RECORDED, 'utf8')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as Recording)
   let started: Awaited<ReturnType<typeof lab>>
   let cluster: SimulatedCluster
   beforeAll(async () => {

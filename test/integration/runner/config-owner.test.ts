@@ -2,7 +2,7 @@ import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { readRunnerConfig } from '../../runner/config.ts'
+import { readRunnerConfig } from '../../../runner/config.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-owner-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))

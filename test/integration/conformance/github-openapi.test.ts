@@ -1,11 +1,11 @@
 import { createAppAuth } from '@octokit/auth-app'
 import { Octokit } from '@octokit/rest'
 import { describe, expect, test } from 'vitest'
-import { ed25519Key } from '../../sim/git/ed25519-key.ts'
-import type { Exchange } from '../../sim/git/web-server.ts'
-import { simGithub } from '../../sim/github/server.ts'
-import { GithubDescription } from './github-description.ts'
-import { webhookReceiver } from './webhook-receiver.ts'
+import { ed25519Key } from '../../../sim/git/ed25519-key.ts'
+import type { Exchange } from '../../../sim/git/web-server.ts'
+import { simGithub } from '../../../sim/github/server.ts'
+import { GithubDescription } from '../../sim/github-description.ts'
+import { webhookReceiver } from '../../sim/webhook-receiver.ts'
 
 const lab = { owner: 'acme', repo: 'lab' }
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }

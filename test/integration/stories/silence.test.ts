@@ -1,10 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { told } from '../breadth.ts'
-import { changeDocument } from '../../src/app/change-document.ts'
-import { type ClusterDocument, type JobDocument, keys } from '../../src/app/documents.ts'
-import { sweep } from '../../src/app/sweep.ts'
-import { pullMark } from '../../src/core/report/pull-mark.ts'
-import { FILE, storySite, type StorySite } from './site.ts'
+import { changeDocument } from '../../../src/app/change-document.ts'
+import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/documents.ts'
+import { sweep } from '../../../src/app/sweep.ts'
+import { pullMark } from '../../../src/core/report/pull-mark.ts'
+import { FILE, storySite, type StorySite } from '../../stories/site.ts'
 
 const LONG_AGO = '2026-01-02T03:04:05.000Z'
 
@@ -21,7 +20,7 @@ async function leaseRunsOut({ serving: { app }, repo }: StorySite): Promise<void
   )
 }
 
-describe.each(told(['gitlab', 'github'] as const, 1))('a runner that dies in the middle, on %s', (forge) => {
+describe.each(['gitlab', 'github'] as const)('a runner that dies in the middle, on %s', (forge) => {
   test('is told of on its pull and on the one that waits behind it, and its return ends both', async () => {
     await using site = await storySite({ forge })
     const died = new Promise<void>((resolve) => {

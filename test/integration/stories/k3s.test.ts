@@ -1,8 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { told } from '../breadth.ts'
-import type { SimPull } from '../../sim/forge.ts'
-import { kindsOf } from './kinds.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './site.ts'
+import type { SimPull } from '../../../sim/forge.ts'
+import { kindsOf } from '../../stories/kinds.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../stories/site.ts'
 
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'
@@ -24,7 +23,7 @@ function k3s(site: StorySite, version: string, agents = 2): string {
     .replace('    manifests:', '    binaries: { https://github.com: http://10.4.0.5/github.com }\n    manifests:')
 }
 
-describe.each(told(['gitlab', 'github'] as const, 1))('K3s, three servers and two agents, on %s', (forge) => {
+describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents, on %s', (forge) => {
   let site: StorySite
   const versions = () =>
     site.kubectl(
@@ -65,7 +64,7 @@ describe.each(told(['gitlab', 'github'] as const, 1))('K3s, three servers and tw
     expect(await versions()).toBe(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `${name} v${OLD}`).join('\n'))
     expect(site.world.kube.clusters[0]?.etcdMembers().map(({ name }) => name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
     expect(await site.stepsLeft(k3s(site, OLD))).toEqual([])
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/stories/k3s.test.ts')]))
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/stories/k3s.test.ts')]))
   })
 
   test('a version that rises reaches one server after another, then the agents', async () => {

@@ -1,9 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { told } from '../breadth.ts'
-import { kindsOf } from './kinds.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './site.ts'
+import { kindsOf } from '../../stories/kinds.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../stories/site.ts'
 
-describe.each(told(['github', 'gitlab'] as const, 1))('a Kubernetes version that rises, on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)('a Kubernetes version that rises, on %s', (forge) => {
   let site: StorySite
   const at = (version: string): string => site.spec.replace('version: 1.36 #', `version: ${version} #`)
   const versions = () =>
@@ -40,7 +39,7 @@ describe.each(told(['github', 'gitlab'] as const, 1))('a Kubernetes version that
     expect(await versions()).toBe('cp-1 v1.36.3\nw-1 v1.36.3\nw-2 v1.36.3')
     expect(await site.kubectl('get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
     expect(await site.stepsLeft(at('1.36.3'))).toEqual([])
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/stories/upgrade.test.ts')]))
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/stories/upgrade.test.ts')]))
     const kubeadm = (name: string) =>
       site.world.hosts.mutations(name).filter((what) => what.startsWith('kubeadm upgrade'))
     expect(kubeadm('cp-1')).toEqual(['kubeadm upgrade apply v1.36.3'])

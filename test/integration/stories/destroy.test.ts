@@ -1,8 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { SimPull } from '../../sim/forge.ts'
-import { told } from '../breadth.ts'
-import { kindsOf } from './kinds.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './site.ts'
+import type { SimPull } from '../../../sim/forge.ts'
+import { kindsOf } from '../../stories/kinds.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../stories/site.ts'
 
 const POLICY = `apiVersion: slipway.dev/v1alpha1
 kind: Policy
@@ -10,7 +9,7 @@ spec:
   destroy: { approvals: 2, coolingOff: 0s }
 `
 
-describe.each(told(['gitlab', 'github'] as const, 1))('the end of a cluster on %s', (forge) => {
+describe.each(['gitlab', 'github'] as const)('the end of a cluster on %s', (forge) => {
   let site: StorySite
   let first: SimPull
   const ending = (): string => site.spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
@@ -58,6 +57,6 @@ describe.each(told(['gitlab', 'github'] as const, 1))('the end of a cluster on %
     expect(before.map((title) => title.replace(/ [^ ]*$/, ''))).toEqual(['slipway runner', 'slipway/home'])
     expect(await titles()).toEqual(before.slice(0, 1))
     expect(await site.stepsLeft(ending())).toEqual([])
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/stories/destroy.test.ts')]))
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/stories/destroy.test.ts')]))
   })
 })

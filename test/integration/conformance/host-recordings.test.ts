@@ -1,16 +1,14 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { scaledClock } from '../../../sim/clock.ts'
 import type { SimLan } from '../../../sim/lan/lan.ts'
 import { simLan } from '../../../sim/lan/lan.ts'
 import type { SimHosts } from '../../../sim/ssh/hosts.ts'
 import { simHosts } from '../../../sim/ssh/hosts.ts'
-import { fakeKube, PREPARE } from './fake-kube.ts'
+import { fakeKube, PREPARE } from '../../sim/ssh/fake-kube.ts'
+import { upstream } from '../upstream.ts'
 
-const RECORDINGS = '../shared/vectors/hosts'
-const present = existsSync(RECORDINGS)
-if (!present && process.env['CI'] !== undefined) throw new Error(`${RECORDINGS} must be there in CI`)
-if (!present) console.warn(`skipped: no recordings of real hosts in ${RECORDINGS}`)
+const RECORDINGS = upstream('vectors/hosts')
 
 interface Recording {
   readonly name: string
@@ -21,12 +19,10 @@ interface Recording {
 }
 
 const recordings = (file: string): readonly Recording[] =>
-  present
-    ? readFileSync(`${RECORDINGS}/${file}.jsonl`, 'utf8')
-        .split('\n')
-        .filter((line) => line !== '')
-        .map((line) => JSON.parse(line) as Recording)
-    : []
+  readFileSync(`${RECORDINGS}/${file}.jsonl`, 'utf8')
+    .split('\n')
+    .filter((line) => line !== '')
+    .map((line) => JSON.parse(line) as Recording)
 
 /** Recordings that do not apply, by the start of their name or command, and why. kubectl.jsonl is tested with sim/kube. */
 const EXCLUDED: readonly (readonly [start: string, reason: string])[] = [
@@ -72,7 +68,7 @@ const telling = (text: string): string[] =>
     .map(normal)
     .toSorted()
 
-describe.skipIf(!present)('a simulated host answers as recorded', () => {
+describe('a simulated host answers as recorded', () => {
   let lan: SimLan
   let hosts: SimHosts
   const answer = async (host: string, { command, exit }: Recording) => {

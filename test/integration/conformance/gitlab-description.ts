@@ -1,8 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import Ajv from 'ajv'
 import formats from 'ajv-formats'
-import type { Exchange } from '../../sim/git/web-server.ts'
-import { CHECK_ONCE } from '../check-once.ts'
+import type { Exchange } from '../../../sim/git/web-server.ts'
+import { CHECK_ONCE } from '../../check-once.ts'
+import { upstream } from '../upstream.ts'
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
 type JsonObject = { [key: string]: Json }
@@ -26,13 +27,8 @@ interface Description {
   readonly definitions: { readonly [name: string]: Json }
 }
 
-const FOLDER = new URL('../../../shared/schemas/gitlab/', import.meta.url)
-
-/** Whether GitLab's description and samples are at hand. */
-export const hasGitlabDescription = existsSync(FOLDER)
-
 function read(name: string): Json {
-  return JSON.parse(readFileSync(new URL(name, FOLDER), 'utf8')) as Json
+  return JSON.parse(readFileSync(upstream('schemas/gitlab', name), 'utf8')) as Json
 }
 
 /** A response or payload that GitLab publishes as an example. */

@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { told } from '../breadth.ts'
-import { encryptFile } from '../../src/secrets/sops/index.ts'
-import { yamlDocument } from '../../src/core/manifest.ts'
-import { FILE, REPOSITORY, storySite } from './site.ts'
+import { encryptFile } from '../../../src/secrets/sops/index.ts'
+import { yamlDocument } from '../../../src/core/manifest.ts'
+import { FILE, REPOSITORY, storySite } from '../../stories/site.ts'
 
 const APPS = 'clusters/home/apps'
 const PASSWORD = 'correct horse battery staple'
@@ -34,7 +33,7 @@ const SITES = [
   ['flux', 'gitlab', 'secret'],
   ['fleet', 'gitlab', 'sopsSecret'],
 ] as const
-describe.each(told(SITES, 1))('a secret in the repository of a cluster with %s on %s', (engine, forge, form) => {
+describe.each(SITES)('a secret in the repository of a cluster with %s on %s', (engine, forge, form) => {
   test('is sealed to the identity that the runner made, and is opened in the cluster only', async () => {
     await using site = await storySite({ engine, forge, sops: true })
     site.startRunner()

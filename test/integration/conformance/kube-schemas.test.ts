@@ -1,13 +1,15 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
 import { Ajv } from 'ajv'
 import type { ValidateFunction } from 'ajv'
 import { describe, expect, test } from 'vitest'
 import { stringify } from 'yaml'
-import type { KubeObject } from '../../sim/kube/object.ts'
-import { TOKEN, flannel, node, startedCluster, until } from './kube-fixture.ts'
-import { CHECK_ONCE } from '../check-once.ts'
+import type { KubeObject } from '../../../sim/kube/object.ts'
+import { TOKEN, flannel, node, startedCluster, until } from '../../sim/kube-fixture.ts'
+import { CHECK_ONCE } from '../../check-once.ts'
+import { upstream } from '../upstream.ts'
 
-const SCHEMAS = new URL('../../../shared/schemas/kubernetes/v1.36-standalone-strict/', import.meta.url)
+const SCHEMAS = pathToFileURL(`${upstream('schemas/kubernetes/v1.36-standalone-strict')}/`)
 
 const extra = [
   { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'kube-flannel' } },
@@ -91,60 +93,53 @@ function schemaFile({ apiVersion, kind }: KubeObject): URL {
   )
 }
 
-describe.skipIf(!existsSync(SCHEMAS) && process.env['CI'] === undefined)(
-  'the official schemas (../shared is needed)',
-  () => {
-    test('hold for every object of a busy cluster', async () => {
-      await using started = await startedCluster()
-      const { cluster } = started
-      await cluster.join({ token: TOKEN, caCertHashes: [], node: node('w-1', '10.4.0.21') })
-      const applied = await cluster.kubectl(
-        ['apply', '-f', '-'],
-        extra.map((object) => stringify(object)).join('---\n'),
-      )
-      expect(applied.stderr).toBe('')
-      await until(async () =>
-        (await cluster.kubectl(['get', 'job', 'once', '-o', 'jsonpath={.status.succeeded}'], '')).stdout === '1'
-          ? true
-          : undefined,
-      )
-      await until(async () =>
-        (await cluster.kubectl(['get', 'sts', 'db', '-o', 'jsonpath={.status.readyReplicas}'], '')).stdout === '2'
-          ? true
-          : undefined,
-      )
-      await cluster.kubectl(['cordon', 'w-1'], '')
-      const ajv = new Ajv({ ...CHECK_ONCE, allErrors: true, validateFormats: false })
-      const validators = new Map<string, ValidateFunction>()
-      const kinds = new Set<string>()
-      for (const kind of cluster.api.resources.all())
-        for (const object of cluster.api.list(kind, undefined).items) {
-          if (kind.crd !== undefined) continue
-          kinds.add(kind.kind)
-          const { href } = schemaFile(object)
-          const validate =
-            validators.get(href) ?? ajv.compile(JSON.parse(readFileSync(new URL(href), 'utf8')) as object)
-          validators.set(href, validate)
-          expect(validate(object) ? [] : validate.errors, `${object.kind} ${object.metadata.name}`).toEqual([])
-        }
-      expect([...kinds]).toEqual(
-        expect.arrayContaining([
-          'Node',
-          'Pod',
-          'Deployment',
-          'DaemonSet',
-          'StatefulSet',
-          'Job',
-          'Secret',
-          'ConfigMap',
-          'Service',
-          'PersistentVolume',
-          'PersistentVolumeClaim',
-          'CustomResourceDefinition',
-          'PodDisruptionBudget',
-          'Lease',
-        ]),
-      )
-    })
-  },
-)
+describe('the official schemas', () => {
+  test('hold for every object of a busy cluster', async () => {
+    await using started = await startedCluster()
+    const { cluster } = started
+    await cluster.join({ token: TOKEN, caCertHashes: [], node: node('w-1', '10.4.0.21') })
+    const applied = await cluster.kubectl(['apply', '-f', '-'], extra.map((object) => stringify(object)).join('---\n'))
+    expect(applied.stderr).toBe('')
+    await until(async () =>
+      (await cluster.kubectl(['get', 'job', 'once', '-o', 'jsonpath={.status.succeeded}'], '')).stdout === '1'
+        ? true
+        : undefined,
+    )
+    await until(async () =>
+      (await cluster.kubectl(['get', 'sts', 'db', '-o', 'jsonpath={.status.readyReplicas}'], '')).stdout === '2'
+        ? true
+        : undefined,
+    )
+    await cluster.kubectl(['cordon', 'w-1'], '')
+    const ajv = new Ajv({ ...CHECK_ONCE, allErrors: true, validateFormats: false })
+    const validators = new Map<string, ValidateFunction>()
+    const kinds = new Set<string>()
+    for (const kind of cluster.api.resources.all())
+      for (const object of cluster.api.list(kind, undefined).items) {
+        if (kind.crd !== undefined) continue
+        kinds.add(kind.kind)
+        const { href } = schemaFile(object)
+        const validate = validators.get(href) ?? ajv.compile(JSON.parse(readFileSync(new URL(href), 'utf8')) as object)
+        validators.set(href, validate)
+        expect(validate(object) ? [] : validate.errors, `${object.kind} ${object.metadata.name}`).toEqual([])
+      }
+    expect([...kinds]).toEqual(
+      expect.arrayContaining([
+        'Node',
+        'Pod',
+        'Deployment',
+        'DaemonSet',
+        'StatefulSet',
+        'Job',
+        'Secret',
+        'ConfigMap',
+        'Service',
+        'PersistentVolume',
+        'PersistentVolumeClaim',
+        'CustomResourceDefinition',
+        'PodDisruptionBudget',
+        'Lease',
+      ]),
+    )
+  })
+})

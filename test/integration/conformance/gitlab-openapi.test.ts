@@ -1,10 +1,10 @@
 import { Gitlab } from '@gitbeaker/rest'
 import { describe, expect, test } from 'vitest'
-import { ed25519Key } from '../../sim/git/ed25519-key.ts'
-import type { Exchange } from '../../sim/git/web-server.ts'
-import { simGitlab } from '../../sim/gitlab/server.ts'
-import { GitlabDescription, gitlabSample, hasGitlabDescription, shapeProblems } from './gitlab-description.ts'
-import { webhookReceiver } from './webhook-receiver.ts'
+import { ed25519Key } from '../../../sim/git/ed25519-key.ts'
+import type { Exchange } from '../../../sim/git/web-server.ts'
+import { simGitlab } from '../../../sim/gitlab/server.ts'
+import { GitlabDescription, gitlabSample, shapeProblems } from './gitlab-description.ts'
+import { webhookReceiver } from '../../sim/webhook-receiver.ts'
 
 const LAB = 'acme/lab'
 
@@ -148,7 +148,7 @@ const EXCEPT: ReadonlySet<string> = new Set(
   `.split(/\s+/),
 )
 
-describe.skipIf(!hasGitlabDescription && process.env['CI'] === undefined)("GitLab's own description of its API", () => {
+describe("GitLab's own description of its API", () => {
   test('holds for requests, answers and webhooks of the simulator', async () => {
     const description = new GitlabDescription()
     const exchanges: Exchange[] = []
