@@ -1,5 +1,8 @@
 import type { KubeObject } from '../../src/core/component.ts'
 
+/** Field manager of everything that Slipway applies itself. */
+export const FIELD_MANAGER = 'slipway'
+
 export interface ObjectRef {
   readonly apiVersion: string
   readonly kind: string

@@ -1,152 +1,57 @@
-import type { Dispatcher } from 'undici'
-import { request } from 'undici'
+import type { KubernetesObject } from '@kubernetes/client-node'
+import { HttpMethod } from '@kubernetes/client-node/dist/gen/http/http.js'
+import { PatchStrategy } from '@kubernetes/client-node/dist/patch.js'
 import type { KubeObject } from '../../src/core/component.ts'
 import { conditionOf } from '../../src/core/conditions.ts'
 import { Problem } from '../../src/core/problem.ts'
-import { redact, redactStart } from '../../src/secrets/redact.ts'
 import type { Clock } from '../../src/seams/clock.ts'
-import { httpsAgent, type Dial } from './https-agent.ts'
-import type { KubeApi, ObjectRef } from './kube-api.ts'
-import { kubeResources, type KubeResources } from './kube-resources.ts'
+import type { Dial } from './https-agent.ts'
+import { FIELD_MANAGER, type KubeApi, type ObjectRef } from './kube-api.ts'
+import { JsonObjectApi } from './kube-objects.ts'
+import { hasStatus, KubeApiError, kubeTransport } from './kube-transport.ts'
 import { readKubeconfig } from './kubeconfig.ts'
 
-/** Field manager of everything that Slipway applies itself. */
-export const FIELD_MANAGER = 'slipway'
-/** The API server gives up on a request after 60 s itself. */
-const ANSWER_TIMEOUT_MS = 65_000
-/** Largest answer that is read; a list page of 500 big objects has some MB. */
-const MAX_ANSWER_BYTES = 32 * 1024 * 1024
-const PAGE = 500
-/** Objects in one list, over all pages; a homelab has thousands of Pods at most. */
+/** Satisfies the library's type parameters, which require mutable arrays. */
+type ApiObject = KubeObject & KubernetesObject
+
+const PAGE_SIZE = 500
+/** Objects in one list, over all pages. A homelab has a few thousand Pods at most. */
 const MAX_LISTED = 20_000
-/**
- * Attempts of a request that the server put off, with the wait before each further one. An API server that has just
- * started forbids everything, to administrators too, until it has read who may do what.
- */
-const PUT_OFF_WAITS_MS = [500, 2_000, 5_000] as const
-/** A definition is usually established within a second. */
+/** A CRD is usually established within a second. */
 const ESTABLISH_TIMEOUT_MS = 60_000
 const ESTABLISH_POLL_MS = 500
-/** How long an object may wait for its kind (a definition that an operator brings) or for a webhook that is starting. */
+/** How long an object waits for a CRD that an operator installs, or for a webhook that is starting. */
 const MISSING_KIND_TIMEOUT_MS = 120_000
 const MISSING_KIND_POLL_MS = 3_000
 /** Server-side applies in flight at once. */
 const PARALLEL_APPLIES = 4
 
-/** An answer of the API server that says no, or a request that it never answered. */
-class KubeRefusal extends Problem {
-  /** HTTP status; 0 when nothing answered. */
-  readonly status: number
-  constructor(status: number, what: string, cause?: unknown) {
-    super(
-      {
-        code: status === 0 ? 'kube.unreachable' : status === 401 ? 'kube.credentials' : 'kube.refused',
-        what,
-        retry: status === 0 || status >= 500 || [403, 409, 429].includes(status) ? 'now' : 'later',
-        ...(status === 0 ? { remedy: 'See whether the control plane is up and its address reachable.' } : {}),
-      },
-      { cause },
-    )
-    this.status = status
-  }
-}
-
-interface Answer {
-  readonly status: number
-  readonly body: Record<string, unknown>
-}
-
 /**
- * The Kubernetes API with a kubeconfig's credentials, its authority pinned.
- * @param dial - Opens connections, through a proxy where there is one.
+ * A Kubernetes client that uses a kubeconfig's client certificate and trusts only its CA. The library takes about half
+ * a second to load, so import this module lazily.
+ * @param dial - Opens connections, through a proxy if one is configured.
  */
 export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeApi {
-  const { server, ca, clientCertificate } = readKubeconfig(kubeconfig)
-  const agent = httpsAgent(dial, { ca, clientCertificate }, ANSWER_TIMEOUT_MS)
-  const lifetime = new AbortController()
-
-  async function send(
-    method: Dispatcher.HttpMethod,
-    path: string,
-    body?: { readonly type: string; readonly value: unknown },
-    signal?: AbortSignal,
-  ): Promise<Answer> {
-    const ends = AbortSignal.any([lifetime.signal, ...(signal === undefined ? [] : [signal])])
-    for (let attempt = 0; ; attempt++) {
-      const answer = await once(method, path, body, ends)
-      const wait = PUT_OFF_WAITS_MS[attempt]
-      // Both mean that nothing was done, so any call may be repeated; not so an eviction, whose 429 is an answer.
-      const isPutOff = answer.status === 403 || (answer.status === 429 && !path.endsWith('/eviction'))
-      if (!isPutOff || wait === undefined) return answer
-      await clock.sleep(wait, ends)
-    }
-  }
-
-  async function once(
-    method: Dispatcher.HttpMethod,
-    path: string,
-    body: { readonly type: string; readonly value: unknown } | undefined,
-    signal: AbortSignal,
-  ): Promise<Answer> {
-    try {
-      const response = await request(`${server}${path}`, {
-        method,
-        dispatcher: agent,
-        signal,
-        headers: { accept: 'application/json', ...(body === undefined ? {} : { 'content-type': body.type }) },
-        body: body === undefined ? null : JSON.stringify(body.value),
-      })
-      const chunks: Buffer[] = []
-      let size = 0
-      for await (const chunk of response.body as AsyncIterable<Buffer>) {
-        size += chunk.length
-        if (size > MAX_ANSWER_BYTES) throw new Error('the answer is too long')
-        chunks.push(chunk)
-      }
-      return { status: response.statusCode, body: jsonObject(Buffer.concat(chunks).toString('utf8')) }
-    } catch (error) {
-      if (error instanceof Problem || signal.aborted) throw error
-      const why = error instanceof Error ? error.message : String(error)
-      throw new KubeRefusal(0, `${method} ${plain(path)} at ${server}: ${redact(why)}`, error)
-    }
-  }
-
-  /** @throws KubeRefusal for any status from 300. */
-  async function call(
-    method: Dispatcher.HttpMethod,
-    path: string,
-    body?: { readonly type: string; readonly value: unknown },
-    signal?: AbortSignal,
-  ): Promise<Record<string, unknown>> {
-    const answer = await send(method, path, body, signal)
-    if (answer.status >= 300) throw refusal(method, path, answer)
-    return answer.body
-  }
-
-  const resources: KubeResources = kubeResources(async (path) => {
-    const answer = await send('GET', path)
-    if (answer.status === 404) return undefined
-    if (answer.status >= 300) throw refusal('GET', path, answer)
-    return answer.body
-  })
+  const config = readKubeconfig(kubeconfig)
+  const transport = kubeTransport(config, dial, clock)
+  const client = new JsonObjectApi(config.server, transport)
 
   async function applyOne(object: KubeObject, namespace: string | undefined, signal?: AbortSignal): Promise<void> {
     const deadline = clock.now() + MISSING_KIND_TIMEOUT_MS
+    const ref = { ...(namespace === undefined ? {} : { namespace }), ...refOf(object) }
     for (;;) {
       try {
-        const path = await resources.path({
-          ...refOf(object),
-          ...(object.metadata.namespace === undefined && namespace !== undefined ? { namespace } : {}),
-        })
-        await call(
-          'PATCH',
-          `${path}?fieldManager=${FIELD_MANAGER}&force=true`,
-          { type: 'application/apply-patch+yaml', value: object },
+        await client.requestJson({
+          method: HttpMethod.PATCH,
+          path: await client.specUriPath(headerOf(ref), 'patch'),
+          query: { fieldManager: FIELD_MANAGER, force: 'true' },
+          body: { contentType: PatchStrategy.ServerSideApply, value: object },
           signal,
-        )
+        })
         return
       } catch (error) {
-        if (!(error instanceof Problem) || !mayPass(error) || clock.now() >= deadline) throw applyProblem(object, error)
+        if (!(error instanceof Problem) || !isTransient(error) || clock.now() >= deadline)
+          throw applyProblem(object, error)
         await clock.sleep(MISSING_KIND_POLL_MS, signal)
       }
     }
@@ -169,81 +74,95 @@ export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeAp
 
   const api: KubeApi = {
     async version() {
-      const { gitVersion } = await call('GET', '/version')
-      return typeof gitVersion === 'string' ? gitVersion : ''
+      const info = await client.requestJson({ method: HttpMethod.GET, path: '/version' })
+      return 'gitVersion' in info && typeof info.gitVersion === 'string' ? info.gitVersion : ''
     },
     async get(ref) {
-      const path = await resources.path(ref).catch((error: unknown) => {
-        // A kind that the cluster does not know has no objects.
-        if (error instanceof Problem && error.code === 'kube.no-kind') return undefined
+      try {
+        return await client.read<ApiObject>(headerOf(ref))
+      } catch (error) {
+        if (hasStatus(error, 404) || (error instanceof Problem && error.code === 'kube.no-kind')) return undefined
         throw error
-      })
-      if (path === undefined) return undefined
-      const answer = await send('GET', path)
-      if (answer.status === 404) return undefined
-      if (answer.status >= 300) throw refusal('GET', path, answer)
-      return answer.body as unknown as KubeObject
+      }
     },
-    async list(apiVersion, kind, options = {}) {
-      const path = await resources.collection(apiVersion, kind, options.namespace)
+    async list(apiVersion, kind, { namespace, fieldSelector, labelSelector } = {}) {
       const items: KubeObject[] = []
       let next: string | undefined
       do {
-        const query = new URLSearchParams({
-          limit: String(PAGE),
-          ...(options.labelSelector === undefined ? {} : { labelSelector: options.labelSelector }),
-          ...(options.fieldSelector === undefined ? {} : { fieldSelector: options.fieldSelector }),
-          ...(next === undefined ? {} : { continue: next }),
-        })
-        const page = await call('GET', `${path}?${query.toString()}`)
-        // Items of a list carry neither of these themselves.
-        for (const item of (page['items'] ?? []) as KubeObject[]) items.push({ ...item, apiVersion, kind })
-        const { continue: rest } = (page['metadata'] ?? {}) as { readonly continue?: string }
-        next = rest === '' ? undefined : rest
-      } while (next !== undefined && items.length < MAX_LISTED)
+        const page = await client.list<ApiObject>(
+          apiVersion,
+          kind,
+          namespace,
+          undefined,
+          undefined,
+          undefined,
+          fieldSelector,
+          labelSelector,
+          PAGE_SIZE,
+          next,
+        )
+        // List items carry no apiVersion or kind.
+        for (const item of page.items ?? []) items.push({ ...item, apiVersion, kind })
+        next = (page.metadata as { readonly continue?: string } | undefined)?.continue
+      } while (next !== undefined && next !== '' && items.length < MAX_LISTED)
       return items
     },
-    async apply(objects, options = {}) {
-      const { namespace, signal } = options
-      const [first, definitions, rest] = inOrder(objects)
-      for (const object of first) await applyOne(object, undefined, signal)
+    async apply(objects, { namespace, signal } = {}) {
+      const [namespaces, definitions, rest] = inOrder(objects)
+      for (const object of namespaces) await applyOne(object, undefined, signal)
       await inParallel(definitions, (object) => applyOne(object, undefined, signal))
       for (const definition of definitions) await established(definition, signal)
-      if (definitions.length > 0) resources.forget()
+      if (definitions.length > 0) client.clearDiscoveryCache()
       await inParallel(rest, (object) => applyOne(object, namespace, signal))
     },
     async patch(ref, patch) {
-      const path = `${await resources.path(ref)}?fieldManager=${FIELD_MANAGER}`
-      return (await call('PATCH', path, {
-        type: 'application/merge-patch+json',
-        value: patch,
-      })) as unknown as KubeObject
+      return client.requestJson<ApiObject>({
+        method: HttpMethod.PATCH,
+        path: await client.specUriPath(headerOf(ref), 'patch'),
+        query: { fieldManager: FIELD_MANAGER },
+        body: { contentType: PatchStrategy.MergePatch, value: patch },
+      })
     },
     async delete(ref) {
-      const path = await resources.path(ref)
-      const answer = await send('DELETE', path)
-      if (answer.status >= 300 && answer.status !== 404) throw refusal('DELETE', path, answer)
+      try {
+        await client.delete(headerOf(ref))
+      } catch (error) {
+        if (!hasStatus(error, 404)) throw error
+      }
     },
     async evict(namespace, pod) {
-      const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(pod)}/eviction`
-      const answer = await send('POST', path, {
-        type: 'application/json',
-        value: { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: pod, namespace } },
-      })
-      if (answer.status === 404) return 'gone'
-      if (answer.status === 429) return 'budget'
-      if (answer.status >= 300) throw refusal('POST', path, answer)
-      return 'evicted'
+      try {
+        await client.requestJson({
+          method: HttpMethod.POST,
+          path: `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(pod)}/eviction`,
+          body: {
+            contentType: 'application/json',
+            value: { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: pod, namespace } },
+          },
+        })
+        return 'evicted'
+      } catch (error) {
+        if (hasStatus(error, 404)) return 'gone'
+        if (hasStatus(error, 429)) return 'budget'
+        throw error
+      }
     },
-    async close() {
-      lifetime.abort()
-      await agent.destroy()
-    },
+    close: () => transport.close(),
   }
   return api
 }
 
-/** Namespaces, then definitions, then the rest in the order given. */
+/** A new object each time, because the library writes the default namespace into it. */
+function headerOf({
+  apiVersion,
+  kind,
+  name,
+  namespace,
+}: ObjectRef): Pick<KubeObject, 'apiVersion' | 'kind'> & { metadata: { name: string; namespace?: string } } {
+  return { apiVersion, kind, metadata: { name, ...(namespace === undefined ? {} : { namespace }) } }
+}
+
+/** Namespaces, then CRDs, then the rest in the order given. */
 function inOrder(objects: readonly KubeObject[]): readonly [KubeObject[], KubeObject[], KubeObject[]] {
   const namespaces: KubeObject[] = []
   const definitions: KubeObject[] = []
@@ -256,7 +175,7 @@ function inOrder(objects: readonly KubeObject[]): readonly [KubeObject[], KubeOb
   return [namespaces, definitions, rest]
 }
 
-/** Each object starts in order; a failure lets those that run end and starts no more. */
+/** Starts the objects in order. After a failure, running work finishes and no more starts. */
 async function inParallel(objects: readonly KubeObject[], work: (object: KubeObject) => Promise<void>): Promise<void> {
   const queue = [...objects]
   const failures: unknown[] = []
@@ -268,10 +187,10 @@ async function inParallel(objects: readonly KubeObject[], work: (object: KubeObj
   if (failures.length > 0) throw failures[0]
 }
 
-/** A kind that comes later, or a server (or its webhook) that is only just starting. */
-function mayPass(error: Problem): boolean {
+/** True for a kind that is not installed yet, or an API server or webhook that is still starting. */
+function isTransient(error: Problem): boolean {
   if (error.code === 'kube.no-kind') return true
-  return error instanceof KubeRefusal && (error.status === 0 || error.status >= 500 || error.status === 429)
+  return error instanceof KubeApiError && (error.status === 0 || error.status >= 500 || error.status === 429)
 }
 
 function refOf(object: KubeObject): ObjectRef {
@@ -282,11 +201,6 @@ function refOf(object: KubeObject): ObjectRef {
     name,
     ...(namespace === undefined ? {} : { namespace }),
   }
-}
-
-function refusal(method: string, path: string, { status, body }: Answer): KubeRefusal {
-  const said = typeof body['message'] === 'string' ? body['message'] : `HTTP ${status}`
-  return new KubeRefusal(status, `${method} ${plain(path)}: ${redactStart(said, 1_000)}`)
 }
 
 function applyProblem(object: KubeObject, error: unknown): unknown {
@@ -300,19 +214,4 @@ function applyProblem(object: KubeObject, error: unknown): unknown {
     },
     { cause: error },
   )
-}
-
-/** Without the query, which says nothing to a reader. */
-function plain(path: string): string {
-  return path.split('?', 1)[0] ?? path
-}
-
-function jsonObject(text: string): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(text)
-    if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
-  } catch {
-    // A proxy in between, or plain text such as "ok": kept as the message.
-  }
-  return { message: text.slice(0, 500) }
 }

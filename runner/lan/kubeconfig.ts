@@ -30,7 +30,8 @@ const Document = z.object({
 })
 
 /**
- * Reads the kubeconfig that kubeadm writes for the administrator.
+ * Reads the admin kubeconfig that kubeadm or K3s wrote. It comes from a host, so only inline certificates count: the
+ * `KubeConfig` class of `@kubernetes/client-node` would also run its exec plugins and read the files that it names.
  * @throws Problem `kube.kubeconfig`; nothing of the text is quoted.
  */
 export function readKubeconfig(text: string): Kubeconfig {

@@ -12,7 +12,6 @@ import { s3Buckets } from './buckets.ts'
 import { dialler } from './dial.ts'
 import { clusterFolder, deployKeyFile, fileLanKeys } from './file-keys.ts'
 import type { KubeApi } from './kube-api.ts'
-import { kubeClient } from './kube-client.ts'
 import type { Lan } from './lan.ts'
 import { proxmoxClient } from './proxmox-client.ts'
 import { fetchedSources } from './source-fetch.ts'
@@ -68,6 +67,7 @@ export async function openLan(
       return readTailnetKey(name, connection)
     },
     async kube() {
+      const { kubeClient } = await import('./kube-client.ts')
       const kubeconfig = lanKeys.kubeconfig()
       if (kubeconfig === undefined)
         throw new Problem({

@@ -1,8 +1,7 @@
 import type { KubeObject } from '../../../src/core/component.ts'
 import { Problem } from '../../../src/core/problem.ts'
 import type { ActionContext } from '../../engine/action.ts'
-import type { KubeApi, ObjectRef } from '../../lan/kube-api.ts'
-import { FIELD_MANAGER } from '../../lan/kube-client.ts'
+import { FIELD_MANAGER, type KubeApi, type ObjectRef } from '../../lan/kube-api.ts'
 import { readRecord, writeRecord } from './record.ts'
 
 /** What others keep in them would go with them. */

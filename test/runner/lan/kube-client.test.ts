@@ -1,5 +1,9 @@
+import { existsSync, mkdtempSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { parse, stringify } from 'yaml'
 import type { Dial } from '../../../runner/lan/https-agent.ts'
 import { kubeClient } from '../../../runner/lan/kube-client.ts'
 import { readKubeconfig } from '../../../runner/lan/kubeconfig.ts'
@@ -171,4 +175,64 @@ test('a kubeconfig without credentials is refused without being quoted', () => {
   expect(() => readKubeconfig('current-context: x\nusers: [{name: a, user: {token: very-secret}}]')).toThrow(
     expect.objectContaining({ code: 'kube.kubeconfig', what: expect.not.stringContaining('very-secret') }),
   )
+})
+
+test("applies and reads fields that the library's models rename, drop or convert", async () => {
+  await using started = await startedCluster()
+  const kube = clientOf(started)
+  const policy = { apiVersion: 'networking.k8s.io/v1', kind: 'NetworkPolicy' }
+  const spec = { podSelector: {}, ingress: [{ from: [{ podSelector: { matchLabels: { app: 'web' } } }] }] }
+  await kube.apply([definition, { ...policy, metadata: { name: 'web' }, spec }])
+  expect(await kube.get({ ...policy, name: 'web' })).toMatchObject({
+    metadata: { namespace: 'default', creationTimestamp: expect.any(String) },
+    spec,
+  })
+  expect(await kube.list(definition.apiVersion, definition.kind)).toContainEqual(
+    expect.objectContaining({ spec: expect.objectContaining(definition['spec'] as object) }),
+  )
+  await kube.close()
+})
+
+test('keeps the case of object names', async () => {
+  await using started = await startedCluster()
+  const kube = clientOf(started)
+  const role = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole' }
+  await kube.apply(['Reader', 'reader'].map((name) => ({ ...role, metadata: { name }, rules: [] })))
+  await kube.delete({ ...role, name: 'Reader' })
+  expect(await kube.get({ ...role, name: 'Reader' })).toBeUndefined()
+  expect(await kube.get({ ...role, name: 'reader' })).toBeDefined()
+  await kube.close()
+})
+
+test.each(['', '.', '..'])('refuses to delete an object named "%s"', async (name) => {
+  await using started = await startedCluster()
+  const kube = clientOf(started)
+  await expect(kube.delete({ apiVersion: 'v1', kind: 'ConfigMap', name })).rejects.toMatchObject({
+    code: 'kube.refused',
+    retry: 'never',
+  })
+  await kube.close()
+})
+
+test('aborts an apply by its signal, and every request after close', async () => {
+  await using started = await startedCluster()
+  const kube = clientOf(started)
+  const aborted = { name: 'AbortError' }
+  await expect(kube.apply([configMap('cups', {})], { signal: AbortSignal.abort() })).rejects.toMatchObject(aborted)
+  expect(await kube.get({ apiVersion: 'v1', kind: 'ConfigMap', name: 'cups' })).toBeUndefined()
+  await kube.close()
+  await expect(kube.list('apps/v1', 'Deployment')).rejects.toSatisfy((error) => !(error instanceof TypeError))
+})
+
+test('ignores exec plugins and file references in a kubeconfig', async () => {
+  await using started = await startedCluster()
+  const marker = join(mkdtempSync(join(tmpdir(), 'kubeconfig-')), 'plugin-ran')
+  const config = parse(started.cluster.kubeconfig('admin', 'https://10.4.0.10:6443'))
+  config.clusters[0].cluster['certificate-authority'] = `${marker}.crt`
+  config.users[0].user['client-key'] = `${marker}.key`
+  config.users[0].user.exec = { apiVersion: 'client.authentication.k8s.io/v1', command: 'touch', args: [marker] }
+  const kube = kubeClient(stringify(config), through(started.lan), fastClock())
+  expect(await kube.version()).toBe('v1.36.3')
+  expect(existsSync(marker)).toBe(false)
+  await kube.close()
 })
