@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { sweep } from '../../src/app/sweep.ts'
-import { keys, type RunnerDocument } from '../../src/app/documents.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './site.ts'
+import { sweep } from '../../../src/app/sweep.ts'
+import { keys, type RunnerDocument } from '../../../src/app/documents.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../stories/site.ts'
 
 const ATTIC = 'clusters/attic/cluster.yaml'
 /** What people mistype: a field, a version that is none, and a network that others are in. */

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { gatherFacts } from '../../../../runner/facts/gather.ts'
-import { blueprint } from '../../../../src/blueprint/blueprint.ts'
-import { planCluster } from '../../../../src/core/plan-cluster.ts'
-import { kindsOf } from '../../../stories/kinds.ts'
-import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../bare-site.ts'
+import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
+import { planCluster } from '../../../../../src/core/plan-cluster.ts'
+import { kindsOf } from '../../../../stories/kinds.ts'
+import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../../../../runner/actions/bare-site.ts'
 
 const W_2 = { name: 'w-2', address: '10.4.0.22', role: 'worker' as const }
 
@@ -43,7 +43,10 @@ describe('updates of the system', () => {
     expect(outcome).toEqual({ outcome: 'succeeded' })
     const applied = done.flatMap((line) => (line.endsWith(' applied') ? [line.split('/')[0]] : []))
     expect(applied).toEqual(
-      expect.arrayContaining(['drain-node', ...kindsOf('test/runner/actions/host/update-packages.test.ts')]),
+      expect.arrayContaining([
+        'drain-node',
+        ...kindsOf('test/integration/runner/actions/host/update-packages.test.ts'),
+      ]),
     )
     expect(host('w-1').packages.get('openssl')).toMatchObject({ version: '3.0.17-1~deb12u3', auto: true })
     expect(host('w-1').packages.get('curl')).toMatchObject({ version: '0.9-1', held: true })

@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { gatherFacts } from '../../../../runner/facts/gather.ts'
-import { authority, issue, readAuthority } from '../../../../sim/kube/pki.ts'
-import { blueprint } from '../../../../src/blueprint/blueprint.ts'
-import { planCluster } from '../../../../src/core/plan-cluster.ts'
-import { kindsOf } from '../../../stories/kinds.ts'
-import { CP_1, bareSite, only, withoutRepository, type Site } from '../bare-site.ts'
+import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import { authority, issue, readAuthority } from '../../../../../sim/kube/pki.ts'
+import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
+import { planCluster } from '../../../../../src/core/plan-cluster.ts'
+import { kindsOf } from '../../../../stories/kinds.ts'
+import { CP_1, bareSite, only, withoutRepository, type Site } from '../../../../runner/actions/bare-site.ts'
 
 const DAY_MS = 86_400_000
 const KUBELET_CERTIFICATE = '/var/lib/kubelet/pki/kubelet-client-current.pem'
@@ -57,7 +57,7 @@ describe('certificates of a control plane', () => {
       event.kind === 'step-done' && event.outcome === 'applied' ? [event.step.split('/')[0]] : [],
     )
     expect(applied).toEqual(
-      expect.arrayContaining([...kindsOf('test/runner/actions/kubeadm/renew-certificates.test.ts')]),
+      expect.arrayContaining([...kindsOf('test/integration/runner/actions/kubeadm/renew-certificates.test.ts')]),
     )
     expect(await renewals()).toEqual([])
     expect(Date.parse(new X509Certificate(read(CERTIFICATE)).validTo)).toBeGreaterThan(Date.now() + 300 * DAY_MS)

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import type { Plan } from '../../../../src/core/plan.ts'
-import { plainText } from '../../../../src/core/report/escape.ts'
-import type { PlannedStep } from '../../../../src/core/step.ts'
-import { kindsOf } from '../../../stories/kinds.ts'
-import { bareSite, CP_1, impatient, W_1, withoutRepository, type Site } from '../bare-site.ts'
+import type { Plan } from '../../../../../src/core/plan.ts'
+import { plainText } from '../../../../../src/core/report/escape.ts'
+import type { PlannedStep } from '../../../../../src/core/step.ts'
+import { kindsOf } from '../../../../stories/kinds.ts'
+import { bareSite, CP_1, impatient, W_1, withoutRepository, type Site } from '../../../../runner/actions/bare-site.ts'
 
 const THREE = [
   CP_1,
@@ -48,7 +48,9 @@ test('three control planes and a worker go to the next minor, one after another'
   const { outcome, done } = await site.run(first, undefined, hands)
   expect(outcome).toEqual({ outcome: 'succeeded' })
   const applied = done.filter((line) => line.endsWith(' applied')).map((line) => line.slice(0, line.indexOf('/')))
-  expect(applied).toEqual(expect.arrayContaining([...kindsOf('test/runner/actions/kubeadm/upgrade.test.ts')]))
+  expect(applied).toEqual(
+    expect.arrayContaining([...kindsOf('test/integration/runner/actions/kubeadm/upgrade.test.ts')]),
+  )
   expect(await versions(site)).toEqual(['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `${name} v1.36.3`))
   const kubeadm = (name: string) =>
     site.world.hosts.mutations(name).filter((what) => what.startsWith('kubeadm upgrade'))

@@ -1,12 +1,21 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { requireServers } from '../../../../runner/actions/k3s/etcd-quorum.ts'
-import type { ActionContext } from '../../../../runner/engine/action.ts'
-import { gatherFacts } from '../../../../runner/facts/gather.ts'
-import { issue, readAuthority } from '../../../../sim/kube/pki.ts'
-import { blueprint } from '../../../../src/blueprint/blueprint.ts'
-import { planCluster } from '../../../../src/core/plan-cluster.ts'
-import { bareSite, CP_1, impatient, K3S_TOKEN, only, W_1, withoutRepository, type Site } from '../bare-site.ts'
+import { requireServers } from '../../../../../runner/actions/k3s/etcd-quorum.ts'
+import type { ActionContext } from '../../../../../runner/engine/action.ts'
+import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import { issue, readAuthority } from '../../../../../sim/kube/pki.ts'
+import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
+import { planCluster } from '../../../../../src/core/plan-cluster.ts'
+import {
+  bareSite,
+  CP_1,
+  impatient,
+  K3S_TOKEN,
+  only,
+  W_1,
+  withoutRepository,
+  type Site,
+} from '../../../../runner/actions/bare-site.ts'
 
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../bare-site.ts'
+import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../../../../runner/actions/bare-site.ts'
 
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'

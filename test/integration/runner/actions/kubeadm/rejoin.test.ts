@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { authority, issue } from '../../../../sim/kube/pki.ts'
-import { bareSite, CP_1, only, W_1, type Site } from '../bare-site.ts'
+import { authority, issue } from '../../../../../sim/kube/pki.ts'
+import { bareSite, CP_1, only, W_1, type Site } from '../../../../runner/actions/bare-site.ts'
 
 const YEARS_MS = 3 * 365 * 24 * 3_600_000
 const CERTIFICATE = '/var/lib/kubelet/pki/kubelet-client-current.pem'

@@ -1,9 +1,16 @@
 import { expect, test, vi } from 'vitest'
-import { gatherFacts } from '../../../../runner/facts/gather.ts'
-import type { Lan } from '../../../../runner/lan/lan.ts'
-import { blueprint } from '../../../../src/blueprint/blueprint.ts'
-import { planCluster } from '../../../../src/core/plan-cluster.ts'
-import { bareSite, CP_1, W_1, withoutRepository, type Site, type SiteMachine } from '../bare-site.ts'
+import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
+import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
+import { planCluster } from '../../../../../src/core/plan-cluster.ts'
+import {
+  bareSite,
+  CP_1,
+  W_1,
+  withoutRepository,
+  type Site,
+  type SiteMachine,
+} from '../../../../runner/actions/bare-site.ts'
 
 const plane = (n: number): SiteMachine => ({ name: `cp-${n}`, address: `10.4.0.1${n}`, role: 'control-plane' })
 const HA = {

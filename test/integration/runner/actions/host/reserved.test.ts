@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { bareSite, CP_1, type Site, W_1, withoutRepository } from '../bare-site.ts'
+import { bareSite, CP_1, type Site, W_1, withoutRepository } from '../../../../runner/actions/bare-site.ts'
 
 const KEPT = 'reserved: { cpu: 500m, memory: 1Gi }'
 
