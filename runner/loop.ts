@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { Facts, Instant } from '../src/core/facts.ts'
 import { clusterFile } from '../src/core/layout.ts'
+import { PLANNER } from '../src/core/plan.ts'
 import { Problem } from '../src/core/problem.ts'
 import type { RunEventBody } from '../src/core/run-event.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
@@ -19,7 +20,7 @@ import type { Log } from '../src/seams/log.ts'
 import { siteProblems } from './accept/policy.ts'
 import { optionalMachines } from './accept/optional-machines.ts'
 import { planForNow } from './accept/plan-for-now.ts'
-import { acceptJob, openOrder, PLANNERS, rememberApplied, type AcceptedJob } from './accept/accept-job.ts'
+import { acceptJob, openOrder, rememberApplied, type AcceptedJob } from './accept/accept-job.ts'
 import type { AppClient } from './app-client.ts'
 import { appliedClusters } from './backup/applied-clusters.ts'
 import { backupTimer, type AppliedCluster } from './backup/backup-timer.ts'
@@ -114,7 +115,7 @@ export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSig
       const answer = await client.poll({
         wire: WIRE,
         version: parts.version,
-        planners: [...PLANNERS],
+        planners: [PLANNER],
         idle: !stopped,
         facts: { ...parts.archive.newest() },
         clusters: parts.config.clusters,

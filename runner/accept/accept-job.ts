@@ -38,9 +38,6 @@ export interface Acceptance {
   readonly now: number
 }
 
-/** Versions of the planning rules that this runner performs: its own and the one before. */
-export const PLANNERS: readonly number[] = PLANNER > 1 ? [PLANNER, PLANNER - 1] : [PLANNER]
-
 const appliedFile = (repository: string, cluster: string): string => `clusters/${repository}/${cluster}/applied-commit`
 
 /** The commit that was applied last here, if any was. */
@@ -82,10 +79,10 @@ export async function acceptJob(
       `this runner was not enrolled for repository ${order.repository}`,
       'Enrol it with a token for that repository.',
     )
-  if (!PLANNERS.includes(order.planner))
+  if (order.planner !== PLANNER)
     throw refused(
       'runner.planner',
-      `the plan was made by rules of version ${order.planner}, this runner knows ${PLANNERS.join(' and ')}`,
+      `the plan was made with planner version ${order.planner}, but this runner has version ${PLANNER}`,
       order.planner > PLANNER ? 'Upgrade the runner.' : 'Upgrade the app.',
     )
 

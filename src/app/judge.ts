@@ -8,7 +8,7 @@ import { clusterChange } from '../core/report/plan-summary.ts'
 import { addedRisk } from '../core/risk.ts'
 import type { MaintenanceWindow } from '../core/spec/cluster-spec.ts'
 import { durationSeconds } from '../core/spec/notation.ts'
-import type { Wanted } from './documents.ts'
+import type { Review, Wanted } from './documents.ts'
 import type { PolicyNow } from './policy.ts'
 
 /** Whether a merged plan may run now, and if not, why. */
@@ -84,7 +84,7 @@ function judgeBy(
     return wait('plan.not-reviewed', `nobody has seen this plan: ${what}`, apply)
   }
   if (review.digest !== plan.digest) {
-    const risks = addedRisk({ ...plan, ...review }, plan)
+    const risks = addedRisk(review, plan)
     if (risks.length > 0) {
       const more = risks.length > RISKS_NAMED ? ` and ${risks.length - RISKS_NAMED} more` : ''
       const moved = `${risks.slice(0, RISKS_NAMED).join('; ')}${more}`
@@ -135,7 +135,7 @@ function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan
 }
 
 /** Whether a plan is the end of its whole cluster. */
-export function endsCluster({ destroys }: Pick<Plan, 'destroys'>): boolean {
+export function endsCluster({ destroys }: Pick<Review, 'destroys'>): boolean {
   return destroys.some(({ kind }) => kind === 'cluster')
 }
 
@@ -144,7 +144,7 @@ type Approved = NonNullable<Wanted['approval']>['people'][number]
 /** Who asked for this plan, or for one that was no better. */
 function approvers({ approval }: Wanted, plan: Plan): readonly Approved[] {
   if (!approval) return []
-  const same = approval.plan.digest === plan.digest || addedRisk({ ...plan, ...approval.plan }, plan).length === 0
+  const same = approval.plan.digest === plan.digest || addedRisk(approval.plan, plan).length === 0
   return same ? approval.people : []
 }
 

@@ -2,6 +2,7 @@ import { digest } from '../core/canonical.ts'
 import { type Instant, noFacts } from '../core/facts.ts'
 import { type Job, type JobOrder, noProgress, PLANNED_SILENT } from '../core/job.ts'
 import { disturbs } from '../core/maintenance-window.ts'
+import { PLANNER } from '../core/plan.ts'
 import type { ProblemFields } from '../core/problem.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
@@ -218,7 +219,7 @@ async function decide(app: App, { repo, cluster, wanted, facts, begun }: Request
     repository: repo.id,
     cluster,
     commit: wanted.commit,
-    planner: derived.plan?.planner ?? 1,
+    planner: PLANNER,
     planDigest: derived.plan?.digest ?? '0'.repeat(64),
     ...(facts === undefined ? {} : { factsHash: facts.hash }),
     ...(wanted.pull === undefined ? {} : { pull: wanted.pull }),

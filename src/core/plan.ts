@@ -1,14 +1,19 @@
 import { digest } from './canonical.ts'
-import type { Impact, PlannedStep } from './step.ts'
+import type { Impact, PlannedStep, Step } from './step.ts'
 
-/** Version of the planning rules. A runner performs plans of this version and the one before. */
-export const PLANNER = 1
+/**
+ * Version of the planning rules. The app and the runner must have the same one. Raise it in any release that can compute a
+ * different digest from the same spec and facts.
+ */
+export const PLANNER = 2
 
 /** Something that is lost for good when the plan runs, by name. */
 export interface Destruction {
   /** `machine`, `disk`, `cluster`, `volume` */
   readonly kind: 'machine' | 'disk' | 'volume' | 'cluster'
   readonly name: string
+  /** Digest of the values that identify what is lost, such as VM ID, node and disks. Approvals compare this, never `detail`. */
+  readonly fingerprint: string
   /** What a reader must know: its size and what is on it. */
   readonly detail: string
   /** What pods keep there. It is told as long as there is a Node to ask, and comes and goes with pods: the loss is the same one. */
@@ -35,7 +40,7 @@ export interface Plan {
   readonly destroys: readonly Destruction[]
   /** What a reader has to know beside the steps, one sentence each, without an end mark; absent when there is nothing. */
   readonly notes?: readonly string[]
-  /** 64 hexadecimal digits over spec, resolved versions and steps. */
+  /** SHA-256 over the spec, the steps and what is destroyed. It covers no human-readable text. */
   readonly digest: string
 }
 
@@ -49,8 +54,15 @@ export function sealPlan(parts: Omit<Plan, 'planner' | 'digest'> & { readonly sp
       planner: PLANNER,
       cluster: plan.cluster,
       spec: specDigest,
-      steps: plan.steps,
-      destroys: plan.destroys,
+      steps: plan.steps.map(({ summary: _, step, ...planned }) => ({ ...planned, step: withoutText(step) })),
+      destroys: plan.destroys.map(({ kind, name, fingerprint }) => ({ kind, name, fingerprint })),
     }),
   }
+}
+
+/** Drops the fields of a step that only label its result for people. */
+function withoutText(step: Step): object {
+  if (step.kind === 'snapshot-etcd') return { ...step, reason: undefined }
+  if (step.kind === 'register-deploy-key') return { ...step, title: undefined }
+  return step
 }

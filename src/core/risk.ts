@@ -1,15 +1,25 @@
-import type { Plan } from './plan.ts'
+import type { Destruction, Plan } from './plan.ts'
 import { IMPACTS, type Impact, type StepKind, worse } from './step.ts'
+
+/** A destruction as it was reviewed. Format version 1 stored no fingerprint, so those reviews cover no destruction. */
+type ReviewedDestruction = Pick<Destruction, 'kind' | 'name'> & { readonly fingerprint?: string }
+
+/** The parts of a reviewed plan that a later plan is compared with. */
+interface ReviewedPlan extends Pick<Plan, 'machines'> {
+  readonly destroys: readonly ReviewedDestruction[]
+}
+
+const identify = ({ kind, name, fingerprint = '' }: ReviewedDestruction): string => `${kind}/${name}/${fingerprint}`
 
 /**
  * What `now` would do that is worse than what `reviewed` said: further losses, graver impacts, machines that leave.
  * One line each, for people; empty when the later plan asks for nothing worse.
  */
-export function addedRisk(reviewed: Plan, now: Plan): readonly string[] {
-  const agreed = new Set(reviewed.destroys.map(({ kind, name, detail }) => `${kind}/${name}: ${detail}`))
+export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] {
+  const agreed = new Set(reviewed.destroys.map(identify))
   const said = new Map(reviewed.machines.map((machine) => [machine.machine, machine]))
   const risks = now.destroys
-    .filter(({ kind, name, detail }) => !agreed.has(`${kind}/${name}: ${detail}`))
+    .filter((destruction) => !agreed.has(identify(destruction)))
     .map(({ kind, name, detail }) => `${kind} ${name} would be destroyed: ${detail}`)
   for (const machine of now.machines) {
     const before = said.get(machine.machine)

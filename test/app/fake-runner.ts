@@ -4,6 +4,7 @@ import { createToken } from '../../src/app/enroll-runner.ts'
 import { digest } from '../../src/core/canonical.ts'
 import { type Facts, noFacts } from '../../src/core/facts.ts'
 import type { JobOrder } from '../../src/core/job.ts'
+import { PLANNER } from '../../src/core/plan.ts'
 import type { ProblemFields } from '../../src/core/problem.ts'
 import type { RunEvent, RunEventBody } from '../../src/core/run-event.ts'
 import { answerText, type EventsAnswer, type PollAnswer, signedText } from '../../src/core/wire.ts'
@@ -82,7 +83,7 @@ export async function enrolled(h: Harness, name = 'closet'): Promise<FakeRunner>
       runner.ask('/runner/v1/poll', {
         wire: 1,
         version: '0.1.0',
-        planners: options.planners ?? [1],
+        planners: options.planners ?? [PLANNER],
         idle: options.idle ?? true,
         facts: newest,
         clusters: options.clusters,

@@ -10,6 +10,7 @@ import { simGithub } from '../../sim/github/server.ts'
 import { simGitlab } from '../../sim/gitlab/server.ts'
 import { createToken } from '../../src/app/enroll-runner.ts'
 import type { JobOrder } from '../../src/core/job.ts'
+import { PLANNER } from '../../src/core/plan.ts'
 import { readConfig, secretsOf } from '../../src/entry/config.ts'
 import { jsonLog } from '../../src/entry/log.ts'
 import { serve, type Serving } from '../../src/entry/node.ts'
@@ -110,7 +111,7 @@ describe.each([
       expect(identity.repositories).toMatchObject([{ fullName: FULL, branch: 'main' }])
       const client = await appClient({ app: url, runner: 'closet', appKey: identity.appKey }, key, systemClock)
       const { job } = await until(async () => {
-        const answer = await client.poll({ wire: 1, version: '1', planners: [1], idle: true, facts: {} })
+        const answer = await client.poll({ wire: 1, version: '1', planners: [PLANNER], idle: true, facts: {} })
         return answer.job && answer
       })
       const order = JSON.parse(job!.order) as JobOrder

@@ -30,6 +30,7 @@ describe('the end of a cluster', () => {
       'machine w-2',
     ])
     expect(plan.destroys[0]).toMatchObject({
+      fingerprint: expect.stringMatching(/^[0-9a-f]{64}$/),
       detail: 'everything in it and on its volumes, 4 nodes',
       copies: 'nothing of it is backed up by Slipway',
     })

@@ -53,6 +53,7 @@ test('who destroys a machine is told what its further disks were for', () => {
   expect(planOf(homeSpec({ machines: [plane!] }), facts).destroys).toMatchObject([
     {
       name: 'w-1',
+      fingerprint: expect.stringMatching(/^[0-9a-f]{64}$/),
       detail:
         'VM 419 on pve1 with its disks local-zfs:vm-419-disk-0 (100 GiB), nvme:vm-419-disk-1 (100 GiB for scratch)',
     },

@@ -10,7 +10,10 @@ const parsed = (spec: string): Policy => {
   if (found === undefined) throw new Error(problems.map(({ what }) => what).join('; '))
   return found
 }
-const plan = (impact: Impact, destroys: readonly { kind: 'machine'; name: string; detail: string }[] = []) => ({
+const plan = (
+  impact: Impact,
+  destroys: readonly { kind: 'machine'; name: string; fingerprint: string; detail: string }[] = [],
+) => ({
   cluster: 'home',
   machines: [{ machine: 'w-1', impact, change: 'changes' as const, summary: '' }],
   steps: [],
@@ -58,7 +61,7 @@ describe('what merging alone may run', () => {
 
   test('never a plan that destroys', () => {
     const all = parsed('  apply: { onMerge: replace }')
-    expect(whyMergeWaits(all, plan('live', [{ kind: 'machine', name: 'w-9', detail: '' }]))).toBe(
+    expect(whyMergeWaits(all, plan('live', [{ kind: 'machine', name: 'w-9', fingerprint: '', detail: '' }]))).toBe(
       'it destroys something',
     )
   })

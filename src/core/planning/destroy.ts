@@ -122,6 +122,7 @@ function lost(situation: Situation, draft: PlanDraft): readonly Destruction[] {
     {
       kind: 'cluster',
       name: spec.name,
+      fingerprint: digest({ nodes }),
       detail: `everything in it and on its volumes, ${seen}`,
       copies: copies(situation),
     },

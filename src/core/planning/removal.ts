@@ -1,3 +1,4 @@
+import { digest } from '../canonical.ts'
 import type { DiskFacts, LocalVolume } from '../facts.ts'
 import { ownerMark } from '../owner-mark.ts'
 import type { Destruction } from '../plan.ts'
@@ -76,7 +77,14 @@ export function vmLoss(vm: OurVm, volumes: readonly LocalVolume[] = []): Destruc
   const detail = `VM ${vm.vmid} on ${vm.node}${
     count === 0 ? '' : ` with ${count === 1 ? 'its disk' : 'its disks'} ${disks(vm.disks)}`
   }`
-  return { kind: 'machine', name: vm.name, detail, ...(volumes.length === 0 ? {} : { volumes: named(volumes) }) }
+  const fingerprint = digest({ vmid: vm.vmid, node: vm.node, disks: vm.disks })
+  return {
+    kind: 'machine',
+    name: vm.name,
+    fingerprint,
+    detail,
+    ...(volumes.length === 0 ? {} : { volumes: named(volumes) }),
+  }
 }
 
 /**

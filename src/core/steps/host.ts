@@ -95,6 +95,7 @@ export interface FirewallRule {
   readonly ports: string
   /** CIDRs; empty: from anywhere. */
   readonly from: readonly string[]
+  /** Written to the host as the rule's comment and covered by the recipe digest: rewording it changes existing hosts. */
   readonly why: string
 }
 
@@ -102,6 +103,7 @@ export interface FirewallRule {
 export interface MarkRule {
   /** `value/mask` */
   readonly mark: string
+  /** Written to the host as the rule's comment and covered by the recipe digest: rewording it changes existing hosts. */
   readonly why: string
 }
 

@@ -9,7 +9,7 @@ const plan = (lost: readonly string[]): Plan =>
     specDigest: 'a'.repeat(64),
     steps: [],
     machines: [],
-    destroys: lost.map((name) => ({ kind: 'machine', name, detail: `VM of ${name}` })),
+    destroys: lost.map((name) => ({ kind: 'machine', name, fingerprint: name, detail: `VM of ${name}` })),
   })
 const problem = (what: string, remedy: string): ProblemFields => ({
   code: 'plan.host-not-ours',
