@@ -1,14 +1,16 @@
 import { Problem } from '../../src/core/problem.ts'
 import type { Step } from '../../src/core/step.ts'
-import { RUNTIME_SOCKET, START_RUNTIME } from '../actions/runtime-socket.ts'
+import { START_RUNTIME } from '../actions/runtime-socket.ts'
 import { GUARD } from '../actions/fence.ts'
 import { fileList, kubeadmFile, WRITE_FILES } from '../actions/kubeadm/files.ts'
 import { NO_OTHER_NETWORK } from '../actions/kubeadm/reset-script.ts'
+import { RUNNING_CONTAINER } from '../actions/kubeadm/running-container.ts'
 import { bootstrapToken } from '../actions/kubeadm/token.ts'
 import { scriptProblem } from '../actions/script-problem.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { RemoteResult } from '../lan/remote.ts'
 import type { BackupContents } from './archive.ts'
+import { ASIDE, RESTORE_REMEDY, SET_ASIDE } from './restore-aside.ts'
 import { backupId, OCCUPIED, occupied, removeLostPlanes, type RestoreRequest, UPLOADED } from './restore-state.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
@@ -24,16 +26,17 @@ const ADMIN_BEGIN = 'slipway-admin-conf-begin'
  * accounts and the pins of joins stay good. Its empty etcd lends its programs: the snapshot is restored inside its pod,
  * whatever the container runtime is. Then the static pods stop, the data directories change places, and they start.
  *
- * The note `restoring` is there from before the first change until the end. A run that finds it begins again from a
- * reset host: nothing is on it but what an earlier attempt has put there. `restored` names the backup that is in place;
- * somebody who agrees to a loss wants it back even so.
+ * The marker `restoring` exists from before the first change until the end; a run that finds it starts over. Existing data
+ * is set aside before `kubeadm reset` and deleted once the restored API server is ready. `restored` names the backup that
+ * is in place; OVER restores it again even so.
  * Expects FENCE, MARK, OVER, ID, SHA256, NODE, PEER, PORT, CONFIG and FILES.
  */
 const RESTORE = `
 set -eu
 if [ "$OVER" = yes ] && [ -e /var/lib/slipway/fence ] && [ "$(cat /var/lib/slipway/fence)" -gt "$FENCE" ]; then FENCE=$(cat /var/lib/slipway/fence); fi
 ${GUARD}
-${RUNTIME_SOCKET}
+${RUNNING_CONTAINER}
+${SET_ASIDE}
 exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
 admin=/etc/kubernetes/admin.conf
@@ -47,15 +50,38 @@ ready() {
   done
   return 1
 }
+# Containers outlive the kubelet. etcd must not write while its data is moved, possibly to another file system.
+stop_etcd() {
+  systemctl stop kubelet
+  for attempt in $(seq 60); do
+    container=$(running_container etcd)
+    if [ -z "$container" ]; then return 0; fi
+    if [ "$attempt" -le 30 ]; then signal=SIGTERM; else signal=SIGKILL; fi
+    case "$socket" in
+      *crio*) crictl stop --timeout 30 "$container" >/dev/null || true ;;
+      *) ctr -n k8s.io tasks kill --signal "$signal" "$container" || true ;;
+    esac
+    sleep 1
+  done
+  echo "error: etcd did not stop, so its data was left in place" >&2
+  exit 1
+}
 if [ "$OVER" = yes ] || [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)" != "$ID" ]; then
   ${START_RUNTIME}
   if [ "$(sha256sum ${UPLOADED} | cut -d' ' -f1)" != "$SHA256" ]; then echo "error: the snapshot did not arrive whole" >&2; exit 1; fi
   if [ -e "$admin" ] || [ -e $manifests/kube-apiserver.yaml ] || [ -e /var/lib/etcd/member ] || [ -e /var/lib/slipway/joined ] || [ -e /var/lib/slipway/restoring ]; then
     if [ -z "$owner" ]; then echo "kubeadm files of somebody else are here" >&2; exit 91; fi
     if [ ! -e /var/lib/slipway/restoring ] && [ "$OVER" != yes ]; then exit ${OCCUPIED}; fi
-    echo "$ID" > /var/lib/slipway/restoring
+    begin_restore
+    stop_etcd
+    copy_aside /etc/kubernetes /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml \\
+      /var/lib/kubelet/kubeadm-flags.env /var/lib/kubelet/pki
+    # Without these, a reboot starts no empty etcd, and kubeadm reset does not wait for the stopped API server.
+    rm -f $manifests/etcd.yaml "$admin"
+    move_aside /var/lib/etcd/member
+    close_aside
     kubeadm reset -f --cri-socket "$socket" >/dev/null
-    rm -rf /etc/cni/net.d/* /var/lib/slipway/joined /var/lib/slipway/making /var/lib/slipway/restored "$folder" "$held"
+    rm -rf /etc/cni/net.d/* /var/lib/slipway/joined /var/lib/slipway/making "$folder" "$held"
   fi
   ${NO_OTHER_NETWORK}
   printf '%s\\n' "$MARK" > /var/lib/slipway/cluster
@@ -98,6 +124,7 @@ if [ "$OVER" = yes ] || [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)"
   echo "$ID" > /var/lib/slipway/restored
 fi
 rm -f ${UPLOADED} /var/lib/slipway/restoring
+rm -rf ${ASIDE}
 echo ${ADMIN_BEGIN}
 cat "$admin"
 `
@@ -145,7 +172,7 @@ export async function restoreControlPlane(
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `restoring ${step.cluster} on ${target.machine}`, withoutAdmin(result), {
       code: 'restore.failed',
-      remedy: 'Mend what it names, then give the same command again; it begins from a reset host.',
+      remedy: RESTORE_REMEDY,
     })
   const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
   if (!admin.includes('certificate-authority-data'))

@@ -13,6 +13,7 @@ import type { ActionContext } from '../engine/action.ts'
 import { addressOf } from '../facts/kube-facts.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { BackupContents } from './archive.ts'
+import { ASIDE, RESTORE_REMEDY, SET_ASIDE } from './restore-aside.ts'
 import { backupId, OCCUPIED, occupied, removeLostPlanes, type RestoreRequest, UPLOADED } from './restore-state.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
@@ -29,11 +30,10 @@ const TOKEN = '/etc/rancher/k3s/token'
 const PASSWORD = '/etc/rancher/node/password'
 
 /**
- * Puts the datastore in place and leaves K3s stopped. K3s takes its authorities and keys out of the datastore, which it
- * reads with the token; from an earlier life of the machine none may be left. Images and manifests that preparation put
- * beside them stay.
+ * Puts the datastore in place and leaves K3s stopped. K3s decrypts its CAs and keys from the datastore with the token, so
+ * those of the previous cluster are moved aside with its data. Images and manifests from host preparation stay.
  *
- * The note `restoring` is there from before the first change until K3s answers: a run that finds it begins again.
+ * The marker `restoring` exists from before the first change until K3s is ready; a run that finds it starts over.
  * Expects FENCE, MARK, OVER, ID, SHA256, DATASTORE, CONFIG, NODE_INTERFACE (may be empty), TOKEN and PASSWORD.
  * @see https://docs.k3s.io/datastore/backup-restore
  */
@@ -43,6 +43,7 @@ export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 if [ "$OVER" = yes ] && [ -e /var/lib/slipway/fence ] && [ "$(cat /var/lib/slipway/fence)" -gt "$FENCE" ]; then FENCE=$(cat /var/lib/slipway/fence); fi
 ${OWN_K3S_HOST}
 ${NODE_ADDRESS}
+${SET_ASIDE}
 ROLE=server
 server=/var/lib/rancher/k3s/server
 if [ "$OVER" != yes ] && [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)" = "$ID" ]; then
@@ -53,10 +54,14 @@ fi
 if [ "$(sha256sum ${UPLOADED} | cut -d' ' -f1)" != "$SHA256" ]; then fail "the snapshot did not arrive whole"; fi
 if [ -e $server/token ] || [ -e $server/db/etcd ] || [ -e $server/db/state.db ] || [ -e /var/lib/slipway/joined ] || [ -e /var/lib/slipway/restoring ]; then
   if [ ! -e /var/lib/slipway/restoring ] && [ "$OVER" != yes ]; then exit ${OCCUPIED}; fi
-  echo "$ID" > /var/lib/slipway/restoring
-  systemctl stop k3s.service
-  rm -rf $server/db/etcd $server/db/state.db $server/db/state.db-wal $server/db/state.db-shm $server/db/reset-flag \\
-    $server/tls $server/cred $server/token $server/agent-token /etc/rancher/k3s/k3s.yaml /var/lib/slipway/joined /var/lib/slipway/restored
+  begin_restore
+  # Disabled until the new datastore is in place: after a reboot K3s would create an empty cluster.
+  systemctl disable --now k3s.service
+  copy_aside /etc/rancher/k3s /etc/rancher/node
+  move_aside $server/db/etcd $server/db/state.db $server/db/state.db-wal $server/db/state.db-shm \\
+    $server/tls $server/cred $server/token $server/agent-token
+  close_aside
+  rm -f $server/db/reset-flag /etc/rancher/k3s/k3s.yaml /var/lib/slipway/joined
 fi
 printf '%s\\n' "$MARK" > /var/lib/slipway/cluster
 echo "$ID" > /var/lib/slipway/restoring
@@ -70,7 +75,8 @@ fi
 printf '%s\\n' "$PASSWORD" > ${PASSWORD}
 if [ "$DATASTORE" = etcd ]; then
   log=/run/slipway/restore.log
-  if ! timeout ${RESET_TIMEOUT_S} k3s server --cluster-reset --cluster-reset-restore-path=${UPLOADED} > $log 2>&1; then
+  # K3s checks for --token or K3S_TOKEN here and ignores token-file. The variable keeps the token out of argv.
+  if ! K3S_TOKEN=$TOKEN timeout ${RESET_TIMEOUT_S} k3s server --cluster-reset --cluster-reset-restore-path=${UPLOADED} > $log 2>&1; then
     grep -iE 'level=(fatal|error)' $log | tail -n 3 >&2 || true
     fail "K3s did not take the snapshot"
   fi
@@ -81,12 +87,13 @@ fi
 echo restart=yes
 `
 
-/** K3s answers: what follows finds a cluster as any other. */
+/** The restored cluster works, so the data that it replaced can go. */
 const FINISH = `
 set -eu
 ${GUARD}
 echo "$ID" > /var/lib/slipway/restored
 rm -f /var/lib/slipway/restoring
+rm -rf ${ASIDE}
 `
 
 /**
@@ -123,7 +130,7 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `restoring ${step.cluster} on ${target.machine}`, result, {
       code: 'restore.failed',
-      remedy: 'Mend what it names, then give the same command again; it begins anew.',
+      remedy: RESTORE_REMEDY,
     })
   // The cluster on the machine has the token of the backup now, whatever was in the keystore.
   lan.keys.recordK3sToken(token)

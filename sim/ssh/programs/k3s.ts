@@ -4,7 +4,7 @@ import type { SimHost } from '../host.ts'
 import { isOption } from '../k3s/options.ts'
 import { readSettings } from '../k3s/config.ts'
 import { digestOf, opened, readSaved, savedText, sealed } from '../k3s/snapshot.ts'
-import type { Answer, Program } from '../program.ts'
+import type { Answer, Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
 const SERVER = '/var/lib/rancher/k3s/server'
@@ -37,7 +37,7 @@ const k3s: Program = async (call) => {
   }
   if (login.uid !== 0 && verb !== undefined) return fatal(`${verb} must be run as root`)
   if (verb === 'etcd-snapshot') return etcdSnapshot(host, words)
-  if (verb === 'server' && words.includes('--cluster-reset')) return clusterReset(host, words)
+  if (verb === 'server' && words.includes('--cluster-reset')) return clusterReset(host, words, call.env)
   return err(`the simulator runs k3s ${verb ?? ''} through systemd only\n`)
 }
 
@@ -75,8 +75,9 @@ function etcdSnapshot(host: SimHost, words: readonly string[]): Answer {
 /**
  * Ends when the datastore is in place; what the service starts on afterwards.
  * @see https://docs.k3s.io/cli/etcd-snapshot#restoring-snapshots
+ * @see https://github.com/k3s-io/k3s/blob/master/pkg/cli/server/server.go
  */
-function clusterReset(host: SimHost, words: readonly string[]): Answer {
+function clusterReset(host: SimHost, words: readonly string[], env: Call['env']): Answer {
   const wrong = words.find((word) => !isOption('server', word.replace(/^--/, '').replace(/=.*/, '')))
   if (wrong !== undefined) return fatal(`flag provided but not defined: ${wrong}`)
   const path = switches(words, ['--cluster-reset-restore-path']).values.get('--cluster-reset-restore-path')?.[0] ?? ''
@@ -88,6 +89,14 @@ function clusterReset(host: SimHost, words: readonly string[]): Answer {
     )
   const settings = readSettings(host, 'server')
   if (typeof settings === 'string') return fatal(settings)
+  if (settings['server'] !== undefined)
+    return fatal(
+      'cannot perform cluster-reset while server URL is set - remove server from configuration before resetting',
+    )
+  // This check looks at `--token` only, not at `token-file`.
+  const flag = settings['token']?.[0] ?? env['K3S_TOKEN'] ?? ''
+  if (flag === '' && host.disk.find(`${SERVER}/token`) === undefined)
+    return fatal(`${SERVER}/token does not exist, please pass --token to complete the restoration`)
   const file = host.disk.find(path)
   if (file === undefined)
     return fatal(`starting kubernetes: preparing server: etcd: snapshot path does not exist: ${path}`)
@@ -95,7 +104,7 @@ function clusterReset(host: SimHost, words: readonly string[]): Answer {
   const saved = text === undefined ? undefined : readSaved(text)
   if (text === undefined || saved === undefined)
     return fatal('starting kubernetes: preparing server: snapshot restore: expected sha256 does not match')
-  const token = host.disk.text(settings['token-file']?.[0] ?? '')?.trim() ?? settings['token']?.[0] ?? ''
+  const token = host.disk.text(settings['token-file']?.[0] ?? '')?.trim() ?? flag
   if (saved.bootstrap.token !== digestOf(token))
     return fatal(
       'starting kubernetes: preparing server: bootstrap data already found and encrypted with different token',

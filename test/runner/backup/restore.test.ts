@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto'
+import { Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openBackup } from '../../../runner/backup/archive.ts'
 import { fileStream } from '../../../runner/backup/backup-folder.ts'
@@ -113,6 +115,38 @@ describe('the only control plane of a cluster with a worker is lost', () => {
     const { disk } = site.world.hosts.host('cp-1')
     expect(paths.filter((path) => disk.find(path) !== undefined)).toEqual(['/etc/kubernetes/encryption.yaml'])
     expect((await (await site.lan.kube()).get(DATA))?.['data']).toEqual({ a: 'kept' })
+  })
+
+  test('keeps the previous etcd data and keys through failed restores and deletes them after a successful one', async () => {
+    const { disk } = site.world.hosts.host('cp-1')
+    const aside = '/var/lib/slipway/before-restore'
+    const wal = '/var/lib/etcd/member/wal/0.wal'
+    const caKey = disk.text('/etc/kubernetes/pki/ca.key')
+    disk.put(wal, 'the only copy', 0o600)
+    // It arrives intact, but etcd cannot read it.
+    const garbage = Buffer.from('not a snapshot')
+    const sha256 = createHash('sha256').update(garbage).digest('hex')
+    for (const over of [true, false]) {
+      const failing = openBackup(fileStream(site.lan.backups.path(record)), [identity], (contents) =>
+        restoreControlPlane(site.lan, {
+          step,
+          contents: {
+            ...contents,
+            manifest: { ...contents.manifest, snapshot: { ...contents.manifest.snapshot, sha256 } },
+          },
+          snapshot: Readable.from([garbage]),
+          over,
+          progress: () => undefined,
+          signal: new AbortController().signal,
+        }),
+      )
+      await expect(failing).rejects.toMatchObject({ code: 'restore.failed', remedy: expect.stringContaining(aside) })
+      expect(disk.text(`${aside}/1${wal}`)).toBe('the only copy')
+      expect(disk.text(`${aside}/1/etc/kubernetes/pki/ca.key`)).toBe(caKey)
+    }
+    await restore()
+    expect((await (await site.lan.kube()).get(DATA))?.['data']).toEqual({ a: 'kept' })
+    expect(disk.find(aside)).toBeUndefined()
   })
 
   test('the same backup twice is as good as once', async () => {

@@ -11,6 +11,7 @@ import { newAgeKey } from '../../../../src/secrets/age.ts'
 import { bareSite, CP_1, K3S_TOKEN, type Site, W_1, withoutRepository } from '../../../runner/actions/bare-site.ts'
 
 const DATA = { apiVersion: 'v1', kind: 'ConfigMap', namespace: 'default', name: 'photos' } as const
+const ASIDE = '/var/lib/slipway/before-restore'
 const SERVER = '/var/lib/rancher/k3s/server'
 
 describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
@@ -73,7 +74,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     expect((await kube.list('v1', 'Node')).map(({ metadata }) => metadata.name).toSorted()).toEqual(['cp-1', 'w-1'])
     const notes = cp1().disk.names('/var/lib/slipway')
     expect(notes).toEqual(expect.arrayContaining(['cluster', 'joined', 'restored']))
-    for (const name of ['restoring', 'restore.db']) expect(notes).not.toContain(name)
+    for (const name of ['restoring', 'restore.db', 'before-restore']) expect(notes).not.toContain(name)
   }
 
   test('is saved whole, with the token and what the server proves its name with', async () => {
@@ -113,8 +114,23 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
   test('is restored over a living server when somebody agreed', async () => {
     await restore(true)
     await isBack()
-    expect(cp1().unit('k3s')?.active).toBe(true)
+    expect(cp1().unit('k3s')).toMatchObject({ active: true, enabled: true })
+    expect(JSON.stringify([site.world.hosts.commands(), site.world.hosts.processes()])).not.toContain(K3S_TOKEN)
     await put('later', 'lost')
+  })
+
+  test('keeps the previous datastore through failed restores and deletes it after a successful one', async () => {
+    const datastoreFile = datastore === 'etcd' ? `${SERVER}/db/etcd/name` : `${SERVER}/db/state.db`
+    site.world.hosts.writeFile('cp-1', datastoreFile, 'the only copy')
+    for (const over of [true, false, true]) {
+      const failing = restore(over, (node) => node.set('/etc/rancher/k3s/token', Buffer.from('f'.repeat(64))))
+      await expect(failing).rejects.toMatchObject({ what: expect.stringContaining('encrypted with different token') })
+      expect(cp1().disk.text(`${ASIDE}/1${datastoreFile}`)).toBe('the only copy')
+      expect(cp1().disk.text(`${ASIDE}/1/etc/rancher/k3s/token`)?.trim()).toBe(K3S_TOKEN)
+      expect(cp1().disk.names(`${ASIDE}/1${SERVER}`)).toContain('tls')
+    }
+    await restore()
+    await isBack()
   })
 
   test('is back on a machine that was installed anew, and the agent with it', async () => {
