@@ -65,5 +65,6 @@ export const RULES: readonly Rule[] = [
   { folder: 'docs', ours: ['src', 'runner', 'templates', 'docs'], packages: ['node', 'zod', 'yaml'] },
   { folder: 'bench', ours: ['*'], packages: ['*'] },
   { folder: 'test', ours: ['*'], packages: ['*'] },
+  { folder: 'scripts', ours: ['scripts', 'package.json'], packages: ['node', 'esbuild'] },
   { folder: 'bin', ours: ['src/cli'], packages: ['node'] },
 ]

@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { appendFileSync } from 'node:fs'
+import { join } from 'node:path'
 
 /** A simulator is up within a second or two; a cold disk, or a machine that does ten things at once, may need minutes. */
 const READY_MS = 180_000
@@ -17,17 +18,41 @@ export interface Child {
   stop(): Promise<void>
 }
 
+export interface ChildOptions {
+  readonly log: string
+  readonly env?: Readonly<Record<string, string>>
+  readonly until?: RegExp
+  /** Runs this command instead of `node`. */
+  readonly command?: Command
+}
+
+/** An executable with the working directory and the whole environment that it runs in. */
+export interface Command {
+  readonly file: string
+  /** Come before the caller's arguments. */
+  readonly args: readonly string[]
+  readonly cwd?: string
+  readonly env: NodeJS.ProcessEnv
+}
+
+/** The `slipway` of the checkout at `root`. */
+export function checkoutCommand(root: string): Command {
+  return { file: process.execPath, args: [join(root, 'bin/slipway.js')], env: process.env }
+}
+
 /**
  * Starts `node` with a script and waits until it says that it is ready: by its first line of JSON, or by a line that
  * `until` recognises.
  */
-export async function startChild(
-  name: string,
-  script: readonly string[],
-  options: { readonly log: string; readonly env?: Readonly<Record<string, string>>; readonly until?: RegExp },
-): Promise<Child> {
-  const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', ...script], {
-    env: { ...process.env, ...options.env },
+export async function startChild(name: string, script: readonly string[], options: ChildOptions): Promise<Child> {
+  const { file, args, cwd, env }: Command = options.command ?? {
+    file: process.execPath,
+    args: ['--disable-warning=ExperimentalWarning'],
+    env: process.env,
+  }
+  const child = spawn(file, [...args, ...script], {
+    cwd,
+    env: { ...env, ...options.env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()))

@@ -82,9 +82,9 @@ function sayWhatExists(screen: Screen, { forge, keep }: Choices, site: Site, run
     )
   } else screen.say('It all ends with the tour; `npm run tour -- --keep` leaves it running, to look around.')
   screen.say('')
-  screen.say('Next, with machines of your own, where REPO is a clone of your repository:')
-  screen.say('  npx slipway -C REPO init   writes a cluster to edit, and what belongs to it')
-  screen.say('  npx slipway -C REPO plan   says what it would do, from the text alone')
+  screen.say('Next, install Slipway (docs/how-to/install.md) and run these in a clone of your repository:')
+  screen.say('  slipway init   writes a cluster to edit, and what belongs to it')
+  screen.say('  slipway plan   says what it would do, from the text alone')
   screen.say(`From there docs/tutorials/proxmox-${forge}.md leads to the first merge.`)
   if (keep) {
     screen.say('')

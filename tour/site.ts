@@ -7,7 +7,7 @@ import { controlledForge } from '../sim/forge-control.ts'
 import type { SimForge } from '../sim/forge.ts'
 import { newSigningKey } from '../src/secrets/signing.ts'
 import { yamlDocument } from '../src/core/manifest.ts'
-import { startChild, type Child } from './child.ts'
+import { checkoutCommand, startChild, type Child, type ChildOptions, type Command } from './child.ts'
 
 /** How much faster the simulated machines are than real ones; the tour's own programs run at their own pace. */
 export const SPEED = 60
@@ -19,6 +19,8 @@ export interface SiteOptions {
   readonly folder: string
   /** Port of the app; 0 takes a free one. */
   readonly port: number
+  /** The `slipway` that runs as app and runner. Default: that of the checkout. */
+  readonly command?: Command
 }
 
 /** Everything that runs during the tour, each as a process of its own on loopback. */
@@ -42,17 +44,17 @@ export async function openSite(
   root: string,
   files: Readonly<Record<string, string>>,
 ): Promise<Site> {
-  const { folder } = options
+  const { folder, command = checkoutCommand(root) } = options
   mkdirSync(join(folder, 'log'), { recursive: true, mode: 0o700 })
   const children: Child[] = []
   const start = async (
     name: string,
     script: readonly string[],
-    more: { readonly env?: Readonly<Record<string, string>>; readonly until?: RegExp } = {},
+    more: Omit<ChildOptions, 'log'> = {},
   ): Promise<Child> => {
     const child = await startChild(
       name,
-      script.map((part, i) => (i === 0 ? join(root, part) : part)),
+      script.map((part, i) => (i === 0 && more.command === undefined ? join(root, part) : part)),
       { log: join(folder, 'log', `${name}.log`), ...more },
     )
     children.push(child)
@@ -89,14 +91,14 @@ export async function openSite(
       SLIPWAY_LISTEN: `127.0.0.1:${port}`,
       SLIPWAY_DATABASE: join(folder, 'slipway.sqlite'),
     }
-    await start('app', ['bin/slipway.js', 'serve'], { env: environment, until: /listening/ })
+    await start('app', ['serve'], { command, env: environment, until: /listening/ })
     const credentials = await forge.credentials()
     await forge.setWebhook(`${appUrl}/webhooks/${options.forge}`, credentials.webhookSecret)
 
     const slipway = async (...args: readonly string[]): Promise<string> =>
       (
-        await run(process.execPath, [join(root, 'bin/slipway.js'), ...args], {
-          env: { ...process.env, ...environment },
+        await run(command.file, [...command.args, ...args], {
+          env: { ...command.env, ...environment },
           cwd: folder,
         })
       ).stdout
@@ -126,7 +128,8 @@ export async function openSite(
       join(folder, 'token'),
     )
     const startRunner = (): Promise<Child> =>
-      start('runner', ['bin/slipway.js', 'runner', 'start', '--config', runnerYaml], {
+      start('runner', ['runner', 'start', '--config', runnerYaml], {
+        command,
         env: { SLIPWAY_HOME: folder },
         until: /asks .* for work/,
       })

@@ -1,5 +1,6 @@
 import { coloured } from './colour.ts'
 import type { Call, Globals } from './command.ts'
+import { isCheckout } from './installation.ts'
 import type { Terminal } from './terminal.ts'
 
 /** Flags that were not given are absent. */
@@ -33,7 +34,8 @@ export function callOf(
 function beginning({ C, config, knownHosts }: GivenGlobals, { environment }: Terminal): string {
   const options = Object.entries({ '-C': C, '--config': config, '--known-hosts': knownHosts })
   return [
-    environment['npm_command'] === 'exec' ? 'npx slipway' : 'slipway',
+    // Outside the checkout, npx could fetch an unrelated package named slipway.
+    isCheckout && environment['npm_command'] === 'exec' ? 'npx slipway' : 'slipway',
     ...options.flatMap(([flag, value]) => (value === undefined ? [] : [flag, typed(value)])),
   ].join(' ')
 }

@@ -36,7 +36,7 @@ import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import { appEnvironment } from '../app-environment.ts'
 import { starterPolicy } from '../../templates/starters/repository.ts'
-import { startChild, type Child } from '../../tour/child.ts'
+import { checkoutCommand, startChild, type Child, type Command } from '../../tour/child.ts'
 import { KEPT } from './kept.ts'
 
 export const REPOSITORY = 'house/homelab'
@@ -65,6 +65,8 @@ export interface StoryOptions {
   readonly controllers?: readonly ControllerImage[]
   /** Changes to `allow` of `runner.yaml`. */
   readonly allow?: Readonly<Record<string, unknown>>
+  /** The `slipway` that runs as app and runner. Default: that of the checkout. */
+  readonly command?: Command
 }
 
 interface SpecOptions {
@@ -88,6 +90,7 @@ export interface StorySite extends AsyncDisposable {
   /** Requests to Proxmox with their answers, in order. */
   readonly exchanges: readonly Exchange[]
   readonly folder: string
+  readonly app: Child
   /** The newest one. */
   readonly runner: Child
   startRunner(): Promise<Child>
@@ -166,8 +169,10 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
     await forge.grant(REPOSITORY, 'ada', 'write')
     await forge.grant(REPOSITORY, 'grace', 'write')
 
+    const { command = checkoutCommand(ROOT) } = options
     const start = async (name: string, args: readonly string[], env: object, until: RegExp): Promise<Child> => {
-      const child = await startChild(name, [join(ROOT, 'bin/slipway.js'), ...args], {
+      const child = await startChild(name, args, {
+        command,
         log: join(folder, `${name}.log`),
         env: { ...(env as Readonly<Record<string, string>>) },
         until,
@@ -176,13 +181,13 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
       return child
     }
     const environment = await appEnvironment(forge, folder)
-    await start('app', ['serve'], environment, /listening/)
+    const app = await start('app', ['serve'], environment, /listening/)
     const appUrl = `http://127.0.0.1:${/listening.*port\W+(\d+)/.exec(readFileSync(join(folder, 'app.log'), 'utf8'))?.[1]}`
     await forge.setWebhook(`${appUrl}/webhooks/github`, environment.SLIPWAY_GITHUB_WEBHOOK_SECRET)
     const slipway = async (...args: readonly string[]): Promise<string> =>
       (
-        await promisify(execFile)(process.execPath, [join(ROOT, 'bin/slipway.js'), ...args], {
-          env: { ...process.env, ...environment, SLIPWAY_HOME: folder },
+        await promisify(execFile)(command.file, [...command.args, ...args], {
+          env: { ...command.env, ...environment, SLIPWAY_HOME: folder },
           cwd: folder,
         })
       ).stdout
@@ -274,6 +279,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
       proxmox,
       exchanges,
       folder,
+      app,
       get runner() {
         return runner
       },

@@ -2,6 +2,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { Problem } from '../../core/problem.ts'
 import { gitLine } from '../../forge/local/git.ts'
+import { launcherPath } from '../installation.ts'
 import { writeWhole } from './whole-file.ts'
 
 const MARK = '# Written by slipway secrets check --install-hook.'
@@ -45,5 +46,5 @@ export async function installHook(folder: string): Promise<string> {
 /** This very program, so that the hook needs no PATH. */
 function command(): string {
   const quoted = (text: string): string => `'${text.replaceAll("'", String.raw`'\''`)}'`
-  return `${quoted(process.execPath)} ${quoted(join(import.meta.dirname, '../../../bin/slipway.js'))} secrets check --staged`
+  return `${quoted(process.execPath)} ${quoted(launcherPath())} secrets check --staged`
 }

@@ -1,0 +1,41 @@
+import { build, type Metafile } from 'esbuild'
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { licenceNotices } from './licence-notices.ts'
+
+export const ROOT = join(import.meta.dirname, '..')
+
+/** Bundles the command with its libraries into `directory`. Each lazily imported module becomes a chunk of its own. */
+export async function bundle(directory: string): Promise<Metafile> {
+  rmSync(directory, { recursive: true, force: true })
+  const { metafile } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: ['src/cli/main.ts'],
+    outdir: directory,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node24',
+    metafile: true,
+    logLevel: 'warning',
+    // Optional native add-ons of ssh2, which falls back to JavaScript without them.
+    external: ['cpu-features', '*.node'],
+    // CommonJS libraries expect these three names, which an ES module lacks.
+    banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
+    define: {
+      __dirname: 'import.meta.dirname',
+      __filename: 'import.meta.filename',
+      BUNDLED_SHELL_SCRIPTS: JSON.stringify(JSON.stringify(shellScripts())),
+    },
+  })
+  writeFileSync(join(directory, 'THIRD-PARTY-NOTICES.txt'), licenceNotices(metafile, ROOT))
+  return metafile
+}
+
+/** Path → text of every script that `runner/host/shell-script.ts` can load. */
+function shellScripts(): Record<string, string> {
+  const cwd = join(ROOT, 'runner')
+  const paths = globSync('**/*.sh', { cwd }).toSorted()
+  return Object.fromEntries(paths.map((path) => [path, readFileSync(join(cwd, path), 'utf8')]))
+}
