@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import * as z from 'zod'
 import { measurePlan } from './plan.ts'
 import { findSops, measureSecrets } from './secrets.ts'
+import { benchStartup } from './startup.ts'
 import { measureWebhook } from './webhook.ts'
 
 /** Goal for the app's compute share of webhook → comment, 95th percentile, ten nodes. */
@@ -15,9 +16,16 @@ const Budget = z.strictObject({ reads: z.int(), writes: z.int() })
 const Budgets = z.strictObject({ github: Budget, gitlab: Budget })
 
 const { values } = parseArgs({
-  options: { requests: { type: 'boolean', default: false }, secrets: { type: 'boolean', default: false } },
+  options: {
+    startup: { type: 'boolean', default: false },
+    requests: { type: 'boolean', default: false },
+    secrets: { type: 'boolean', default: false },
+  },
 })
 const budgets = Budgets.parse(JSON.parse(readFileSync(join(import.meta.dirname, 'budget.json'), 'utf8')))
+
+if (!values.secrets) await benchStartup()
+if (values.startup) process.exit()
 
 await benchSecrets()
 if (values.secrets) process.exit()

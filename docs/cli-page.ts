@@ -12,16 +12,7 @@ function page(): string {
   return `${[
     '# `slipway`',
     '<!-- Made by `npm run docs` from src/cli/commands; edit the descriptions there. -->',
-    'Commands read the repository that the current folder is in.',
-    '## Where `slipway` comes from',
-    [
-      'From a checkout of Slipway, after `npm ci` there:',
-      [
-        '- `npm link` puts `slipway` onto the PATH, for every folder.',
-        '- Where npm may not write there, an alias does the same: `alias slipway=~/slipway/bin/slipway.js`, with the path of your checkout.',
-        '- `npx slipway` works inside the checkout only. Elsewhere npx asks the public registry for a package of that name, which is not ours: do not run it.',
-      ].join('\n'),
-    ].join('\n\n'),
+    'Commands read the repository that the current folder is in. To get the command, see [Install Slipway](../how-to/install.md).',
     '## Every command',
     optionTable(GLOBAL_OPTIONS),
     [

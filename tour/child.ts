@@ -12,6 +12,8 @@ export interface Child {
   readonly pid: number
   /** What its first line of JSON said, for programs that print one when they are ready. */
   readonly ready: Readonly<Record<string, string>>
+  /** The exit status, or null if a signal ended the process. */
+  readonly exited: Promise<number | null>
   running(): boolean
   /** At once and without warning, as a power loss would. */
   kill(): Promise<void>
@@ -55,12 +57,13 @@ export async function startChild(name: string, script: readonly string[], option
     env: { ...env, ...options.env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
-  const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()))
+  const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
   const ready = await readiness(name, child, options)
   return {
     name,
     pid: child.pid ?? 0,
     ready,
+    exited: ended,
     running: () => child.exitCode === null && child.signalCode === null,
     async kill() {
       child.kill('SIGKILL')

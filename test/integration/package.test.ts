@@ -155,11 +155,12 @@ describe('the installed tarball', () => {
     try {
       const screen = openScreen({ isTTY: false, columns: 120, write: (text: string) => (transcript += text) }, true)
       await tellStory(site, screen, 'flux')
+      process.kill(site.runner.pid, 'SIGTERM')
+      expect(await site.runner.exited).toBe(0)
     } finally {
       await site.close()
     }
     expect(transcript).toContain('home: done')
-    expect(readFileSync(join(folder, 'log/runner.log'), 'utf8')).toContain('"stopped"')
   })
 })
 
