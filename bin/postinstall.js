@@ -1,8 +1,8 @@
 // When Slipway is a dependency of a project, npm hoists the optional Node runtime and links it as
 // node_modules/.bin/node, where it would replace the user's Node in all of that project's scripts. The launcher does not
-// need the link, so remove it unless the project asked for that runtime itself.
+// need the link, so remove it unless the project declares that runtime itself, as a checkout does.
 const { realpathSync, unlinkSync } = require('node:fs')
-const { dirname, join } = require('node:path')
+const { join } = require('node:path')
 
 try {
   const name = `node-${process.platform}-${process.arch}`
@@ -11,7 +11,7 @@ try {
   const link = join(project, 'node_modules/.bin/node')
   const { dependencies, devDependencies, optionalDependencies } = require(join(project, 'package.json'))
   const declared = { ...dependencies, ...devDependencies, ...optionalDependencies }
-  if (project !== dirname(__dirname) && !(name in declared) && realpathSync(link) === runtime) unlinkSync(link)
+  if (!(name in declared) && realpathSync(link) === runtime) unlinkSync(link)
 } catch (error) {
   // No runtime or no link: nothing to remove.
   if (error.code !== 'MODULE_NOT_FOUND' && error.code !== 'ENOENT') throw error

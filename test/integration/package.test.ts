@@ -22,7 +22,7 @@ import { openScreen } from '../../tour/screen.ts'
 import { openSite } from '../../tour/site.ts'
 import { firstFiles, tellStory } from '../../tour/story.ts'
 import { appEnvironment } from '../app-environment.ts'
-import { temporaryRepository } from '../cli/console.ts'
+import { slipway, temporaryRepository } from '../cli/console.ts'
 import { installFromTarball, run, snapshotRepository, userEnvironment } from '../installed-package.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -100,9 +100,9 @@ describe('the installed tarball', () => {
     const underNpx = { ...userEnvironment, npm_command: 'exec' }
     expect(await run(folder, command.file, ['init'], underNpx)).not.toContain('npx')
     expect(await run(folder, command.file, ['validate'])).toContain('no problems')
-    expect(await run(folder, command.file, ['plan', '--json'])).toBe(
-      await run(folder, process.execPath, [join(ROOT, 'bin/slipway.js'), 'plan', '--json']),
-    )
+    const { out, status } = await slipway(folder, ['plan', '--json'])
+    expect(out).toContain('init-control-plane')
+    await expect(run(folder, command.file, ['plan', '--json'])).rejects.toMatchObject({ code: status, stdout: out })
   })
 
   test('encrypts and decrypts a secret, and installs a working commit hook', async () => {

@@ -7,6 +7,7 @@ import { FILE, REPOSITORY, storySite } from './story-site.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const FLUX_OBJECTS = 'gitrepositories.source.toolkit.fluxcd.io,kustomizations.kustomize.toolkit.fluxcd.io'
+const FLUX_ROOT = 'kustomizations.kustomize.toolkit.fluxcd.io/flux-system'
 /** Shorter than the site's limit for one script. */
 const WAIT = '--timeout=100s'
 
@@ -47,7 +48,7 @@ test('the installed package takes a pull request to three Ready nodes with kubea
     ['w-1', 'Ready'],
     ['w-2', 'Ready'],
   ])
-  await kubectl('wait', FLUX_OBJECTS, '--all', '--namespace=flux-system', '--for=condition=Ready', WAIT)
+  await kubectl('wait', FLUX_ROOT, '--namespace=flux-system', '--for=condition=Ready', WAIT)
   expect(await kubectl('get', FLUX_OBJECTS, '--namespace=flux-system')).toMatch(
     /True\s+Applied revision: \S*main@sha1:/,
   )
