@@ -83,14 +83,6 @@ async function endsInLine(file: FileHandle): Promise<boolean> {
   return bytesRead === 1 && buffer.toString() === '\n'
 }
 
-export function memoryJournal(): Journal {
-  const lines: JournalEntry[] = []
-  return {
-    record: async (entry) => void lines.push(entry),
-    entries: async (job) => lines.filter((line) => (job ?? line.job) === line.job),
-  }
-}
-
 function contents(path: string): string {
   try {
     return readFileSync(path, 'utf8')

@@ -6,9 +6,6 @@
  */
 export const RENEW_BEFORE_DAYS = 30
 
-/** What `kubeadm certs renew` and a restart of K3s give. */
-export const RENEWED_FOR_DAYS = 365
-
 /** Authorities last ten years and nothing renews them: what they sign from then on would outlive them. */
 export const AUTHORITY_ENDS_WITHIN_DAYS = 365
 
@@ -17,9 +14,4 @@ const DAY_MS = 86_400_000
 /** Whole days from a moment to the beginning of a day. @param day - `2026-12-10` @param now - Epoch milliseconds. */
 export function daysUntil(day: string, now: number): number {
   return Math.floor((Date.parse(`${day}T00:00:00.000Z`) - now) / DAY_MS)
-}
-
-/** The day that many days after a moment. */
-export function dayAfter(days: number, now: number): string {
-  return new Date(now + days * DAY_MS).toISOString().slice(0, 10)
 }

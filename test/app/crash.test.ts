@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { sweep } from '../../src/app/sweep.ts'
 import type { Store } from '../../src/seams/store.ts'
-import { memoryStore } from '../../src/store/memory.ts'
+import { memoryStore } from '../memory-store.ts'
 import { enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { jobOf, pullOf, SPEC } from './story.ts'

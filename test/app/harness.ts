@@ -3,7 +3,7 @@ import { receiveWebhook } from '../../src/app/receive-webhook.ts'
 import { newSigningKey, signerFrom } from '../../src/secrets/signing.ts'
 import type { ForgeEvent } from '../../src/seams/forge.ts'
 import type { Store } from '../../src/seams/store.ts'
-import { memoryStore } from '../../src/store/memory.ts'
+import { memoryStore } from '../memory-store.ts'
 import { type FakeForge, fakeForge, WEBHOOK_SECRET } from './fake-forge.ts'
 
 /** The body of an event without what every event has. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { sweep } from '../../src/app/sweep.ts'
-import { factsAfter } from '../../src/core/apply-step.ts'
+import { factsAfter } from '../core/apply-step.ts'
 import type { Facts } from '../../src/core/facts.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'

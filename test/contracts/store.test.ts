@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Store } from '../../src/seams/store.ts'
-import { memoryStore } from '../../src/store/memory.ts'
+import { memoryStore } from '../memory-store.ts'
 import { type SqliteStore, sqliteStore } from '../../src/store/sqlite.ts'
 
 const PAST = '2001-01-01T00:00:00.000Z'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
-import { factsAfter } from '../../src/core/apply-step.ts'
+import { factsAfter } from './apply-step.ts'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'
 import { terminalPlan } from '../../src/core/report/terminal.ts'

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
-import { factsAfter } from '../../src/core/apply-step.ts'
+import { factsAfter } from './apply-step.ts'
 import { canonical } from '../../src/core/canonical.ts'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
-import { factsAfter } from '../../src/core/apply-step.ts'
+import { factsAfter } from './apply-step.ts'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'
 import type { Plan } from '../../src/core/plan.ts'

@@ -54,26 +54,3 @@ function published(name: string, title: string, document: z.ZodType): JsonSchema
   const { $schema, ...schema } = z.toJSONSchema(document, { io: 'input', reused: 'inline' })
   return { $schema, $id: `${ID}/${name}.schema.json`, title, ...schema } as JsonSchema
 }
-
-/** The schema at a path of words such as `spec.machines.gpus.sharing`; lists, names and alternatives are passed through. */
-export function schemaAt(schema: JsonSchema, path: string): JsonSchema | undefined {
-  let found: readonly JsonSchema[] = alternatives(schema)
-  for (const word of path.split('.')) {
-    found = found.flatMap((one) => {
-      const inner = one.properties?.[word]
-      return inner === undefined ? [] : alternatives(inner)
-    })
-    if (found.length === 0) return undefined
-  }
-  return found[0]
-}
-
-/** A schema and everything that it may be instead or contain as list entry or named entry. */
-function alternatives(schema: JsonSchema): readonly JsonSchema[] {
-  return [
-    schema,
-    ...[...(schema.anyOf ?? []), ...(schema.oneOf ?? [])].flatMap(alternatives),
-    ...(schema.items === undefined ? [] : alternatives(schema.items)),
-    ...(typeof schema.additionalProperties === 'object' ? alternatives(schema.additionalProperties) : []),
-  ]
-}

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { clusterJsonSchema, schemaAt } from '../../../src/core/spec/json-schema.ts'
+import { clusterJsonSchema } from '../../../src/core/spec/json-schema.ts'
+import { schemaAt } from './schema-at.ts'
 import { supportOf } from '../../../src/core/spec/support.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')

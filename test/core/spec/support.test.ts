@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { clusterJsonSchema, type JsonSchema, schemaAt } from '../../../src/core/spec/json-schema.ts'
+import { clusterJsonSchema, type JsonSchema } from '../../../src/core/spec/json-schema.ts'
+import { schemaAt } from './schema-at.ts'
 import { supportOf } from '../../../src/core/spec/support.ts'
 import { home, parse } from './home.ts'
 

@@ -1,5 +1,5 @@
-import type { Store, Stored } from '../seams/store.ts'
-import { checkExpiry, checkKey, checkLimit, checkPrefix, toText } from './document-limits.ts'
+import type { Store, Stored } from '../src/seams/store.ts'
+import { checkExpiry, checkKey, checkLimit, checkPrefix, toText } from '../src/store/document-limits.ts'
 
 /**
  * Documents in this process only: for tests and for `slipway apply` on one's own machine. `now` gives epoch

@@ -1,11 +1,21 @@
-import { dayAfter, RENEWED_FOR_DAYS } from './certificates.ts'
-import type { Facts, GitopsFacts, HostFacts, KubernetesFacts, MachineFacts, NodeFacts, VmFacts } from './facts.ts'
-import { imageKey } from './planning/proxmox.ts'
-import { own } from './planning/situation.ts'
-import { kubeVipDigest } from './kube-vip.ts'
-import type { Step } from './step.ts'
-import type { K3sConfig } from './steps/k3s.ts'
-import type { KubeadmDocument } from './steps/kubeadm.ts'
+import type {
+  Facts,
+  GitopsFacts,
+  HostFacts,
+  KubernetesFacts,
+  MachineFacts,
+  NodeFacts,
+  VmFacts,
+} from '../../src/core/facts.ts'
+import { imageKey } from '../../src/core/planning/proxmox.ts'
+import { own } from '../../src/core/planning/situation.ts'
+import { kubeVipDigest } from '../../src/core/kube-vip.ts'
+import type { Step } from '../../src/core/step.ts'
+import type { K3sConfig } from '../../src/core/steps/k3s.ts'
+import type { KubeadmDocument } from '../../src/core/steps/kubeadm.ts'
+
+/** `kubeadm certs renew` and a restart of K3s issue certificates for one year. */
+const RENEWED_FOR_MS = 365 * 86_400_000
 
 /**
  * What would be seen after a step: the meaning of each kind, as planning understands it. It carries the law that a plan
@@ -276,7 +286,7 @@ function upgraded(facts: Facts, { target, role, kubernetesVersion }: Step<'upgra
 }
 
 function renewedUntil({ takenAt }: Facts): string {
-  return dayAfter(RENEWED_FOR_DAYS, Date.parse(takenAt))
+  return new Date(Date.parse(takenAt) + RENEWED_FOR_MS).toISOString().slice(0, 10)
 }
 
 /** An upgrade and a restart of K3s renew the certificates that a machine has. */
