@@ -23,7 +23,7 @@ export const RULES: readonly Rule[] = [
   {
     folder: 'src/forge/github',
     ours: ['src/core', 'src/seams', 'src/secrets', 'src/forge'],
-    packages: ['probot', '@octokit/rest', '@octokit/webhooks', 'zod'],
+    packages: ['probot', '@octokit/auth-app', '@octokit/rest', '@octokit/webhooks', 'zod'],
   },
   {
     folder: 'src/forge/gitlab',
@@ -53,7 +53,7 @@ export const RULES: readonly Rule[] = [
   {
     folder: 'runner',
     ours: ['src/core', 'src/seams', 'src/secrets', 'src/blueprint', 'templates', ...RENDERERS, 'runner'],
-    packages: ['node', 'zod', 'yaml', 'ssh2', 'socks', 'undici', '@kubernetes/client-node'],
+    packages: ['node', 'zod', 'yaml', 'ssh2', 'socks', 'undici', '@kubernetes/client-node', 'tar-stream', 'aws4fetch'],
   },
   { folder: 'sim', ours: ['sim', 'lab'], packages: ['*'] },
   {

@@ -38,8 +38,7 @@ export function installationJson(world: GithubWorld, installation: Installation)
     app_slug: app.slug,
     target_id: installation.account.id,
     target_type: installation.account.kind === 'organization' ? 'Organization' : 'User',
-    permissions: app.permissions,
-    events: app.events,
+    ...installation.accepted,
     created_at: installation.createdAt,
     updated_at: installation.createdAt,
     single_file_name: null,
@@ -59,6 +58,7 @@ export function install(world: GithubWorld, account: Account): Installation {
     account,
     createdAt: world.hosting.now(),
     suspendedAt: undefined,
+    accepted: { permissions: world.app.permissions, events: world.app.events },
   }
   world.installations.push(installation)
   return installation
@@ -82,8 +82,8 @@ function issueToken(
   const owned = world.hosting.repositories.filter(({ owner }) => owner === installation.account)
   const repositories = chosenRepositories(owned, request)
   if (installation.suspendedAt !== undefined) throw new Refusal(403, 'This installation has been suspended')
-  const permissions =
-    request.permissions === undefined ? world.app.permissions : narrowed(world.app.permissions, request.permissions)
+  const granted = installation.accepted.permissions
+  const permissions = request.permissions === undefined ? granted : narrowed(granted, request.permissions)
   const head = `ghs_${world.app.id}_`
   const token: InstallationToken = {
     token: `${head}${hex(world.hosting.random, 30)}.${hex(world.hosting.random, TOKEN_LENGTH - head.length - 52)}.${hex(world.hosting.random, 20)}`,

@@ -21,7 +21,7 @@ function keyJson(world: GithubWorld, repository: Repository, key: DeployKey) {
     read_only: key.readOnly,
     added_by: key.addedBy.login,
     last_used: key.lastUsed ?? null,
-    enabled: true,
+    enabled: !world.deployKeysDisabled.has(repository.owner),
   }
 }
 
@@ -39,6 +39,12 @@ export function keyRoutes(world: GithubWorld): Hono {
     .post('/repos/:owner/:repo/keys', async (context) => {
       const repository = repositoryFor(context, world, 'administration', 'write')
       const request = await bodyOf(context, NewKey, 'PublicKey')
+      if (world.deployKeysDisabled.has(repository.owner))
+        throw invalid({
+          resource: 'PublicKey',
+          code: 'custom',
+          message: 'Deploy keys are disabled for this repository',
+        })
       const key = parsePublicKey(request.key)
       const refusal = (message: string) => invalid({ resource: 'PublicKey', code: 'custom', field: 'key', message })
       if (key === undefined) throw refusal('key is invalid. You must supply a key in OpenSSH public key format')

@@ -18,6 +18,7 @@ import { gitServer, type GitServerKind } from '../git/git-server.ts'
 import { faulty, observing, webServer, type Observe } from '../git/web-server.ts'
 import { hex, seeded } from '../random.ts'
 import { accountRoutes } from './accounts.ts'
+import { apiVersioning, type ApiVersion } from './api-version.ts'
 import { appRoutes, install } from './apps.ts'
 import { actorOf } from './caller.ts'
 import { checkRoutes } from './checks.ts'
@@ -35,8 +36,9 @@ import { mergeMessage, pullRoutes, pullUrl } from './pulls.ts'
 import { Refusal, notFound, refuse } from './refusal.ts'
 import { repositoryRoutes } from './repositories.ts'
 import { statusRoutes } from './statuses.ts'
+import { grantable } from './subscriptions.ts'
 import { deliver, deliverInstallation, deliverPing, deliverRerequested } from './webhooks.ts'
-import type { CheckRun, GithubApp, GithubWorld, Permissions } from './world.ts'
+import type { CheckRun, GithubApp, GithubWorld, Grants, Permissions } from './world.ts'
 
 export interface SimGithubOptions {
   readonly clock?: SimClock
@@ -51,12 +53,18 @@ export interface SimGithubOptions {
   readonly gitServer?: GitServerKind
   /** Rights of the app; all that Slipway can ask for by default. */
   readonly permissions?: Permissions
+  /** Version for requests that name none. GitHub moves it forward when it retires the oldest version. */
+  readonly defaultApiVersion?: ApiVersion
 }
 
 export interface SimGithub extends SimForge {
   readonly kind: 'github'
-  /** Takes the app's installation away from an account, suspends it, or gives it back. */
-  installation(login: string, change: 'install' | 'suspend' | 'unsuspend' | 'uninstall'): Promise<void>
+  /** Edits the app's settings. Existing installations keep the old ones until they `accept`. */
+  configureApp(grants: Partial<Grants>): Promise<void>
+  /** Sets an organization's deploy key policy. */
+  allowDeployKeys(login: string, allowed: boolean): Promise<void>
+  /** Installs, suspends or removes the app on an account, or accepts its changed permissions. */
+  installation(login: string, change: 'install' | 'suspend' | 'unsuspend' | 'uninstall' | 'accept'): Promise<void>
   /** Every installation token stops working now, as after a long pause: 401 until a new one is asked for. */
   expireTokens(): Promise<void>
   /** As a person who clicks "Re-run" on a check. */
@@ -132,8 +140,12 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
     url,
     hosting,
     deliveries,
-    app: options.permissions === undefined ? app : { ...app, permissions: options.permissions },
+    app:
+      options.permissions === undefined
+        ? app
+        : { ...app, ...grantable({ permissions: options.permissions, events: EVENTS }) },
     installations: [],
+    deployKeysDisabled: new Set(),
     tokens: [],
     checks: [],
     queue: [],
@@ -146,6 +158,7 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
   if (options.observe !== undefined) root.use(observing(options.observe))
   root.use(faulty(faults, (context) => limited(context, random() < 0.5 ? 403 : 429)))
   root.use(limits.middleware())
+  root.use(apiVersioning(options.defaultApiVersion ?? '2022-11-28'))
   root.onError((error, context) => {
     if (error instanceof Refusal) return refuse(context, error)
     throw error
@@ -216,6 +229,8 @@ function appCalls(
   | 'annotations'
   | 'deployments'
   | 'setWebhook'
+  | 'configureApp'
+  | 'allowDeployKeys'
   | 'installation'
   | 'expireTokens'
   | 'rerequest'
@@ -280,6 +295,15 @@ function appCalls(
       world.app.webhook = { url, secret }
       deliverPing(world)
     },
+    async configureApp({ permissions = world.app.permissions, events = world.app.events }) {
+      Object.assign(world.app, grantable({ permissions, events }))
+    },
+    async allowDeployKeys(login, allowed) {
+      const account = hosting.account(login)
+      if (account === undefined) throw new Error(`the simulated forge has no account ${login}`)
+      if (allowed) world.deployKeysDisabled.delete(account)
+      else world.deployKeysDisabled.add(account)
+    },
     async installation(login, change) {
       const account = hosting.account(login)
       if (account === undefined) throw new Error(`the simulated forge has no account ${login}`)
@@ -287,6 +311,9 @@ function appCalls(
       switch (change) {
         case 'install':
           return deliverInstallation(world, 'created', installation)
+        case 'accept':
+          installation.accepted = { permissions: world.app.permissions, events: world.app.events }
+          return
         case 'suspend':
           installation.suspendedAt = hosting.now()
           return deliverInstallation(world, 'suspend', installation)

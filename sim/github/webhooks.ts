@@ -13,6 +13,7 @@ import { installationFor, installationJson } from './apps.ts'
 import { checkRunJson } from './checks.ts'
 import { commentJson, reactionsJson } from './comments.ts'
 import { authorAssociation, pullJson, pullUrl } from './pulls.ts'
+import { isSubscribed } from './subscriptions.ts'
 import { repositoryJson } from './repositories.ts'
 import { nodeId, type CheckRun, type GithubWorld, type Installation, type QueuedPull } from './world.ts'
 
@@ -271,6 +272,7 @@ function repositoryWebhook(
 ): Webhook | undefined {
   const installation = installationFor(world, repository.owner)
   if (installation === undefined || installation.suspendedAt !== undefined) return undefined
+  if (!isSubscribed(installation.accepted, event)) return undefined
   const { owner } = repository
   const organization = {
     login: owner.login,
@@ -320,8 +322,7 @@ function webhook(
   payload: object,
   about: Pick<Webhook, 'installationId' | 'repositoryId'>,
 ): Webhook | undefined {
-  if (app.webhook.url === '' || (event !== 'ping' && event !== 'installation' && !app.events.includes(event)))
-    return undefined
+  if (app.webhook.url === '') return undefined
   const body = JSON.stringify(payload)
   const guid = `${hex(hosting.random, 8)}-${hex(hosting.random, 4)}-11f0-${hex(hosting.random, 4)}-${hex(hosting.random, 12)}`
   const signed = (algorithm: string) => createHmac(algorithm, app.webhook.secret).update(body).digest('hex')

@@ -8,6 +8,11 @@ import type { Pull } from '../git/pull.ts'
 export type Level = 'read' | 'write' | 'admin'
 export type Permissions = Readonly<Record<string, Level>>
 
+export interface Grants {
+  readonly permissions: Permissions
+  readonly events: readonly string[]
+}
+
 export interface GithubApp {
   readonly id: number
   readonly slug: string
@@ -16,8 +21,8 @@ export interface GithubApp {
   readonly privateKeyPem: string
   readonly owner: Account
   readonly bot: Account
-  readonly permissions: Permissions
-  readonly events: readonly string[]
+  permissions: Permissions
+  events: readonly string[]
   readonly createdAt: string
   webhook: { url: string; secret: string }
 }
@@ -27,6 +32,8 @@ export interface Installation {
   readonly account: Account
   readonly createdAt: string
   suspendedAt: string | undefined
+  /** What the account has accepted. It lags behind the app's settings until an owner approves a change. */
+  accepted: Grants
 }
 
 export interface InstallationToken {
@@ -136,6 +143,8 @@ export interface GithubWorld {
   readonly deliveries: Deliveries
   readonly app: GithubApp
   readonly installations: Installation[]
+  /** Organizations whose policy disables deploy keys. */
+  readonly deployKeysDisabled: Set<Account>
   readonly tokens: InstallationToken[]
   readonly checks: CheckRun[]
   readonly queue: QueuedPull[]

@@ -116,3 +116,32 @@ test.each([
     )
   },
 )
+
+const repository = { id: 7 }
+const comment = { repository, issue: { number: 3, pull_request: {} }, comment: { id: 9 } }
+const check = { head_sha: 'abc', pull_requests: [{ number: 3 }] }
+
+test.each([
+  ['issue_comment', { ...comment, action: 'created', installation: { id: 1 } }, 'comment-added'],
+  ['issue_comment', { ...comment, action: 'edited' }, 'ignored'],
+  ['issue_comment.created', { ...comment, action: 'edited' }, 'ignored'],
+  ['issue_comment', { ...comment, action: 'created', issue: { number: 3 } }, 'ignored'],
+  ['check_suite', { repository, action: 'rerequested', check_suite: check }, 'check-rerequested'],
+  ['check_run', { repository, action: 'completed', check_run: check }, 'ignored'],
+  ['push', { repository, ref: 'refs/heads/main', after: '0'.repeat(40) }, 'ignored'],
+  ['push', { repository, ref: 'refs/tags/v1', after: 'abc' }, 'ignored'],
+  ['pull_request', { repository, pull_request: { number: '3' } }, 'ignored'],
+  ['pull_request', null, 'ignored'],
+])('maps the webhook %s %j to %s, signed with the previous secret', async (name, payload, expected) => {
+  const forge = githubForge({
+    appId: '1',
+    privateKey: 'unused',
+    webhookSecrets: ['current', 'previous'],
+    apiUrl: 'https://github.invalid',
+  })
+  const body = Buffer.from(JSON.stringify(payload))
+  const signature = `sha256=${createHmac('sha256', 'previous').update(body).digest('hex')}`
+  const headers = { 'x-github-delivery': 'one', 'x-github-event': name, 'x-hub-signature-256': signature }
+  const received = await forge.receive({ headers, body })
+  expect(received.kind === 'event' ? received.event.kind : received.kind).toBe(expected)
+})

@@ -6,6 +6,7 @@ import { openWorkspace, readBuildable } from '../clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import type { Finding } from '../../core/finding.ts'
 import { findingText, looking } from '../doctor/finding.ts'
+import { githubAppFindings } from '../doctor/github-app.ts'
 import { programFindings } from '../doctor/programs.ts'
 import { remoteFindings } from '../doctor/remote.ts'
 import { findRunnerConfig } from '../runner-file.ts'
@@ -17,7 +18,7 @@ export const doctor: CommandSpec<unknown> = {
   arguments: '[cluster...]',
   argumentText: 'names of clusters; all of the repository when none is given',
   details:
-    'Programs, `runner.yaml`, the remote of the repository, the app, each Proxmox with the privileges of its token and its storages, existing hosts over SSH, clocks.',
+    'Programs, `runner.yaml`, the remote of the repository, the app, each Proxmox with the privileges of its token and its storages, existing hosts over SSH, clocks. With the settings of `slipway serve` in the environment, also the permissions and events of the GitHub App.',
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
   exits: { 0: 'nothing stands in the way', 1: 'something does' },
@@ -60,6 +61,7 @@ export const doctor: CommandSpec<unknown> = {
     show(settings)
     show(clusters)
     show(remote)
+    show(await looking('GitHub App', () => githubAppFindings(terminal.environment)))
     if (config?.app !== undefined) show(await looking('app', () => appFindings(config?.app ?? '')))
     if (config !== undefined) for (const spec of specs) await lookAround(spec, config, show)
     json({ findings })

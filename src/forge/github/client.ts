@@ -1,4 +1,5 @@
-import { Probot, ProbotOctokit } from 'probot'
+import { createAppAuth } from '@octokit/auth-app'
+import { Octokit } from '@octokit/rest'
 import { Problem } from '../../core/problem.ts'
 import type { RepoRef } from '../../seams/forge.ts'
 import { forgeProblem } from '../forge-problem.ts'
@@ -14,7 +15,7 @@ export interface GithubConfig {
   readonly sshKnownHosts?: readonly string[]
 }
 
-export type Octokit = InstanceType<typeof ProbotOctokit>
+export type { Octokit }
 
 /** One repository as the REST API wants it named. */
 export interface Named {
@@ -26,9 +27,8 @@ export interface Named {
 /** Names change rarely; a renamed repository answers 301 or 404 until this has passed. */
 const NAME_TTL_MS = 300_000
 
-/** Probot's app, and one authenticated client per installation. */
+/** One authenticated REST client for the app, and one per installation. */
 export interface GithubClient {
-  readonly probot: Probot
   readonly config: GithubConfig
   /** Client with the app's own token (`/app` routes). */
   asApp(): Promise<Octokit>
@@ -43,50 +43,48 @@ export interface GithubClient {
   ask<T>(doing: string, request: () => Promise<T>): Promise<T>
 }
 
-const LOG_LEVEL = 'fatal'
+/** Version 2026-03-10 drops `merge_commit_sha` from pull requests, and GitHub moves its default version forward. */
+const API_VERSION = '2022-11-28'
 
 /** GitHub ends a request after ten seconds; the rest is the way there and back. */
 const REQUEST_TIMEOUT_MS = 20_000
 
-const fetchInTime: typeof fetch = (input, init) =>
-  fetch(input, { ...init, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) })
+/** Every request passes through here, including those for installation tokens. */
+const githubFetch: typeof fetch = (input, init) => {
+  const headers = new Headers(init?.headers)
+  headers.set('x-github-api-version', API_VERSION)
+  return fetch(input, { ...init, headers, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) })
+}
+
+/** Octokit would print every failed request to the console. Failures become Problems instead. */
+const SILENT = { debug() {}, info() {}, warn() {}, error() {} }
 
 export function githubClient(config: GithubConfig): GithubClient {
-  // Probot's throttling waits seconds between writes, and its retries repeat a POST whose effect may have happened.
-  // Both are decided by this app's own queue instead.
-  const Quiet = ProbotOctokit.defaults((options: Record<string, unknown>) => ({
-    ...options,
-    throttle: { enabled: false },
-    retry: { enabled: false },
-    request: { ...(options['request'] as object | undefined), fetch: fetchInTime },
-  }))
-  const probot = new Probot({
-    appId: config.appId,
-    privateKey: config.privateKey,
-    secret: config.webhookSecrets[0] ?? '',
-    baseUrl: config.apiUrl,
-    Octokit: Quiet,
-    logLevel: LOG_LEVEL,
-  })
-  const installations = new Map<number, Promise<Octokit>>()
+  const connect = (installation: { readonly installationId?: number }): Octokit =>
+    new Octokit({
+      authStrategy: createAppAuth,
+      auth: { appId: Number(config.appId), privateKey: config.privateKey, ...installation },
+      baseUrl: config.apiUrl,
+      userAgent: 'slipway',
+      log: SILENT,
+      request: { fetch: githubFetch, log: SILENT },
+    })
+  // Each client caches its installation token.
+  const installations = new Map<number, Octokit>()
   const names = new Map<
     string,
     { readonly owner: string; readonly repo: string; readonly installation: number; readonly until: number }
   >()
   let bot: Promise<string> | undefined
-  let appOctokit: Promise<Octokit> | undefined
+  let appOctokit: Octokit | undefined
 
   const client: GithubClient = {
-    probot,
     config,
-    asApp: () => (appOctokit ??= probot.ready().then(() => probot.auth())),
-    installation(id) {
-      const known = installations.get(id)
-      if (known !== undefined) return known
-      const made = probot.ready().then(() => probot.auth(id))
-      installations.set(id, made)
-      made.catch(() => installations.delete(id))
-      return made
+    asApp: async () => (appOctokit ??= connect({})),
+    async installation(id) {
+      const octokit = installations.get(id) ?? connect({ installationId: id })
+      installations.set(id, octokit)
+      return octokit
     },
     learn(repoId, installation, fullName) {
       const [owner = '', repo = ''] = fullName.split('/')

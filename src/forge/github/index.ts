@@ -7,8 +7,8 @@ import { githubWebhooks } from './webhooks.ts'
 
 export type { GithubConfig }
 
-/** GitHub through a GitHub App, by way of Probot. */
+/** GitHub through a GitHub App: Probot for webhooks, `@octokit/rest` for the API. */
 export function githubForge(config: GithubConfig): Forge {
   const client = githubClient(config)
-  return { ...githubReader(client), ...githubPublisher(client), ...githubKeys(client), ...githubWebhooks(client) }
+  return { ...githubReader(client), ...githubPublisher(client), ...githubKeys(client), ...githubWebhooks(config) }
 }

@@ -12,6 +12,8 @@ interface Listed {
   readonly key: string
   readonly read_only: boolean
   readonly created_at: string
+  /** False if a policy of the organization or enterprise disables deploy keys. */
+  readonly enabled?: boolean
 }
 
 function keyOf(key: Listed): DeployKey {
@@ -24,24 +26,39 @@ function keyOf(key: Listed): DeployKey {
   }
 }
 
+function deployKeysDisabled(owner: string, name: string, cause?: unknown): Problem {
+  return new Problem(
+    {
+      code: 'forge.refused',
+      what: `GitHub has disabled deploy keys for ${owner}/${name}, as it does by default in new organizations`,
+      remedy: `As an owner of ${owner}, open Settings → Member privileges → Deploy keys and select Enabled. An enterprise policy can override this setting.`,
+      retry: 'later',
+    },
+    { cause },
+  )
+}
+
 export function githubKeys(client: GithubClient): ForgeKeys {
-  async function deployKeys(repo: RepoRef): Promise<readonly DeployKey[]> {
+  async function list(repo: RepoRef): Promise<readonly Listed[]> {
     const { octokit, owner, repo: name } = await client.named(repo)
-    const listed = await reading(() =>
+    return reading(() =>
       client.ask(`listing deploy keys of ${owner}/${name}`, () =>
         octokit.paginate(octokit.rest.repos.listDeployKeys, { owner, repo: name, per_page: 100 }),
       ),
     )
-    return listed.map(keyOf)
   }
+  const deployKeys = async (repo: RepoRef): Promise<readonly DeployKey[]> => (await list(repo)).map(keyOf)
   return {
     keysAreForOne: true,
     deployKeys,
     async registerDeployKey(repo, title, publicKey) {
       const key = publicKey.split(' ').slice(0, 2).join(' ')
-      const find = async (): Promise<DeployKey | undefined> =>
-        (await deployKeys(repo)).find((registered) => sameSshKey(registered.publicKey, key))
       const { octokit, owner, repo: name } = await client.named(repo)
+      const find = async (): Promise<DeployKey | undefined> => {
+        const found = (await list(repo)).find((listed) => sameSshKey(listed.key, key))
+        if (found?.enabled === false) throw deployKeysDisabled(owner, name)
+        return found && keyOf(found)
+      }
       const registered = await ensured(find, async () => {
         try {
           // GitHub's default is a key that may write.
@@ -50,6 +67,8 @@ export function githubKeys(client: GithubClient): ForgeKeys {
           )
           return keyOf(data)
         } catch (error) {
+          if (isProblem(error, 'forge.refused') && /Deploy keys are disabled/i.test((error as Problem).what))
+            throw deployKeysDisabled(owner, name, error)
           if (isProblem(error, 'forge.refused') && /already in use/.test((error as Problem).what)) {
             const there = await find()
             if (there !== undefined) return there

@@ -1,0 +1,11 @@
+import type { Finding } from '../../core/finding.ts'
+import type { Terminal } from '../terminal.ts'
+
+/** Checks the GitHub App if the app's settings are in the environment. Only its private key gives access to them. */
+export async function githubAppFindings(environment: Terminal['environment']): Promise<readonly Finding[]> {
+  if (!environment['SLIPWAY_GITHUB_APP_ID']) return []
+  const { readConfig } = await import('../../entry/config.ts')
+  const { checkGithubApp } = await import('../../forge/github/app-check.ts')
+  const { github } = readConfig(environment)
+  return github === undefined ? [] : checkGithubApp(github)
+}

@@ -1,0 +1,79 @@
+import type { Finding } from '../../core/finding.ts'
+import { reading } from '../forge-problem.ts'
+import { githubClient, type GithubConfig } from './client.ts'
+
+const LEVELS: readonly unknown[] = ['read', 'write', 'admin']
+
+const REQUIRED_PERMISSIONS = {
+  administration: 'write',
+  checks: 'write',
+  contents: 'write',
+  deployments: 'write',
+  // GitHub offers the `issue_comment` event only with this permission, even for comments on pull requests.
+  issues: 'read',
+  metadata: 'read',
+  pull_requests: 'write',
+} as const
+
+/** `check_run` and `check_suite` come with write access to checks, without a subscription. */
+const REQUIRED_EVENTS = ['issue_comment', 'pull_request', 'push'] as const
+
+interface Grants {
+  readonly permissions?: Readonly<Record<string, unknown>>
+  readonly events?: readonly string[]
+}
+
+/** Checks the permissions and events of the GitHub App, and that each installation has accepted them. */
+export async function checkGithubApp(config: GithubConfig): Promise<readonly Finding[]> {
+  const client = githubClient(config)
+  const octokit = await client.asApp()
+  const { data: app } = await reading(() => client.ask('reading the app', () => octokit.rest.apps.getAuthenticated()))
+  const missing = missingGrants(app ?? {})
+  if (missing.length > 0)
+    return [
+      problem(
+        `lacks ${missing.join(', ')}`,
+        'Add them under "Permissions & events" in the settings of the app, then accept the change on each installation.',
+      ),
+    ]
+
+  const installations = await reading(() =>
+    client.ask('listing installations', () => octokit.paginate(octokit.rest.apps.listInstallations, { per_page: 100 })),
+  )
+  if (installations.length === 0)
+    return [
+      problem('is not installed on any account', 'Install it on the repository with "Install App" in its settings.'),
+    ]
+  return installations.map((installation): Finding => {
+    const { account, html_url: url, id, suspended_at: suspendedAt } = installation
+    const name = account !== null && 'login' in account ? account.login : `#${id}`
+    if (typeof suspendedAt === 'string')
+      return { ...problem(`the installation on ${name} is suspended`, `Unsuspend it at ${url}`), state: 'warning' }
+    const pending = missingGrants(installation)
+    return pending.length > 0
+      ? problem(`the installation on ${name} has not accepted ${pending.join(', ')}`, `Review the request at ${url}`)
+      : {
+          about: 'GitHub App',
+          state: 'fine',
+          what: `the installation on ${name} has the required permissions and events`,
+        }
+  })
+}
+
+function missingGrants({ permissions = {}, events = [] }: Grants): readonly string[] {
+  return [
+    ...Object.entries(REQUIRED_PERMISSIONS)
+      .filter(([name, level]) => LEVELS.indexOf(permissions[name]) < LEVELS.indexOf(level))
+      .map(([name, level]) => `the permission "${label(name)}: ${level === 'write' ? 'read and write' : level}"`),
+    ...REQUIRED_EVENTS.filter((event) => !events.includes(event)).map((event) => `the event "${label(event)}"`),
+  ]
+}
+
+/** The name on GitHub's settings page: `pull_requests` is "Pull requests". */
+function label(name: string): string {
+  return name.charAt(0).toUpperCase() + name.slice(1).replaceAll('_', ' ')
+}
+
+function problem(what: string, remedy: string): Finding {
+  return { about: 'GitHub App', state: 'problem', what, remedy }
+}
