@@ -1,154 +1,74 @@
+import { pipeline } from 'node:stream/promises'
+import { extract, pack } from 'tar-stream'
 import { Problem } from '../../src/core/problem.ts'
-
-/** POSIX ustar: https://pubs.opengroup.org/onlinepubs/9699919799/utilities/pax.html, "ustar Interchange Format". */
-const BLOCK_BYTES = 512
-const NAME_BYTES = 100
-/** Where the folders of a longer name stand, and how long they may be together. */
-const PREFIX_AT = 345
-const PREFIX_BYTES = 155
-/** Eleven octal digits, 8 GiB. */
-const MAX_FILE_BYTES = 8 ** 11 - 1
 
 /** A regular file in an archive. */
 export interface TarEntry {
-  /** Relative, at most 255 bytes, of which the last part has at most 100. */
+  /** Relative path. */
   readonly name: string
   readonly size: number
   /** Exactly `size` bytes. */
   readonly content: AsyncIterable<Uint8Array>
 }
 
-/** Writes files as one tar archive, piece by piece. What a file gives must have the size that was said. */
+/** Streams files as a tar archive. It fails if a file's content does not have the declared size. */
 export async function* tarStream(entries: AsyncIterable<TarEntry>): AsyncIterable<Uint8Array> {
-  for await (const { name, size, content } of entries) {
-    yield header(name, size)
-    let written = 0
-    for await (const part of content) {
-      written += part.length
-      if (written > size) break
-      yield part
-    }
-    if (written !== size) throw new TypeError(`${name} has ${written} bytes or more, ${size} were announced`)
-    yield new Uint8Array(padding(size))
+  const archive = pack()
+  const addEntries = async (): Promise<void> => {
+    for await (const { name, size, content } of entries)
+      // A fixed time, so that the same files give the same archive.
+      await pipeline(content, asNodeStream(archive.entry({ name, size, mode: 0o600, mtime: new Date(0) })))
+    archive.finalize()
   }
-  yield new Uint8Array(2 * BLOCK_BYTES)
+  addEntries().catch((error: Error) => archive.destroy(error))
+  yield* archive as AsyncIterable<Uint8Array>
 }
 
 /**
- * Reads the regular files of a tar archive in their order. The content of each is there until the next one is asked for;
- * what is not read of it is passed over.
- * @throws Problem `backup.archive` for an archive that is cut off or is none.
+ * Reads the files of a tar archive in order, without touching the disk. An entry's content is available until the next
+ * entry is requested; unread content is skipped.
+ * @throws Problem `backup.archive` if the archive is truncated or malformed, or holds anything but regular files.
  */
 export async function* readTar(archive: AsyncIterable<Uint8Array>): AsyncIterable<TarEntry> {
-  const source = new ByteSource(archive)
-  for (;;) {
-    const block = Buffer.from(await source.take(BLOCK_BYTES))
-    const text = (from: number, length: number) => block.toString('utf8', from, from + length).replace(/\0.*$/s, '')
-    const last = text(0, NAME_BYTES)
-    if (last === '') return
-    const prefix = text(PREFIX_AT, PREFIX_BYTES)
-    const name = prefix === '' ? last : `${prefix}/${last}`
-    const size = Number.parseInt(text(124, 12), 8)
-    if (text(257, 5) !== 'ustar' || !Number.isSafeInteger(size) || size < 0 || checksum(block) !== text(148, 6))
-      throw broken('it is no tar archive')
-    let left = size
-    const content = async function* (): AsyncIterable<Uint8Array> {
-      while (left > 0) {
-        const part = await source.some(left)
-        left -= part.length
-        yield part
-      }
+  const entries = extract()
+  // `pipeline` destroys `entries` with any error, so the loop below reports it.
+  pipeline(archive, asNodeStream(entries)).catch(() => undefined)
+  try {
+    for await (const entry of entries) {
+      const { name, size, type } = entry.header
+      if (type !== 'file' || !Number.isSafeInteger(size)) throw unreadable(new Error('an entry is not a regular file'))
+      const chunks = (entry as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]()
+      yield { name, size, content: remaining(chunks) }
+      while ((await chunks.next()).done !== true);
     }
-    yield { name, size, content: content() }
-    while (left > 0) left -= (await source.some(left)).length
-    await source.take(padding(size))
+  } catch (error) {
+    throw unreadable(error)
   }
 }
 
-/** Bytes that come in pieces, taken in other pieces. */
-class ByteSource {
-  readonly #pieces: AsyncIterator<Uint8Array>
-  #rest: Uint8Array = new Uint8Array()
-
-  constructor(pieces: AsyncIterable<Uint8Array>) {
-    this.#pieces = pieces[Symbol.asyncIterator]()
-  }
-
-  /** At least one byte and at most `most`. */
-  async some(most: number): Promise<Uint8Array> {
-    while (this.#rest.length === 0) {
-      const next = await this.#pieces.next()
-      if (next.done === true) throw broken('it ends too early')
-      this.#rest = next.value
-    }
-    const part = this.#rest.subarray(0, most)
-    this.#rest = this.#rest.subarray(part.length)
-    return part
-  }
-
-  /** Exactly `count` bytes; few, since they are joined. */
-  async take(count: number): Promise<Uint8Array> {
-    const parts: Uint8Array[] = []
-    for (let left = count; left > 0;) {
-      const part = await this.some(left)
-      parts.push(part)
-      left -= part.length
-    }
-    return Buffer.concat(parts)
+/** Leaves `chunks` open if the caller stops early, because closing an entry would destroy the whole archive stream. */
+async function* remaining(chunks: AsyncIterator<Uint8Array>): AsyncIterable<Uint8Array> {
+  try {
+    for (let next = await chunks.next(); next.done !== true; next = await chunks.next()) yield next.value
+  } catch (error) {
+    throw unreadable(error)
   }
 }
 
-const padding = (size: number): number => (BLOCK_BYTES - (size % BLOCK_BYTES)) % BLOCK_BYTES
-
-function header(name: string, size: number): Uint8Array {
-  const [prefix, last] = split(name)
-  if (size > MAX_FILE_BYTES) throw new TypeError(`${name} is too large for this archive`)
-  const block = Buffer.alloc(BLOCK_BYTES)
-  const octal = (value: number, digits: number): string => `${value.toString(8).padStart(digits, '0')}\0`
-  block.write(last, 0)
-  block.write(octal(0o600, 7), 100)
-  block.write(octal(0, 7), 108)
-  block.write(octal(0, 7), 116)
-  block.write(octal(size, 11), 124)
-  // No time: the same files give the same archive.
-  block.write(octal(0, 11), 136)
-  block.write('0', 156)
-  block.write('ustar\x0000', 257)
-  block.write(prefix, PREFIX_AT)
-  block.write(`${checksum(block)}\0 `, 148)
-  return block
+/** tar-stream's streams come from streamx, which works with `pipeline` but has its own types. */
+function asNodeStream(stream: object): NodeJS.WritableStream {
+  return stream as NodeJS.WritableStream
 }
 
-/**
- * A name as its two fields hold it, divided at a slash when it is too long for one.
- * @throws Problem `backup.long-name`
- */
-function split(name: string): readonly [prefix: string, last: string] {
-  if (Buffer.byteLength(name) <= NAME_BYTES) return ['', name]
-  for (let at = name.indexOf('/'); at >= 0; at = name.indexOf('/', at + 1)) {
-    const [prefix, last] = [name.slice(0, at), name.slice(at + 1)]
-    if (Buffer.byteLength(prefix) > PREFIX_BYTES) break
-    if (Buffer.byteLength(last) <= NAME_BYTES) return [prefix, last]
-  }
-  throw new Problem({
-    code: 'backup.long-name',
-    what: `a backup has no room for a name as long as ${name}`,
-    remedy: 'Give that file a shorter name, or keep it elsewhere.',
-    retry: 'later',
-  })
-}
-
-/** Sum of all bytes, those of the sum itself taken as spaces. */
-function checksum(block: Uint8Array): string {
-  const sum = block.reduce((total, byte, at) => total + (at >= 148 && at < 156 ? 0x20 : byte), 0)
-  return sum.toString(8).padStart(6, '0')
-}
-
-function broken(why: string): Problem {
-  return new Problem({
-    code: 'backup.archive',
-    what: `the backup cannot be read: ${why}`,
-    remedy: 'Take another one: slipway backup list.',
-    retry: 'never',
-  })
+function unreadable(cause: unknown): Problem {
+  if (cause instanceof Problem) return cause
+  return new Problem(
+    {
+      code: 'backup.archive',
+      what: `the backup cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`,
+      remedy: 'Choose another backup from `slipway backup list`.',
+      retry: 'never',
+    },
+    { cause },
+  )
 }

@@ -1,5 +1,6 @@
-import { createHash, createHmac } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
+import { AwsV4Signer } from 'aws4fetch'
 import { request } from 'undici'
 import { Problem } from '../../src/core/problem.ts'
 import { redact } from '../../src/secrets/redact.ts'
@@ -40,9 +41,17 @@ export function s3Buckets(dial: Dial, clock: Pick<Clock, 'now'>, allowed: readon
   return {
     async put(object, { path, bytes, sha256 }, key, signal) {
       if (!isAllowedBucket(object.href, allowed)) throw denied(object)
-      const at = amzDate(clock.now())
-      const headers = { host: object.host, 'x-amz-content-sha256': sha256, 'x-amz-date': at }
-      const authorization = authorizationOf({ method: 'PUT', url: object, headers, sha256 }, key)
+      // Only the signer of aws4fetch is used: its `fetch` cannot connect through `dial`.
+      const { headers } = await new AwsV4Signer({
+        method: 'PUT',
+        url: object.href,
+        headers: { 'x-amz-content-sha256': sha256 },
+        accessKeyId: key.accessKey,
+        secretAccessKey: key.secretKey,
+        region: key.region,
+        service: 's3',
+        datetime: amzDate(clock.now()),
+      }).sign()
       const md5 = createHash('md5')
       for await (const part of createReadStream(path)) md5.update(part as Uint8Array)
       const agent = httpsAgent(dial, {}, ANSWER_TIMEOUT_MS)
@@ -50,8 +59,7 @@ export function s3Buckets(dial: Dial, clock: Pick<Clock, 'now'>, allowed: readon
         method: 'PUT',
         dispatcher: agent,
         headers: {
-          ...headers,
-          authorization,
+          ...Object.fromEntries(headers),
           'content-length': String(bytes),
           // Buckets in which nobody can remove anything for a while (Object Lock) take no object without it.
           'content-md5': md5.digest('base64'),
@@ -83,40 +91,6 @@ async function beginningOf(body: AsyncIterable<Uint8Array>): Promise<string> {
     // Its status says enough.
   }
   return Buffer.concat(parts).subarray(0, MAX_ERROR_BYTES).toString('utf8')
-}
-
-interface Signed {
-  readonly method: string
-  readonly url: URL
-  /** Lower-case names; all of them are signed. */
-  readonly headers: Readonly<Record<string, string>>
-  /** Of the content. */
-  readonly sha256: string
-}
-
-/**
- * The header `Authorization` of AWS Signature Version 4.
- * @see https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
- */
-export function authorizationOf({ method, url, headers, sha256 }: Signed, key: BucketKey): string {
-  const at = headers['x-amz-date'] ?? ''
-  const day = at.slice(0, 8)
-  const names = Object.keys(headers).toSorted()
-  const request_ = [
-    method,
-    url.pathname,
-    url.searchParams.size === 0 ? '' : url.search.slice(1),
-    ...names.map((name) => `${name}:${headers[name]?.trim()}`),
-    '',
-    names.join(';'),
-    sha256,
-  ].join('\n')
-  const scope = `${day}/${key.region}/s3/aws4_request`
-  const text = ['AWS4-HMAC-SHA256', at, scope, createHash('sha256').update(request_).digest('hex')].join('\n')
-  const hmac = (secret: string | Buffer, part: string): Buffer => createHmac('sha256', secret).update(part).digest()
-  const signing = [day, key.region, 's3', 'aws4_request'].reduce<string | Buffer>(hmac, `AWS4${key.secretKey}`)
-  const signature = createHmac('sha256', signing).update(text).digest('hex')
-  return `AWS4-HMAC-SHA256 Credential=${key.accessKey}/${scope}, SignedHeaders=${names.join(';')}, Signature=${signature}`
 }
 
 /** `20261121T120000Z` */

@@ -16,6 +16,8 @@ const MAX_DAYS = 8 * 366 + 1
  * @param schedule - Five cron fields in UTC, such as `30 2 * * MON`; lists, ranges, steps, names of months and days.
  * @param now - Epoch milliseconds.
  * @returns Epoch milliseconds, `undefined` for a schedule that cannot be read or whose time never comes.
+ * @remarks croner does not fit: it rejects `5/30` and steps larger than the field, and it matches either day field
+ *   even when one starts with a star, which would change what existing schedules mean.
  * @see crontab(5): with both day fields restricted, one of them is enough.
  */
 export function lastTime(schedule: string, now: number): number | undefined {

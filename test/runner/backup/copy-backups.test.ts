@@ -6,10 +6,10 @@ import { backupCluster } from '../../../runner/backup/backup-cluster.ts'
 import { copyBackups, tryCopyBackups } from '../../../runner/backup/copy-backups.ts'
 import type { BackupRecord } from '../../../runner/backup/backup-record.ts'
 import { gatherFacts } from '../../../runner/facts/gather.ts'
-import { authorizationOf } from '../../../runner/lan/buckets.ts'
 import type { Lan } from '../../../runner/lan/lan.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { bareSite, CP_1, type Site, withoutRepository } from '../actions/bare-site.ts'
+import { authorizationOf } from '../lan/sigv4.ts'
 
 const ADDRESS = '10.4.0.9'
 const KEY = { accessKey: 'AKIAHOME', secretKey: 'CANARY-of-the-bucket', region: 'home-1' }

@@ -5,7 +5,8 @@ import { type AddressInfo, connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { authorizationOf, s3Buckets } from '../../../runner/lan/buckets.ts'
+import { s3Buckets } from '../../../runner/lan/buckets.ts'
+import { authorizationOf } from './sigv4.ts'
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html, "Examples: Signature calculations". */
 const KEY = {
@@ -26,7 +27,7 @@ test.each([
     'Welcome to Amazon S3.',
     '98ad721746da40c64f1a55b78f14c238d841ea1380cd77a1b5971af0ece108bd',
   ],
-])('%s %s is signed as in the example of its publisher', (method, path, more, content, signature) => {
+])('the test store signs %s %s as in the AWS example', (method, path, more, content, signature) => {
   const sha256 = sha256Of(content)
   const headers = { host, 'x-amz-content-sha256': sha256, 'x-amz-date': at, ...more }
   const authorization = authorizationOf({ method, url: new URL(`https://${host}${path}`), headers, sha256 }, KEY)
