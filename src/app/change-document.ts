@@ -1,5 +1,6 @@
 import { Problem } from '../core/problem.ts'
 import type { Store, Stored } from '../seams/store.ts'
+import { isInvalidDocument } from './validated-store.ts'
 
 /** Attempts before giving up; each loss means that somebody else's write went through, so a few are plenty. */
 const ATTEMPTS = 30
@@ -50,4 +51,22 @@ export async function listAll<T>(store: Store, prefix: string): Promise<readonly
     if (next.length < PAGE) break
   }
   return found
+}
+
+/**
+ * Visits every document under a prefix. A visit that reads an invalid document, which the store has logged, ends there
+ * and does not stop the others.
+ */
+export async function forEachDocument<T>(
+  store: Store,
+  prefix: string,
+  visit: (value: T) => Promise<void>,
+): Promise<void> {
+  for (const { value } of await listAll<T>(store, prefix)) {
+    try {
+      await visit(value)
+    } catch (error) {
+      if (!isInvalidDocument(error)) throw error
+    }
+  }
 }

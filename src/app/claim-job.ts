@@ -1,6 +1,7 @@
 import { canonical } from '../core/canonical.ts'
 import { nextFence } from '../core/fence.ts'
 import { LEASE_MS, noProgress } from '../core/job.ts'
+import { PLANNER } from '../core/plan.ts'
 import type { PollRequest, SignedJob } from '../core/wire.ts'
 import { after, type App } from './app.ts'
 import { changeDocument } from './change-document.ts'
@@ -45,15 +46,9 @@ export async function claimJob(
   if (job.state === 'queued' && job.order.expiresAt <= now) return { outcome: 'nothing' }
   if (job.state === 'queued' && stored.turnsAt !== undefined && stored.turnsAt <= now) return { outcome: 'nothing' }
 
-  if (!request.planners.includes(job.order.planner)) {
-    const newest = Math.max(...request.planners)
-    const side = newest < job.order.planner ? `runner "${runner.id}"` : 'app'
-    return {
-      outcome: 'not-yet',
-      why: `the plan for ${name} follows planning rules ${job.order.planner}, this runner knows up to ${newest}: upgrade the ${side}`,
-      factsWanted: false,
-    }
-  }
+  // The previous release queued this job; the sweep plans it again.
+  if (job.state === 'queued' && job.order.planner !== PLANNER) return { outcome: 'nothing' }
+  if (!request.planners.includes(job.order.planner)) return { outcome: 'nothing' }
   // Whoever takes over from a runner that died knows the plan only from facts of its own.
   if ((job.state === 'queued' || stored.runner !== runner.id) && job.order.factsHash !== undefined) {
     if (request.facts[`${repo.id}/${name}`] !== job.order.factsHash) {

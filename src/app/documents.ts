@@ -1,335 +1,351 @@
-import { sha256Hex } from '../core/canonical.ts'
-import type { CredentialRotation } from '../core/credential-rotation.ts'
-import type { Facts, Instant } from '../core/facts.ts'
-import type { IdentityRotation } from '../core/identity-rotation.ts'
-import type { Job } from '../core/job.ts'
-import type { Pace } from '../core/pace.ts'
+import * as z from 'zod'
+import { CredentialRotation } from '../core/credential-rotation.ts'
+import { IdentityRotation } from '../core/identity-rotation.ts'
+import { Job } from '../core/job.ts'
 import type { Plan } from '../core/plan.ts'
-import type { Policy } from '../core/policy.ts'
-import type { CommandAnswer } from '../core/report/run.ts'
-import type { RecordedKey, Rotation } from '../core/rotation.ts'
-import type { Check, ForgeEvent, ForgeName, OwnToken, RepoRef } from '../seams/forge.ts'
+import { policyDocument } from '../core/policy.ts'
+import { RecordedKey, Rotation } from '../core/rotation.ts'
+import { type Infer, Timestamp } from '../core/stored.ts'
+import {
+  StoredCheck,
+  StoredEvent,
+  StoredFacts,
+  StoredForgeName,
+  StoredOwnToken,
+  StoredPlan,
+  StoredRepo,
+} from './document-parts.ts'
+
+export { keys } from './document-keys.ts'
+
+const Policy = policyDocument.shape.spec
+const Names = z.array(z.string())
+const TextByName = z.record(z.string(), z.string())
 
 /** A webhook that was received and is not processed yet. `inbox/<forge>/<delivery>` */
-export interface InboxDocument {
-  readonly event: ForgeEvent
-  readonly receivedAt: Instant
-  readonly attempts: number
-  readonly notBefore: Instant
-}
+const InboxDocument = z.object({ event: StoredEvent, receivedAt: Timestamp, attempts: z.int(), notBefore: Timestamp })
+export type InboxDocument = Infer<typeof InboxDocument>
 
-/** A delivery that was processed: it has no effect again. `delivery/<forge>/<delivery>` */
-export interface DeliveryDocument {
-  readonly processedAt: Instant
-  readonly outcome: 'processed' | 'given-up'
-}
+/** A processed webhook, stored to ignore redeliveries. `delivery/<forge>/<delivery>` */
+const DeliveryDocument = z.object({ processedAt: Timestamp, outcome: z.enum(['processed', 'given-up']) })
+export type DeliveryDocument = Infer<typeof DeliveryDocument>
 
-/** What a person approves when they approve a pull: one cluster's plan at one head. */
-export interface Review extends Pick<Plan, 'digest' | 'machines' | 'destroys'> {
-  readonly factsHash?: string
-}
+const PlanOutline = StoredPlan.pick({ digest: true, machines: true, destroys: true })
 
-/** What Slipway last said about a pull. `pull/<forge>/<repository>/<number>` */
-export interface PullDocument {
-  readonly repo: RepoRef
-  readonly number: number
-  readonly state: 'open' | 'closed' | 'merged'
-  readonly head: string
-  readonly fork: boolean
-  readonly plannedAt: Instant
-  /** Markdown of the plan comment; absent when the pull touches no cluster. */
-  readonly comment?: string
-  readonly check: Check
-  /** Commit of ours that brought the bundle to this head. */
-  readonly bundleCommit?: string
-  /** Clusters that it touches, valid or not, with the blob id of their file; empty where the pull removes it. */
-  readonly clusters: Readonly<Record<string, string>>
-  /** Those of which it changes the file itself, not only the bundle; missing from before this was kept. */
-  readonly changes?: readonly string[]
-  /** Of a pull from the same repository: what was planned for each cluster that could be planned. */
-  readonly reviews: Readonly<Record<string, Review>>
-  /** The job that each cluster got from this pull. */
-  readonly jobs: Readonly<Record<string, string>>
-  /** The pull whose job has this one's change to a cluster in it, where it got none of its own. */
-  readonly heldBy?: Readonly<Record<string, number>>
-  /** What was said to the last command. */
-  readonly answer?: CommandAnswer
-}
+/** What a reviewer approves with a pull request: one cluster's plan at one head commit. */
+const Review = PlanOutline.extend({ factsHash: z.string().exactOptional() })
+export type Review = Infer<typeof Review>
 
-/** What Slipway says about a commit that a merge queue made. `queued/<forge>/<repository>/<commit>` */
-export interface QueuedDocument {
-  readonly check: Check
-}
+/** What Slipway last reported on a pull request. `pull/<forge>/<repository>/<number>` */
+const PullDocument = z.object({
+  repo: StoredRepo,
+  number: z.int(),
+  state: z.enum(['open', 'closed', 'merged']),
+  head: z.string(),
+  fork: z.boolean(),
+  plannedAt: Timestamp,
+  /** Markdown of the plan comment; absent if the pull request touches no cluster. */
+  comment: z.string().exactOptional(),
+  check: StoredCheck,
+  /** Slipway's commit that added the bundle to this head. */
+  bundleCommit: z.string().exactOptional(),
+  /** The clusters that it touches, valid or not, with the blob ID of their spec; empty if it removes the spec. */
+  clusters: TextByName,
+  /** The clusters whose spec it changes, as opposed to only the bundle. */
+  changes: Names.exactOptional(),
+  /** The plan of each cluster that could be planned. Empty for a fork. */
+  reviews: z.record(z.string(), Review),
+  /** The job that it created for each cluster. */
+  jobs: TextByName,
+  /** For a cluster without a job: the pull request whose job includes this one's change. */
+  heldBy: z.record(z.string(), z.int()).exactOptional(),
+  /** The reply to the last comment command. */
+  answer: z.object({ text: z.string(), at: Timestamp, to: z.string() }).exactOptional(),
+})
+export type PullDocument = Infer<typeof PullDocument>
 
-/** An open pull of the repository's own, for the questions that runners ask all the time. `open-pull/…` */
-export interface OpenPullDocument {
-  readonly number: number
-  readonly plannedAt: Instant
-  readonly clusters: readonly string[]
-}
+/** The check of a merge queue commit. `queued/<forge>/<repository>/<commit>` */
+const QueuedDocument = z.object({ check: StoredCheck })
+export type QueuedDocument = Infer<typeof QueuedDocument>
 
-/** What the default branch asks of a cluster. */
-export interface Wanted {
-  readonly commit: string
-  readonly specBlob: string
-  /** The merged pull that brought it, when one did. */
-  readonly pull?: number
-  /** What was reviewed on that pull. */
-  readonly review?: Review
-  /** Where another policy came with it: the one from before, and the digest of the one that came. */
-  readonly newPolicy?: { readonly before: Policy; readonly digest: string }
+/** An index entry for an open pull request that is not from a fork; every poll reads these. `open-pull/…` */
+const OpenPullDocument = z.object({ number: z.int(), plannedAt: Timestamp, clusters: Names })
+export type OpenPullDocument = Infer<typeof OpenPullDocument>
+
+/** Approvals given after the merge. They cover this plan and later ones that are no riskier. */
+const Approval = z.object({
+  plan: PlanOutline,
+  people: z.array(
+    z.object({
+      login: z.string(),
+      at: Timestamp,
+      /** Set by `/slipway destroy`. Only these approvals count towards destroying a whole cluster. */
+      word: z.literal('destroy').exactOptional(),
+    }),
+  ),
+})
+export type Approval = Infer<typeof Approval>
+
+/** The desired state of a cluster on the default branch. */
+const Wanted = z.object({
+  commit: z.string(),
+  specBlob: z.string(),
+  /** The merged pull request, if the change came from one. */
+  pull: z.int().exactOptional(),
+  /** What was reviewed on that pull request. */
+  review: Review.exactOptional(),
+  /** Set if the merge also changed the policy: the previous policy and the digest of the new one. */
+  newPolicy: z.object({ before: Policy, digest: z.string() }).exactOptional(),
   /**
-   * Rises with every merge and with every request to go on; each number gets at most one job. 0 for what was there
-   * before Slipway was: nobody has asked for anything yet.
+   * Rises with every merge and every request to retry; each number gets at most one job. 0 for a spec that was there
+   * before Slipway was installed.
    */
-  readonly asked: number
-  readonly approval?: Approval
+  asked: z.int(),
+  approval: Approval.exactOptional(),
   /**
-   * Somebody asked to look again: only facts from then on count. With `only`, what they show to be left waits for a person,
-   * whatever the policy says of merges.
+   * A user requested a refresh: only facts received since then count. With `only`, the remaining steps wait for approval
+   * even if the policy would run them on merge.
    */
-  readonly look?: { readonly since: Instant; readonly only: boolean }
-}
+  look: z.object({ since: Timestamp, only: z.boolean() }).exactOptional(),
+})
+export type Wanted = Infer<typeof Wanted>
 
-/** People's word for one plan after its merge, and for later ones that ask for nothing worse. */
-export interface Approval {
-  readonly plan: Pick<Plan, 'digest' | 'machines' | 'destroys'>
-  readonly people: readonly {
-    readonly login: string
-    readonly at: Instant
-    /** Said of the end of a whole cluster; a word for anything else does not count for that. */
-    readonly word?: 'destroy'
-  }[]
-}
-
-/** Who may work on a cluster, and what for. `cluster/<forge>/<repository>/<cluster>` */
-export interface ClusterDocument {
-  readonly repo: RepoRef
-  readonly cluster: string
-  readonly wanted?: Wanted
+/** A cluster's desired state, job and lease. `cluster/<forge>/<repository>/<cluster>` */
+const ClusterDocument = z.object({
+  repo: StoredRepo,
+  cluster: z.string(),
+  wanted: Wanted.exactOptional(),
   /** The newest job. */
-  readonly job?: string
-  /** `asked` of the newest job: it outlives the job, which is forgotten in the end. */
-  readonly served?: number
-  /** When the newest word to stop came: an older word to go on, tried again after it, does nothing. */
-  readonly cancelledAt?: Instant
+  job: z.string().exactOptional(),
+  /** `asked` of the newest job, which outlives the job's own document. */
+  served: z.int().exactOptional(),
+  /** Time of the newest cancel command. An older apply command that is retried later has no effect. */
+  cancelledAt: Timestamp.exactOptional(),
   /** The number of the newest lease; rises with every claim and never falls. */
-  readonly fence: number
-  readonly lease?: { readonly job: string; readonly runner: string; readonly fence: number; readonly until: Instant }
-  /** Digest over every blob below `clusters/<name>/`, branch and address, for which the bundle was last looked at. */
-  readonly tree?: string
-  /** Digest of the branch and address that the newest run was to point the GitOps engine at. */
-  readonly follows?: string
-  /** The bundle could not be offered: for which `tree`, and until when it is not tried again. */
-  readonly bundleTrouble?: { readonly tree: string; readonly attempts: number; readonly notBefore: Instant }
-  /** The cluster file left the default branch: nothing is done to the machines. */
-  readonly orphaned: boolean
-}
+  fence: z.int(),
+  lease: z.object({ job: z.string(), runner: z.string(), fence: z.int(), until: Timestamp }).exactOptional(),
+  /** Digest of the blobs below `clusters/<name>/`, the branch and the URL when the bundle was last checked. */
+  tree: z.string().exactOptional(),
+  /** Digest of the branch and URL that the newest run was to point the GitOps engine at. */
+  follows: z.string().exactOptional(),
+  /** Opening the bundle's pull request failed for this `tree`; it is retried after `notBefore`. */
+  bundleTrouble: z.object({ tree: z.string(), attempts: z.int(), notBefore: Timestamp }).exactOptional(),
+  /** The spec was removed from the default branch. The machines are left alone. */
+  orphaned: z.boolean(),
+})
+export type ClusterDocument = Infer<typeof ClusterDocument>
 
-/** A plan as kept with its job: what reports need, without the contents of its steps. */
-export type KeptPlan = Omit<Plan, 'steps'> & {
-  readonly steps: readonly (Omit<Plan['steps'][number], 'step'> & { readonly kind: string })[]
-}
+export type KeptPlan = Infer<typeof StoredPlan>
 
 /** `job/<id>` */
-export interface JobDocument {
-  readonly repo: RepoRef
-  readonly job: Job
+const JobDocument = z.object({
+  repo: StoredRepo,
+  job: Job,
   /** `asked` of the request that it serves. */
-  readonly asked: number
-  /** Fence of its newest lease, 0 before the first, and who held it. */
-  readonly fence: number
-  readonly runner?: string
-  readonly plan?: KeptPlan
+  asked: z.int(),
+  /** Fence and holder of its newest lease; 0 before the first. */
+  fence: z.int(),
+  runner: z.string().exactOptional(),
+  plan: StoredPlan.exactOptional(),
   /** Digest of what its state was decided from: request and facts. */
-  readonly decidedFrom?: string
-  /** When time alone makes that another decision. Until a runner has it, none is given it after that. */
-  readonly turnsAt?: Instant
-  /** Output, `log/<job>/…`: pieces that came, characters that are kept, and what was dropped from the middle. */
-  readonly log: {
-    readonly chunks: number
-    readonly characters: number
-    readonly dropped: number
-    readonly droppedChunks?: number
-  }
-  /** Since when it has been in its state and had its plan, by the store's clock. */
-  readonly since: Instant
-}
+  decidedFrom: z.string().exactOptional(),
+  /** When time alone changes that decision. A queued job is not handed out after this time. */
+  turnsAt: Timestamp.exactOptional(),
+  /** Counters for its output in `log/<job>/…`: chunks received, characters stored, and what was dropped from the middle. */
+  log: z.object({ chunks: z.int(), characters: z.int(), dropped: z.int(), droppedChunks: z.int().exactOptional() }),
+  /** When its state or plan last changed, by the store's clock. */
+  since: Timestamp,
+})
+export type JobDocument = Infer<typeof JobDocument>
 
-/** How long steps take at a cluster. `pace/<forge>/<repository>/<cluster>` */
-export interface PaceDocument {
-  readonly pace: Pace
-  /** The newest runs that are counted in it: the end of a run may be told twice. */
-  readonly jobs: readonly string[]
-}
+/** Step durations of a cluster. `pace/<forge>/<repository>/<cluster>` */
+const PaceDocument = z.object({
+  pace: z.record(z.string(), z.array(z.number())),
+  /** The newest jobs that were counted; a runner may report the end of a job twice. */
+  jobs: Names,
+})
+export type PaceDocument = Infer<typeof PaceDocument>
 
-/** Part of a run's output, redacted. `log/<job>/<number>` */
-export interface LogDocument {
-  readonly text: string
-}
+/** A redacted chunk of a run's output. `log/<job>/<number>` */
+const LogDocument = z.object({ text: z.string() })
+export type LogDocument = Infer<typeof LogDocument>
 
 /** The newest facts of a cluster. `facts/<forge>/<repository>/<cluster>` */
-export interface FactsDocument {
-  readonly facts: Facts
-  readonly hash: string
-  readonly runner: string
-  readonly receivedAt: Instant
-}
+const FactsDocument = z.object({ facts: StoredFacts, hash: z.string(), runner: z.string(), receivedAt: Timestamp })
+export type FactsDocument = Infer<typeof FactsDocument>
 
 /**
- * Deploy keys that this app registered for a cluster, newest last: one, and two while it is replaced.
+ * The deploy keys that this app registered for a cluster, newest last. There are two during a rotation.
  * `deploy-keys/<forge>/<repository>/<cluster>`
  */
-export interface DeployKeysDocument {
-  readonly repo: RepoRef
-  readonly cluster: string
-  readonly keys: readonly RecordedKey[]
-}
+const DeployKeysDocument = z.object({ repo: StoredRepo, cluster: z.string(), keys: z.array(RecordedKey) })
+export type DeployKeysDocument = Infer<typeof DeployKeysDocument>
 
-/** A rotation as it is kept, of whatever key. */
-export interface KeptRotation<R> {
-  readonly repo: RepoRef
-  readonly rotation: R
-  /** The runner that keeps the cluster's keys; no other can take part. */
-  readonly runner: string
-  /** Nobody tries before this: what did not go is not tried again at once. */
-  readonly notBefore: Instant
-}
+const RotationEnvelope = z.object({
+  repo: StoredRepo,
+  /** The runner that holds the cluster's keys; no other can take part. */
+  runner: z.string(),
+  /** The earliest time of the next attempt. */
+  notBefore: Timestamp,
+})
 
-/** How far the replacement of a cluster's deploy key is, or how the last one ended. `rotation/<forge>/<repository>/<cluster>` */
-export type RotationDocument = KeptRotation<Rotation>
+/** A stored rotation of any kind. */
+export type KeptRotation<R> = Infer<typeof RotationEnvelope> & { readonly rotation: R }
 
-/** The same of a cluster's age identity. `identity-rotation/<forge>/<repository>/<cluster>` */
-export type IdentityRotationDocument = KeptRotation<IdentityRotation>
+/** The current or last rotation of a cluster's deploy key. `rotation/<forge>/<repository>/<cluster>` */
+const RotationDocument = RotationEnvelope.extend({ rotation: Rotation })
+export type RotationDocument = Infer<typeof RotationDocument>
 
-/** The same of a component's credential. `credential-rotation/<forge>/<repository>/<cluster>/<component>` */
-export type CredentialRotationDocument = KeptRotation<CredentialRotation>
+/** The same for a cluster's age identity. `identity-rotation/<forge>/<repository>/<cluster>` */
+const IdentityRotationDocument = RotationEnvelope.extend({ rotation: IdentityRotation })
+export type IdentityRotationDocument = Infer<typeof IdentityRotationDocument>
 
-/** A cluster's age recipient, and when it was first seen. `recipient/<forge>/<repository>/<cluster>` */
-export interface RecipientDocument {
-  readonly recipient: string
-  readonly since: Instant
-}
+/** The same for a component's credential. `credential-rotation/<forge>/<repository>/<cluster>/<component>` */
+const CredentialRotationDocument = RotationEnvelope.extend({ rotation: CredentialRotation })
+export type CredentialRotationDocument = Infer<typeof CredentialRotationDocument>
 
-/** A component's credential that the repository holds. */
-export interface KnownCredential {
-  readonly component: string
-  /** Only a person can replace it: it was asked for, or what reads it is not known. */
-  readonly givenByPerson: boolean
-  /** When it was first seen; a rotation since then is with the rotation. */
-  readonly since: Instant
-}
+/** A cluster's age recipient, and when it was first observed. `recipient/<forge>/<repository>/<cluster>` */
+const RecipientDocument = z.object({ recipient: z.string(), since: Timestamp })
+export type RecipientDocument = Infer<typeof RecipientDocument>
 
-/** What a default branch was last seen to hold of a cluster's credentials. `credentials/<forge>/<repository>/<cluster>` */
-export interface CredentialsDocument {
-  readonly head: string
-  readonly credentials: readonly KnownCredential[]
-}
+/** A component's credential in the repository. */
+const KnownCredential = z.object({
+  component: z.string(),
+  /** Only a user can replace it: it was supplied by one, or its consumers are unknown. */
+  givenByPerson: z.boolean(),
+  /** When it was first observed. The time of a later rotation is in the rotation's document. */
+  since: Timestamp,
+})
+export type KnownCredential = Infer<typeof KnownCredential>
 
-/** The app's own credential at a forge, as the forge last told of it. `own-token/<forge>` */
-export interface OwnTokenDocument {
-  readonly forge: ForgeName
-  readonly token: OwnToken
-}
+/** A cluster's credentials on the default branch, as last observed. `credentials/<forge>/<repository>/<cluster>` */
+const CredentialsDocument = z.object({ head: z.string(), credentials: z.array(KnownCredential) })
+export type CredentialsDocument = Infer<typeof CredentialsDocument>
 
-/** What the policy of a default branch said of the calendar when it was last read. `policy/<forge>/<repository>` */
-export interface PolicyDocument {
-  readonly repo: RepoRef
-  readonly rotation: Policy['rotation']
-}
+/** The forge's description of the app's own token. `own-token/<forge>` */
+const OwnTokenDocument = z.object({ forge: StoredForgeName, token: StoredOwnToken })
+export type OwnTokenDocument = Infer<typeof OwnTokenDocument>
 
-/** With what a runner reads one repository: a key for each enrolment. */
-export interface RunnerGitKey extends RepoRef {
-  readonly publicKey: string
-  readonly since: Instant
-}
+/** The rotation schedule of the default branch's policy, as last read. `policy/<forge>/<repository>` */
+const PolicyDocument = z.object({ repo: StoredRepo, rotation: Policy.unwrap().shape.rotation })
+export type PolicyDocument = Infer<typeof PolicyDocument>
+
+/** The key with which a runner reads one repository. Each enrolment has its own. */
+const RunnerGitKey = StoredRepo.extend({ publicKey: z.string(), since: Timestamp })
+export type RunnerGitKey = Infer<typeof RunnerGitKey>
 
 /** `runner/<id>` */
-export interface RunnerDocument {
-  readonly id: string
-  readonly name: string
-  readonly signingKey: string
-  readonly gitKey: string
-  /** Every repository that it reads, with the public half of its key there; missing from before this was kept. */
-  readonly gitKeys?: readonly RunnerGitKey[]
-  readonly repositories: readonly RepoRef[]
-  readonly enrolledAt: Instant
-  readonly lastSeen?: Instant
-  readonly version?: string
-  readonly planners?: readonly number[]
-  /** Clusters that it works for, or `*`, as it last told. */
-  readonly clusters?: readonly string[]
-  readonly revoked?: Instant
-}
+const RunnerDocument = z.object({
+  id: z.string(),
+  name: z.string(),
+  signingKey: z.string(),
+  gitKey: z.string(),
+  gitKeys: z.array(RunnerGitKey).exactOptional(),
+  repositories: z.array(StoredRepo),
+  enrolledAt: Timestamp,
+  lastSeen: Timestamp.exactOptional(),
+  version: z.string().exactOptional(),
+  planners: z.array(z.int()).exactOptional(),
+  /** The clusters that it serves, or `*`, as last reported. */
+  clusters: Names.exactOptional(),
+  revoked: Timestamp.exactOptional(),
+})
+export type RunnerDocument = Infer<typeof RunnerDocument>
 
 /** A one-time enrolment token. `token/<SHA-256 of the token>` */
-export interface TokenDocument {
-  readonly repositories: readonly RepoRef[]
-  readonly createdAt: Instant
-  /** Signing key of the runner that used it: the same one may ask again when the answer was lost. */
-  readonly usedBy?: string
-}
+const TokenDocument = z.object({
+  repositories: z.array(StoredRepo),
+  createdAt: Timestamp,
+  /** Signing key of the runner that used it. That runner may retry if the response was lost. */
+  usedBy: z.string().exactOptional(),
+})
+export type TokenDocument = Infer<typeof TokenDocument>
 
-/** What the app last saw at the tip of a default branch. `branch/<forge>/<repository>` */
-export interface BranchDocument {
-  readonly commit: string
-  /** The last policy there that could be read; missing from before this was kept. */
-  readonly policy?: Policy
-}
+/** The last observed tip of a default branch, with the last valid policy. `branch/<forge>/<repository>` */
+const BranchDocument = z.object({ commit: z.string(), policy: Policy.exactOptional() })
+export type BranchDocument = Infer<typeof BranchDocument>
 
-/** Until when comments were looked through for commands. `comments-read/<forge>/<repository>` */
-export interface CommentsReadDocument {
-  readonly until: Instant
-}
+/** How far comments were scanned for missed commands. `comments-read/<forge>/<repository>` */
+const CommentsReadDocument = z.object({ until: Timestamp })
+export type CommentsReadDocument = Infer<typeof CommentsReadDocument>
 
-/** Until when merged pulls were looked through for unknown ones. `merges-read/<forge>/<repository>` */
-export interface MergesReadDocument {
-  readonly until: Instant
-}
+/** How far merged pull requests were scanned for missed merges. `merges-read/<forge>/<repository>` */
+const MergesReadDocument = z.object({ until: Timestamp })
+export type MergesReadDocument = Infer<typeof MergesReadDocument>
 
-/** Ids come from forges and people: what could not stand in a key is written in its place as a digest. */
-function segment(text: string): string {
-  return /^[A-Za-z0-9._~-]{1,100}$/.test(text) ? text : `h.${sha256Hex(text)}`
-}
+/** A comment whose commands were run. `command/<forge>/<repository>/<pull>/<comment>` */
+const CommandDocument = z.object({
+  at: Timestamp,
+  /** The replies to its first commands, while the others are still to run. */
+  begun: Names.exactOptional(),
+})
+export type CommandDocument = Infer<typeof CommandDocument>
 
-const of = (repo: RepoRef): string => `${repo.forge}/${segment(repo.id)}`
+/** One thing that Slipway publishes on a forge. */
+const Subject = z.discriminatedUnion('kind', [
+  z.object({ repo: StoredRepo, kind: z.literal('plan'), number: z.int() }),
+  z.object({ repo: StoredRepo, kind: z.literal('run'), number: z.int() }),
+  z.object({ repo: StoredRepo, kind: z.literal('queued'), commit: z.string() }),
+  z.object({ repo: StoredRepo, kind: z.literal('deployment'), cluster: z.string() }),
+])
+export type Subject = Infer<typeof Subject>
 
-/** Every key of the store, in one place. */
-export const keys = {
-  inbox: (forge: ForgeName, delivery: string) => `inbox/${forge}/${segment(delivery)}`,
-  delivery: (forge: ForgeName, delivery: string) => `delivery/${forge}/${segment(delivery)}`,
-  command: (repo: RepoRef, number: number, comment: string) => `command/${of(repo)}/${number}/${segment(comment)}`,
-  commentsRead: (repo: RepoRef) => `comments-read/${of(repo)}`,
-  mergesRead: (repo: RepoRef) => `merges-read/${of(repo)}`,
-  pulls: (repo: RepoRef) => `pull/${of(repo)}/`,
-  pull: (repo: RepoRef, number: number) => `pull/${of(repo)}/${number}`,
-  openPulls: (repo: RepoRef) => `open-pull/${of(repo)}/`,
-  openPull: (repo: RepoRef, number: number) => `open-pull/${of(repo)}/${number}`,
-  queued: (repo: RepoRef, commit: string) => `queued/${of(repo)}/${segment(commit)}`,
-  clusters: (repo: RepoRef) => `cluster/${of(repo)}/`,
-  cluster: (repo: RepoRef, cluster: string) => `cluster/${of(repo)}/${segment(cluster)}`,
-  job: (id: string) => `job/${segment(id)}`,
-  logs: (job: string) => `log/${segment(job)}/`,
-  facts: (repo: RepoRef, cluster: string) => `facts/${of(repo)}/${segment(cluster)}`,
-  pace: (repo: RepoRef, cluster: string) => `pace/${of(repo)}/${segment(cluster)}`,
-  factsAsked: (repo: RepoRef, cluster: string) => `facts-asked/${of(repo)}/${segment(cluster)}`,
-  deployKeys: (repo: RepoRef, cluster: string) => `deploy-keys/${of(repo)}/${segment(cluster)}`,
-  ownToken: (forge: ForgeName) => `own-token/${forge}`,
-  recipient: (repo: RepoRef, cluster: string) => `recipient/${of(repo)}/${segment(cluster)}`,
-  credentials: (repo: RepoRef, cluster: string) => `credentials/${of(repo)}/${segment(cluster)}`,
-  policy: (repo: RepoRef) => `policy/${of(repo)}`,
-  credentialRotations: (repo: RepoRef, cluster: string) => `credential-rotation/${of(repo)}/${segment(cluster)}/`,
-  credentialRotation: (repo: RepoRef, cluster: string, component: string) =>
-    `credential-rotation/${of(repo)}/${segment(cluster)}/${segment(component)}`,
-  identityRotations: (repo: RepoRef) => `identity-rotation/${of(repo)}/`,
-  identityRotation: (repo: RepoRef, cluster: string) => `identity-rotation/${of(repo)}/${segment(cluster)}`,
-  rotation: (repo: RepoRef, cluster: string) => `rotation/${of(repo)}/${segment(cluster)}`,
-  runner: (id: string) => `runner/${segment(id)}`,
-  nonce: (runner: string, nonce: string) => `nonce/${segment(runner)}/${segment(nonce)}`,
-  token: (hash: string) => `token/${hash}`,
-  branch: (repo: RepoRef) => `branch/${of(repo)}`,
-  repoPath: of,
-} as const
+/** The subject changed since it was last published; the document's version shows further changes. `dirty/…` */
+const DirtyDocument = z.object({ subject: Subject })
+export type DirtyDocument = Infer<typeof DirtyDocument>
+
+/** What was published last, and which writer is publishing now. `shown/…` */
+const ShownDocument = z.object({
+  /** Digests by part. For a deployment, `pending` is the job whose end is not yet published. */
+  parts: TextByName,
+  at: Timestamp.exactOptional(),
+  writer: z.object({ id: z.string(), until: Timestamp }).exactOptional(),
+  /** The forge rejected the update; it is retried after `notBefore`. */
+  trouble: z.object({ attempts: z.int(), notBefore: Timestamp }).exactOptional(),
+})
+export type ShownDocument = Infer<typeof ShownDocument>
+
+/** When something last happened: a sweep of the forges, a request for facts, the use of a nonce. */
+const TimestampDocument = z.object({ at: Timestamp })
+export type TimestampDocument = Infer<typeof TimestampDocument>
+
+/**
+ * The schema of each kind of document, by the first segment of its key. Documents of every earlier format version must
+ * pass, so a new field is optional.
+ */
+export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
+  Object.entries({
+    inbox: InboxDocument,
+    delivery: DeliveryDocument,
+    command: CommandDocument,
+    'comments-read': CommentsReadDocument,
+    'merges-read': MergesReadDocument,
+    pull: PullDocument,
+    'open-pull': OpenPullDocument,
+    queued: QueuedDocument,
+    cluster: ClusterDocument,
+    job: JobDocument,
+    log: LogDocument,
+    facts: FactsDocument,
+    pace: PaceDocument,
+    'facts-asked': TimestampDocument,
+    'deploy-keys': DeployKeysDocument,
+    'own-token': OwnTokenDocument,
+    recipient: RecipientDocument,
+    credentials: CredentialsDocument,
+    policy: PolicyDocument,
+    rotation: RotationDocument,
+    'identity-rotation': IdentityRotationDocument,
+    'credential-rotation': CredentialRotationDocument,
+    runner: RunnerDocument,
+    nonce: TimestampDocument,
+    token: TokenDocument,
+    branch: BranchDocument,
+    dirty: DirtyDocument,
+    shown: ShownDocument,
+    sweep: TimestampDocument,
+  }),
+)
 
 /** How long jobs, their output and closed pulls are kept. */
 export const KEEP_MS = 90 * 24 * 3_600_000

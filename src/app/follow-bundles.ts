@@ -2,7 +2,7 @@ import { digest } from '../core/canonical.ts'
 import { Problem } from '../core/problem.ts'
 import type { RepoInfo } from '../seams/forge.ts'
 import { after, type App, forgeOf, isDue } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { changeDocument, forEachDocument } from './change-document.ts'
 import { type ClusterTree, clusterTrees } from './cluster-tree.ts'
 import { type ClusterDocument, type JobDocument, keys } from './documents.ts'
 import { offerBundle } from './offer-bundle.ts'
@@ -18,12 +18,12 @@ const LONGEST_WAIT_MS = 3_600_000
  */
 export async function followBundles(app: App, info: RepoInfo, head: string): Promise<void> {
   const trees = clusterTrees(await forgeOf(app, info).listFiles(info, head, 'clusters/'))
-  for (const { value: cluster } of await listAll<ClusterDocument>(app.store, keys.clusters(info))) {
+  await forEachDocument<ClusterDocument>(app.store, keys.clusters(info), async (cluster) => {
     const tree = trees.get(cluster.cluster)
     // One that could not be considered yet has its turn after that.
-    if (tree?.specBlob === undefined || tree.specBlob !== cluster.wanted?.specBlob || cluster.orphaned) continue
+    if (tree?.specBlob === undefined || tree.specBlob !== cluster.wanted?.specBlob || cluster.orphaned) return
     await followBundle(app, info, head, tree, cluster)
-  }
+  })
 }
 
 async function followBundle(

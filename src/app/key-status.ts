@@ -5,7 +5,7 @@ import type { Rotation } from '../core/rotation.ts'
 import { sshFingerprint } from '../secrets/ssh-key.ts'
 import type { ForgeName, RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
-import { listAll } from './change-document.ts'
+import { forEachDocument, listAll } from './change-document.ts'
 import { recordedKeys } from './deploy-keys.ts'
 import {
   type ClusterDocument,
@@ -35,7 +35,7 @@ export interface KeyStatus {
 export async function keyStatus(app: Pick<App, 'store'>, repo?: RepoRef): Promise<readonly KeyStatus[]> {
   const found: KeyStatus[] = []
   const prefix = repo === undefined ? 'cluster/' : keys.clusters(repo)
-  for (const { value } of await listAll<ClusterDocument>(app.store, prefix)) {
+  await forEachDocument<ClusterDocument>(app.store, prefix, async (value) => {
     const { repo: at, cluster } = value
     const rotation = (await app.store.get<RotationDocument>(keys.rotation(at, cluster)))?.value.rotation
     const identityRotation = (await app.store.get<IdentityRotationDocument>(keys.identityRotation(at, cluster)))?.value
@@ -60,7 +60,7 @@ export async function keyStatus(app: Pick<App, 'store'>, repo?: RepoRef): Promis
       ...(rotation === undefined ? {} : { rotation }),
       ...(identityRotation === undefined ? {} : { identityRotation }),
     })
-  }
+  })
   return found
 }
 

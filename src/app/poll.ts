@@ -1,7 +1,7 @@
 import type { PollAnswer, PollRequest, SignedJob, SignedRotation } from '../core/wire.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { changeDocument, forEachDocument, listAll } from './change-document.ts'
 import { claimJob } from './claim-job.ts'
 import { claimRotation } from './claim-rotation.ts'
 import {
@@ -12,6 +12,7 @@ import {
   type OpenPullDocument,
   type RunnerDocument,
 } from './documents.ts'
+import { plannerMismatch } from './planner-mismatch.ts'
 import { runnersFor, runnersOf } from './runners-for.ts'
 
 /** How soon a runner asks again: at once while something goes on, seldom otherwise; each costs a few reads. */
@@ -44,7 +45,8 @@ export async function poll(app: App, runner: RunnerDocument, request: PollReques
   await noteSeen(app, runner, request)
   const now = await app.store.now()
   const wanted: { repository: string; cluster: string; commit: string }[] = []
-  const notes: string[] = []
+  const mismatch = plannerMismatch(runner.id, request.planners)
+  const notes = mismatch === undefined ? [] : [mismatch]
   let job: SignedJob | undefined
   let rotation: SignedRotation | undefined
   let busy = !request.idle
@@ -53,12 +55,12 @@ export async function poll(app: App, runner: RunnerDocument, request: PollReques
     const pulls = (await listAll<OpenPullDocument>(app.store, keys.openPulls(repo))).map(({ value }) => value)
     const changed = new Set(pulls.flatMap((pull) => pull.clusters))
     if (pulls.some(({ plannedAt }) => after(plannedAt, PULL_ATTENTION_MS) > now)) busy = true
-    const clusters = await listAll<ClusterDocument>(app.store, keys.clusters(repo))
     const runners = await runnersOf(app, repo)
-    for (const { value: cluster } of clusters) {
+    await forEachDocument<ClusterDocument>(app.store, keys.clusters(repo), async (cluster) => {
       const current = cluster.job && (await app.store.get<JobDocument>(keys.job(cluster.job)))?.value.job
       const state = current ? current.state : undefined
-      if (state === 'queued' || state === 'running') busy = true
+      // A job may wait days for an outdated runner, which need not poll faster meanwhile.
+      if (mismatch === undefined && (state === 'queued' || state === 'running')) busy = true
       const forOthers = !runnersFor(runners, cluster.cluster, now).some(({ id }) => id === runner.id)
       let factsWanted = false
       if (request.idle && !job && !forOthers) {
@@ -71,8 +73,8 @@ export async function poll(app: App, runner: RunnerDocument, request: PollReques
       }
       if (request.idle && !job && !rotation && state !== 'running' && !cluster.orphaned)
         rotation = await claimRotation(app, cluster, runner)
-      if (cluster.wanted === undefined || cluster.orphaned || (state === 'running' && !factsWanted) || job) continue
-      if (forOthers) continue
+      if (cluster.wanted === undefined || cluster.orphaned || (state === 'running' && !factsWanted) || job) return
+      if (forOthers) return
       const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster.cluster)))?.value
       const ageMs = changed.has(cluster.cluster) ? FACTS_FOR_PULL_AGE_MS : FACTS_AGE_MS
       const { look } = cluster.wanted
@@ -80,7 +82,7 @@ export async function poll(app: App, runner: RunnerDocument, request: PollReques
       if ((factsWanted || stale(facts, now, ageMs)) && (await mayAsk(app, repo, cluster.cluster, now))) {
         wanted.push({ repository: repo.id, cluster: cluster.cluster, commit: cluster.wanted.commit })
       }
-    }
+    })
   }
   return {
     ...(job === undefined ? {} : { job }),

@@ -2,41 +2,21 @@ import { digest } from '../core/canonical.ts'
 import type { Job } from '../core/job.ts'
 import { Problem } from '../core/problem.ts'
 import { silentSince } from '../core/report/silence.ts'
-import type { DeploymentState, RepoRef } from '../seams/forge.ts'
+import type { DeploymentState } from '../seams/forge.ts'
 import { after, type App, forgeOf, isDue } from './app.ts'
 import { changeDocument, listAll } from './change-document.ts'
 import {
   type ClusterDocument,
+  type DirtyDocument,
   type JobDocument,
   keys,
   KEEP_MS,
   type PullDocument,
   type QueuedDocument,
+  type ShownDocument,
+  type Subject,
 } from './documents.ts'
 import { runComment } from './run-comment.ts'
-
-/** One thing that a forge shows of what the store holds. */
-export type Subject = { readonly repo: RepoRef } & (
-  | { readonly kind: 'plan'; readonly number: number }
-  | { readonly kind: 'run'; readonly number: number }
-  | { readonly kind: 'queued'; readonly commit: string }
-  | { readonly kind: 'deployment'; readonly cluster: string }
-)
-
-/** The subject has changed since it was last shown; its version tells whether it changed again. `dirty/…` */
-interface DirtyDocument {
-  readonly subject: Subject
-}
-
-/** What was shown last, and who is showing it now. `shown/…` */
-interface ShownDocument {
-  /** Digests by part; of a deployment also the job whose end is yet to be told, as `pending`. */
-  readonly parts: Readonly<Record<string, string>>
-  readonly at?: string
-  readonly writer?: { readonly id: string; readonly until: string }
-  /** The forge did not take it; it is not tried before then. */
-  readonly trouble?: { readonly attempts: number; readonly notBefore: string }
-}
 
 /** Attempts at showing one subject, with waits from ten seconds to half an hour between them: about three hours in all. */
 const ATTEMPTS = 12

@@ -3,7 +3,7 @@ import { credentialSince } from '../core/report/key-board.ts'
 import { dueAt } from '../core/rotation.ts'
 import type { RepoInfo, RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { changeDocument, forEachDocument } from './change-document.ts'
 import { adoptDeployKey } from './deploy-keys.ts'
 import {
   type ClusterDocument,
@@ -31,23 +31,23 @@ export async function rotateByCalendar(app: App, info: RepoInfo, head: string): 
     JSON.stringify(now?.rotation) === JSON.stringify(rotation) ? undefined : { repo, rotation },
   )
   const now = await app.store.now()
-  for (const { value } of await listAll<ClusterDocument>(app.store, keys.clusters(repo))) {
+  await forEachDocument<ClusterDocument>(app.store, keys.clusters(repo), async (value) => {
     const { cluster } = value
-    if (value.orphaned || value.wanted === undefined) continue
+    if (value.orphaned || value.wanted === undefined) return
     await identityByCalendar(app, repo, cluster, rotation.ageIdentities)
     await credentialsByCalendar(app, info, cluster, head, rotation.credentials)
     try {
       const key = await adoptDeployKey(app, repo, cluster, (await keyInUse(app, repo, cluster)).fingerprint)
       const every = rotation.deployKeys
-      if (key === undefined || every === undefined || dueAt(key.registeredAt, every) > now) continue
+      if (key === undefined || every === undefined || dueAt(key.registeredAt, every) > now) return
       await askRotation(app, repo, cluster, { kind: 'calendar', every })
     } catch (error) {
       if (!(error instanceof Problem)) throw error
       // A cluster that is not there yet has no key, and is no news.
-      if (error.code === 'rotation.no-key') continue
+      if (error.code === 'rotation.no-key') return
       app.log.warn('a key is due and cannot be replaced', { cluster, problem: error.what })
     }
-  }
+  })
 }
 
 /** Notes since when a cluster has its recipient, and starts the replacement when that is too long ago. */

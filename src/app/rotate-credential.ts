@@ -4,7 +4,7 @@ import { Problem, type ProblemFields } from '../core/problem.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { changeDocument, forEachDocument, listAll } from './change-document.ts'
 import { deriveCluster } from './derive-cluster.ts'
 import { type ClusterDocument, type CredentialRotationDocument, type FactsDocument, keys } from './documents.ts'
 import { noteReplaced } from './note-credentials.ts'
@@ -91,12 +91,12 @@ async function settleCredential(app: App, { repo, rotation, notBefore }: Credent
 
 /** Goes on with every rotation that waits for its pull; those of one pull at once. */
 export async function settleCredentials(app: App, merged?: { readonly repo: RepoRef; readonly pull: number }) {
-  for (const { value } of await listAll<CredentialRotationDocument>(app.store, 'credential-rotation/')) {
+  await forEachDocument<CredentialRotationDocument>(app.store, 'credential-rotation/', async (value) => {
     const { rotation, repo } = value
     if (merged === undefined) await settleCredential(app, value)
     else if (rotation.state === 'offered' && rotation.pull === merged.pull && repo.id === merged.repo.id)
       await settleCredential(app, { ...value, notBefore: '' })
-  }
+  })
 }
 
 export async function followCredential(

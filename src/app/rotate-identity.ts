@@ -3,7 +3,7 @@ import { Problem, type ProblemFields } from '../core/problem.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { changeDocument, forEachDocument, listAll } from './change-document.ts'
 import { type FactsDocument, type IdentityRotationDocument, keys } from './documents.ts'
 import { checkRotatable } from './rotate.ts'
 import {
@@ -89,8 +89,9 @@ export async function settleIdentity(app: App, repo: RepoRef, cluster: string): 
 
 /** Goes on with every rotation that waits for its pull. */
 export async function settleIdentities(app: App): Promise<void> {
-  for (const { value } of await listAll<IdentityRotationDocument>(app.store, 'identity-rotation/'))
+  await forEachDocument<IdentityRotationDocument>(app.store, 'identity-rotation/', async (value) => {
     await settleIdentity(app, value.repo, value.rotation.cluster)
+  })
 }
 
 /** A pull was merged or closed: the rotation that waits for it, if one does, need not wait any longer. */

@@ -10,7 +10,7 @@ import {
 } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { changeDocument, forEachDocument, listAll } from './change-document.ts'
 import { adoptDeployKey, forgetDeployKey, recordDeployKey, recordedKeys } from './deploy-keys.ts'
 import {
   type ClusterDocument,
@@ -153,9 +153,9 @@ export async function settleRotation(app: App, repo: RepoRef, cluster: string): 
 
 /** Goes on with every rotation of which a crash or a refusal has left the app's part undone. */
 export async function settleRotations(app: App): Promise<void> {
-  for (const { value } of await listAll<RotationDocument>(app.store, 'rotation/')) {
+  await forEachDocument<RotationDocument>(app.store, 'rotation/', async (value) => {
     if (!isOver(value.rotation)) await settleRotation(app, value.repo, value.rotation.cluster)
-  }
+  })
 }
 
 const KIND: RotationKind<Rotation, RotationEvent> = { key: keys.rotation, advance: advanceRotation }

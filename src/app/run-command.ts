@@ -12,6 +12,7 @@ import { changeDocument } from './change-document.ts'
 import {
   type Approval,
   type ClusterDocument,
+  type CommandDocument,
   type JobDocument,
   keys,
   KEEP_MS,
@@ -23,13 +24,6 @@ import { endsCluster, policyBefore } from './judge.ts'
 import { showSoon } from './publish.ts'
 import { revokeKeys, rotateComponent, rotateKeys, rotateSecrets } from './rotate-command.ts'
 import { LOOKING, settleCluster } from './settle-cluster.ts'
-
-/** A comment whose commands were carried out. `command/<repository>/<pull>/<comment>` */
-interface CommandDocument {
-  readonly at: Instant
-  /** What was answered to its first commands, while the others are still to be carried out. */
-  readonly begun?: readonly string[]
-}
 
 /** GitLab tells of a changed comment and of one that somebody reacted to in the same way. */
 const EDITED =

@@ -16,6 +16,7 @@ import {
   type PullDocument,
 } from './documents.ts'
 import { keyStatus, ownKeyRows, runnerKeyRows } from './key-status.ts'
+import { plannerMismatch } from './planner-mismatch.ts'
 import { runnersFor, runnersOf } from './runners-for.ts'
 
 /** The run comment of a pull: its jobs and the answer to the last command; `undefined` before there is either. */
@@ -34,10 +35,12 @@ export async function runComment(app: App, pull: PullDocument, limit: number): P
       .flatMap(({ lastSeen }) => (lastSeen === undefined ? [] : [lastSeen]))
       .sort((a, b) => (a < b ? -1 : 1))
       .at(-1)
+    const mismatches = runners.flatMap((runner) => plannerMismatch(runner.id, runner.planners) ?? [])
     runs.push({
       cluster,
       job,
       runners: runners.length,
+      ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
       ...(plan && { steps: plan.steps }),
       ...(pace && { pace }),
       ...(facts && job.state === 'succeeded' && { facts }),

@@ -23,6 +23,7 @@ import { judge } from './judge.ts'
 import { readPolicy } from './policy.ts'
 import { showSoon } from './publish.ts'
 import { freeCluster } from './free-cluster.ts'
+import { runnersFor, runnersOf } from './runners-for.ts'
 
 /** How long a queued job may wait for a runner: over a long weekend, not over a holiday after which plans are stale. */
 export const JOB_EXPIRY_MS = 4 * 24 * 3_600_000
@@ -69,7 +70,8 @@ async function settleOnce(
       const over: Job = { order: job.order, state: 'cancelled', by: 'request', progress: job.progress }
       return replaceJob(app, current.value, over, now)
     }
-    if (!(silent && (await otherEyes(app, document, job)))) {
+    const replan = silent && ((await otherEyes(app, document, job)) || (await needsNewPlanner(app, document, job, now)))
+    if (!replan) {
       await showBehind(app, document, current.value)
       return 'settled'
     }
@@ -113,7 +115,7 @@ async function settleOnce(
       now,
     )
   }
-  if (served && unlessDecided && current.value.decidedFrom === decidedFrom) {
+  if (served && unlessDecided && job.order.planner === PLANNER && current.value.decidedFrom === decidedFrom) {
     const { turnsAt } = current.value
     if (turnsAt === undefined || turnsAt > now) return 'settled'
   }
@@ -177,6 +179,15 @@ async function otherEyes(
   if (wanted === undefined || orphaned || job.order.factsHash === undefined) return false
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   return facts !== undefined && facts.hash !== job.order.factsHash && facts.runner !== job.runner
+}
+
+/**
+ * True if an interrupted job was planned by another release and an upgraded runner could take over. Until there is one,
+ * the job stays as it is, so that the old runner can finish it.
+ */
+async function needsNewPlanner(app: App, { repo, cluster }: ClusterDocument, job: Job, now: Instant): Promise<boolean> {
+  if (job.order.planner === PLANNER) return false
+  return runnersFor(await runnersOf(app, repo), cluster, now).some(({ planners }) => planners?.includes(PLANNER))
 }
 
 /** A runner left a plan alone because the API answers again, and has told what it saw: that makes another job. */

@@ -3,7 +3,7 @@ import type { Instant } from '../core/facts.ts'
 import { silentSince } from '../core/report/silence.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
-import { listAll } from './change-document.ts'
+import { forEachDocument, listAll } from './change-document.ts'
 import { type ClusterDocument, type FactsDocument, type JobDocument, keys, type RunnerDocument } from './documents.ts'
 
 export interface ClusterStatus {
@@ -22,7 +22,7 @@ export interface ClusterStatus {
 export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly ClusterStatus[]> {
   const found: ClusterStatus[] = []
   const now = Date.parse(await app.store.now())
-  for (const { value } of await listAll<ClusterDocument>(app.store, 'cluster/')) {
+  await forEachDocument<ClusterDocument>(app.store, 'cluster/', async (value) => {
     const job = value.job === undefined ? undefined : await app.store.get<JobDocument>(keys.job(value.job))
     const facts = (await app.store.get<FactsDocument>(keys.facts(value.repo, value.cluster)))?.value
     const silent = job?.value.job.state === 'running' ? silentSince(job.value.job, now) : undefined
@@ -36,7 +36,7 @@ export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly C
       ...(silent === undefined ? {} : { silentSince: silent }),
       ...(facts && { facts: { takenAt: facts.facts.takenAt, runner: facts.runner, hash: facts.hash } }),
     })
-  }
+  })
   return found
 }
 

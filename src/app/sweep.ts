@@ -10,6 +10,7 @@ import {
   keys,
   type OwnTokenDocument,
   type PullDocument,
+  type TimestampDocument,
 } from './documents.ts'
 import { followBundles } from './follow-bundles.ts'
 import { followPull } from './follow-pull.ts'
@@ -30,24 +31,23 @@ export const FORGE_SWEEP_MS = 240_000
 /** A job that ended longer ago is shown for good. */
 const SHOW_AGAIN_MS = 3_600_000
 
-/** When the forges were last asked, by whichever instance did. `sweep/forges` */
-interface ForgeSweepDocument {
-  readonly at: string
-}
-
 /**
  * Finishes what a crash left, and finds what a lost webhook missed. Every part reads the present state and brings
  * something in step with it, so sweeping twice, or from two instances at once, does no harm.
  * @param options.forges - Ask the forges now, however recently they were asked.
+ * @param options.replan - Plan queued and waiting jobs again. A start does this, because the release may have changed.
  */
-export async function sweep(app: App, options: { readonly forges?: boolean } = {}): Promise<void> {
+export async function sweep(
+  app: App,
+  options: { readonly forges?: boolean; readonly replan?: boolean } = {},
+): Promise<void> {
   const now = await app.store.now()
   for (const { key, value } of await listAll<InboxDocument>(app.store, 'inbox/')) {
     if (isDue(value.notBefore, now)) await guarded(app, 'delivery', () => processDelivery(app, key))
   }
   for (const { value } of await listAll<ClusterDocument>(app.store, 'cluster/')) {
     await guarded(app, 'cluster', async () => {
-      await settleCluster(app, value.repo, value.cluster, { unlessDecided: true })
+      await settleCluster(app, value.repo, value.cluster, { unlessDecided: options.replan !== true })
       await showAgain(app, value, now)
     })
   }
@@ -81,7 +81,7 @@ async function showAgain(app: App, { repo, cluster, job: id }: ClusterDocument, 
 }
 
 async function forgesAreDue(app: App, now: string, always: boolean): Promise<boolean> {
-  const { changed } = await changeDocument<ForgeSweepDocument>(app.store, 'sweep/forges', (last) =>
+  const { changed } = await changeDocument<TimestampDocument>(app.store, 'sweep/forges', (last) =>
     always || !last || isDue(after(last.at, FORGE_SWEEP_MS), now, FORGE_SWEEP_MS) ? { at: now } : undefined,
   )
   return changed

@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { validatedStore } from '../app/validated-store.ts'
 import { Problem } from '../core/problem.ts'
+import { visible } from '../core/report/escape.ts'
 import { sqliteStore, type SqliteStore } from '../store/sqlite.ts'
 import type { Terminal } from './terminal.ts'
 
@@ -19,7 +21,11 @@ export function isAppNamed(given: string | undefined, terminal: Terminal): boole
 export function openDatabase(given: string | undefined, terminal: Terminal): SqliteStore {
   const name = given ?? terminal.environment['SLIPWAY_DATABASE']
   const file = name === undefined || name === '' ? undefined : resolve(terminal.folder, name)
-  if (file !== undefined && existsSync(file)) return sqliteStore(file)
+  if (file !== undefined && existsSync(file)) {
+    const store = sqliteStore(file)
+    const log = { error: (message: string) => terminal.err(`warning: ${visible(message)}\n`) }
+    return { ...validatedStore(store, log), close: () => store.close() }
+  }
   throw new Problem({
     code: 'cli.database',
     what: file === undefined ? "the app's database is not named" : `there is no database ${file}`,

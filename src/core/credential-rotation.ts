@@ -1,29 +1,26 @@
+import * as z from 'zod'
 import type { Instant } from './facts.ts'
 import type { ProblemFields } from './problem.ts'
-import type { Cause, Trouble } from './rotation.ts'
+import { RotationBase } from './rotation.ts'
+import { type Infer, Timestamp } from './stored.ts'
+
+const CredentialState = z.discriminatedUnion('state', [
+  z.object({ state: z.literal('asked') }),
+  /** A pull request with the new, encrypted value is open. */
+  z.object({ state: z.literal('offered'), pull: z.int(), at: Timestamp }),
+  /** Merged; workloads may still hold the old value. */
+  z.object({ state: z.literal('merged'), pull: z.int(), commit: z.string(), at: Timestamp }),
+  z.object({ state: z.literal('done'), at: Timestamp }),
+])
+export type CredentialState = Infer<typeof CredentialState>
 
 /**
  * Replacing a credential that a component declares: the runner makes a new value and seals it, a pull brings it into the
  * repository, and once the engine has applied that, whatever reads it is restarted. With that the old value is worth
  * nothing, as nobody but the component knows it.
  */
-export type CredentialRotation = {
-  readonly id: string
-  readonly cluster: string
-  /** Name of the component. */
-  readonly component: string
-  readonly cause: Cause
-  readonly askedAt: Instant
-  readonly trouble?: Trouble
-} & CredentialState
-
-export type CredentialState =
-  | { readonly state: 'asked' }
-  /** A pull with the new value, sealed, waits for its merge. */
-  | { readonly state: 'offered'; readonly pull: number; readonly at: Instant }
-  /** Merged; its readers may still have the old value. */
-  | { readonly state: 'merged'; readonly pull: number; readonly commit: string; readonly at: Instant }
-  | { readonly state: 'done'; readonly at: Instant }
+export const CredentialRotation = RotationBase.extend({ component: z.string() }).and(CredentialState)
+export type CredentialRotation = Infer<typeof CredentialRotation>
 
 export type CredentialEvent =
   | { readonly kind: 'offered'; readonly pull: number; readonly at: Instant }

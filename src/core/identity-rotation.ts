@@ -1,36 +1,32 @@
+import * as z from 'zod'
 import type { Instant } from './facts.ts'
 import type { ProblemFields } from './problem.ts'
-import type { Cause, Trouble } from './rotation.ts'
+import { RotationBase } from './rotation.ts'
+import { type Infer, Timestamp } from './stored.ts'
+
+/** Recipients only; identities stay on the runner and in the cluster. */
+const Pair = z.object({ old: z.string(), fresh: z.string(), at: Timestamp })
+
+const IdentityState = z.discriminatedUnion('state', [
+  z.object({ state: z.literal('asked') }),
+  /** The cluster has both identities; the repository is encrypted to the old one. */
+  Pair.extend({ state: z.literal('delivered') }),
+  /** A pull request that re-encrypts the repository is open. */
+  Pair.extend({ state: z.literal('offered'), pull: z.int() }),
+  Pair.extend({ state: z.literal('merged'), pull: z.int(), commit: z.string() }),
+  /** The engine has applied a commit in which nothing is encrypted to the old identity. */
+  Pair.extend({ state: z.literal('verified') }),
+  z.object({ state: z.literal('done'), fresh: z.string(), at: Timestamp }),
+])
+export type IdentityState = Infer<typeof IdentityState>
 
 /**
  * Replacing the age identity with which a cluster opens the repository's secrets: the new one is made beside the old
  * one and the cluster gets both, a pull seals the repository to the new one, and once the engine has applied that, the
  * old one is dropped. At every instant the cluster opens what the default branch holds.
  */
-export type IdentityRotation = {
-  readonly id: string
-  readonly cluster: string
-  readonly cause: Cause
-  readonly askedAt: Instant
-  readonly trouble?: Trouble
-} & IdentityState
-
-/** Recipients only; identities stay with the runner and in the cluster. */
-interface Pair {
-  readonly old: string
-  readonly fresh: string
-}
-
-export type IdentityState =
-  | { readonly state: 'asked' }
-  /** The cluster has both identities; the repository is sealed to the old one. */
-  | ({ readonly state: 'delivered'; readonly at: Instant } & Pair)
-  /** A pull seals the repository to the new one, and waits for its merge. */
-  | ({ readonly state: 'offered'; readonly pull: number; readonly at: Instant } & Pair)
-  | ({ readonly state: 'merged'; readonly pull: number; readonly commit: string; readonly at: Instant } & Pair)
-  /** The engine has applied a commit in which nothing is sealed to the old one. */
-  | ({ readonly state: 'verified'; readonly at: Instant } & Pair)
-  | { readonly state: 'done'; readonly fresh: string; readonly at: Instant }
+export const IdentityRotation = RotationBase.and(IdentityState)
+export type IdentityRotation = Infer<typeof IdentityRotation>
 
 export type IdentityEvent =
   | { readonly kind: 'delivered'; readonly old: string; readonly fresh: string; readonly at: Instant }
@@ -111,6 +107,9 @@ export function advanceIdentity(rotation: IdentityRotation, event: IdentityEvent
 }
 
 /** A sealed file's recipients after the change, in their order. */
-export function withFresh(recipients: readonly string[], { old, fresh }: Pair): readonly string[] {
+export function withFresh(
+  recipients: readonly string[],
+  { old, fresh }: { readonly old: string; readonly fresh: string },
+): readonly string[] {
   return [...new Set(recipients.map((recipient) => (recipient === old ? fresh : recipient)))]
 }

@@ -1,26 +1,27 @@
-import type { Instant } from './facts.ts'
-import type { ProblemFields } from './problem.ts'
-import type { RunEvent, StepOutcome } from './run-event.ts'
+import * as z from 'zod'
+import type { RunEvent } from './run-event.ts'
 import type { StepId } from './step.ts'
+import { type Infer, StoredProblem, Timestamp } from './stored.ts'
 
-/** What a runner is told to do: everything else it fetches from Git and computes itself. */
-export interface JobOrder {
-  readonly id: string
-  /** Numeric id of the repository at the forge, as text. */
-  readonly repository: string
-  readonly cluster: string
-  /** Commit on the default branch, 40 hexadecimal digits. */
-  readonly commit: string
-  readonly planner: number
-  readonly planDigest: string
-  /** Hash of the facts document that the plan was made with; absent when there was none. */
-  readonly factsHash?: string
-  /** The pull that it came from, for comments. */
-  readonly pull?: number
-  readonly createdAt: Instant
-  /** After this nobody may start it. */
-  readonly expiresAt: Instant
-}
+/** The request that a runner receives. It fetches everything else from Git and computes the plan itself. */
+const JobOrder = z.object({
+  id: z.string(),
+  /** The forge's numeric repository ID, as text. */
+  repository: z.string(),
+  cluster: z.string(),
+  /** A commit on the default branch. */
+  commit: z.string(),
+  planner: z.int(),
+  planDigest: z.string(),
+  /** Hash of the facts that the plan was made with; absent if there were none. */
+  factsHash: z.string().exactOptional(),
+  /** The pull request that the job reports to. */
+  pull: z.int().exactOptional(),
+  createdAt: Timestamp,
+  /** No runner may start the job after this time. */
+  expiresAt: Timestamp,
+})
+export type JobOrder = Infer<typeof JobOrder>
 
 /**
  * Code of a refusal: the API was silent when this was planned, and answers now. Nobody has to ask again, since the app plans
@@ -28,33 +29,36 @@ export interface JobOrder {
  */
 export const PLANNED_SILENT = 'runner.planned-silent'
 
-/** A job's life. Each state carries exactly what is known in it. */
-export type Job = { readonly order: JobOrder } & (
-  | { readonly state: 'waiting'; readonly why: ProblemFields }
-  | { readonly state: 'queued' }
-  | {
-      readonly state: 'running'
-      readonly runner: string
-      readonly fence: number
-      readonly leaseUntil: Instant
-      readonly progress: Progress
-      readonly cancelAsked: boolean
-    }
-  | { readonly state: 'stopped'; readonly problem: ProblemFields; readonly progress: Progress }
-  | { readonly state: 'succeeded'; readonly progress: Progress; readonly notes: readonly string[] }
-  | { readonly state: 'cancelled'; readonly by: string; readonly progress: Progress }
-  | { readonly state: 'superseded'; readonly byJob: string }
-)
+const Progress = z.object({
+  lastSeq: z.int(),
+  startedAt: Timestamp.exactOptional(),
+  endedAt: Timestamp.exactOptional(),
+  total: z.int(),
+  done: z.array(z.object({ step: z.string(), outcome: z.enum(['applied', 'already', 'away']), tookMs: z.number() })),
+  running: z.array(z.object({ step: z.string(), since: Timestamp, text: z.string().exactOptional() })),
+  failed: z.array(z.object({ step: z.string(), problem: StoredProblem })),
+})
+export type Progress = Infer<typeof Progress>
 
-export interface Progress {
-  readonly lastSeq: number
-  readonly startedAt?: Instant
-  readonly endedAt?: Instant
-  readonly total: number
-  readonly done: readonly { readonly step: StepId; readonly outcome: StepOutcome; readonly tookMs: number }[]
-  readonly running: readonly { readonly step: StepId; readonly since: Instant; readonly text?: string }[]
-  readonly failed: readonly { readonly step: StepId; readonly problem: ProblemFields }[]
-}
+/** The states of a job. */
+export const Job = z.discriminatedUnion('state', [
+  z.object({ order: JobOrder, state: z.literal('waiting'), why: StoredProblem }),
+  z.object({ order: JobOrder, state: z.literal('queued') }),
+  z.object({
+    order: JobOrder,
+    state: z.literal('running'),
+    runner: z.string(),
+    fence: z.int(),
+    leaseUntil: Timestamp,
+    progress: Progress,
+    cancelAsked: z.boolean(),
+  }),
+  z.object({ order: JobOrder, state: z.literal('stopped'), problem: StoredProblem, progress: Progress }),
+  z.object({ order: JobOrder, state: z.literal('succeeded'), progress: Progress, notes: z.array(z.string()) }),
+  z.object({ order: JobOrder, state: z.literal('cancelled'), by: z.string(), progress: Progress }),
+  z.object({ order: JobOrder, state: z.literal('superseded'), byJob: z.string() }),
+])
+export type Job = Infer<typeof Job>
 
 export const noProgress: Progress = { lastSeq: 0, total: 0, done: [], running: [], failed: [] }
 

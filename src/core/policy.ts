@@ -6,6 +6,7 @@ import { readBySchema } from './spec/schema-problem.ts'
 import { days, dnsLabel, duration, durationSeconds } from './spec/notation.ts'
 import { readSource, type SourceText } from './spec/source-text.ts'
 import { IMPACTS, type Impact, worse } from './step.ts'
+import type { Infer } from './stored.ts'
 
 /**
  * `slipway.policy.yaml` at the root of a repository: who may do what. It is read from the default branch only, and a pull
@@ -91,7 +92,7 @@ export const policyDocument = z
   })
   .describe('Who may do what with the clusters of this repository.')
 
-export type Policy = z.output<typeof policyDocument>['spec']
+export type Policy = Infer<typeof policyDocument>['spec']
 
 /** The policy of a repository that has no file. */
 export const DEFAULT_POLICY: Policy = policyDocument.parse({ apiVersion: 'slipway.dev/v1alpha1', kind: 'Policy' }).spec

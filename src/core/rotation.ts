@@ -1,5 +1,7 @@
+import * as z from 'zod'
 import type { Instant } from './facts.ts'
 import type { ProblemFields } from './problem.ts'
+import { type Infer, StoredProblem, Timestamp } from './stored.ts'
 
 /**
  * Replacing a key that a cluster uses, without a moment in which none works: the new one is added beside the old one,
@@ -8,57 +10,65 @@ import type { ProblemFields } from './problem.ts'
  */
 
 /** A deploy key at the forge that Slipway registered: only such a key is ever removed. */
-export interface RecordedKey {
-  /** Id at the forge. */
-  readonly id: string
-  readonly title: string
+export const RecordedKey = z.object({
+  /** The forge's ID of the key. */
+  id: z.string(),
+  title: z.string(),
   /** `ssh-ed25519 AAAA…` or `ssh-rsa AAAA…`, without comment. */
-  readonly publicKey: string
+  publicKey: z.string(),
   /** `SHA256:…` */
-  readonly fingerprint: string
-  readonly registeredAt: Instant
-}
+  fingerprint: z.string(),
+  registeredAt: Timestamp,
+})
+export type RecordedKey = Infer<typeof RecordedKey>
 
 /** Why a key is replaced. */
-export type Cause =
-  | { readonly kind: 'person'; readonly login: string; readonly pull?: number }
-  | { readonly kind: 'calendar'; readonly every: string }
-  | { readonly kind: 'compromise'; readonly login: string; readonly pull?: number }
+const Cause = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('person'), login: z.string(), pull: z.int().exactOptional() }),
+  z.object({ kind: z.literal('calendar'), every: z.string() }),
+  z.object({ kind: z.literal('compromise'), login: z.string(), pull: z.int().exactOptional() }),
+])
+export type Cause = Infer<typeof Cause>
 
-export interface Trouble {
-  readonly problem: ProblemFields
-  /** When it was met first; it may be met again and again. */
-  readonly since: Instant
-}
+/** The last error of a rotation, and when it first occurred. */
+const Trouble = z.object({ problem: StoredProblem, since: Timestamp })
+export type Trouble = Infer<typeof Trouble>
 
-/** Rotation of a cluster's deploy key. Each state carries exactly what is known in it. */
-export type Rotation = {
-  readonly id: string
-  readonly cluster: string
-  readonly cause: Cause
-  readonly askedAt: Instant
-  /** Keys that were registered before, and have to be gone at the end. */
-  readonly old: readonly RecordedKey[]
+/** The fields that every kind of rotation has. */
+export const RotationBase = z.object({
+  id: z.string(),
+  cluster: z.string(),
+  cause: Cause,
+  askedAt: Timestamp,
+  /** Cleared by the next transition. */
+  trouble: Trouble.exactOptional(),
+})
+
+const RotationState = z.discriminatedUnion('state', [
+  /** Waiting for the runner to generate a key pair. The private key stays there. */
+  z.object({ state: z.literal('asked') }),
+  /** The pair exists, but its public key is not registered yet. */
+  z.object({ state: z.literal('minted'), publicKey: z.string(), fingerprint: z.string() }),
+  /** The forge has both keys; the cluster uses the old one. */
+  z.object({ state: z.literal('added'), fresh: RecordedKey }),
+  /** The cluster has the new key. `stamp` marks the fetch that was requested at the switch. */
+  z.object({ state: z.literal('delivered'), fresh: RecordedKey, stamp: z.string(), at: Timestamp }),
+  /** The engine has fetched with the new key. */
+  z.object({ state: z.literal('verified'), fresh: RecordedKey, at: Timestamp }),
+  /** The forge has only the new key; the runner still has the old private key. */
+  z.object({ state: z.literal('removed'), fresh: RecordedKey, at: Timestamp }),
+  z.object({ state: z.literal('done'), fresh: RecordedKey, at: Timestamp }),
+])
+export type RotationState = Infer<typeof RotationState>
+
+/** The rotation of a cluster's deploy key. */
+export const Rotation = RotationBase.extend({
+  /** Keys that were registered before and must be gone at the end. */
+  old: z.array(RecordedKey),
   /** Whether the forge has none of them any more. After a compromise this comes first, otherwise near the end. */
-  readonly oldGone: boolean
-  /** What keeps it where it is; the next step forward ends it. */
-  readonly trouble?: Trouble
-} & RotationState
-
-export type RotationState =
-  /** Waits for the runner to make a pair; its private half stays there. */
-  | { readonly state: 'asked' }
-  /** The pair is made, its public half is not registered yet. */
-  | { readonly state: 'minted'; readonly publicKey: string; readonly fingerprint: string }
-  /** The forge has both keys, the cluster uses the old one. */
-  | { readonly state: 'added'; readonly fresh: RecordedKey }
-  /** The forge has both, the cluster was given the new one; `stamp` marks the fetch that was asked for then. */
-  | { readonly state: 'delivered'; readonly fresh: RecordedKey; readonly stamp: string; readonly at: Instant }
-  /** The engine has fetched with the new one. */
-  | { readonly state: 'verified'; readonly fresh: RecordedKey; readonly at: Instant }
-  /** The forge has the new one alone; the runner still keeps the private half of the old one. */
-  | { readonly state: 'removed'; readonly fresh: RecordedKey; readonly at: Instant }
-  | { readonly state: 'done'; readonly fresh: RecordedKey; readonly at: Instant }
+  oldGone: z.boolean(),
+}).and(RotationState)
+export type Rotation = Infer<typeof Rotation>
 
 /** What brought a rotation further, or kept it from going. */
 export type RotationEvent =

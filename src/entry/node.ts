@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { serve as listen } from '@hono/node-server'
 import type { App } from '../app/app.ts'
 import { sweep } from '../app/sweep.ts'
+import { validatedStore } from '../app/validated-store.ts'
 import { Problem } from '../core/problem.ts'
 import { githubForge } from '../forge/github/index.ts'
 import { gitlabForge } from '../forge/gitlab/index.ts'
@@ -60,7 +61,7 @@ export async function openApp(config: AppConfig, log: Log, clock: Clock = system
   const going = new Set<Promise<void>>()
   const app: App = {
     forges,
-    store,
+    store: validatedStore(store, log),
     clock,
     random: systemRandom,
     log,
@@ -130,7 +131,7 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
     // Whatever happened while the app was down, its webhooks are lost.
     for (let first = true; !timer.signal.aborted; first = false) {
       renewCertificate?.()
-      await sweep(app, { forges: first }).catch((error: unknown) => log.error('sweeping', { error }))
+      await sweep(app, { forges: first, replan: first }).catch((error: unknown) => log.error('sweeping', { error }))
       await sleep(SWEEP_MS, undefined, { signal: timer.signal }).catch(() => undefined)
     }
   }

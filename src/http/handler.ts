@@ -1,6 +1,6 @@
 import { Hono } from 'hono'
 import type { App } from '../app/app.ts'
-import { listAll } from '../app/change-document.ts'
+import { forEachDocument } from '../app/change-document.ts'
 import type { ClusterDocument, JobDocument } from '../app/documents.ts'
 import { keys } from '../app/documents.ts'
 import { receiveWebhook } from '../app/receive-webhook.ts'
@@ -81,11 +81,11 @@ async function webhook(app: App, counter: Counters, forge: ForgeName, request: R
 
 async function metrics(app: App, counter: Counters): Promise<string> {
   const states = new Map<string, number>()
-  for (const { value } of await listAll<ClusterDocument>(app.store, 'cluster/')) {
+  await forEachDocument<ClusterDocument>(app.store, 'cluster/', async (value) => {
     const job = value.job === undefined ? undefined : await app.store.get<JobDocument>(keys.job(value.job))
     const state = job?.value.job.state ?? 'none'
     states.set(state, (states.get(state) ?? 0) + 1)
-  }
+  })
   const waiting = await app.store.list('inbox/')
   return [
     ...counter.lines(),

@@ -1,6 +1,7 @@
 /** A stored document with the version that a later write must name. Versions are opaque and never reused for a key. */
 export interface Stored<T> {
   readonly key: string
+  /** An adapter returns `undefined` for text that is not JSON; `validatedStore` rejects such a document. */
   readonly value: T
   readonly version: string
 }

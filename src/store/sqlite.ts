@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { chmodSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
+import { assertFormat, FORMAT_VERSIONS } from '../core/format-version.ts'
 import { Problem } from '../core/problem.ts'
 import type { Store, Stored } from '../seams/store.ts'
 import { checkExpiry, checkKey, checkLimit, checkPrefix, toText } from './document-limits.ts'
@@ -45,9 +46,17 @@ function opened(path: string): DatabaseSync {
  * Documents in one SQLite file, shared by any number of processes on one machine. Every write is a single statement
  * that names the version it replaces, and is on disk when it returns.
  * @param path - The file, made with mode 0600 when absent; `:memory:` for a private one.
+ * @throws Problem `format.too-new`, before anything is written.
  */
 export function sqliteStore(path: string): SqliteStore {
   const database = opened(path)
+  let format: number
+  try {
+    format = readFormat(database, path)
+  } catch (error) {
+    database.close()
+    throw error
+  }
   if (path !== ':memory:') chmodSync(path, 0o600)
   useWal(database)
   database.exec(`
@@ -57,6 +66,8 @@ export function sqliteStore(path: string): SqliteStore {
     ) WITHOUT ROWID;
     CREATE INDEX IF NOT EXISTS documents_expiry ON documents (expires_at) WHERE expires_at IS NOT NULL;
   `)
+  // Documents of every earlier version are valid in this one, so only the marker changes.
+  if (format < FORMAT_VERSIONS.database) database.exec(`PRAGMA user_version = ${FORMAT_VERSIONS.database}`)
 
   const select = database.prepare(`SELECT value, version FROM documents WHERE key = ? AND ${ALIVE}`)
   const create = database.prepare(
@@ -82,7 +93,7 @@ export function sqliteStore(path: string): SqliteStore {
   return {
     async get<T>(key: string): Promise<Stored<T> | undefined> {
       const row = select.get(checkKey(key))
-      return row && { key, value: JSON.parse(String(row['value'])) as T, version: String(row['version']) }
+      return row && { key, value: parseJson(row['value']) as T, version: String(row['version']) }
     },
 
     async put(key, value, expected, options) {
@@ -108,7 +119,7 @@ export function sqliteStore(path: string): SqliteStore {
       const rows = range.all(prefix, `${prefix}\u007F`, options.after ?? '', checkLimit(options.limit))
       return rows.map((row): Stored<T> => ({
         key: String(row['key']),
-        value: JSON.parse(String(row['value'])) as T,
+        value: parseJson(row['value']) as T,
         version: String(row['version']),
       }))
     },
@@ -120,6 +131,22 @@ export function sqliteStore(path: string): SqliteStore {
     close() {
       database.close()
     },
+  }
+}
+
+/** The format version is SQLite's `user_version`, which is 0 in a new file and in format version 1. */
+function readFormat(database: DatabaseSync, path: string): number {
+  const format = Number(database.prepare('PRAGMA user_version').get()?.['user_version']) || 1
+  assertFormat('database', String(format), path)
+  return format
+}
+
+/** One damaged row must not fail a whole listing, so text that is not JSON becomes `undefined`. */
+function parseJson(text: unknown): unknown {
+  try {
+    return JSON.parse(String(text))
+  } catch {
+    return undefined
   }
 }
 

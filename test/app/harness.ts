@@ -1,5 +1,6 @@
 import type { App } from '../../src/app/app.ts'
 import { receiveWebhook } from '../../src/app/receive-webhook.ts'
+import { validatedStore } from '../../src/app/validated-store.ts'
 import { newSigningKey, signerFrom } from '../../src/secrets/signing.ts'
 import type { ForgeEvent } from '../../src/seams/forge.ts'
 import type { Store } from '../../src/seams/store.ts'
@@ -46,7 +47,7 @@ export async function harness(
   }
   const app: App = {
     forges: new Map([[forge.name, forge]]),
-    store,
+    store: validatedStore(store, { error: log('error') }),
     clock: {
       now: () => now,
       async sleep(ms) {

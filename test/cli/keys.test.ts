@@ -52,7 +52,14 @@ describe('keys of clusters from the command line', () => {
     await put(keys.deployKeys(REPO, 'home'), recorded)
     await put(keys.policy(REPO), { repo: REPO, rotation: { deployKeys: '90d' } })
     const gitKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB9mO3OLZwsm6Cn9Hc9gIJPJLzqPzzkqCkSNzAcEyyJ9'
-    await put(keys.runner('closet'), { id: 'closet', name: 'closet', gitKey, repositories: [REPO], enrolledAt: SINCE })
+    await put(keys.runner('closet'), {
+      id: 'closet',
+      name: 'closet',
+      signingKey: 'AAAA',
+      gitKey,
+      repositories: [REPO],
+      enrolledAt: SINCE,
+    })
     await put(keys.ownToken('gitlab'), {
       forge: 'gitlab',
       token: { name: 'slipway', createdAt: SINCE, expiresAt: '2026-06-01T00:00:00.000Z' },

@@ -31,6 +31,8 @@ export interface ClusterRunReport {
   readonly runnerSeen?: Instant
   /** Runners that may take this job. */
   readonly runners: number
+  /** One explanation for each of those runners whose planner version is not the app's. */
+  readonly plannerMismatches?: readonly string[]
   /** The runner that holds it was revoked and can never go on. */
   readonly holderRevoked?: boolean
   /** Page with the kept output; https. */
@@ -165,6 +167,14 @@ function section(run: ClusterRunReport, now: number, full: boolean): string {
 function queuedText(run: ClusterRunReport, now: number): string {
   if (run.runners === 0)
     return 'No runner is enrolled for this repository.\n\n**Next:** `slipway token create`, then `slipway runner enroll` on a machine in that network.'
+  const { plannerMismatches = [] } = run
+  if (plannerMismatches.length > 0) {
+    const others =
+      plannerMismatches.length < run.runners
+        ? 'Another runner can take the job.'
+        : 'The job starts by itself afterwards.'
+    return [...plannerMismatches.map((text) => plainText(text)), others].join(' ')
+  }
   return silence(run, now) === ''
     ? 'The next free runner takes it.'
     : '**Next:** start the runner (`slipway runner start`); it takes the job by itself.'
