@@ -2,6 +2,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { isIP } from 'node:net'
 import * as z from 'zod'
 import { Problem } from '../src/core/problem.ts'
+import { describeIssues } from '../src/core/stored.ts'
 import {
   answerText,
   DeployKeyAnswer,
@@ -72,6 +73,7 @@ export async function appClient(identity: AppIdentity, signingKey: string, clock
     const signed = await verifySignature(identity.appKey, expected, answer.signature)
     if (answer.status >= 400) {
       const refused = ErrorAnswer.safeParse(tryJson(answer.text))
+      if (refused.data?.problem.code === 'wire.malformed') throw incompatible(refused.data.problem.what, 'app')
       if (refused.success) throw new Problem(clean(refused.data.problem))
       throw unreachable(path, `HTTP ${answer.status}`)
     }
@@ -83,7 +85,12 @@ export async function appClient(identity: AppIdentity, signingKey: string, clock
           'If the app has a new signing key, enrol this runner again; otherwise look who answers at that address.',
         retry: 'later',
       })
-    return schema.parse(tryJson(answer.text))
+    const parsed = schema.safeParse(tryJson(answer.text))
+    if (parsed.success) return parsed.data
+    throw incompatible(
+      `the response to ${path} does not follow the wire protocol: ${describeIssues(parsed.error)}`,
+      'runner',
+    )
   }
 
   return {
@@ -163,6 +170,16 @@ async function limited(body: AsyncIterable<Uint8Array> | null): Promise<Buffer> 
     parts.push(part)
   }
   return Buffer.concat(parts)
+}
+
+/** Both sides reject fields that they do not know, so the side that rejects a message is most likely the older one. */
+function incompatible(what: string, older: 'app' | 'runner'): Problem {
+  return new Problem({
+    code: 'wire.malformed',
+    what: `${what}; the ${older} is probably outdated`,
+    remedy: `Upgrade the ${older}, so that the app and the runner are the same release.`,
+    retry: 'never',
+  })
 }
 
 function unreachable(path: string, why: string, cause?: unknown): Problem {

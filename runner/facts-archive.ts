@@ -3,6 +3,7 @@ import { canonical, sha256Hex } from '../src/core/canonical.ts'
 import type { Facts } from '../src/core/facts.ts'
 import { FactsJson } from '../src/core/wire.ts'
 import type { Keystore } from './keystore.ts'
+import { readStateDocument } from './state-document.ts'
 
 /**
  * The facts documents that this runner made, by the hash that a job names: a plan is recomputed with exactly the facts
@@ -38,12 +39,9 @@ export function factsArchive(keys: Keystore): FactsArchive {
     }
   }
   const file = (hash: string): string => `facts/${hash}.json`
-  const read = (hash: string | undefined): Facts | undefined => {
-    const text = hash === undefined ? undefined : keys.read(file(hash))
-    const parsed = FactsJson.safeParse(text === undefined ? undefined : JSON.parse(text))
-    // The schema's optional members may be undefined where the type says absent; JSON has no undefined.
-    return parsed.success ? (parsed.data as Facts) : undefined
-  }
+  // The schema's optional members may be undefined where the type says absent; JSON has no undefined.
+  const read = (hash: string | undefined): Facts | undefined =>
+    hash === undefined ? undefined : (readStateDocument(keys, file(hash), FactsJson) as Facts | undefined)
   return {
     keep(repository, facts) {
       const hash = factsHash(facts)

@@ -3,6 +3,7 @@ import { Problem } from '../src/core/problem.ts'
 import type { Repository } from '../src/core/spec/cluster-spec.ts'
 import { RepositoryOffer } from '../src/core/wire.ts'
 import type { Keystore } from './keystore.ts'
+import { readStateDocument } from './state-document.ts'
 
 /** Who this runner is to its app: written at enrolment, never by the app afterwards. */
 export const RunnerIdentity = z.strictObject({
@@ -20,17 +21,20 @@ export const SIGNING_KEY_FILE = 'signing-key.pem'
 export const gitKeyFile = (repository: string): string => `git/${repository}/key`
 
 export function readIdentity(keys: Keystore): RunnerIdentity | undefined {
-  const text = keys.read(IDENTITY_FILE)
-  if (text === undefined) return undefined
-  const parsed = RunnerIdentity.safeParse(JSON.parse(text))
-  if (!parsed.success)
-    throw new Problem({
-      code: 'runner.identity',
-      what: `${keys.path(IDENTITY_FILE)} is damaged`,
-      remedy: 'Rename it and enrol this runner again. Leave the rest of the folder as it is.',
-      retry: 'never',
-    })
-  return parsed.data
+  try {
+    return readStateDocument(keys, IDENTITY_FILE, RunnerIdentity)
+  } catch (cause) {
+    if (!(cause instanceof Problem)) throw cause
+    throw new Problem(
+      {
+        code: 'runner.identity',
+        what: cause.what,
+        remedy: 'Rename it and enrol this runner again. Leave the rest of the directory as it is.',
+        retry: 'never',
+      },
+      { cause },
+    )
+  }
 }
 
 /** The repository in the form that specs and plans use. */

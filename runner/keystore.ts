@@ -14,6 +14,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { dirname, join, normalize, sep } from 'node:path'
+import { assertFormat, FORMAT_VERSIONS } from '../src/core/format-version.ts'
 import { Problem } from '../src/core/problem.ts'
 import type { KeyType } from '../src/core/key-type.ts'
 import type { SshKeyPair } from '../src/secrets/ssh-key.ts'
@@ -43,7 +44,18 @@ export interface Keystore {
   path(name: string): string
 }
 
+/** Holds the format version of the whole state directory. Version 1 has no such file. */
+const FORMAT_FILE = 'format'
+
+/** @throws Problem `format.too-new` if a newer release has written to the directory; nothing in it is changed. */
 export function fileKeystore(folder: string): Keystore {
+  const formatFile = join(folder, FORMAT_FILE)
+  const readFormat = (): number => {
+    const marker = existsSync(formatFile) ? readFileSync(formatFile, 'utf8').trim() : '1'
+    assertFormat('runner', marker, formatFile)
+    return Number(marker)
+  }
+  readFormat()
   // Made by the first write: whoever only looks may be another user than the one who works with it.
   if (((statSync(folder, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0) chmodSync(folder, 0o700)
   const path = (name: string): string => {
@@ -56,6 +68,9 @@ export function fileKeystore(folder: string): Keystore {
     const full = path(name)
     // By itself, so that an error names this folder and not one in it.
     mkdirSync(folder, { recursive: true, mode: 0o700 })
+    // Under sudo the marker would belong to root, and the runner could not read it.
+    if (readFormat() < FORMAT_VERSIONS.runner && statSync(folder).uid === (process.getuid?.() ?? 0))
+      renameSync(stage(formatFile, `${FORMAT_VERSIONS.runner}\n`), formatFile)
     mkdirSync(dirname(full), { recursive: true, mode: 0o700 })
     return full
   }

@@ -108,6 +108,7 @@ export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSig
     clock,
     log,
   })
+  let lastNote: string | undefined
   while (!signal.aborted) {
     let pace = RETRY_MS
     try {
@@ -121,7 +122,8 @@ export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSig
         clusters: parts.config.clusters,
       })
       pace = answer.paceMs
-      if (answer.note !== undefined) log.warn(answer.note)
+      if (answer.note !== undefined && answer.note !== lastNote) log.warn(answer.note)
+      lastNote = answer.note
       // Work on a cluster goes first, and nothing else is done to it meanwhile.
       if (answer.job !== undefined || answer.rotation !== undefined) await backups.rest()
       if (answer.job !== undefined) {

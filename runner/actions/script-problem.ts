@@ -1,8 +1,9 @@
+import { formatProblem } from '../../src/core/format-version.ts'
 import { Problem } from '../../src/core/problem.ts'
 import { WIRE_LIMITS } from '../../src/core/wire.ts'
 import { redactStart } from '../../src/secrets/redact.ts'
 import type { RemoteResult } from '../lan/remote.ts'
-import { FENCED, NOT_OURS } from './fence.ts'
+import { FENCED, HOST_FORMAT_FILE, NOT_OURS, UNKNOWN_FORMAT } from './fence.ts'
 
 /** Lines of output that a problem quotes. */
 const QUOTED_LINES = 6
@@ -19,6 +20,11 @@ export function scriptProblem(
   result: RemoteResult,
   hint: { readonly code: string; readonly remedy: string; readonly retry?: Problem['retry'] },
 ): Problem {
+  if (result.exit === UNKNOWN_FORMAT) {
+    const marker = result.stderr.trim().split('\n').at(-1) ?? ''
+    const problem = formatProblem('host', marker, `${machine}:${HOST_FORMAT_FILE}`)
+    if (problem !== undefined) return problem
+  }
   if (result.exit === FENCED)
     return new Problem({
       code: 'host.fenced',

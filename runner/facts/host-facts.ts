@@ -1,12 +1,14 @@
 import * as z from 'zod'
 import { AUTHORITY_ENDS_WITHIN_DAYS, daysUntil } from '../../src/core/certificates.ts'
 import type { HostFacts } from '../../src/core/facts.ts'
+import { assertFormat, FORMAT_PROBLEMS } from '../../src/core/format-version.ts'
 import { KUBE_VIP_MANIFEST } from '../../src/core/kube-vip.ts'
 import { ownerMark } from '../../src/core/owner-mark.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/steps/host.ts'
 import { isInTailnet, joinedTailnet } from '../../src/core/tailnet.ts'
+import { HOST_FORMAT_FILE } from '../actions/fence.ts'
 import { ARCHITECTURE } from '../actions/host/architecture.ts'
 import { MOUNTED_DISKS } from '../actions/host/disks-script.ts'
 import { LOOK_FOR_UPDATES } from '../actions/host/updates-script.ts'
@@ -34,6 +36,7 @@ ${ARCHITECTURE}
 echo "arch=$arch"
 # The shell reads them itself: every plan looks at every host, and what a look costs are the processes that it starts.
 noted() { noted=; if [ -r "/var/lib/slipway/$1" ]; then read -r noted < "/var/lib/slipway/$1"; fi; }
+if [ -e ${HOST_FORMAT_FILE} ]; then noted format; echo "format=$noted"; fi
 noted prepared
 echo "prepared=$noted"
 noted upgrading
@@ -85,6 +88,9 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     const isTheirs = goes && trustsOthers(result.stdout, lan)
     const disks = mountedDisks(result.stdout)
     const said = readLook(result.stdout, isTheirs ? undefined : ownerMark(spec, machine.name))
+    // Another cluster's state is never read or changed, so its format does not matter.
+    if (said.kubeadm !== 'another')
+      assertFormat('host', /^format=(.*)$/m.exec(result.stdout)?.[1] ?? '1', `${machine.name}:${HOST_FORMAT_FILE}`)
     const given = /^address=([0-9.]{7,15})$/m.exec(result.stdout)?.[1]
     // A machine may say anything, and a day that there is not would make the facts of all others unusable.
     const until = z.iso.date().safeParse(/^until=(.*)$/m.exec(result.stdout)?.[1]).data
@@ -110,7 +116,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     }
   } catch (error) {
     // Why it could not be reached is told by the step that needs it.
-    if (error instanceof Problem) return UNSEEN
+    if (error instanceof Problem && !FORMAT_PROBLEMS.has(error.code)) return UNSEEN
     throw error
   }
 }

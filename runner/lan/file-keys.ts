@@ -1,10 +1,15 @@
 import { randomBytes } from 'node:crypto'
+import * as z from 'zod'
 import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/key-type.ts'
 import { type AgeKeyPair, ageRecipient, newAgeKey } from '../../src/secrets/age.ts'
 import { sameSshKey, type SshKeyPair } from '../../src/secrets/ssh-key.ts'
 import type { Clock } from '../../src/seams/clock.ts'
 import type { Keystore } from '../keystore.ts'
+import { readStateDocument } from '../state-document.ts'
 import type { LanKeys } from './keys.ts'
+
+/** The SHA-256 of each downloaded artifact, by URL. */
+const ArtifactDigests = z.record(z.string(), z.string())
 
 /** A run that was interrupted is taken up again within a day; after that a new token is better. */
 const TOKEN_KEPT_MS = 24 * 3_600_000
@@ -76,7 +81,7 @@ export function fileLanKeys(
   }
   const ageKey = (): Promise<AgeKeyPair> => agePair('age-key')
   const artifacts = (): Record<string, string> =>
-    JSON.parse(keys.read(`${folder}/artifacts.json`) ?? '{}') as Record<string, string>
+    readStateDocument(keys, `${folder}/artifacts.json`, ArtifactDigests) ?? {}
   return {
     site: () => siteKey(keys),
     deployKey,

@@ -2,6 +2,7 @@ import type { Keystore } from '../../runner/keystore.ts'
 import { clusterFolder } from '../../runner/lan/file-keys.ts'
 import type { Lan } from '../../runner/lan/lan.ts'
 import { rotateDeployKey } from '../../runner/rotation/rotate-deploy-key.ts'
+import { readStateDocument } from '../../runner/state-document.ts'
 import { after } from '../app/app.ts'
 import { eventOf, VERIFY_WITHIN_MS } from '../app/record-rotation.ts'
 import type { Instant } from '../core/facts.ts'
@@ -12,7 +13,7 @@ import {
   isOver,
   moveOf,
   type RecordedKey,
-  type Rotation,
+  Rotation,
   type RotationEvent,
 } from '../core/rotation.ts'
 import { sshFingerprint } from '../secrets/ssh-key.ts'
@@ -35,8 +36,7 @@ export interface LocalRotation extends AtForge {
 export async function rotateFromHere(hands: LocalRotation): Promise<Rotation> {
   const { keys, lan, signal } = hands
   const file = `${clusterFolder(lan.repository, lan.spec.name)}/rotation.json`
-  const kept = keys.read(file)
-  let rotation = kept === undefined ? await begin(lan) : (JSON.parse(kept) as Rotation)
+  let rotation: Rotation = readStateDocument(keys, file, Rotation) ?? (await begin(lan))
   let told: Rotation['state'] | undefined
   while (!isOver(rotation)) {
     signal.throwIfAborted()

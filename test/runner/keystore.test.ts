@@ -44,5 +44,5 @@ test('on a full disk the file from before stays, and nothing is left beside it',
   expect(() => keys.write('kubeconfig', LONG)).toThrow('ENOSPC')
   await expect(keys.readOrMake('other', async () => LONG)).rejects.toThrow('ENOSPC')
   expect(keys.read('kubeconfig')).toBe('before')
-  expect(readdirSync(folder)).toEqual(['kubeconfig'])
+  expect(readdirSync(folder)).toEqual(['format', 'kubeconfig'])
 })
