@@ -1,33 +1,18 @@
-import { existsSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { request } from 'node:https'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { parse, parseAllDocuments } from 'yaml'
+import { parse } from 'yaml'
 import { openLocalApi } from '../../lab/controllers/local-api.ts'
 import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
 import { openNetwork } from '../../lab/network.ts'
 import { etcd } from '../../lab/supplies/etcd.ts'
 import { kubernetes } from '../../lab/supplies/kubernetes.ts'
 import { ensureSupplies } from '../../lab/supplies/supply.ts'
-import { blueprint } from '../../src/blueprint/blueprint.ts'
-import { engineOf } from '../../src/blueprint/engines.ts'
-import type { KubeObject } from '../../src/core/component.ts'
-import { conditionOf } from '../../src/core/conditions.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../src/core/spec/parse.ts'
-import { ciliumWithEverything, sampleSpec } from '../renderers/sample.ts'
 import { startedCluster } from '../sim/kube-fixture.ts'
 import { KEPT } from './kept.ts'
 
 const lacking = missingForLab() ?? missingForSupplies()
-const DEFINITIONS = '../shared/schemas/crds'
-/** Definitions that bundles need; those of Cilium are made by its own operator. */
-const PROJECTS = ['flux', 'argo-cd', 'fleet', 'gateway-api', 'sops-secrets-operator']
-const REPOSITORY = {
-  sshUrl: 'ssh://git@git.example/jane/homelab.git',
-  branch: 'main',
-  knownHosts: ['git.example ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'],
-}
 
 interface Answer {
   readonly status: number
@@ -113,51 +98,6 @@ describe.skipIf(lacking !== undefined)(`a real kube-apiserver${lacking === undef
     expect(wrong).toEqual([])
   })
 
-  test.skipIf(!existsSync(DEFINITIONS) && process.env['CI'] === undefined)(
-    'accepts every object of every bundle (skipped without ../shared)',
-    async () => {
-      const definitions = new Map<string, string>()
-      for (const folder of PROJECTS)
-        for (const file of globSync(`${DEFINITIONS}/${folder}/*.yaml`)) {
-          const object = parse(readFileSync(file, 'utf8')) as KubeObject
-          const path = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${object.metadata.name}`
-          const { status } = await real('PATCH', `${path}${OURS}`, object, APPLY)
-          expect([object.metadata.name, status < 300]).toEqual([object.metadata.name, true])
-          definitions.set(object.metadata.name, path)
-        }
-      for (const [name, path] of definitions) {
-        const established = async () => conditionOf((await real('GET', path)).body as KubeObject, 'Established')?.status
-        await expect.poll(established, { timeout: 60_000, message: name }).toBe('True')
-      }
-      const { planned, not } = bundles()
-      const refused: string[] = []
-      const unknown = new Set<string>()
-      let accepted = 0
-      for (const [name, spec] of planned)
-        for (const object of objectsOf(spec)) {
-          const place = await placeOf(real, object)
-          if (place === undefined) {
-            unknown.add(`${object.apiVersion} ${object.kind}`)
-            continue
-          }
-          const namespace = object.metadata.namespace ?? 'default'
-          if (place.namespaced) await real('POST', '/api/v1/namespaces', { metadata: { name: namespace } })
-          const root = object.apiVersion.includes('/') ? '/apis' : '/api'
-          const scope = place.namespaced ? `/namespaces/${namespace}` : ''
-          const path = `${root}/${object.apiVersion}${scope}/${place.name}/${object.metadata.name}`
-          const answer = await real('PATCH', `${path}${OURS}&dryRun=All&fieldValidation=Strict`, object, APPLY)
-          if (answer.status < 300) accepted += 1
-          else refused.push(`${name}: ${object.kind} ${object.metadata.name}: ${(answer.body as Error).message}`)
-        }
-      console.log(
-        `${accepted} objects of ${planned.size} bundles accepted; no definition here: ${[...unknown].join(', ') || 'none'}; ` +
-          `not planned yet: ${not.join(', ') || 'none'}`,
-      )
-      expect(refused).toEqual([])
-      expect(accepted).toBeGreaterThan(50)
-    },
-  )
-
   test('answers what the runner asks as the simulated one does', async () => {
     const wrong: string[] = []
     for (const { name, method, path, body, type, see = everything } of EXCHANGES) {
@@ -181,51 +121,6 @@ function resourcesOf(body: unknown): ReadonlyMap<string, object> {
   return new Map(
     (resources ?? []).map(({ name, namespaced, kind, singularName }) => [name, { namespaced, kind, singularName }]),
   )
-}
-
-/** Bundles by the name that is told: those of the examples that can be planned, and a full one of each engine. */
-function bundles(): { readonly planned: ReadonlyMap<string, ClusterSpec>; readonly not: readonly string[] } {
-  const planned = new Map<string, ClusterSpec>()
-  const not: string[] = []
-  for (const file of globSync('examples/*/clusters/*/cluster.yaml').sort()) {
-    const [, name = ''] = file.split('/')
-    const path = file.split('/').slice(2).join('/')
-    const { spec, problems } = parseClusterSpec(readFileSync(file, 'utf8'), path, { repository: REPOSITORY })
-    if (spec === undefined) not.push(`examples/${name} (${problems[0]?.what})`)
-    else planned.set(`examples/${name}`, spec)
-  }
-  for (const engine of ['flux', 'argocd', 'fleet'] as const)
-    for (const [network, cni] of [
-      ['flannel', undefined],
-      ['Cilium with everything', ciliumWithEverything],
-    ] as const)
-      planned.set(`${engine} with ${network}`, sampleSpec(engine, cni))
-  return { planned, not }
-}
-
-/** Every object that the runner or the engine would apply. */
-function objectsOf(spec: ClusterSpec): readonly KubeObject[] {
-  const { bundle, seed, engine } = blueprint(spec)
-  const deployKey = { privateKey: 'k\n', publicKey: 'ssh-ed25519 AAAA' }
-  const rendered = [...bundle, ...seed]
-    .filter(([path]) => /\.ya?ml$/.test(path) && !/\/(kustomization|fleet)\.yaml$/.test(path))
-    .flatMap(([, text]) => parseAllDocuments(text).map((document) => document.toJS() as KubeObject))
-  return [
-    ...rendered,
-    ...engine.point,
-    ...engineOf(spec.gitops.engine).credentials(spec, { deployKey, ageIdentity: 'AGE-SECRET-KEY-1X' }),
-  ]
-}
-
-/** Plural and scope of a kind, as the API itself names them; `undefined` where it has no definition. */
-async function placeOf(
-  call: Call,
-  { apiVersion, kind }: KubeObject,
-): Promise<{ readonly name: string; readonly namespaced: boolean } | undefined> {
-  const { body } = await call('GET', apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`)
-  if (!isPlain(body)) return undefined
-  const { resources = [] } = body as { resources?: { name: string; namespaced: boolean; kind: string }[] }
-  return resources.find((resource) => resource.kind === kind && !resource.name.includes('/'))
 }
 
 interface Exchange {

@@ -7,7 +7,7 @@ import { homeSpec, vm } from '../core/plan-spec.ts'
 /** The real program, where a contributor has it: it cannot be built from the module proxy. */
 const program = execFileSync('sh', ['-c', 'command -v k3s || true'], { encoding: 'utf8' }).trim()
 
-describe.skipIf(program === '')(`a real k3s${program === '' ? ' (none is on PATH)' : ''}`, () => {
+describe.skipIf(program === '')(`a real k3s${program === '' ? ' (needs k3s on PATH)' : ''}`, () => {
   test('knows every option that servers and agents are given', () => {
     const spec = homeSpec({
       kubernetes: {

@@ -6,9 +6,9 @@ import { content } from '../../../sim/mirror/content.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import type { Component } from '../../../src/core/component.ts'
 import { ciliumWithEverything, sampleSpec } from '../../renderers/sample.ts'
-import { goProgram } from './go-program.ts'
+import { program } from './program.ts'
 
-const helm = await goProgram('helm')
+const helm = program('helm')
 const STAND_IN = join(import.meta.dirname, '../../../sim/helm/helm.js')
 
 const charts = [...content()].filter(([path]) => path.endsWith('.tgz'))
@@ -35,39 +35,36 @@ const objectsOf = (text: string): readonly unknown[] =>
 const nameOf = (object: { kind: string; metadata: { name: string } }): string =>
   `${object.kind} ${object.metadata.name}`
 
-describe.skipIf(helm.missing !== undefined)(
-  `the program helm${helm.missing === undefined ? '' : ` (${helm.missing})`}`,
-  () => {
-    test('there are charts to render', () => {
-      expect(charts.length).toBeGreaterThan(4)
-      expect(valuesOf('cilium').length).toBeGreaterThan(1)
-    })
+describe('the helm binary', () => {
+  test('there are charts to render', () => {
+    expect(charts.length).toBeGreaterThan(4)
+    expect(valuesOf('cilium').length).toBeGreaterThan(1)
+  })
 
-    test.each(charts)('renders %s as its stand-in does', async (path, bytes) => {
-      const name = /\/([a-z-]+)-\d/.exec(path)?.[1] ?? ''
-      for (const values of valuesOf(name)) {
-        const input = {
-          release: name,
-          namespace: 'some-system',
-          chart: Buffer.from(bytes),
-          values,
-          kubernetesVersion: '1.36.3',
-        }
-        const real = objectsOf(await helmTemplate(helm.path, input))
-        expect(real.length).toBeGreaterThan(0)
-        expect(objectsOf(await helmTemplate(STAND_IN, input))).toEqual(real)
-      }
-    })
-
-    test('takes the switches with which the runner calls it, and its words reach the reader', async () => {
+  test.each(charts)('renders %s as its stand-in does', async (path, bytes) => {
+    const name = /\/([a-z-]+)-\d/.exec(path)?.[1] ?? ''
+    for (const values of valuesOf(name)) {
       const input = {
-        release: 'broken',
+        release: name,
         namespace: 'some-system',
-        chart: Buffer.from('this is no chart'),
-        values: {},
+        chart: Buffer.from(bytes),
+        values,
         kubernetesVersion: '1.36.3',
       }
-      await expect(helmTemplate(helm.path, input)).rejects.toMatchObject({ code: 'source.helm' })
-    })
-  },
-)
+      const real = objectsOf(await helmTemplate(helm, input))
+      expect(real.length).toBeGreaterThan(0)
+      expect(objectsOf(await helmTemplate(STAND_IN, input))).toEqual(real)
+    }
+  })
+
+  test('takes the switches with which the runner calls it, and its words reach the reader', async () => {
+    const input = {
+      release: 'broken',
+      namespace: 'some-system',
+      chart: Buffer.from('this is no chart'),
+      values: {},
+      kubernetesVersion: '1.36.3',
+    }
+    await expect(helmTemplate(helm, input)).rejects.toMatchObject({ code: 'source.helm' })
+  })
+})

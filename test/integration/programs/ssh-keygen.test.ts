@@ -8,12 +8,11 @@ import { newRsaSshKey, readRsaSshKey } from '../../../src/secrets/ssh-rsa-key.ts
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-keygen-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
-const isThere = spawnSync('ssh-keygen', ['-?']).error === undefined
 const keygen = (...args: string[]): string => execFileSync('ssh-keygen', args, { encoding: 'utf8' }).trim()
 /** RSA 4096 is slow to make where the processor is busy. */
 const SLOW_MS = 120_000
 
-describe.skipIf(!isThere)(`the program ssh-keygen${isThere ? '' : ' (not installed)'}`, () => {
+describe('the ssh-keygen binary', () => {
   test.each([
     ['ed25519', newSshKey],
     ['rsa', newRsaSshKey],

@@ -8,7 +8,7 @@ const folder = mkdtempSync(join(tmpdir(), 'slipway-owner-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 // Giving a file away takes root.
-describe.skipIf(process.getuid?.() !== 0)('runner.yaml', () => {
+describe('runner.yaml', () => {
   test('of another user is not read: its owner could change what this runner may do', () => {
     const file = join(folder, 'runner.yaml')
     writeFileSync(file, 'clusters: [home]\n', { mode: 0o600 })

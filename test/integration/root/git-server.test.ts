@@ -12,6 +12,8 @@ import { simGitlab } from '../../../sim/gitlab/server.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 
 const missing = missingForGitServer()
+if (missing !== undefined) throw new Error(missing)
+
 const REPO = 'acme/lab'
 
 /** The system's `git` and `ssh` with one key and the host key that the forge has published. */
@@ -91,80 +93,77 @@ const FORGES = [
   },
 ] as const
 
-describe.skipIf(missing !== undefined).each(FORGES)(
-  `$name in front of OpenSSH${missing === undefined ? '' : ` (${missing})`}`,
-  (kind) => {
-    const { start, readOnly, greeting } = kind
-    const register = (forge: SimForge, publicKey: string, write: boolean) => kind.register(forge, publicKey, write)
-    async function place() {
-      let control: OpensshControl | undefined
-      const gitServer: GitServerKind = {
-        kind: 'openssh',
-        address: '127.0.0.1',
-        onStart: (server) => {
-          control = server
-        },
-      }
-      const forge = await start({ gitServer })
-      await forge.createRepo(REPO, { 'README.md': '# Lab\n' })
-      await forge.createUser('ada')
-      await forge.grant(REPO, 'ada', 'admin')
-      return { forge, control: control!, [Symbol.asyncDispose]: () => forge[Symbol.asyncDispose]() }
+describe.each(FORGES)('$name in front of OpenSSH', (kind) => {
+  const { start, readOnly, greeting } = kind
+  const register = (forge: SimForge, publicKey: string, write: boolean) => kind.register(forge, publicKey, write)
+  async function place() {
+    let control: OpensshControl | undefined
+    const gitServer: GitServerKind = {
+      kind: 'openssh',
+      address: '127.0.0.1',
+      onStart: (server) => {
+        control = server
+      },
     }
+    const forge = await start({ gitServer })
+    await forge.createRepo(REPO, { 'README.md': '# Lab\n' })
+    await forge.createUser('ada')
+    await forge.grant(REPO, 'ada', 'admin')
+    return { forge, control: control!, [Symbol.asyncDispose]: () => forge[Symbol.asyncDispose]() }
+  }
 
-    test('lets no key in that is not registered, and one that is from the moment it is', async () => {
-      await using here = await place()
-      await using client = await clientOf(here.forge)
-      await expect(client.git('ls-remote', client.url)).rejects.toThrow('Permission denied (publickey)')
-      const remove = await register(here.forge, client.publicKey, false)
-      await client.git('clone', '--quiet', client.url, 'lab')
-      expect(await readFile(join(client.folder, 'lab/README.md'), 'utf8')).toBe('# Lab\n')
-      expect((await here.forge.deployKeys(REPO))[0]).toMatchObject({ readOnly: true, lastUsed: expect.any(String) })
-      expect(await remove()).toBeLessThan(300)
-      await expect(client.git('ls-remote', client.url)).rejects.toThrow('Permission denied (publickey)')
-    })
+  test('lets no key in that is not registered, and one that is from the moment it is', async () => {
+    await using here = await place()
+    await using client = await clientOf(here.forge)
+    await expect(client.git('ls-remote', client.url)).rejects.toThrow('Permission denied (publickey)')
+    const remove = await register(here.forge, client.publicKey, false)
+    await client.git('clone', '--quiet', client.url, 'lab')
+    expect(await readFile(join(client.folder, 'lab/README.md'), 'utf8')).toBe('# Lab\n')
+    expect((await here.forge.deployKeys(REPO))[0]).toMatchObject({ readOnly: true, lastUsed: expect.any(String) })
+    expect(await remove()).toBeLessThan(300)
+    await expect(client.git('ls-remote', client.url)).rejects.toThrow('Permission denied (publickey)')
+  })
 
-    test('refuses a push with a read-only key, in the words of the forge, and takes one with another', async () => {
-      await using here = await place()
-      await using client = await clientOf(here.forge)
-      await register(here.forge, client.publicKey, false)
-      await client.git('clone', '--quiet', client.url, 'lab')
-      await client.git('-C', 'lab', 'commit', '--quiet', '--allow-empty', '-m', 'Empty')
-      await expect(client.git('-C', 'lab', 'push', 'origin', 'main')).rejects.toThrow(readOnly)
-      await using writer = await clientOf(here.forge)
-      await register(here.forge, writer.publicKey, true)
-      await writer.git('clone', '--quiet', writer.url, 'lab')
-      await writeFile(join(writer.folder, 'lab/new.txt'), 'new\n')
-      await writer.git('-C', 'lab', 'add', '.')
-      await writer.git('-C', 'lab', 'commit', '--quiet', '-m', 'New')
-      await writer.git('-C', 'lab', 'push', '--quiet', 'origin', 'HEAD:main')
-      expect(await here.forge.readFile(REPO, 'main', 'new.txt')).toBe('new\n')
-      await client.git('-C', 'lab', 'fetch', '--quiet')
-      expect(await client.git('-C', 'lab', 'show', 'origin/main:new.txt')).toBe('new\n')
-    })
+  test('refuses a push with a read-only key, in the words of the forge, and takes one with another', async () => {
+    await using here = await place()
+    await using client = await clientOf(here.forge)
+    await register(here.forge, client.publicKey, false)
+    await client.git('clone', '--quiet', client.url, 'lab')
+    await client.git('-C', 'lab', 'commit', '--quiet', '--allow-empty', '-m', 'Empty')
+    await expect(client.git('-C', 'lab', 'push', 'origin', 'main')).rejects.toThrow(readOnly)
+    await using writer = await clientOf(here.forge)
+    await register(here.forge, writer.publicKey, true)
+    await writer.git('clone', '--quiet', writer.url, 'lab')
+    await writeFile(join(writer.folder, 'lab/new.txt'), 'new\n')
+    await writer.git('-C', 'lab', 'add', '.')
+    await writer.git('-C', 'lab', 'commit', '--quiet', '-m', 'New')
+    await writer.git('-C', 'lab', 'push', '--quiet', 'origin', 'HEAD:main')
+    expect(await here.forge.readFile(REPO, 'main', 'new.txt')).toBe('new\n')
+    await client.git('-C', 'lab', 'fetch', '--quiet')
+    expect(await client.git('-C', 'lab', 'show', 'origin/main:new.txt')).toBe('new\n')
+  })
 
-    test('knows its own repositories only, and gives nobody a shell', async () => {
-      await using here = await place()
-      await using client = await clientOf(here.forge)
-      await here.forge.createRepo('acme/other', { a: 'a' })
-      await register(here.forge, client.publicKey, true)
-      await expect(client.git('ls-remote', await here.forge.sshUrl('acme/other'))).rejects.toThrow(/not (be )?found/)
-      for (const command of [[], ['id'], ["'git-upload-pack /etc'"], ["'git-upload-pack acme/lab; id'"]])
-        await expect(client.ssh(...command)).rejects.toThrow(
-          command.length === 0 ? greeting : /Invalid command|not (be )?found/,
-        )
-    })
+  test('knows its own repositories only, and gives nobody a shell', async () => {
+    await using here = await place()
+    await using client = await clientOf(here.forge)
+    await here.forge.createRepo('acme/other', { a: 'a' })
+    await register(here.forge, client.publicKey, true)
+    await expect(client.git('ls-remote', await here.forge.sshUrl('acme/other'))).rejects.toThrow(/not (be )?found/)
+    for (const command of [[], ['id'], ["'git-upload-pack /etc'"], ["'git-upload-pack acme/lab; id'"]])
+      await expect(client.ssh(...command)).rejects.toThrow(
+        command.length === 0 ? greeting : /Invalid command|not (be )?found/,
+      )
+  })
 
-    test('is refused once it has another host key than the one published', async () => {
-      await using here = await place()
-      await using client = await clientOf(here.forge)
-      await register(here.forge, client.publicKey, false)
-      await client.git('ls-remote', client.url)
-      const back = await here.control.changeHostKey()
-      await expect(client.git('ls-remote', client.url)).rejects.toThrow('Host key verification failed')
-      back()
-      await client.git('ls-remote', client.url)
-      expect(here.control.connections()).toBe(3)
-    })
-  },
-)
+  test('is refused once it has another host key than the one published', async () => {
+    await using here = await place()
+    await using client = await clientOf(here.forge)
+    await register(here.forge, client.publicKey, false)
+    await client.git('ls-remote', client.url)
+    const back = await here.control.changeHostKey()
+    await expect(client.git('ls-remote', client.url)).rejects.toThrow('Host key verification failed')
+    back()
+    await client.git('ls-remote', client.url)
+    expect(here.control.connections()).toBe(3)
+  })
+})

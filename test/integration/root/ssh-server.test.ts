@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto'
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import {
-  accessSync,
-  constants,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -14,7 +12,7 @@ import {
 } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir, userInfo } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
 import { dialler } from '../../../runner/lan/dial.ts'
@@ -22,33 +20,15 @@ import type { Remote } from '../../../runner/lan/remote.ts'
 import { sshRemote } from '../../../runner/lan/ssh-remote.ts'
 import type { SshTarget } from '../../../src/core/steps/host.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
+import { program } from '../programs/program.ts'
 
 const WITHIN = { timeoutMs: 30_000 }
 /** A snapshot of a small cluster, as it is read from a disk. */
 const PIECE_BYTES = 1024 * 1024
 const FILE_PIECES = 24
 const { username: USER, uid: UID } = userInfo()
-const sshd = programInPath('sshd')
-const missing =
-  sshd === undefined
-    ? 'openssh-server is not installed'
-    : UID === 0 || mayBecomeRoot()
-      ? undefined
-      : 'needs root or sudo without a password'
-
-function programInPath(name: string): string | undefined {
-  const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/usr/local/sbin']
-  return folders
-    .map((folder) => join(folder, name))
-    .find((path) => {
-      try {
-        accessSync(path, constants.X_OK)
-        return true
-      } catch {
-        return false
-      }
-    })
-}
+const sshd = program('sshd')
+if (UID !== 0 && !mayBecomeRoot()) throw new Error('These tests need root, or sudo without a password.')
 
 function mayBecomeRoot(): boolean {
   try {
@@ -109,7 +89,7 @@ async function openSshHost({ settings = [], gatherMs }: HostOptions = {}): Promi
   let connections = 0
   const server = createServer((socket) => {
     connections += 1
-    const child = spawn(sshd!, ['-i', '-e', '-f', join(folder, 'config')], { stdio: ['pipe', 'pipe', 'ignore'] })
+    const child = spawn(sshd, ['-i', '-e', '-f', join(folder, 'config')], { stdio: ['pipe', 'pipe', 'ignore'] })
     children.add(child)
     socket.pipe(child.stdin)
     if (gatherMs !== undefined)
@@ -174,7 +154,7 @@ function isRunning(command: string): boolean {
   })
 }
 
-describe.skipIf(missing !== undefined)(`OpenSSH's server${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('the OpenSSH server', () => {
   test('runs a script as root, with its parameters, status and both outputs', async () => {
     await using host = await openSshHost()
     const script = 'id -u; printf "%s\\n" "$SECRET"; echo bad >&2; exit 7'
