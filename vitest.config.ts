@@ -16,6 +16,7 @@ const simulated = {
   // Workers are reused across files, because loading the product for each file costs a third of the CPU time.
   isolate: false,
   globalSetup: ['test/temporary-folder.ts'],
+  setupFiles: ['test/property-seed.ts'],
   testTimeout: SIMULATED_TIMEOUT_MS,
   hookTimeout: SIMULATED_TIMEOUT_MS,
 }
@@ -43,7 +44,9 @@ export default defineConfig({
           maxConcurrency: 4,
           testTimeout: LAB_TIMEOUT_MS,
           hookTimeout: LAB_TIMEOUT_MS,
-          fileParallelism: false,
+          // A cluster spends half of its time waiting for boots and kubelets, so two files run side by side.
+          maxWorkers: 2,
+          sequence: { groupOrder: 1 },
         },
       },
     ],

@@ -229,7 +229,7 @@ describe.skipIf(missing !== undefined)(
     )
 
     // Four drains take a minute or two: debian.test.ts has apt and the restart itself in every run.
-    test.runIf(ALL)(
+    test.for(ALL ? ['exhaustive sweep'] : [])(
       'one whose system asks for a restart is drained for it, and is back before the run goes on',
       async () => {
         const spec = withRegistry(grown(site)).replace('spec:\n', 'spec:\n  upgrades: { osPackages: all }\n')

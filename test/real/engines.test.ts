@@ -223,7 +223,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       expect(await rev()).toBe('four')
     })
 
-    test.runIf(sops)('decrypts what is sealed to it, and nothing else', async (context) => {
+    test.for(sops ? [engine] : [])('decrypts what is sealed to it, and nothing else', async (_engine, context) => {
       had(context)
       const { recipient } = await site.lan.keys.ageKey()
       await push({
@@ -297,12 +297,15 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       for (const line of seen) told(line)
     })
 
-    test.runIf(sops)('opens every version of a sealed file while its age identity is replaced', async (context) => {
-      had(context)
-      const seen = await replaceIdentity(site)
-      expect(seen).toHaveLength(3)
-      for (const line of seen) told(line)
-    })
+    test.for(sops ? [engine] : [])(
+      'opens every version of a sealed file while its age identity is replaced',
+      async (_engine, context) => {
+        had(context)
+        const seen = await replaceIdentity(site)
+        expect(seen).toHaveLength(3)
+        for (const line of seen) told(line)
+      },
+    )
 
     // The last one: whoever takes the namespace out of the repository again takes the quota with it.
     test('leaves the labels of a namespace that the apps describe too', async (context) => {

@@ -153,7 +153,7 @@ describe.skipIf(missing !== undefined)(
     })
 
     // control-planes.test.ts has the same page with a control plane in every run.
-    test.runIf(ALL)('a worker whose VM is gone is made anew', async () => {
+    test.for(ALL ? ['exhaustive sweep'] : [])('a worker whose VM is gone is made anew', async () => {
       await site.machines.destroy('pve/402')
       site.proxmox.control.removeVm(402)
       const [look = ''] = blocksOf('replace-a-node.md', 'sh')
