@@ -1,6 +1,5 @@
 import { posix } from 'node:path'
-import { unsafeBytesFromLatin1 } from './just-bash.ts'
-import type { ByteString, FsStat, IFileSystem } from 'just-bash'
+import { unsafeBytesFromLatin1, type ByteString, type FsStat, type IFileSystem } from 'just-bash'
 
 /** One file, directory or symbolic link; `read` and `write` make a kernel file such as those under /proc. */
 export interface Entry {

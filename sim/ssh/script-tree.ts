@@ -1,5 +1,11 @@
-import type { CommandNode, ScriptNode, StatementNode, TransformPlugin } from 'just-bash'
-import { parse, serialize } from './just-bash.ts'
+import {
+  parse,
+  serialize,
+  type CommandNode,
+  type ScriptNode,
+  type StatementNode,
+  type TransformPlugin,
+} from 'just-bash'
 import { REDIRECT_MARK } from './disk.ts'
 
 const OUTPUT = new Set(['>', '>>', '>|', '&>', '&>>'])

@@ -1,6 +1,5 @@
 import { posix } from 'node:path'
-import { Bash, defineCommand, latin1FromBytes } from './just-bash.ts'
-import type { BashExecResult, ResolvedCommandContext } from 'just-bash'
+import { Bash, defineCommand, latin1FromBytes, type BashExecResult, type ResolvedCommandContext } from 'just-bash'
 import { programsOfTheShell } from './base-programs.ts'
 import type { FileError } from './disk.ts'
 import { DiskError, DiskView, REDIRECT_MARK } from './disk.ts'
