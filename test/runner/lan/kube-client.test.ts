@@ -236,3 +236,11 @@ test('ignores exec plugins and file references in a kubeconfig', async () => {
   expect(existsSync(marker)).toBe(false)
   await kube.close()
 })
+
+test('reports the eviction of a missing Pod as gone, and a 429 as a budget without retrying', async () => {
+  await using started = await startedCluster({ faults: { tooManyRequests: { match: 'eviction', calls: [1] } } })
+  const kube = clientOf(started)
+  expect(await kube.evict('default', 'missing')).toBe('budget')
+  expect(await kube.evict('default', 'missing')).toBe('gone')
+  await kube.close()
+})
