@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
+import { resolveVersions } from '../../src/blueprint/versions.ts'
 import type { Blueprint } from '../../src/core/blueprint.ts'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
 import { clusterFile } from '../../src/core/layout.ts'
@@ -117,8 +118,8 @@ export async function acceptJob(
       `${file} was changed on ${offer.branch} after commit ${order.commit.slice(0, 12)}`,
       'Nothing to do: what the branch asks for now is planned by itself.',
     )
-  const { spec, problems } = parseClusterSpec(text, file, { repository: repositoryOf(offer) })
-  if (spec === undefined || problems.length > 0)
+  const { spec: parsed, problems } = parseClusterSpec(text, file, { repository: repositoryOf(offer) })
+  if (parsed === undefined || problems.length > 0)
     throw refused(
       'runner.spec',
       problems.map((problem) => `${problem.file}:${problem.line}: ${problem.what}`).join('; '),
@@ -135,6 +136,7 @@ export async function acceptJob(
       'Comment `/slipway plan`, then `/slipway apply`.',
     )
 
+  const spec = resolveVersions(parsed, facts)
   const drawn = blueprint(spec)
   const planned = planCluster(spec, drawn, facts)
   if (planned.plan === undefined || planned.problems.length > 0)

@@ -1,6 +1,7 @@
+import { resolveVersions } from '../../src/blueprint/versions.ts'
 import { canonical } from '../../src/core/canonical.ts'
 import type { Facts } from '../../src/core/facts.ts'
-import { PLANNED_SILENT } from '../../src/core/job.ts'
+import { PLANNED_SILENT, VERSIONS_CHANGED } from '../../src/core/job.ts'
 import type { Plan } from '../../src/core/plan.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'
 import { Problem } from '../../src/core/problem.ts'
@@ -20,6 +21,7 @@ export function planForNow(
   seen: Facts,
   config: RunnerConfig,
 ): { readonly plan: Plan; readonly notes: readonly string[] } | { readonly refusal: Problem } {
+  if (resolveVersions(spec, seen) !== spec) return { refusal: versionsChanged(spec.name) }
   const fresh = planCluster(spec, blueprint, seen)
   const second = fresh.plan === undefined ? undefined : secondCluster(plan, fresh.plan, seen)
   const moved = movedMachines(plan, fresh, second)
@@ -44,6 +46,15 @@ function plannedSilent(cluster: string): Problem {
     code: PLANNED_SILENT,
     what: `the API of ${cluster} did not answer when this was planned, and does now: there is more to do`,
     remedy: 'Nothing to do: it is planned anew. If this stays, comment `/slipway apply`.',
+    retry: 'later',
+  })
+}
+
+function versionsChanged(cluster: string): Problem {
+  return new Problem({
+    code: VERSIONS_CHANGED,
+    what: `${cluster} runs other versions than this plan assumed, and the spec does not ask to change them`,
+    remedy: 'Slipway plans again with the running versions. If it does not, comment `/slipway apply`.',
     retry: 'later',
   })
 }

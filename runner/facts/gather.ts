@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import type { Facts, HostFacts, MachineFacts } from '../../src/core/facts.ts'
 import { Problem } from '../../src/core/problem.ts'
+import { runningVersions } from '../../src/core/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { bucketAddress } from '../accept/backup-policy.ts'
 import type { Lan } from '../lan/lan.ts'
@@ -50,10 +51,17 @@ export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): 
     ...(proxmox.devices === undefined ? {} : { devices: proxmox.devices }),
     strays: proxmox.strays,
     ...(ended ? {} : kubernetes),
+    ...(!ended && kubernetes.apiSilent === true ? lastVersions(before) : {}),
     ...backupFacts(spec, lan),
     artifacts: lan.keys.artifacts(),
   }
   return withFormerHosts(spec, before, now, hosts)
+}
+
+/** An outage must not make a bare version fall back to the catalogue's default. */
+function lastVersions(before: Facts | undefined): Pick<Facts, 'lastVersions'> {
+  const versions = before === undefined ? {} : runningVersions(before)
+  return Object.keys(versions).length === 0 ? {} : { lastVersions: versions }
 }
 
 /** An API that is down, or lets nobody in, is a fact: whoever plans must not take it for a cluster that was never made. */

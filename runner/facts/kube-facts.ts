@@ -11,7 +11,7 @@ import { isLeaving, isOurs } from '../actions/node-mark.ts'
 import type { KubeApi } from '../lan/kube-api.ts'
 import { readKubeconfig } from '../lan/kubeconfig.ts'
 import type { Lan } from '../lan/lan.ts'
-import { ciliumVersion } from './cilium-version.ts'
+import { cniVersion } from './cni-version.ts'
 import { engineStatus } from './engine-status.ts'
 import { localVolumes } from './local-volumes.ts'
 import { FLANNEL, madeWith } from './made-with.ts'
@@ -46,7 +46,6 @@ export async function kubeFacts(
       key.startsWith('component.') && DIGEST.test(value) ? [[key.slice('component.'.length), value] as const] : [],
     ),
   )
-  const cilium = lan.spec.network.cni.kind === 'cilium' ? await ciliumVersion(kube) : undefined
   return {
     kubernetes: {
       version,
@@ -58,7 +57,7 @@ export async function kubeFacts(
         }),
       ),
       made: { ...(await madeWith(kube, nodes)), ...endpointOf(lan) },
-      ...(cilium === undefined ? {} : { cilium }),
+      ...(await cniVersion(kube, lan.spec.network.cni.kind)),
       components,
     },
     ...(await gitopsFacts(lan, kube, record)),

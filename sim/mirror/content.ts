@@ -5,15 +5,19 @@ import type { Files } from './archive.ts'
 
 const CONTENT = new URL('content/', import.meta.url)
 
+/** `patches('2.9', 2)` is 2.9.0, 2.9.1 and 2.9.2. */
+const patches = (minor: string, last: number): readonly string[] =>
+  Array.from({ length: last + 1 }, (_, patch) => `${minor}.${patch}`)
+
 /** Upstream's releases that the mirror has; the content is the same stand-in at every version. */
 const VERSIONS = {
-  flux: ['2.9.4'],
-  argocd: ['3.4.4'],
+  flux: patches('2.9', 9),
+  argocd: patches('3.4', 9),
   gatewayApi: ['1.3.0', '1.4.1', '1.5.1', '1.6.1'],
-  cilium: ['1.18.6', '1.19.3', '1.20.0'],
-  fleet: ['0.15.6', '0.16.1'],
+  cilium: ['1.18.6', '1.19.3', '1.19.7', ...patches('1.20', 5)],
+  fleet: ['0.15.6', '0.15.7', '0.16.1'],
   sopsOperator: ['0.28.0'],
-  k3s: ['1.35.7+k3s1', '1.36.3+k3s1', '1.36.4+k3s1'],
+  k3s: ['1.34', '1.35', '1.36', '1.37'].flatMap((minor) => patches(minor, 12)).map((version) => `${version}+k3s1`),
 } as const
 
 /**

@@ -213,14 +213,8 @@ function offer(name: string, version: string): Offered {
   }
 }
 
-/** Patch releases that pkgs.k8s.io offers, by minor; newest last. */
-const KUBERNETES: Readonly<Record<string, readonly string[]>> = {
-  '1.33': ['1.33.10', '1.33.11'],
-  '1.34': ['1.34.6', '1.34.7'],
-  '1.35': ['1.35.0', '1.35.3', '1.35.4'],
-  '1.36': ['1.36.0', '1.36.2', '1.36.3', '1.36.4'],
-  '1.37': ['1.37.0', '1.37.1'],
-}
+/** The last patch release that pkgs.k8s.io offers, by minor. It keeps every earlier one. */
+const KUBERNETES: Readonly<Record<string, number>> = { '1.33': 13, '1.34': 12, '1.35': 12, '1.36': 8, '1.37': 3 }
 const CNI_VERSION = '1.8.0-1.1'
 
 function kubernetes(minor: string): Repository {
@@ -229,7 +223,7 @@ function kubernetes(minor: string): Repository {
     keyId: '234654DA9A296436',
     origin: 'isv:kubernetes:core:stable',
     packages: () => [
-      ...(KUBERNETES[minor] ?? []).flatMap((version) =>
+      ...Array.from({ length: (KUBERNETES[minor] ?? -1) + 1 }, (_, patch) => `${minor}.${patch}`).flatMap((version) =>
         ['kubeadm', 'kubectl', 'kubelet'].map((name) => offer(name, `${version}-1.1`)),
       ),
       offer('cri-tools', `${minor}.0-1.1`),

@@ -1,4 +1,5 @@
 import { blueprint } from '../blueprint/blueprint.ts'
+import { resolveVersions } from '../blueprint/versions.ts'
 import type { Bundle } from '../core/bundle.ts'
 import type { Component } from '../core/component.ts'
 import { noFacts } from '../core/facts.ts'
@@ -54,11 +55,13 @@ export async function deriveCluster(
 export function deriveText(info: RepoInfo, text: string, cluster: string, facts: FactsDocument | undefined): Derived {
   const file = clusterFile(cluster)
   const base = { cluster, file, ...(facts === undefined ? {} : { facts }) }
-  const { spec, problems } = parseClusterSpec(text, file, { repository: info.git })
-  if (!spec || problems.length > 0) return { ...base, problems }
+  const { spec: parsed, problems } = parseClusterSpec(text, file, { repository: info.git })
+  if (!parsed || problems.length > 0) return { ...base, problems }
+  const observed = facts?.facts ?? noFacts(cluster)
+  const spec = resolveVersions(parsed, observed)
   try {
     const implied = blueprint(spec)
-    const planned = planCluster(spec, implied, facts?.facts ?? noFacts(cluster))
+    const planned = planCluster(spec, implied, observed)
     return {
       ...base,
       spec,

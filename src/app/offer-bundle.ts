@@ -5,7 +5,8 @@ import type { RepoInfo } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
 import { bundleDifference } from './bundle-difference.ts'
 import { type ClusterTree, clusterTrees } from './cluster-tree.ts'
-import { deriveCluster } from './derive-cluster.ts'
+import { deriveCluster, type Derived } from './derive-cluster.ts'
+import { type FactsDocument, keys } from './documents.ts'
 import { readPolicy } from './policy.ts'
 
 /**
@@ -16,7 +17,7 @@ import { readPolicy } from './policy.ts'
 export async function offerBundle(app: App, info: RepoInfo, head: string, tree: ClusterTree): Promise<boolean> {
   const forge = forgeOf(app, info)
   const { cluster } = tree
-  const { bundle, seed } = await deriveCluster(app, info, head, cluster, undefined)
+  const { bundle, seed } = await deriveWithFacts(app, info, head, cluster)
   if (!bundle) return false
   const { changes, files } = await bundleDifference(app, info, head, tree, bundle, seed)
   if (changes.length === 0) return true
@@ -44,10 +45,16 @@ export async function missingBundle(
   cluster: string,
 ): Promise<ReadonlyMap<string, string | null>> {
   const tree = clusterTrees(await forgeOf(app, info).listFiles(info, commit, 'clusters/')).get(cluster)
-  const { bundle, seed } = await deriveCluster(app, info, commit, cluster, undefined)
+  const { bundle, seed } = await deriveWithFacts(app, info, commit, cluster)
   const mayWrite = (await readPolicy(app, info)).policy?.bundles.commit === true
   if (tree === undefined || bundle === undefined || !mayWrite) return new Map()
   return (await bundleDifference(app, info, commit, tree, bundle, seed)).files
+}
+
+/** A bundle shows the running CNI version, so it is rendered with the same facts as in a pull request. */
+async function deriveWithFacts(app: App, info: RepoInfo, commit: string, cluster: string): Promise<Derived> {
+  const facts = await app.store.get<FactsDocument>(keys.facts(info, cluster))
+  return deriveCluster(app, info, commit, cluster, facts?.value)
 }
 
 /** What the branches of a cluster's offers begin with; the first digits of a commit follow. */

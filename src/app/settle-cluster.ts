@@ -1,6 +1,6 @@
 import { digest } from '../core/canonical.ts'
 import { type Instant, noFacts } from '../core/facts.ts'
-import { type Job, type JobOrder, noProgress, PLANNED_SILENT } from '../core/job.ts'
+import { type Job, type JobOrder, noProgress, PLANNED_SILENT, VERSIONS_CHANGED } from '../core/job.ts'
 import { disturbs } from '../core/maintenance-window.ts'
 import { PLANNER } from '../core/plan.ts'
 import type { ProblemFields } from '../core/problem.ts'
@@ -190,9 +190,9 @@ async function needsNewPlanner(app: App, { repo, cluster }: ClusterDocument, job
   return runnersFor(await runnersOf(app, repo), cluster, now).some(({ planners }) => planners?.includes(PLANNER))
 }
 
-/** A runner left a plan alone because the API answers again, and has told what it saw: that makes another job. */
+/** A runner left a plan alone because its facts were outdated, and has uploaded new ones: that makes another job. */
 async function answersSince(app: App, { repo, cluster }: ClusterDocument, job: Job): Promise<boolean> {
-  if (job.state !== 'stopped' || job.problem.code !== PLANNED_SILENT) return false
+  if (job.state !== 'stopped' || ![PLANNED_SILENT, VERSIONS_CHANGED].includes(job.problem.code)) return false
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   return facts !== undefined && facts.hash !== job.order.factsHash
 }

@@ -1,62 +1,76 @@
-import type { Image } from './spec/cluster-spec.ts'
+import type { Cni, EngineName, Image } from './spec/cluster-spec.ts'
 
-/**
- * What this release knows: the versions it has rules for and how they fit together. A spec may say `1.36`; plans carry
- * the exact version from here, so the same spec gives the same plan until Slipway itself is upgraded.
- */
+// The minor versions that this release supports, and which of them work together. Any patch of a listed minor is
+// accepted. The patches named here are defaults for new clusters; see running-versions.ts for existing ones.
 
-/** Kubernetes minors with the newest patch release that this catalogue knows. Newest first; older ones are end of life. */
-export const KUBERNETES: Readonly<Record<string, { readonly newestPatch: number }>> = {
-  '1.36': { newestPatch: 4 },
-  '1.35': { newestPatch: 7 },
+interface KubernetesRelease {
+  /** Default patch for kubeadm. */
+  readonly kubeadm: string
+  /** Default K3s build. */
+  readonly k3s: string
+  /** kubeadm's `PauseVersion`. With another sandbox image in the runtime, kubeadm warns and pulls both. */
+  readonly pause: string
+  /**
+   * Supported series of Docker's `containerd.io` package, the default first. 2.3 is the long-term line.
+   * @see https://containerd.io/releases/#kubernetes-support
+   */
+  readonly containerd: readonly [string, ...string[]]
 }
 
-/** One minor behind the newest upstream: every part of the catalogue has been released for it. */
+/** Supported Kubernetes minors, newest first. All of them read `kubeadm.k8s.io/v1beta4`. */
+export const KUBERNETES: Readonly<Record<string, KubernetesRelease>> = {
+  '1.37': { kubeadm: '1.37.3', k3s: '1.37.2+k3s1', pause: '3.10.2', containerd: ['2.3', '2.4'] },
+  '1.36': { kubeadm: '1.36.4', k3s: '1.36.4+k3s1', pause: '3.10.2', containerd: ['2.3', '2.2'] },
+  '1.35': { kubeadm: '1.35.7', k3s: '1.35.7+k3s1', pause: '3.10.1', containerd: ['2.2', '2.1', '1.7'] },
+  '1.34': { kubeadm: '1.34.11', k3s: '1.34.11+k3s1', pause: '3.10.1', containerd: ['2.1', '2.0', '1.7'] },
+}
+
+/** The newest minor that every CNI and engine has a tested release for. */
 export const DEFAULT_KUBERNETES = '1.36'
 
-/** `1.36` → `1.36.4`, `1.36.3` → itself; `undefined` when this release does not know it. A leading `v` is not taken. */
-export function kubernetesVersion(asked: string): string | undefined {
-  const match = /^(1\.[0-9]{1,2})(?:\.(0|[1-9][0-9]?))?$/.exec(asked)
-  const minor = match?.[1]
-  const known = minor === undefined ? undefined : KUBERNETES[minor]
-  if (known === undefined) return undefined
-  const patch = match?.[2]
-  if (patch === undefined) return `${minor}.${known.newestPatch}`
-  return Number(patch) <= known.newestPatch ? asked : undefined
-}
+const EXACT_VERSION = /^[0-9]+\.[0-9]+\.(?:0|[1-9][0-9]{0,2})$/
+const EXACT_K3S_VERSION = /^[0-9]+\.[0-9]+\.(?:0|[1-9][0-9]{0,2})\+k3s[1-9][0-9]?$/
 
-/** `1.36.4` → `1.36`. Works on k3s versions (`1.36.4+k3s1`) too. */
+/** `1.36.4` → `1.36`. Works on K3s versions (`1.36.4+k3s1`) too. */
 export function minorOf(version: string): string {
   return version.split('.').slice(0, 2).join('.')
 }
 
-/** For reading: `1.36.0 to 1.36.4, 1.35.0 to 1.35.7`. */
-export function knownKubernetes(): string {
-  return Object.entries(KUBERNETES)
-    .map(([minor, { newestPatch }]) => `${minor}.0 to ${minor}.${newestPatch}`)
-    .join(', ')
+/** Resolves `1.36` to the default patch and accepts any exact patch. Returns `undefined` for an unsupported minor. */
+export function kubernetesVersion(requested: string): string | undefined {
+  return exactVersion(requested, KUBERNETES[minorOf(requested)]?.kubeadm, EXACT_VERSION)
 }
 
-/**
- * The containerd series (Docker's package `containerd.io`) that goes with a Kubernetes minor. 1.35 takes 2.2.0 or newer,
- * 1.36 takes 2.2.0 or 2.3.0 and newer and no longer lists 1.7; 2.3 is the long-term line.
- * @see https://containerd.io/releases/#kubernetes-support
- */
-const CONTAINERD: Readonly<Record<string, { readonly series: string; readonly works: readonly string[] }>> = {
-  '1.36': { series: '2.3', works: ['2.3', '2.2'] },
-  '1.35': { series: '2.2', works: ['2.2', '2.1', '1.7'] },
+/** Like {@link kubernetesVersion} for K3s, whose exact versions include the build: `1.36.4+k3s1`. */
+export function k3sVersion(requested: string): string | undefined {
+  return exactVersion(requested, KUBERNETES[minorOf(requested)]?.k3s, EXACT_K3S_VERSION)
 }
 
-/** `2.3` for Kubernetes 1.36. @param kubernetes - Exact version or minor that {@link kubernetesVersion} knows. */
+function exactVersion(requested: string, defaultVersion: string | undefined, exact: RegExp): string | undefined {
+  if (defaultVersion === undefined) return undefined
+  if (requested === minorOf(defaultVersion)) return defaultVersion
+  return exact.test(requested) ? requested : undefined
+}
+
+function kubernetesRelease(version: string): KubernetesRelease {
+  const release = KUBERNETES[minorOf(version)]
+  if (release === undefined) throw new RangeError(`Kubernetes ${version} is not in the catalogue`)
+  return release
+}
+
+/** The default containerd series for a supported Kubernetes version: `2.3` for 1.36. */
 export function containerdSeries(kubernetes: string): string {
-  const pair = CONTAINERD[minorOf(kubernetes)]
-  if (pair === undefined) throw new RangeError(`no containerd is paired with Kubernetes ${kubernetes}`)
-  return pair.series
+  return kubernetesRelease(kubernetes).containerd[0]
 }
 
-/** Whether this containerd version (`2.3.7` or `2.3`) is among those supported with the Kubernetes version. */
+/** The sandbox image for a supported Kubernetes version. */
+export function pauseImage(kubernetes: string): string {
+  return `registry.k8s.io/pause:${kubernetesRelease(kubernetes).pause}`
+}
+
+/** True if this containerd version (`2.3.7` or `2.3`) is supported with the Kubernetes version. */
 export function containerdFits(containerd: string, kubernetes: string): boolean {
-  return CONTAINERD[minorOf(kubernetes)]?.works.includes(minorOf(containerd)) ?? false
+  return KUBERNETES[minorOf(kubernetes)]?.containerd.includes(minorOf(containerd)) ?? false
 }
 
 /** CRI-O's minor is Kubernetes' minor. */
@@ -64,58 +78,63 @@ export function crioFits(crio: string, kubernetes: string): boolean {
   return minorOf(crio) === minorOf(kubernetes)
 }
 
-interface Release {
-  readonly version: string
-  /** Kubernetes minors it is meant for. */
-  readonly kubernetes: readonly string[]
+/** A CNI or a GitOps engine. */
+export type Addon = Cni['kind'] | EngineName
+
+export const ADDON_NAMES: Readonly<Record<Addon, string>> = {
+  cilium: 'Cilium',
+  flannel: 'Flannel',
+  calico: 'Calico',
+  flux: 'Flux',
+  argocd: 'Argo CD',
+  fleet: 'Fleet',
 }
 
-/** Newest first. Sources: the charts of these versions, and the pairs that Kubespray v2.30 to master ship. */
-export const CNI_RELEASES: Readonly<Record<'cilium' | 'flannel' | 'calico', readonly Release[]>> = {
+export interface AddonRelease {
+  readonly version: string
+  /** Kubernetes minors that it is meant for. */
+  readonly kubernetes: readonly string[]
+  /** Kubernetes minors for which upstream publishes no pairing. They are accepted with a warning. */
+  readonly untested?: readonly string[]
+}
+
+/**
+ * One entry per minor with its default patch, newest first. Sources: the charts of these versions, and the pairs that
+ * Kubespray ships. Keep an entry and its pairings for as long as those Kubernetes minors are supported: without them, a
+ * cluster whose spec omits the version would move to another minor with no spec edit.
+ */
+export const ADDONS: Readonly<Record<Addon, readonly AddonRelease[]>> = {
   cilium: [
-    { version: '1.20.0', kubernetes: ['1.36', '1.35', '1.34'] },
+    { version: '1.20.0', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] },
     { version: '1.19.3', kubernetes: ['1.35', '1.34', '1.33'] },
     { version: '1.18.6', kubernetes: ['1.34', '1.33', '1.32'] },
   ],
-  flannel: [
-    { version: '0.28.9', kubernetes: ['1.36', '1.35'] },
-    { version: '0.28.4', kubernetes: ['1.36', '1.35'] },
-  ],
+  flannel: [{ version: '0.28.9', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
   calico: [
-    { version: '3.32.1', kubernetes: ['1.36', '1.35', '1.34'] },
+    { version: '3.32.1', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] },
     { version: '3.31.5', kubernetes: ['1.35', '1.34', '1.33'] },
     { version: '3.30.6', kubernetes: ['1.34', '1.33', '1.32'] },
   ],
+  flux: [{ version: '2.9.4', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
+  argocd: [{ version: '3.4.4', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
+  fleet: [{ version: '0.15.6', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
 }
 
-export type CniKind = keyof typeof CNI_RELEASES
-
-/**
- * The release that a spec means by `1.20`, `1.20.0` or, left out, by the Kubernetes version: the newest that supports
- * it. `undefined` when there is none.
- */
-export function cniRelease(kind: CniKind, asked: string | undefined, kubernetes: string): Release | undefined {
-  const releases = CNI_RELEASES[kind]
-  if (asked !== undefined) return releases.find(({ version }) => version === asked || minorOf(version) === asked)
-  return releases.find((release) => release.kubernetes.includes(minorOf(kubernetes)))
+/** The release that `1.20` or `1.20.3` names, with its exact version. Returns `undefined` for an unknown minor. */
+export function addonRelease(addon: Addon, requested: string): AddonRelease | undefined {
+  const release = ADDONS[addon].find(({ version }) => minorOf(version) === minorOf(requested))
+  const version = exactVersion(requested, release?.version, EXACT_VERSION)
+  return release === undefined || version === undefined ? undefined : { ...release, version }
 }
 
-/** GitOps engines: one version each. Argo CD's comes in chart argo-cd 10.1.1. */
-export const ENGINES = {
-  flux: { version: '2.9.4', kubernetes: ['1.36', '1.35'] },
-  argocd: { version: '3.4.4', kubernetes: ['1.36', '1.35'] },
-  fleet: { version: '0.15.6', kubernetes: ['1.36', '1.35'] },
-} as const
+/** The newest release that a new cluster of this Kubernetes version can use. */
+export function defaultAddonRelease(addon: Addon, kubernetes: string): AddonRelease | undefined {
+  return ADDONS[addon].find((release) => runsOn(release, kubernetes))
+}
 
-/** k3s builds per Kubernetes minor. */
-export const K3S: Readonly<Record<string, string>> = { '1.36': '1.36.4+k3s1', '1.35': '1.35.7+k3s1' }
-
-/** `1.36` → `1.36.4+k3s1`; an exact build of a known minor stays. */
-export function k3sVersion(asked: string): string | undefined {
-  const match = /^(1\.[0-9]{1,2})(\.[0-9]{1,2}\+k3s[1-9])?$/.exec(asked)
-  const known = match === null ? undefined : K3S[match[1] ?? '']
-  if (match === null || known === undefined) return undefined
-  return match[2] === undefined ? known : asked
+/** True if the pairing is accepted, with or without a warning. */
+export function runsOn({ kubernetes: tested, untested = [] }: AddonRelease, kubernetes: string): boolean {
+  return [...tested, ...untested].includes(minorOf(kubernetes))
 }
 
 /** Kubespray releases: what each accepts at least and installs by default. */

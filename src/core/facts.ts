@@ -1,3 +1,4 @@
+import type { Addon } from './catalogue.ts'
 import type { EngineName, Role, UpdatesWanted } from './spec/cluster-spec.ts'
 
 /** UTC, ISO 8601 with milliseconds: `2026-11-21T12:00:00.000Z`. */
@@ -30,12 +31,17 @@ export interface Facts {
   readonly kubernetes?: KubernetesFacts
   /** There is or was a cluster, and its API did not answer, or nobody here has credentials for it: `kubernetes` is absent. */
   readonly apiSilent?: true
+  /** With `apiSilent`: what the cluster ran when its API last responded. */
+  readonly lastVersions?: RunningVersions
   readonly gitops?: GitopsFacts
   /** Sealed backups on the runner; absent when none is wanted. */
   readonly backup?: BackupFacts
   /** First seen SHA-256 of fetched manifests and charts, by URL: pinned on first use. */
   readonly artifacts: Readonly<Record<string, string>>
 }
+
+/** Exact versions without `v`, of Kubernetes and of each installed CNI or engine. */
+export type RunningVersions = { readonly [Name in 'kubernetes' | Addon]?: string }
 
 export interface BackupFacts {
   readonly kept: number
@@ -188,6 +194,8 @@ export interface KubernetesFacts {
   }
   /** Version of Cilium, `1.19.3`; absent where there is none, or its image does not tell. */
   readonly cilium?: string
+  /** The same for Flannel, unless it is the one embedded in K3s. */
+  readonly flannel?: string
   /** Digest of each component that the runner applied, by name. */
   readonly components: Readonly<Record<string, string>>
 }

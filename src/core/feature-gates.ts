@@ -11,12 +11,122 @@ interface FeatureGates {
 }
 
 /**
- * Every gate that a kubelet registers, by Kubernetes minor, as its release lists them: 1.35.4 and 1.36.4. It does not start
- * with a name that it does not know.
+ * Every gate that a kubelet registers, by Kubernetes minor, as listed by 1.34.4, 1.35.4, 1.36.4 and 1.37.3. A kubelet
+ * refuses to start with an unknown gate. Dependencies between gates are enforced from 1.35 on.
  * @see https://github.com/kubernetes/kubernetes/blob/v1.36.4/test/compatibility_lifecycle/reference/versioned_feature_list.yaml
  * @see https://github.com/kubernetes/client-go/blob/v0.36.4/features/known_features.go
  */
 const GATES: Readonly<Record<string, FeatureGates>> = {
+  '1.37': {
+    on: `
+      APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth AllowServiceExternalIPs
+      AllowUnsafeMalformedObjectDeletion AtomicFIFO AuthorizePodWebsocketUpgradeCreatePermission
+      CPUManagerPolicyBetaOptions CRDObservedGenerationTracking ClearingNominatedNodeNameAfterBinding
+      ClientsAllowCARotation ClientsAllowTLSCacheGC ClusterTrustBundle ClusterTrustBundleProjection ComponentFlagz
+      ComponentStatusz ConcurrentWatchObjectDecode ConstrainedImpersonation ContainerCheckpoint
+      ContainerRestartRules ContextualLogging CustomCPUCFSQuotaPeriod DRAConsumableCapacity
+      DRADeviceBindingConditions DRADeviceTaintRules DRADeviceTaints DRAFractionalCapacityRange
+      DRAPartitionableDevices DRAResourceClaimGranularStatusAuthorization DRASchedulerFilterTimeout
+      DeclarativeValidationBeta DeploymentReplicaSetTerminatingReplicas DetectCacheInconsistency EnvFiles
+      EtcdRangeStream ExcludeAdmissionWebhookVirtualResources ExtendWebSocketsToKubelet GracefulNodeShutdown
+      GracefulNodeShutdownBasedOnPodPriority HPAGeneration HPAOptimizedSelectorStore HPAScaleToZero
+      HugepageAwareEviction InOrderInformersBatchProcess InPlacePodLevelResourcesVerticalScaling
+      InformerResourceVersion KubeProxyIPVS KubeletCrashLoopBackOffMax KubeletEnsureSecretPulledImages
+      KubeletInUserNamespace KubeletPodResourcesListUseActivePods KubeletSeparateDiskGC
+      KubeletServiceAccountTokenForCredentialProviders ListFromCacheSnapshot LoggingBetaOptions
+      ManifestBasedAdmissionControlConfig MatchLabelKeysInPodTopologySpread
+      MatchLabelKeysInPodTopologySpreadSelectorMerge MaxUnavailableStatefulSet MemoryQoS
+      MutablePodResourcesForSuspendedJobs MutableSchedulingDirectivesForSuspendedJobs MutatingAdmissionPolicy
+      NFTablesNetlink NativeHistograms NodeControllerLeaseCircuitBreaker NominatedNodeNameForExpectation
+      OpenAPIEnums OpportunisticBatching PersistentVolumeClaimUnusedSinceTime PodCertificateRequest
+      PodDeletionCost PodLevelResources PodLevelResourcesFixDefaulting PodLevelResourcesFixKubeletQOSClass
+      PodTopologyLabelsAdmission PodsAPI PortForwardWebsockets ReloadKubeletClientCAFile
+      ReloadKubeletServerCertificateFile RemoteRequestHeaderUID ResourceHealthStatus ResourceHealthStatusMessage
+      RestartAllContainersOnContainerExits RotateKubeletServerCertificate SELinuxMount SchedulerAsyncPreemption
+      SchedulerPopFromBackoffQ ServiceAccountNodeAudienceRestriction ServiceCIDRStatusFieldWiping
+      SizeBasedListCostEstimate StaleControllerConsistencyDaemonSet StaleControllerConsistencyHPA
+      StaleControllerConsistencyJob StaleControllerConsistencyReplicaSet StaleControllerConsistencyStatefulSet
+      StatefulSetSemanticRevisionComparison StorageCapacityScoring StorageNamespaceIndex StorageVersionHash
+      StorageVersionMigrator StrictIPCIDRValidation StructuredAuthenticationConfigurationEgressSelector
+      StructuredAuthenticationConfigurationJWKSMetrics TokenRequestServiceAccountUIDValidation
+      TopologyManagerPolicyBetaOptions TranslateStreamCloseWebsocketRequests UnauthenticatedHTTP2DOSMitigation
+      UnknownVersionInteroperabilityProxy UnlockWhileProcessingFIFO VolumeLimitScaling WatchList WatchListClient
+      WatchListCompression WebhookRoundTripLoadBalancing WindowsGracefulNodeShutdown
+    `,
+    off: `
+      APIServerWebhookAuthenticationToken APIServingWithRoutine AllowDNSOnlyNodeCSR
+      AllowInsecureKubeletCertificateSigningRequests AtomicWriteVolumeUserFields CBORServingAndStorage
+      CPUManagerPolicyAlphaOptions CRIListStreaming CSIVolumeHealth ChangeContainerStatusOnKubeletRestart
+      ClientsAllowCBOR ClientsPreferCBOR CloudControllerManagerWatchBasedRoutesReconciliation
+      CloudControllerManagerWebhook CompositePodGroup ConsistentListFromCacheSkipTimeoutFallback
+      ContainerStopSignals ControllerManagerReleaseLeaderElectionLockOnExit CoordinatedLeaderElection
+      CrossNamespaceVolumeDataSource DRADerivedAttributes DRADeviceCompatibilityGroups DRAListTypeAttributes
+      DRANodeAllocatableResources DRAOptionalNodeOperations DRAPartitionableDevicesType DRAResourcePoolStatus
+      DRAWorkloadResourceClaims DefaultPodSysctls EmptyDirVolumeMode EventedPLEG EvictionRequestAPI
+      GRPCContainerProbeTLS GenericWorkload H2CContainerProbe ImageVolumeWithDigest
+      InPlacePodVerticalScalingExclusiveCPUs InPlacePodVerticalScalingExclusiveMemory
+      InPlacePodVerticalScalingMemoryBackedVolumes InPlacePodVerticalScalingSchedulerPreemption
+      InterPodAffinityHostnameFastPath KMSv1 KubeProxyNFTablesLocalhostNodePorts KubeletAllocatedPodsEndpoint
+      KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring LoggingAlphaOptions
+      MutablePVNodeAffinity NodeLifecycleConditions PodAndContainerStatsFromCRI PodGroupPreemptionPolicy
+      PodLevelResourceManagers PodLogsQuerySplitStreams QOSReserved ReduceDefaultCrashLoopBackOffDecay
+      RuntimeClassInImageCriApi SchedulerAsyncAPICalls SchedulerPreQueueingHints ShardedListAndWatch
+      StatefulSetRecreateStrategy StorageVersionAPI TaintTolerationComparisonOperators
+      TopologyAwareWorkloadScheduling TopologyManagerPolicyAlphaOptions UserNamespacesHostNetworkSupport
+      VolumeBindMountOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork WorkloadWithJob
+    `,
+    lockedOn: `
+      AggregatedDiscoveryRemoveBetaType CPUManagerPolicyOptions CRDValidationRatcheting
+      CSIServiceAccountTokenSecrets CustomResourceFieldSelectors DRAAdminAccess DRAExtendedResource
+      DRAPrioritizedList DRAResourceClaimDeviceStatus DeclarativeValidation DisableAllocatorDualWrite
+      DisableCPUQuotaWithExclusiveCPUs DisableNodeKubeProxyVersion DynamicResourceAllocation ExecProbeTimeout
+      ExternalServiceAccountTokenSigner HPAConfigurableTolerance HostnameOverride ImageMaximumGCAge ImageVolume
+      InOrderInformers InPlacePodVerticalScaling InPlacePodVerticalScalingInitContainers JobManagedBy
+      KubeletCgroupDriverFromCRI KubeletFineGrainedAuthz KubeletPSI KubeletPodResourcesDynamicResources
+      KubeletPodResourcesGet KubeletTracing MatchLabelKeysInPodAffinity MultiCIDRServiceAllocator
+      MutableCSINodeAllocatableCount NFTablesProxyMode NodeDeclaredFeatures NodeInclusionPolicyInPodTopologySpread
+      NodeLogQuery NodeSwap PLEGOnDemandRelist PodObservedGenerationTracking PodReadyToStartContainersCondition
+      PodSchedulingReadiness PreferSameTrafficDistribution ProcMountType RecoverVolumeExpansionFailure
+      RecursiveReadOnlyMounts RelaxedEnvironmentVariableValidation RelaxedServiceNameValidation
+      SELinuxChangePolicy SELinuxMountReadWriteOncePod SeparateTaintEvictionController ServiceAccountTokenJTI
+      ServiceAccountTokenNodeBinding ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo
+      SupplementalGroupsPolicy SystemdWatchdog TopologyManagerPolicyOptions UserNamespacesSupport
+      VolumeAttributesClass WatchCacheInitializationPostStartHook WinDSR WinOverlay
+    `,
+    lockedOff: `
+      AllowOverwriteTerminationGracePeriodSeconds DeclarativeValidationTakeover GitRepoVolumeDriver
+      SeparateCacheWatchRPC
+    `,
+    needs: {
+      ClusterTrustBundleProjection: ['ClusterTrustBundle'],
+      CompositePodGroup: ['GenericWorkload', 'TopologyAwareWorkloadScheduling'],
+      DRADeviceCompatibilityGroups: ['DRAPartitionableDevices'],
+      DRADeviceTaintRules: ['DRADeviceTaints'],
+      DRAFractionalCapacityRange: ['DRAConsumableCapacity'],
+      DRAPartitionableDevicesType: ['DRAPartitionableDevices', 'DRAResourcePoolStatus'],
+      DRAWorkloadResourceClaims: ['GenericWorkload'],
+      GracefulNodeShutdownBasedOnPodPriority: ['GracefulNodeShutdown'],
+      InPlacePodLevelResourcesVerticalScaling: ['PodLevelResources'],
+      MatchLabelKeysInPodTopologySpreadSelectorMerge: ['MatchLabelKeysInPodTopologySpread'],
+      NodeControllerLeaseCircuitBreaker: ['AtomicFIFO'],
+      PodGroupPreemptionPolicy: ['GenericWorkload'],
+      PodLevelResourceManagers: ['PodLevelResources'],
+      PodLevelResourcesFixDefaulting: ['PodLevelResources'],
+      PodLevelResourcesFixKubeletQOSClass: ['PodLevelResources'],
+      ResourceHealthStatusMessage: ['ResourceHealthStatus'],
+      RestartAllContainersOnContainerExits: ['ContainerRestartRules'],
+      StaleControllerConsistencyDaemonSet: ['AtomicFIFO'],
+      StaleControllerConsistencyHPA: ['AtomicFIFO'],
+      StaleControllerConsistencyJob: ['AtomicFIFO'],
+      StaleControllerConsistencyReplicaSet: ['AtomicFIFO'],
+      StaleControllerConsistencyStatefulSet: ['AtomicFIFO'],
+      StorageVersionAPI: ['APIServerIdentity'],
+      TopologyAwareWorkloadScheduling: ['GenericWorkload'],
+      UnknownVersionInteroperabilityProxy: ['APIServerIdentity'],
+      WindowsGracefulNodeShutdown: ['GracefulNodeShutdown'],
+      WorkloadWithJob: ['GenericWorkload'],
+    },
+  },
   '1.36': {
     on: `
       APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth AllowServiceExternalIPs
@@ -208,6 +318,73 @@ const GATES: Readonly<Record<string, FeatureGates>> = {
       UserNamespacesHostNetworkSupport: ['UserNamespacesSupport'],
       WindowsGracefulNodeShutdown: ['GracefulNodeShutdown'],
     },
+  },
+  '1.34': {
+    on: `
+      APIResponseCompression APIServerIdentity AggregatedDiscoveryRemoveBetaType AllowParsingUserUIDFromCertAuth
+      CPUManagerPolicyBetaOptions ContainerCheckpoint ContextualLogging DRAAdminAccess DRAPrioritizedList
+      DRAResourceClaimDeviceStatus DRASchedulerFilterTimeout DeclarativeValidation DetectCacheInconsistency
+      DisableAllocatorDualWrite DisableCPUQuotaWithExclusiveCPUs DisableNodeKubeProxyVersion
+      DynamicResourceAllocation ExecProbeTimeout ExternalServiceAccountTokenSigner GracefulNodeShutdown
+      GracefulNodeShutdownBasedOnPodPriority ImageMaximumGCAge InOrderInformers InPlacePodVerticalScaling
+      JobManagedBy KubeletFineGrainedAuthz KubeletPSI KubeletPodResourcesDynamicResources KubeletPodResourcesGet
+      KubeletPodResourcesListUseActivePods KubeletSeparateDiskGC KubeletServiceAccountTokenForCredentialProviders
+      ListFromCacheSnapshot LoggingBetaOptions MatchLabelKeysInPodTopologySpread
+      MatchLabelKeysInPodTopologySpreadSelectorMerge OpenAPIEnums PodDeletionCost PodLevelResources
+      PodObservedGenerationTracking PodReadyToStartContainersCondition PortForwardWebsockets
+      PreferSameTrafficDistribution PreventStaticPodAPIReferences ProcMountType ReloadKubeletServerCertificateFile
+      RemoteRequestHeaderUID RotateKubeletServerCertificate SELinuxChangePolicy SELinuxMountReadWriteOncePod
+      SchedulerAsyncPreemption SchedulerPopFromBackoffQ ServiceAccountNodeAudienceRestriction
+      SizeBasedListCostEstimate StatefulSetSemanticRevisionComparison StorageNamespaceIndex StorageVersionHash
+      StructuredAuthenticationConfigurationEgressSelector SupplementalGroupsPolicy SystemdWatchdog
+      TokenRequestServiceAccountUIDValidation TopologyManagerPolicyBetaOptions TopologyManagerPolicyOptions
+      TranslateStreamCloseWebsocketRequests UnauthenticatedHTTP2DOSMitigation UserNamespacesSupport
+      VolumeAttributesClass WatchList WindowsGracefulNodeShutdown
+    `,
+    off: `
+      APIServingWithRoutine AllowDNSOnlyNodeCSR AllowInsecureKubeletCertificateSigningRequests
+      AllowOverwriteTerminationGracePeriodSeconds AllowUnsafeMalformedObjectDeletion CBORServingAndStorage
+      CPUCFSQuotaPeriod CPUManagerPolicyAlphaOptions CSIVolumeHealth ClearingNominatedNodeNameAfterBinding
+      ClientsAllowCBOR ClientsPreferCBOR CloudControllerManagerWebhook ClusterTrustBundle
+      ClusterTrustBundleProjection ComponentFlagz ComponentStatusz ConcurrentWatchObjectDecode
+      ContainerRestartRules ContainerStopSignals CoordinatedLeaderElection CrossNamespaceVolumeDataSource
+      DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices
+      DeclarativeValidationTakeover DeploymentReplicaSetTerminatingReplicas EnvFiles EventedPLEG
+      GitRepoVolumeDriver HPAConfigurableTolerance HPAScaleToZero HostnameOverride ImageVolume
+      InPlacePodVerticalScalingAllocatedStatus InPlacePodVerticalScalingExclusiveCPUs
+      InPlacePodVerticalScalingExclusiveMemory InTreePluginPortworxUnregister InformerResourceVersion KMSv1
+      KubeletCrashLoopBackOffMax KubeletEnsureSecretPulledImages KubeletInUserNamespace
+      KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring LoggingAlphaOptions
+      MaxUnavailableStatefulSet MemoryQoS MutableCSINodeAllocatableCount MutatingAdmissionPolicy NodeLogQuery
+      NominatedNodeNameForExpectation PodAndContainerStatsFromCRI PodCertificateRequest PodLogsQuerySplitStreams
+      PodTopologyLabelsAdmission QOSReserved ReduceDefaultCrashLoopBackOffDecay RelaxedServiceNameValidation
+      ResourceHealthStatus RuntimeClassInImageCriAPI SELinuxMount SchedulerAsyncAPICalls SeparateCacheWatchRPC
+      StorageCapacityScoring StorageVersionAPI StorageVersionMigrator StrictIPCIDRValidation
+      TopologyManagerPolicyAlphaOptions UnknownVersionInteroperabilityProxy UserNamespacesPodSecurityStandards
+      WatchCacheInitializationPostStartHook WatchListClient WindowsCPUAndMemoryAffinity WindowsHostNetwork
+    `,
+    lockedOn: `
+      APIServerTracing AnonymousAuthConfigurableEndpoints AnyVolumeDataSource AuthorizeNodeWithSelectors
+      AuthorizeWithSelectors BtreeWatchCache CPUManagerPolicyOptions CRDValidationRatcheting CSIMigrationPortworx
+      ComponentSLIs ConsistentListFromCache CronJobsScheduledAnnotation CustomResourceFieldSelectors
+      HonorPVReclaimPolicy JobBackoffLimitPerIndex JobPodReplacementPolicy JobSuccessPolicy
+      KubeletCgroupDriverFromCRI KubeletTracing LoadBalancerIPMode LogarithmicScaleDown
+      MatchLabelKeysInPodAffinity MemoryManager MultiCIDRServiceAllocator NFTablesProxyMode
+      NodeInclusionPolicyInPodTopologySpread NodeSwap OrderedNamespaceDeletion PodIndexLabel
+      PodLifecycleSleepAction PodLifecycleSleepActionAllowZero PodSchedulingReadiness
+      ProbeHostPodSecurityStandards RecoverVolumeExpansionFailure RecursiveReadOnlyMounts
+      RelaxedDNSSearchValidation RelaxedEnvironmentVariableValidation ResilientWatchCacheInitialization
+      RetryGenerateName SchedulerQueueingHints SeparateTaintEvictionController ServiceAccountTokenJTI
+      ServiceAccountTokenNodeBinding ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo
+      ServiceTrafficDistribution SidecarContainers SizeMemoryBackedVolumes StatefulSetAutoDeletePVC
+      StreamingCollectionEncodingToJSON StreamingCollectionEncodingToProtobuf StrictCostEnforcementForVAP
+      StrictCostEnforcementForWebhooks StructuredAuthenticationConfiguration StructuredAuthorizationConfiguration
+      TopologyAwareHints WinDSR WinOverlay
+    `,
+    lockedOff: `
+      AllowServiceLBStatusOnNonLB WatchFromStorageWithoutResourceVersion
+    `,
+    needs: {},
   },
 }
 

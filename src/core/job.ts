@@ -28,6 +28,8 @@ export type JobOrder = Infer<typeof JobOrder>
  * anew from what the runner has seen.
  */
 export const PLANNED_SILENT = 'runner.planned-silent'
+/** The runner refused a job because a bare version resolves differently now. The app plans again. */
+export const VERSIONS_CHANGED = 'runner.versions-changed'
 
 const Progress = z.object({
   lastSeq: z.int(),

@@ -19,3 +19,13 @@ export function compareVersions(a: KubernetesVersion, b: KubernetesVersion): num
 export function bare(version: string): string {
   return version.startsWith('v') ? version.slice(1) : version
 }
+
+/** The newest of some Kubernetes versions, without `v`. Of two K3s builds of one patch, the higher build is newer. */
+export function newestVersion(versions: readonly string[]): string | undefined {
+  const parsed = versions.flatMap((text) => {
+    const version = readVersion(text)
+    return version === undefined ? [] : [{ text, version, build: Number(/\+k3s([0-9]+)$/.exec(text)?.[1] ?? 0) }]
+  })
+  const [newest] = parsed.toSorted((a, b) => compareVersions(b.version, a.version) || b.build - a.build)
+  return newest === undefined ? undefined : bare(newest.text)
+}

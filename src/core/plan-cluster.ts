@@ -1,7 +1,6 @@
 import type { Blueprint } from './blueprint.ts'
-import { digest } from './canonical.ts'
 import type { Facts } from './facts.ts'
-import { sealPlan, type MachineImpact, type Plan } from './plan.ts'
+import { digestSpec, sealPlan, type MachineImpact, type Plan } from './plan.ts'
 import { planCertificates, planEnded } from './planning/certificates.ts'
 import { planComponents } from './planning/component.ts'
 import { planDestruction } from './planning/destroy.ts'
@@ -71,7 +70,7 @@ function sealed(now: Situation, { steps }: PlanDraft): Plan {
   const notes = planNotes(now)
   return sealPlan({
     cluster: now.spec.name,
-    specDigest: digest(now.spec),
+    specDigest: digestSpec(now.spec),
     steps,
     machines: impacts(now, steps),
     destroys: destructions(now),

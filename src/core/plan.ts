@@ -1,5 +1,6 @@
 import { digest } from './canonical.ts'
 import type { Impact, PlannedStep, Step } from './step.ts'
+import type { ClusterSpec } from './spec/cluster-spec.ts'
 
 /**
  * Version of the planning rules. The app and the runner must have the same one. Raise it in any release that can compute a
@@ -42,6 +43,11 @@ export interface Plan {
   readonly notes?: readonly string[]
   /** SHA-256 over the spec, the steps and what is destroyed. It covers no human-readable text. */
   readonly digest: string
+}
+
+/** Covers the resolved versions, not how the file wrote them. */
+export function digestSpec({ floatingVersions: _, ...spec }: ClusterSpec): string {
+  return digest(spec)
 }
 
 /** Puts the parts of a plan together and seals them with their digest. */

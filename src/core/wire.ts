@@ -306,10 +306,14 @@ export const FactsJson = z.strictObject({
         })
         .optional(),
       cilium: z.string().max(60).optional(),
+      flannel: z.string().max(60).optional(),
       components: z.record(z.string().max(63), Hex64),
     })
     .optional(),
   apiSilent: z.literal(true).optional(),
+  lastVersions: z
+    .partialRecord(z.enum(['kubernetes', 'cilium', 'flannel', 'calico', 'flux', 'argocd', 'fleet']), z.string().max(60))
+    .optional(),
   gitops: z
     .strictObject({
       engine: z.enum(['flux', 'argocd', 'fleet']),

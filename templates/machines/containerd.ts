@@ -1,15 +1,7 @@
 import type { HostFile } from '../../src/core/steps/host.ts'
-import { minorOf } from '../../src/core/catalogue.ts'
-
-/** The pause image that kubeadm of a minor names itself; a different one here makes it warn and pull two. */
-const SANDBOX: Readonly<Record<string, string>> = { '1.35': 'registry.k8s.io/pause:3.10.1' }
-const NEWEST_SANDBOX = 'registry.k8s.io/pause:3.10.2'
+import { minorOf, pauseImage } from '../../src/core/catalogue.ts'
 
 export const CONTAINERD_SOCKET = 'unix:///run/containerd/containerd.sock'
-
-export function sandboxImage(kubernetesVersion: string): string {
-  return SANDBOX[minorOf(kubernetesVersion)] ?? NEWEST_SANDBOX
-}
 
 /**
  * containerd's configuration, written whole: the packaged one switches the CRI plugin off. Version 3 of the format is
@@ -64,7 +56,7 @@ function version3(kubernetesVersion: string, containerd: string): string {
 imports = ["/etc/containerd/conf.d/*.toml"]
 
 [plugins.'io.containerd.cri.v1.images'.pinned_images]
-  sandbox = "${sandboxImage(kubernetesVersion)}"
+  sandbox = "${pauseImage(kubernetesVersion)}"
 
 [plugins.'io.containerd.cri.v1.images'.registry]
   config_path = "/etc/containerd/certs.d"
@@ -82,7 +74,7 @@ function version2(kubernetesVersion: string): string {
 imports = ["/etc/containerd/conf.d/*.toml"]
 
 [plugins."io.containerd.grpc.v1.cri"]
-  sandbox_image = "${sandboxImage(kubernetesVersion)}"
+  sandbox_image = "${pauseImage(kubernetesVersion)}"
 
 [plugins."io.containerd.grpc.v1.cri".registry]
   config_path = "/etc/containerd/certs.d"

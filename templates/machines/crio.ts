@@ -1,5 +1,5 @@
 import type { HostFile } from '../../src/core/steps/host.ts'
-import { sandboxImage } from './containerd.ts'
+import { pauseImage } from '../../src/core/catalogue.ts'
 
 /** As kubeadm spells it; `/run` is the same place. */
 export const CRIO_SOCKET = 'unix:///var/run/crio/crio.sock'
@@ -19,7 +19,7 @@ export function crioFiles(
       path: '/etc/crio/crio.conf.d/50-slipway.conf',
       mode: '0644',
       content: `[crio.image]
-pause_image = ${toml(sandboxImage(kubernetesVersion))}
+pause_image = ${toml(pauseImage(kubernetesVersion))}
 
 [crio.runtime]
 cgroup_manager = "systemd"

@@ -1,8 +1,8 @@
-import { containerdSeries } from '../../src/core/catalogue.ts'
+import { containerdSeries, pauseImage } from '../../src/core/catalogue.ts'
 import type { ClusterSpec, Kubeadm, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { HostRecipe } from '../../src/core/steps/host.ts'
 import { cloudInitFiles } from './cloud-init.ts'
-import { CONTAINERD_SOCKET, containerdFiles, sandboxImage } from './containerd.ts'
+import { CONTAINERD_SOCKET, containerdFiles } from './containerd.ts'
 import { CRIO_SOCKET, crioFiles } from './crio.ts'
 import { firewallRules } from './firewall.ts'
 import type { HostFixes } from './host-fixes.ts'
@@ -45,7 +45,7 @@ export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Mach
     runtime: {
       kind: runtime.kind,
       socket: runtimeSocket(kubernetes),
-      sandboxImage: sandboxImage(version),
+      sandboxImage: pauseImage(version),
       registries: mirrors.containerImages,
     },
     firewall:

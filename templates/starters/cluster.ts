@@ -117,7 +117,7 @@ metadata: { name: ${name} }
 spec:
   kubernetes:
     distribution: ${distribution}
-    version: 1.36 # the newest patch that this Slipway knows
+    version: 1.36 # keeps the running patch; write an exact one to upgrade
   network:
     pods: 10.244.0.0/16 # must overlap nothing else and cannot change later
     services: 10.96.0.0/16

@@ -172,6 +172,9 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         ...(step.component.name === 'cilium' && step.component.source.from === 'chart'
           ? { cilium: step.component.source.version }
           : {}),
+        ...(step.component.name === 'flannel' && step.component.source.from === 'objects'
+          ? { flannel: step.component.source.version }
+          : {}),
         components: { ...kubernetes.components, [step.component.name]: step.componentDigest },
       }))
     case 'remove-component':

@@ -1,10 +1,13 @@
 import { expect, test } from 'vitest'
-import { K3S, KUBERNETES } from '../../src/core/catalogue.ts'
+import { KUBERNETES } from '../../src/core/catalogue.ts'
 import { refusedGates } from '../../src/core/feature-gates.ts'
 
 test('a gate is refused where the kubelet of that minor would not start with it', () => {
   const whats = (minor: string, wanted: Readonly<Record<string, boolean>>) =>
     refusedGates(minor, wanted).map(({ gate, what }) => `${gate}: ${what}`)
+  expect(whats('1.34', { InPlacePodVerticalScaling: false })).toEqual([])
+  expect(whats('1.34', { KubeProxyIPVS: true })).toHaveLength(1)
+  expect(whats('1.37', { KubeProxyIPVS: true })).toEqual([])
   expect(whats('1.35', { MemoryManager: true, MemoryQoS: true })).toEqual([])
   expect(whats('1.36', { MemoryManager: true, MemoryQoS: true })).toEqual([
     'MemoryManager: Kubernetes 1.36 has no feature gate "MemoryManager"',
@@ -24,6 +27,6 @@ test('a gate is refused where the kubelet of that minor would not start with it'
 })
 
 test('the gates of every minor that a spec may ask for are known', () => {
-  for (const minor of [...Object.keys(KUBERNETES), ...Object.keys(K3S)])
-    expect(refusedGates(minor, { Nonsense: true })).toHaveLength(1)
+  for (const minor of Object.keys(KUBERNETES))
+    expect(refusedGates(minor, { Nonsense: true }).map(({ gate }) => gate)).toEqual(['Nonsense'])
 })

@@ -4,8 +4,8 @@ import { fileKeystore } from '../../../runner/keystore.ts'
 import type { Lan } from '../../../runner/lan/lan.ts'
 import { systemClock } from '../../../runner/system-clock.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
+import { planWithFacts, resolveVersions } from '../../blueprint/versions.ts'
 import type { Plan } from '../../core/plan.ts'
-import { planCluster } from '../../core/plan-cluster.ts'
 import { Problem } from '../../core/problem.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
@@ -83,7 +83,7 @@ export const apply: CommandSpec<ApplyOptions> = {
     return withLan(config, spec, session, async (lan, access) => {
       opened = lan
       const seen = await access.gather(spec, lan)
-      const made = planCluster(spec, blueprint(spec), seen)
+      const made = planWithFacts(spec, seen)
       const problems = [...made.problems, ...(await takenFromOthers(workspace, cluster, seen))]
       if (made.plan === undefined || problems.length > 0) {
         say(terminalProblems(problems))
@@ -104,7 +104,7 @@ export const apply: CommandSpec<ApplyOptions> = {
         json({ problems: denied })
         return 1
       }
-      await warnOfStaleBundle(workspace, spec, call)
+      await warnOfStaleBundle(workspace, resolveVersions(spec, seen), call)
       if (options.dryRun === true) return end('planned', 2)
       if (options.yes !== true && !(await agreed(plan, call))) {
         say('Nothing was changed.\n')

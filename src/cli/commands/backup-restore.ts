@@ -14,6 +14,7 @@ import { systemClock } from '../../../runner/system-clock.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
 import type { Facts } from '../../core/facts.ts'
 import { planCluster } from '../../core/plan-cluster.ts'
+import { withBackupVersion } from '../../core/running-versions.ts'
 import { Problem } from '../../core/problem.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
 import { sealedSecretFile } from '../../core/sealed-secret.ts'
@@ -82,7 +83,8 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
     const restored = restoreKeys(keys, repository, contents)
     return withLan(config, spec, { fence: lock.fence, repository }, async (lan, access) => {
       const seen = await access.gather(spec, lan)
-      const made = planCluster(spec, blueprint(spec), asNew(seen))
+      const resolved = withBackupVersion(spec, contents.manifest.kubernetesVersion, seen)
+      const made = planCluster(resolved, blueprint(resolved), asNew(seen))
       if (made.plan === undefined) {
         say(terminalProblems(made.problems))
         json({ problems: made.problems })

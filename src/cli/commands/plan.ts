@@ -1,10 +1,9 @@
 import type { RunnerConfig } from '../../../runner/config.ts'
 import { backupProblems } from '../../../runner/accept/backup-policy.ts'
 import { policyProblems } from '../../../runner/accept/policy.ts'
-import { blueprint } from '../../blueprint/blueprint.ts'
+import { planWithFacts } from '../../blueprint/versions.ts'
 import type { Facts } from '../../core/facts.ts'
 import type { Plan } from '../../core/plan.ts'
-import { planCluster } from '../../core/plan-cluster.ts'
 import type { FileProblem, ProblemFields } from '../../core/problem.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
 import { openWorkspace, readBuildable, takenFromOthers, type ClusterAt, type Workspace } from '../clusters.ts'
@@ -99,7 +98,7 @@ async function planOne(
     if (unknown !== undefined) throw unknown
     const taken = source.from === 'none' ? [] : await takenFromOthers(workspace, at, facts)
     if (taken.length > 0) return { cluster, facts, problems: taken, denied: [] }
-    const made = planCluster(spec, blueprint(spec), facts)
+    const made = planWithFacts(spec, facts)
     const denied =
       config === undefined || made.plan === undefined
         ? []

@@ -5,6 +5,7 @@ import { blueprint } from '../../blueprint/blueprint.ts'
 import { type Bundle, bundle, type BundleChange, bundleChanges, emptyAppsWords, isSeeded } from '../../core/bundle.ts'
 import { gitopsFolder } from '../../core/layout.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
+import { withBundleVersions } from '../../core/running-versions.ts'
 import { missingCredentialWords } from '../../core/sealed-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
@@ -87,7 +88,7 @@ async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<R
   const present = await workspace.read(await workspace.paths(gitopsFolder(spec)))
   const own = await workspace.paths(apps)
   const there = { apps: own.length > 0, bundle: present.size > 0 }
-  const implied = blueprint(spec)
+  const implied = blueprint(withBundleVersions(spec, present))
   const unsealed = missingCredentialWords(spec, implied.components, own)
   const files = bundle({
     ...Object.fromEntries(implied.bundle),

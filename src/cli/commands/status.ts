@@ -3,13 +3,12 @@ import { engineProblem } from '../../core/engine-problem.ts'
 import type { Facts } from '../../core/facts.ts'
 import type { Job } from '../../core/job.ts'
 import type { Plan } from '../../core/plan.ts'
-import { planCluster } from '../../core/plan-cluster.ts'
 import type { ProblemFields } from '../../core/problem.ts'
 import { headline } from '../../core/report/plan-summary.ts'
 import { visible } from '../../core/report/escape.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
 import { clusterStatus, type ClusterStatus } from '../../app/status.ts'
-import { blueprint } from '../../blueprint/blueprint.ts'
+import { planWithFacts } from '../../blueprint/versions.ts'
 import { clusterState } from '../cluster-state.ts'
 import { openDatabase } from '../app-database.ts'
 import { openWorkspace, readClusters, type ClusterAt } from '../clusters.ts'
@@ -66,7 +65,7 @@ async function look({ cluster, spec, problems }: ClusterAt, config: RunnerConfig
   if (spec === undefined) return { cluster, problems }
   const facts = await readFacts({ from: 'live', config }, spec)
   const unknown = incomparable(spec, facts)
-  const planned = unknown === undefined ? planCluster(spec, blueprint(spec), facts) : { problems: [unknown.toJSON()] }
+  const planned = unknown === undefined ? planWithFacts(spec, facts) : { problems: [unknown.toJSON()] }
   const failure =
     facts.gitops === undefined ? undefined : engineProblem(facts.gitops.engine, facts.gitops.status, cluster)
   const backup = backupState(spec, facts)

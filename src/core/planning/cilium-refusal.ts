@@ -1,5 +1,5 @@
 import { digest } from '../canonical.ts'
-import { cniRelease, minorOf } from '../catalogue.ts'
+import { addonRelease, minorOf, runsOn } from '../catalogue.ts'
 import { readVersion } from '../kubernetes-version.ts'
 import type { ProblemFields } from '../problem.ts'
 import { own, type Situation } from './situation.ts'
@@ -37,14 +37,14 @@ export function ciliumRefusals({ spec, blueprint, facts }: Situation): readonly 
   const way = Math.sign(wanted.minor - running.minor)
   const next = `1.${running.minor + way}`
   const kubernetes = minorOf(spec.kubernetes.version)
-  const release = cniRelease('cilium', next, kubernetes)
+  const release = addonRelease('cilium', next)
   return [
     {
       code: 'plan.cilium-skips-a-minor',
       what: `Cilium ${text} runs and the spec asks for ${cni.version}; Cilium goes one minor at a time, up and back`,
       where: 'spec.network.cni.version',
       remedy:
-        release?.kubernetes.includes(kubernetes) === true
+        release !== undefined && runsOn(release, kubernetes)
           ? `Ask for ${release.version} first, and for ${cni.version} when that is done.`
           : `Cilium ${next} comes next, and this release has none for Kubernetes ${kubernetes}: take Cilium to 1.${wanted.minor - way} yourself, one minor after the other (${UPGRADE_GUIDE}), and then merge this.`,
       retry: 'later',

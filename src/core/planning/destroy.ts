@@ -1,6 +1,6 @@
-import { minute } from '../backup-state.ts'
 import { digest } from '../canonical.ts'
-import { sealPlan, type Destruction, type MachineImpact, type Plan } from '../plan.ts'
+import { minute } from '../backup-state.ts'
+import { digestSpec, sealPlan, type Destruction, type MachineImpact, type Plan } from '../plan.ts'
 import type { ProblemFields } from '../problem.ts'
 import { tailnetAfter } from '../tailnet.ts'
 import { PlanDraft } from './draft.ts'
@@ -47,7 +47,7 @@ export function planDestruction(situation: Situation): {
   return {
     plan: sealPlan({
       cluster: spec.name,
-      specDigest: digest(spec),
+      specDigest: digestSpec(spec),
       steps: draft.steps,
       machines: impacts(situation, draft),
       destroys: lost(situation, draft),

@@ -8,6 +8,7 @@ import { named } from './named.ts'
 import { shutOutNotes } from './removal.ts'
 import { isInPlace, isLost, isMember, type Situation } from './situation.ts'
 import { updateNotes } from './updates.ts'
+import { untestedNotes } from './untested.ts'
 
 /** Time for somebody who is on holiday. */
 const LOGIN_ENDS_WITHIN_DAYS = 30
@@ -20,6 +21,7 @@ export function planNotes(situation: Situation): readonly string[] {
   return [
     ...certificateNotes(situation),
     ...fixedNotes(situation),
+    ...untestedNotes(situation.spec),
     ...foreign.map(
       (name) =>
         `Node \`${name}\` was joined by hand and stays as it is; for Slipway to keep it, take it out of the cluster, reset it and add it to \`machines\``,

@@ -24,7 +24,16 @@ export interface ClusterSpec {
   readonly upgrades: Upgrades
   /** Absent: nothing is backed up. */
   readonly backup?: Backup
+  /**
+   * Versions that the file does not give exactly. Their fields above hold the catalogue's default until
+   * `withRunningVersions` replaces it with what the cluster runs.
+   */
+  readonly floatingVersions?: FloatingVersions
 }
+
+/** `patch`: the file names a minor. `minor`: the file names no version. Absent: the version is exact. */
+export type Floating = 'patch' | 'minor'
+export type FloatingVersions = { readonly [Part in 'kubernetes' | 'cni' | 'engine']?: Floating }
 
 export interface Backup {
   readonly etcd: {

@@ -1,4 +1,12 @@
-import { cniRelease, ENGINES, IMAGES, k3sVersion, kubernetesVersion } from '../catalogue.ts'
+import {
+  type Addon,
+  addonRelease,
+  defaultAddonRelease,
+  IMAGES,
+  k3sVersion,
+  kubernetesVersion,
+  minorOf,
+} from '../catalogue.ts'
 import { DEFAULT_KEY_TYPE } from '../key-type.ts'
 import type { FileProblem } from '../problem.ts'
 import type { ClusterDocument } from './cluster-document.ts'
@@ -15,6 +23,8 @@ import type { Path, SourceText } from './source-text.ts'
 /** What the file does not say itself: the repository that it lies in. */
 export interface SpecContext {
   readonly repository: spec.Repository
+  /** The file has been applied, perhaps by an earlier release. Checks added since then do not reject it. */
+  readonly applied?: true
 }
 
 /**
@@ -57,7 +67,7 @@ export function resolve(
       Object.entries(wanted.providers).map(([name, provider]) => [name, resolveProvider(provider)]),
     ),
     machines: ordered,
-    gitops: resolveGitops(wanted.gitops, metadata.name, context),
+    gitops: resolveGitops(wanted.gitops, metadata.name, context, kubernetes.version),
     components: wanted.components,
     mirrors: wanted.mirrors,
     upgrades: {
@@ -67,6 +77,7 @@ export function resolve(
       ...(wanted.upgrades?.window === undefined ? {} : { window: wanted.upgrades.window }),
     },
     ...resolveBackup(wanted.backup),
+    floatingVersions: floatingVersions(wanted),
   }
   return {
     draft: {
@@ -101,6 +112,21 @@ function tooManyMachines(source: SourceText, path: Path): FileProblem {
       'Make the ranges smaller, or divide the machines among several clusters.',
     ],
   )
+}
+
+function floatingVersions({ kubernetes, network, gitops }: ClusterDocument['spec']): spec.FloatingVersions {
+  const written = { kubernetes: kubernetes.version, cni: network.cni.version, engine: gitops.version }
+  return Object.fromEntries(
+    Object.entries(written).flatMap(([part, version]): [string, spec.Floating][] => {
+      if (version === undefined) return [[part, 'minor']]
+      return version === minorOf(version) ? [[part, 'patch']] : []
+    }),
+  )
+}
+
+function addonVersion(addon: Addon, requested: string | undefined, kubernetes: string): string {
+  const release = requested === undefined ? defaultAddonRelease(addon, kubernetes) : addonRelease(addon, requested)
+  return release?.version ?? requested ?? ''
 }
 
 function resolveKubernetes(wanted: ClusterDocument['spec']['kubernetes']): spec.Kubernetes {
@@ -176,7 +202,7 @@ function resolveRuntime(
 }
 
 function resolveCni(wanted: ClusterDocument['spec']['network']['cni'], kubernetes: string): spec.Cni {
-  const version = cniRelease(wanted.kind, wanted.version, kubernetes)?.version ?? wanted.version ?? ''
+  const version = addonVersion(wanted.kind, wanted.version, kubernetes)
   switch (wanted.kind) {
     case 'cilium': {
       const { loadBalancer } = wanted
@@ -269,11 +295,16 @@ function resolveImage(wanted: ProviderDocument['image']): spec.Image {
   }
 }
 
-function resolveGitops(wanted: ClusterDocument['spec']['gitops'], name: string, context: SpecContext): spec.Gitops {
+function resolveGitops(
+  wanted: ClusterDocument['spec']['gitops'],
+  name: string,
+  context: SpecContext,
+  kubernetes: string,
+): spec.Gitops {
   const { repository } = wanted
   return {
     engine: wanted.engine,
-    version: wanted.version ?? ENGINES[wanted.engine].version,
+    version: addonVersion(wanted.engine, wanted.version, kubernetes),
     repository:
       repository === undefined
         ? context.repository

@@ -1,16 +1,19 @@
 import {
-  CNI_RELEASES,
-  cniRelease,
+  type Addon,
+  ADDON_NAMES,
+  addonRelease,
+  ADDONS,
   containerdFits,
   containerdSeries,
   crioFits,
-  ENGINES,
+  DEFAULT_KUBERNETES,
+  defaultAddonRelease,
   k3sVersion,
-  K3S,
-  knownKubernetes,
+  KUBERNETES,
   kubernetesVersion,
   KUBESPRAY,
   minorOf,
+  runsOn,
 } from '../../catalogue.ts'
 import { refusedGates } from '../../feature-gates.ts'
 import type { FileProblem } from '../../problem.ts'
@@ -29,6 +32,7 @@ export const versions: Check = (draft) => {
 }
 
 const VERSION: Path = ['spec', 'kubernetes', 'version']
+const MINORS = Object.keys(KUBERNETES).join(', ')
 
 function kubernetes(draft: Draft): readonly FileProblem[] {
   const wanted = draft.document.spec.kubernetes
@@ -38,8 +42,8 @@ function kubernetes(draft: Draft): readonly FileProblem[] {
       return [
         problemAt(draft, VERSION, [
           'spec.unknown-version',
-          `Kubernetes ${wanted.version} is not one that this release knows`,
-          `Write 1.36 or 1.35 for the newest patch, or one of ${knownKubernetes()}.`,
+          `Kubernetes ${wanted.version} is not supported by this release`,
+          `Write a minor (${MINORS}) or any exact patch of one, such as ${kubernetesVersion(DEFAULT_KUBERNETES)}.`,
         ]),
       ]
     case 'k3s':
@@ -47,8 +51,8 @@ function kubernetes(draft: Draft): readonly FileProblem[] {
       return [
         problemAt(draft, VERSION, [
           'spec.unknown-version',
-          `K3s ${wanted.version} is not one that this release knows`,
-          `Write ${Object.keys(K3S).join(' or ')}, or exactly with the build, e.g. ${Object.values(K3S)[0] ?? ''}.`,
+          `K3s ${wanted.version} is not supported by this release`,
+          `Write a minor (${MINORS}) or any exact patch of one with its build, such as ${k3sVersion(DEFAULT_KUBERNETES)}.`,
         ]),
       ]
     case 'kubespray': {
@@ -119,31 +123,46 @@ function runtime(draft: Draft): readonly FileProblem[] {
 }
 
 function cni(draft: Draft): readonly FileProblem[] {
-  const wanted = draft.document.spec.network.cni
-  const { version } = draft.spec.kubernetes
-  const minor = minorOf(version)
-  const at: Path = ['spec', 'network', 'cni', wanted.version === undefined ? 'kind' : 'version']
-  const name = { cilium: 'Cilium', flannel: 'Flannel', calico: 'Calico' }[wanted.kind]
-  const release = cniRelease(wanted.kind, wanted.version, version)
-  const fitting = cniRelease(wanted.kind, undefined, version)
-  if (release === undefined && wanted.version !== undefined)
+  const { kind, version } = draft.document.spec.network.cni
+  return addonProblems(draft, kind, version, ['spec', 'network', 'cni', 'version'], 'compat.cni')
+}
+
+function engine(draft: Draft): readonly FileProblem[] {
+  const { engine: name, version } = draft.document.spec.gitops
+  return addonProblems(draft, name, version, ['spec', 'gitops', 'version'], 'compat.engine')
+}
+
+function addonProblems(
+  draft: Draft,
+  addon: Addon,
+  requested: string | undefined,
+  path: Path,
+  incompatibleCode: string,
+): readonly FileProblem[] {
+  if (requested === undefined) return []
+  const name = ADDON_NAMES[addon]
+  const release = addonRelease(addon, requested)
+  if (release === undefined) {
+    const minors = ADDONS[addon].map(({ version }) => minorOf(version)).join(', ')
     return [
-      problemAt(draft, at, [
+      problemAt(draft, path, [
         'spec.unknown-version',
-        `${name} ${wanted.version} is not one that this release knows`,
-        `Leave the version out, or take one of: ${CNI_RELEASES[wanted.kind].map((one) => one.version).join(', ')}.`,
+        `${name} ${requested} is not supported by this release`,
+        `Leave the version out, or write a minor (${minors}) or any exact patch of one.`,
       ]),
     ]
-  // An unknown Kubernetes is reported already; nothing fits it.
-  if (release !== undefined && !release.kubernetes.includes(minor) && fitting !== undefined)
-    return [
-      problemAt(draft, at, [
-        'compat.cni',
-        `${name} ${release.version} does not support Kubernetes ${minor}`,
-        `${name} ${fitting.version} does.`,
-      ]),
-    ]
-  return []
+  }
+  const { version } = draft.spec.kubernetes
+  const compatible = defaultAddonRelease(addon, version)
+  // Without a compatible release the Kubernetes version is unsupported, which is reported already.
+  if (runsOn(release, version) || compatible === undefined) return []
+  return [
+    problemAt(draft, path, [
+      incompatibleCode,
+      `${name} ${release.version} does not support Kubernetes ${minorOf(version)}`,
+      `Use ${name} ${compatible.version}.`,
+    ]),
+  ]
 }
 
 /** A field that would have no effect is a misunderstanding, so it is said rather than ignored. */
@@ -156,23 +175,6 @@ function proxy(draft: Draft): readonly FileProblem[] {
       path,
       ['spec.unused-field', 'proxyMode has no effect with Cilium, which replaces kube-proxy', 'Leave it out.'],
       'key',
-    ),
-  ]
-}
-
-function engine(draft: Draft): readonly FileProblem[] {
-  const wanted = draft.document.spec.gitops
-  const known = ENGINES[wanted.engine].version
-  if (wanted.version === undefined || wanted.version === known) return []
-  return [
-    problemAt(
-      draft,
-      ['spec', 'gitops', 'version'],
-      [
-        'spec.unknown-version',
-        `${wanted.engine} ${wanted.version} is not one that this release knows`,
-        `Leave the version out, or write ${known}.`,
-      ],
     ),
   ]
 }

@@ -48,7 +48,11 @@ const common = {
     })
     .prefault({})
     .describe('How secrets in the repository reach the cluster.'),
-  version: version.optional().describe('Version; without one, the one that this release knows.'),
+  version: version
+    .optional()
+    .describe(
+      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+    ),
 }
 
 const flux = z.strictObject({ engine: z.literal('flux').describe('Flux.'), ...common })

@@ -69,7 +69,7 @@ const proxyMode = z
 const kubeadm = z.strictObject({
   distribution: z.literal('kubeadm').describe('Kubernetes as upstream ships it, set up with kubeadm.'),
   version: version.describe(
-    'Kubernetes version: a minor such as `1.36` for its newest known patch, or exactly `1.36.3`.',
+    'Kubernetes version: any exact patch such as `1.36.3`, or a minor such as `1.36`, which keeps the running patch.',
   ),
   runtime,
   kubelet,
@@ -99,7 +99,9 @@ const tailnet = z.strictObject({
 
 const k3s = z.strictObject({
   distribution: z.literal('k3s').describe('K3s: one binary, small control plane.'),
-  version: version.describe('Kubernetes version: `1.36`, or exactly with the build: `1.36.4+k3s1`.'),
+  version: version.describe(
+    'Kubernetes version: any exact build such as `1.36.4+k3s1`, or a minor such as `1.36`, which keeps the running build.',
+  ),
   datastore: z
     .enum(['etcd', 'sqlite'])
     .default('etcd')

@@ -13,7 +13,11 @@ const mtu = z
 
 const cilium = z.strictObject({
   kind: z.literal('cilium').describe('Cilium; replaces kube-proxy.'),
-  version: version.optional().describe('`1.20` or exact; without one, the newest that supports this Kubernetes.'),
+  version: version
+    .optional()
+    .describe(
+      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+    ),
   encryption: z.enum(['none', 'wireguard']).default('none').describe('Encrypt pod traffic between nodes.'),
   routing: z
     .enum(['tunnel', 'native'])
@@ -53,14 +57,22 @@ const cilium = z.strictObject({
 
 const flannel = z.strictObject({
   kind: z.literal('flannel').describe('Flannel: small, no network policies.'),
-  version: version.optional().describe('Exact version; without one, the newest known.'),
+  version: version
+    .optional()
+    .describe(
+      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+    ),
   backend: z.enum(['vxlan', 'host-gw', 'wireguard']).default('vxlan').describe('How packets travel between nodes.'),
   interface: interfaceName.optional().describe('Interface to use on machines that have several.'),
 })
 
 const calico = z.strictObject({
   kind: z.literal('calico').describe('Calico.'),
-  version: version.optional().describe('`3.32` or exact; without one, the newest that supports this Kubernetes.'),
+  version: version
+    .optional()
+    .describe(
+      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+    ),
   encapsulation: z
     .enum(['VXLAN', 'VXLANCrossSubnet', 'IPIP', 'None'])
     .default('VXLANCrossSubnet')

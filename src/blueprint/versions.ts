@@ -1,0 +1,30 @@
+import { digest } from '../core/canonical.ts'
+import type { Facts } from '../core/facts.ts'
+import { planCluster } from '../core/plan-cluster.ts'
+import { runningVersions, withRunningVersions } from '../core/running-versions.ts'
+import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
+import { blueprint } from './blueprint.ts'
+
+/**
+ * Resolves a spec's bare and omitted versions against the facts. The app, the runner and the CLI all call this before
+ * they build a blueprint. Returns the same object if no version changes.
+ */
+export function resolveVersions(spec: ClusterSpec, facts: Facts): ClusterSpec {
+  const running = runningVersions(facts)
+  const { kind, version } = spec.network.cni
+  const resolved = withRunningVersions(spec, running)
+  if (resolved.network.cni.version === version || !isCniApplied(spec, facts)) return resolved
+  // Only the image was changed, by hand. Following it would apply the CNI again without a spec edit.
+  return withRunningVersions(spec, { ...running, [kind]: version })
+}
+
+function isCniApplied(spec: ClusterSpec, facts: Facts): boolean {
+  const component = blueprint(spec).components.find(({ name }) => name === spec.network.cni.kind)
+  return component !== undefined && facts.kubernetes?.components[component.name] === digest(component)
+}
+
+/** Plans a parsed spec: resolves its versions, builds the blueprint and compares it with the facts. */
+export function planWithFacts(spec: ClusterSpec, facts: Facts): ReturnType<typeof planCluster> {
+  const resolved = resolveVersions(spec, facts)
+  return planCluster(resolved, blueprint(resolved), facts)
+}
