@@ -266,7 +266,7 @@ describe('who can open it', () => {
 
 test('rules that would take for ever to match fail the check instead', async () => {
   const h = await withRules(['ada', ada.recipient])
-  const slow = `  - path_regex: ((.?){40}){40}y$\n    age: ${ada.recipient}\n`
+  const slow = `  - path_regex: ((.?){30}){30}y$\n    age: ${ada.recipient}\n`
   const files = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`${'deep/'.repeat(20)}${i}.txt`, 'x']))
   const { check } = await reviewed(h, { ...files, '.sops.yaml': `creation_rules:\n${slow.repeat(200)}` })
   expect(check?.annotations).toMatchObject([{ file: '.sops.yaml', code: 'sops.too-large' }])

@@ -100,7 +100,7 @@ function readRule(node: Node, where: Where, effort: Effort): CreationRule {
   const pathRegex = text(get(rule, 'path_regex'), 'path_regex', where)
   const matches = pathRegex === '' ? () => true : compilePattern(pathRegex, where, effort)
   const selection = oneSelection(fields, where)
-  if (selection?.rule.endsWith('_regex') === true) compilePattern(selection.value, where)
+  if (selection?.rule.endsWith('_regex') === true) compilePattern(selection.value, where, effort)
   const macOnly = get(rule, 'mac_only_encrypted')
   if (macOnly !== undefined && macOnly.kind !== 'null' && macOnly.kind !== 'bool')
     throw bad('mac_only_encrypted is not true or false', where)

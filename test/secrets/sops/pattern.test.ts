@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { Problem } from '../../../src/core/problem.ts'
-import { compilePattern } from '../../../src/secrets/sops/pattern.ts'
+import { compilePattern, newEffort } from '../../../src/secrets/sops/pattern.ts'
 
 const where = { file: 'x' }
 const matches = (pattern: string, text: string) => compilePattern(pattern, where)(text)
@@ -25,6 +25,7 @@ const cases: [string, string[], string[]][] = [
   ['^[]a]$', [']', 'a'], ['b']],
   ['^[a-]$', ['a', '-'], ['b']],
   ['^\\x41\\x{1F600}$', ['A😀'], ['A']],
+  ['^\\p{Lu}+$', ['ÄB'], ['äb']],
   ['x*', ['', 'anything'], []],
   ['^(?:a|b|)c$', ['ac', 'bc', 'c'], ['abc']],
   ['^(?P<name>a)(?<other>b)$', ['ab'], ['a']],
@@ -57,11 +58,10 @@ describe('patterns in RE2 syntax', () => {
     '\\q',
     '(?x)a',
     '[[:nope:]]',
-    '\\p{L}',
     '\\',
     '(((a{100}){100}){100})',
     'a'.repeat(1_001),
-    '('.repeat(60) + ')'.repeat(60),
+    'a{1000}'.repeat(6),
   ])('%s is refused', (pattern) => {
     expect(() => compilePattern(pattern, where)).toThrow(Problem)
   })
@@ -71,5 +71,32 @@ describe('patterns in RE2 syntax', () => {
     expect(matches('^(a+)+$', `${long}!`)).toBe(false)
     expect(matches('(a|aa)*c', long)).toBe(false)
     expect(matches('(.*)(.*)(.*)(.*)x$', long)).toBe(false)
+  })
+
+  test('charges pattern size times input length', () => {
+    const cost = (pattern: string, length: number): number => {
+      const effort = newEffort()
+      const search = compilePattern(pattern, where, effort)
+      const before = effort.stepsLeft
+      search('x'.repeat(length))
+      return before - effort.stepsLeft
+    }
+    expect(cost('a{100}', 10_000) / cost('a{100}', 1_000)).toBeCloseTo(10, 0)
+    expect(cost('a{1000}', 1_000) / cost('a{100}', 1_000)).toBeCloseTo(10, 0)
+  })
+
+  test('rejects a search or a compilation that exceeds the budget', () => {
+    const tooLarge = expect.objectContaining({ code: 'sops.too-large' })
+    expect(() => compilePattern('a{100}', where, newEffort(10_000))('a'.repeat(10_000))).toThrow(tooLarge)
+    expect(() => compilePattern(`(?i)${'[B-\\x{1E942}]'.repeat(70)}`, where, newEffort(1_000_000))).toThrow(tooLarge)
+  })
+
+  test('the default budget covers 5,000 paths and 10 typical rules', () => {
+    const effort = newEffort()
+    const rules = Array.from({ length: 10 }, (_, i) =>
+      compilePattern(`^clusters/c${i}/.*\\.sops\\.ya?ml$`, where, effort),
+    )
+    const paths = Array.from({ length: 5_000 }, (_, i) => `clusters/c9/apps/monitoring/secret-${i}.sops.yaml`)
+    expect(paths.filter((path) => rules.some((rule) => rule(path)))).toHaveLength(5_000)
   })
 })
