@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import * as z from 'zod'
 import { measurePlan } from './plan.ts'
-import { findSops, measureSecrets } from './secrets.ts'
+import { FILES, findSops, GOAL_RATIO, measureSecrets } from './secrets.ts'
 import { benchStartup } from './startup.ts'
 import { measureWebhook } from './webhook.ts'
 
@@ -56,23 +56,24 @@ for (const forge of ['github', 'gitlab'] as const) {
   }
 }
 
-/** Beside the real program, where it is there. */
+/** Compares one call on many files with one `sops` process per file. */
 async function benchSecrets(): Promise<void> {
-  console.log('slipway secrets beside sops, whole processes')
+  console.log(`decrypt ${FILES} files: one slipway call against ${FILES} sops processes`)
   const sops = findSops()
-  if (sops === undefined) return console.log('  skipped: there is no sops on the PATH; npm run test:parts builds one')
-  for await (const { what, slipway, sops: other, goal } of measureSecrets(sops)) {
-    const times = (of: 'wallMs' | 'cpuMs'): string => {
-      const [ours, theirs] = [slipway, other].map((rounds) => rounds.map((round) => round[of]))
-      // Of each turn by itself: the machine may be half as fast a few turns later.
-      const ratio = at(
-        theirs!.map((took, i) => took / ours![i]!),
-        0.5,
-      )
-      const verdict = of === 'wallMs' ? ` (${ratio >= goal ? 'within' : 'over'} the goal of ${goal} ×)` : ''
-      return `slipway ${at(ours!, 0.5).toFixed(0)} ms, sops ${at(theirs!, 0.5).toFixed(0)} ms, ${ratio.toFixed(2)} × as fast${verdict}`
-    }
-    console.log(`  ${what}: ${times('wallMs')}; of the processor ${times('cpuMs')}`)
+  if (sops === undefined) return console.log('  skipped: sops is not on the PATH')
+  const rounds = await measureSecrets(sops)
+  const median = (of: (round: (typeof rounds)[number]) => number): number => at(rounds.map(of), 0.5)
+  for (const [label, field] of [
+    ['wall time', 'wallMs'],
+    ['CPU time', 'cpuMs'],
+  ] as const) {
+    // The ratio is taken per round, because the machine's speed may change between rounds.
+    const ratio = median((round) => round.sops[field] / round.slipway[field])
+    const [ours, theirs] = [median((round) => round.slipway[field]), median((round) => round.sops[field])]
+    const goal = field === 'wallMs' ? ` (goal of ${GOAL_RATIO} × ${ratio >= GOAL_RATIO ? 'met' : 'missed'})` : ''
+    console.log(
+      `  ${label}: slipway ${ours.toFixed(0)} ms, sops ${theirs.toFixed(0)} ms, ${ratio.toFixed(1)} × as fast${goal}`,
+    )
   }
 }
 
