@@ -35,3 +35,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   for (let i = 0; i < a.length; i++) difference |= a[i]! ^ b[i]!
   return difference === 0
 }
+
+export type RandomSource = (length: number) => Uint8Array<ArrayBuffer>
+
+export const randomBytes: RandomSource = (length) => crypto.getRandomValues(new Uint8Array(length))

@@ -253,12 +253,14 @@ async function unnamedRecipient(root: string, spec: ClusterSpec, { keys }: Lan):
   if (!spec.gitops.secrets.sops) return undefined
   const own = await Promise.all((await keys.ageIdentities()).split('\n').map(ageRecipient))
   const file = join(root, sealedSecretFile(spec, { secret: 'any', namespace: 'default' }))
-  const rule = await new SopsConfigs().rule(file).catch((error: unknown) => {
-    // What is wrong with that file is said by whatever seals with it.
+  try {
+    const rule = new SopsConfigs().rule(file)
+    return rule === undefined || rule.keyGroups.flat().some((one) => own.includes(one)) ? undefined : own[0]
+  } catch (error) {
+    // An invalid .sops.yaml is reported by the commands that encrypt with it.
     if (error instanceof Problem) return undefined
     throw error
-  })
-  return rule === undefined || rule.keyGroups.flat().some((one) => own.includes(one)) ? undefined : own[0]
+  }
 }
 
 /** Where a runner of this machine would look for the cluster's keys. */

@@ -1,3 +1,5 @@
+import { extractFile } from '../../secrets/sops/extract.ts'
+import { parseKeyPath } from '../../secrets/sops/key-path.ts'
 import { decryptFile } from '../../secrets/sops/sealed-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
@@ -30,23 +32,11 @@ export const secretsDecrypt: CommandSpec<DecryptFlags> = {
         outputFormat: file.outputFormat,
         indent: file.indent,
         identities: keys.identities,
-        primitives: keys.primitives,
       }
       const content =
         options.extract === undefined
           ? await decryptFile(file.content, { ...given, ignoreMac: options.ignoreMac })
-          : await extracted(file.content, options.extract, given)
+          : await extractFile(file.content, parseKeyPath(options.extract, { file: '--extract' }), given)
       return { outcome: 'opened', changed: true, secret: true, content }
     }),
-}
-
-/** Most calls print whole files, and load no more than that needs. */
-async function extracted(
-  content: Uint8Array,
-  path: string,
-  options: Parameters<typeof decryptFile>[1],
-): Promise<Uint8Array> {
-  const { extractFile } = await import('../../secrets/sops/extract.ts')
-  const { parseKeyPath } = await import('../../secrets/sops/key-path.ts')
-  return extractFile(content, parseKeyPath(path, { file: '--extract' }), options)
 }

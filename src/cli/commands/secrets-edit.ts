@@ -53,7 +53,7 @@ async function sealNew(call: EditCall, name: string): Promise<number> {
     { ...call, names: [name] },
     'replace',
     async (file, keys) => {
-      const sealing = await sealingOf(call.options, call.terminal.environment, file, keys)
+      const sealing = sealingOf(call.options, call.terminal.environment, file, keys)
       // Before anything is typed, which could not be written without it.
       if (file.path !== undefined) mkdirSync(dirname(file.path), { recursive: true })
       const content = await edited(call, file, new Uint8Array(), (text) =>

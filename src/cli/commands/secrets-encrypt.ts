@@ -21,8 +21,7 @@ export const secretsEncrypt: CommandSpec<FileFlags & RecipientFlags> = {
         indent: file.indent,
         now: new Date(),
         mustHide: true,
-        primitives: keys.primitives,
-        ...(await sealingOf(call.options, call.terminal.environment, file, keys)),
+        ...sealingOf(call.options, call.terminal.environment, file, keys),
       }),
     })),
 }

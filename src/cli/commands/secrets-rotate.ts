@@ -38,7 +38,6 @@ export const secretsRotate: CommandSpec<RotateFlags> = {
         format: file.format,
         indent: file.indent,
         identities: keys.identities,
-        primitives: keys.primitives,
         now: new Date(),
         add: commaList(call.options.addAge),
         remove: commaList(call.options.rmAge),

@@ -47,7 +47,6 @@ export const secretsSet: CommandSpec<SetFlags> = {
           format: sealed.format,
           indent: sealed.indent,
           identities: keys.identities,
-          primitives: keys.primitives,
           now: new Date(),
         },
       )

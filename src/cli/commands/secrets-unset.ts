@@ -43,7 +43,6 @@ export const secretsUnset: CommandSpec<UnsetFlags> = {
           format: sealed.format,
           indent: sealed.indent,
           identities: keys.identities,
-          primitives: keys.primitives,
           now: new Date(),
         },
       )

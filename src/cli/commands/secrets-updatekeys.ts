@@ -16,7 +16,7 @@ export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }>
   async run(call) {
     const { options, terminal } = call
     return onFiles({ ...call, names: withFolders(workFolderOf(call), call.names) }, 'replace', async (file, keys) => {
-      const rule = await keys.configs.rule(file.name)
+      const rule = keys.configs.rule(file.name)
       if (rule === undefined)
         throw new Problem({
           code: 'sops.no-config',
@@ -30,7 +30,6 @@ export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }>
         format: file.format,
         indent: file.indent,
         identities: keys.identities,
-        primitives: keys.primitives,
         keyGroups: rule.keyGroups,
         shamirThreshold: rule.shamirThreshold,
         otherKinds: rule.otherKinds,

@@ -49,7 +49,7 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
     const file = sealedSecretFile(spec, credential)
     const values: Record<string, string> = {}
     for (const key of credential.keys) values[key.name] = await valueOf(key, credential, given, terminal)
-    const sealing = await sealingOf({}, terminal.environment, { name: join(root, file), shown: file }, keys)
+    const sealing = sealingOf({}, terminal.environment, { name: join(root, file), shown: file }, keys)
     for (const recipient of sealing.keyGroups.flat()) recipients.add(recipient)
     const clear = manifest([secretManifest(spec, credential, values)])
     const content = await encryptFile(clear, {
@@ -57,7 +57,6 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
       format: 'yaml',
       now: new Date(),
       mustHide: true,
-      primitives: keys.primitives,
       ...sealing,
       selection: sealing.selection ?? secretSelection(spec),
     })

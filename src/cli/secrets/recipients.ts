@@ -41,14 +41,14 @@ export interface Sealing extends RecipientOptions {
  * From flags, else from the creation rule.
  * @throws Problem `sops.no-recipients` when nothing says to whom, `sops.no-rule`, `sops.bad-config`
  */
-export async function sealingOf(
+export function sealingOf(
   flags: RecipientFlags,
   environment: Readonly<Record<string, string | undefined>>,
   file: Pick<SealedFile, 'name' | 'shown'>,
   keys: Keys,
-): Promise<Sealing> {
+): Sealing {
   const given = commaList(flags.age ?? environment['SOPS_AGE_RECIPIENTS'])
-  const rule = await (given.length > 0 ? ruleOrNone(file, keys) : keys.configs.rule(file.name))
+  const rule = given.length > 0 ? ruleOrNone(file, keys) : keys.configs.rule(file.name)
   if (given.length === 0 && rule === undefined)
     throw new Problem({
       code: 'sops.no-recipients',
@@ -68,9 +68,9 @@ export async function sealingOf(
 }
 
 /** With recipients given, a rule still says what is encrypted, where there is one. */
-async function ruleOrNone(file: Pick<SealedFile, 'name'>, keys: Keys): ReturnType<Keys['configs']['rule']> {
+function ruleOrNone(file: Pick<SealedFile, 'name'>, keys: Keys): ReturnType<Keys['configs']['rule']> {
   try {
-    return await keys.configs.rule(file.name)
+    return keys.configs.rule(file.name)
   } catch (error) {
     if (error instanceof Problem && error.code === 'sops.no-rule') return undefined
     throw error

@@ -2,13 +2,12 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Problem, type ProblemFields } from '../../core/problem.ts'
 import { formatOf, type SopsFormat } from '../../secrets/sops/format.ts'
+import { inspectFile } from '../../secrets/sops/inspect.ts'
 import type { Identity } from '../../secrets/sops/recipient.ts'
-import type { Primitives } from '../../secrets/primitives.ts'
 import type { Call } from '../command.ts'
 import { removeAbandoned } from './edit-folder.ts'
 import { exitStatus } from './exit-status.ts'
 import { readIdentities } from './identities.ts'
-import { nodePrimitives } from './node-primitives.ts'
 import { SopsConfigs } from './sops-config.ts'
 import { readWhole, writeWhole } from './whole-file.ts'
 
@@ -72,7 +71,6 @@ export interface FileResult {
 /** What the work on each file may need; read when first asked for. */
 export class Keys {
   readonly configs: SopsConfigs
-  readonly primitives: Primitives = nodePrimitives()
   readonly #environment: Readonly<Record<string, string | undefined>>
   #identities: readonly Identity[] | undefined
 
@@ -179,7 +177,6 @@ async function untilUnchanged(change: () => Promise<void>): Promise<void> {
 /** Where the recovery key is still here and opens the file, its owner need not ask anybody. */
 async function withRecovery(error: unknown, file: SealedFile, call: Call<unknown>): Promise<unknown> {
   if (!(error instanceof Problem) || error.code !== 'sops.no-identity') return error
-  const { inspectFile } = await import('../../secrets/sops/inspect.ts')
   const { recoveryCommand } = await import('./recovery-key.ts')
   const { keyGroups } = inspectFile(file.content, { file: file.shown, format: file.format })
   // Of several groups one key opens none.
@@ -210,7 +207,7 @@ async function open<Flags extends FileFlags>(
     name: name ?? join(folder, '-'),
     format,
     outputFormat,
-    indent: indentOf(options.indent) ?? (await indentFromConfig(keys, name, outputFormat)),
+    indent: indentOf(options.indent) ?? indentFromConfig(keys, name, outputFormat),
     content: await contentOf(path, shown, terminal, mayBeNew),
   }
 }
@@ -229,9 +226,9 @@ export function workFolderOf({ globals, terminal }: Pick<Call<unknown>, 'globals
   return globals.C === undefined ? terminal.folder : resolve(terminal.folder, globals.C)
 }
 
-async function indentFromConfig(keys: Keys, name: string | undefined, format: SopsFormat): Promise<number | undefined> {
+function indentFromConfig(keys: Keys, name: string | undefined, format: SopsFormat): number | undefined {
   if (name === undefined || format === 'dotenv' || format === 'ini') return undefined
-  return (await keys.configs.for(name))?.config.indent[format]
+  return keys.configs.for(name)?.config.indent[format]
 }
 
 const FORMATS: readonly SopsFormat[] = ['yaml', 'json', 'dotenv', 'ini', 'binary']

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { Problem } from '../../core/problem.ts'
-import type { CreationRule, SopsConfig } from '../../secrets/sops/creation-rules.ts'
-import { readLeanYaml } from '../../secrets/sops/yaml-lean.ts'
+import { ruleFor, type CreationRule, type SopsConfig } from '../../secrets/sops/creation-rules.ts'
+import { parseCreationRules } from '../../secrets/sops/sops-config.ts'
 
 /** As many folders upward as upstream looks into. */
 const MAX_LEVELS = 100
@@ -25,7 +25,7 @@ export class SopsConfigs {
   }
 
   /** The nearest one from the folder of a file upward. */
-  async for(file: string): Promise<FoundConfig | undefined> {
+  for(file: string): FoundConfig | undefined {
     const path = this.#given ?? this.#nearest(dirname(file))
     if (path === undefined) return undefined
     const known = this.#read.get(path)
@@ -45,16 +45,15 @@ export class SopsConfigs {
         { cause },
       )
     }
-    const found = { path, config: await parsed(text, path) }
+    const found = { path, config: parseCreationRules(text, path) }
     this.#read.set(path, found)
     return found
   }
 
   /** The rule that seals a new file; undefined when nothing says how. @throws Problem `sops.no-rule`, `sops.bad-config` */
-  async rule(file: string): Promise<CreationRule | undefined> {
-    const found = await this.for(file)
+  rule(file: string): CreationRule | undefined {
+    const found = this.for(file)
     if (found === undefined) return undefined
-    const { ruleFor } = await import('../../secrets/sops/creation-rules.ts')
     return ruleFor(found.config, found.path, resolve(file))
   }
 
@@ -75,12 +74,4 @@ export class SopsConfigs {
     this.#folders.set(folder, found)
     return found
   }
-}
-
-/** Most are simple enough for the lean reader; the whole one is loaded for the others. */
-async function parsed(text: string, path: string): Promise<SopsConfig> {
-  const tree = readLeanYaml(text, { comments: 'drop' })
-  if (tree !== undefined) return (await import('../../secrets/sops/creation-rules.ts')).creationRules(tree[0], path)
-  const { parseCreationRules } = await import('../../secrets/sops/sops-config.ts')
-  return parseCreationRules(text, path)
 }

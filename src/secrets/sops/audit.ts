@@ -11,7 +11,6 @@ import { DEFAULT_SELECTION, selector, type Selection } from './selection.ts'
 import { get, type Mapping, type Node } from './tree.ts'
 import { FILLED_IN, holdsSecret } from './unread-secret.ts'
 import { places, type Place } from './walk.ts'
-import { readYaml } from './yaml-read.ts'
 
 /** What a sealed file is held against. */
 export interface AuditOptions extends FileOptions {
@@ -47,7 +46,7 @@ export function auditFile(content: string | Uint8Array, options: AuditOptions): 
   const bytes = toBytes(content)
   let sealed: { readonly documents: readonly Mapping[]; readonly metadata: Metadata }
   try {
-    sealed = readSealed(bytes, format, { file }, readYaml)
+    sealed = readSealed(bytes, format, { file })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     if (error.code !== 'sops.not-sealed') return [at(file, lineIn(error.where), error)]
@@ -123,7 +122,7 @@ export function secretInClear(content: string | Uint8Array, options: AuditOption
   const sealing = `${name === shown ? 'seal it' : `rename it to ${name} and seal it`}: slipway secrets encrypt -i ${name}. ${PUSHED}`
   let documents: readonly Mapping[]
   try {
-    documents = readPlain(bytes, format, { file }, readYaml)
+    documents = readPlain(bytes, format, { file })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     const text = new TextDecoder().decode(bytes)
@@ -188,9 +187,7 @@ function secretKeys(
   effort: Effort | undefined,
 ): readonly (readonly string[])[] {
   if (format === 'binary') return []
-  return keysIn(() =>
-    places(readPlain(bytes, format, { file }, readYaml), selector(selection, { file }, effort), { file }),
-  )
+  return keysIn(() => places(readPlain(bytes, format, { file }), selector(selection, { file }, effort), { file }))
 }
 
 /** Keys of the values that are to be sealed; none where reading them fails. */

@@ -1,6 +1,6 @@
 import type { AgeKey, KeyGroup, Metadata } from './metadata.ts'
-import type { Primitives } from '../primitives.ts'
-import { isOfPlugin, unwrapWith, wrapFor, type Identity } from './recipient.ts'
+import type { RandomSource } from '../bytes.ts'
+import { isOfPlugin, unwrapper, wrapFor, type Identity, type Unwrap } from './recipient.ts'
 import { refusal, type Where } from './refusal.ts'
 import { combine, split } from './shamir.ts'
 
@@ -19,12 +19,12 @@ export async function openDataKey(
   metadata: Metadata,
   identities: readonly Identity[],
   where: Where,
-  primitives: Primitives,
 ): Promise<Uint8Array<ArrayBuffer>> {
+  const unwrap = unwrapper(identities, where)
   const parts: Uint8Array<ArrayBuffer>[] = []
   const needed = metadata.keyGroups.length > 1 ? metadata.shamirThreshold || metadata.keyGroups.length : 1
   for (const group of metadata.keyGroups) {
-    const part = await openGroup(group, identities, where, primitives)
+    const part = await openGroup(group, unwrap)
     if (part !== undefined) parts.push(part)
     if (parts.length >= needed) break
   }
@@ -52,14 +52,9 @@ export async function openDataKey(
   return dataKey
 }
 
-async function openGroup(
-  group: KeyGroup,
-  identities: readonly Identity[],
-  where: Where,
-  primitives: Primitives,
-): Promise<Uint8Array<ArrayBuffer> | undefined> {
+async function openGroup(group: KeyGroup, unwrap: Unwrap): Promise<Uint8Array<ArrayBuffer> | undefined> {
   for (const { enc } of group.age.slice(0, MAX_RECIPIENTS)) {
-    const part = await unwrapWith(identities, enc, where, primitives)
+    const part = await unwrap(enc)
     if (part !== undefined) return part
   }
   return undefined
@@ -74,7 +69,7 @@ export async function sealDataKey(
   dataKey: Uint8Array<ArrayBuffer>,
   groups: readonly (readonly string[])[],
   threshold: number,
-  primitives: Primitives,
+  random: RandomSource,
   where: Where,
 ): Promise<{ readonly keyGroups: KeyGroup[]; readonly shamirThreshold: number }> {
   const unique = groups.map((group) => [...new Set(group)])
@@ -95,12 +90,11 @@ export async function sealDataKey(
       where,
       `Choose from 2 to ${unique.length}.`,
     )
-  const parts = unique.length === 1 ? [dataKey] : split(dataKey, unique.length, needed, primitives.random)
+  const parts = unique.length === 1 ? [dataKey] : split(dataKey, unique.length, needed, random)
   const keyGroups: KeyGroup[] = []
   for (const [i, group] of unique.entries()) {
     const age: AgeKey[] = []
-    for (const recipient of group)
-      age.push({ recipient, enc: await wrapFor(recipient, parts[i] ?? dataKey, where, primitives) })
+    for (const recipient of group) age.push({ recipient, enc: await wrapFor(recipient, parts[i] ?? dataKey, where) })
     keyGroups.push({ age, other: [] })
   }
   return { keyGroups, shamirThreshold: needed }

@@ -7,7 +7,7 @@ import { checkSize, MAX_DEPTH } from './limits.ts'
 import { readMetadata, writeMetadata, type Metadata } from './metadata.ts'
 import { refusal, type Where } from './refusal.ts'
 import { entry, get, mapping, str, textOrBytes, type Entry, type Mapping } from './tree.ts'
-import type { YamlOrReader } from './yaml-reader.ts'
+import { readYaml } from './yaml-read.ts'
 import { writeYaml, YAML_INDENT } from './yaml-write.ts'
 
 export type SopsFormat = 'yaml' | 'json' | 'dotenv' | 'ini' | 'binary'
@@ -39,15 +39,10 @@ export function toBytes(content: string | Uint8Array): Uint8Array<ArrayBuffer> {
  * Reads what is to be encrypted.
  * @throws Problem `sops.already-sealed` when it has metadata, `sops.empty` when there is nothing in it.
  */
-export function readPlain(
-  bytes: Uint8Array<ArrayBuffer>,
-  format: SopsFormat,
-  where: Where,
-  yaml: YamlOrReader,
-): readonly Mapping[] {
+export function readPlain(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, where: Where): readonly Mapping[] {
   checkSize(bytes.length, where)
   if (format === 'binary') return [mapping([entry(BINARY_KEY, textOrBytes(bytes))])]
-  const documents = read(bytes, format, where, yaml)
+  const documents = read(bytes, format, where)
   if (documents.length === 0) throw refusal('empty', 'there is nothing to encrypt in the file', where)
   if (documents.some((document) => document.entries.some((item) => item.kind === 'entry' && isMetadata(item, format))))
     throw refusal(
@@ -64,10 +59,9 @@ export function readSealed(
   bytes: Uint8Array<ArrayBuffer>,
   format: SopsFormat,
   where: Where,
-  yaml: YamlOrReader,
 ): { documents: Mapping[]; metadata: Metadata } {
   checkSize(bytes.length, where)
-  const all = read(bytes, format, where, yaml)
+  const all = read(bytes, format, where)
   const found = (all[0]?.entries ?? []).filter(
     (item): item is Entry => item.kind === 'entry' && isMetadata(item, format),
   )
@@ -164,14 +158,9 @@ function isMetadata({ key }: Entry, format: SopsFormat): boolean {
   return format === 'dotenv' ? key.startsWith(METADATA_PREFIX) : key === METADATA_KEY
 }
 
-function read(
-  bytes: Uint8Array<ArrayBuffer>,
-  format: SopsFormat,
-  where: Where,
-  yaml: YamlOrReader,
-): readonly Mapping[] {
+function read(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, where: Where): readonly Mapping[] {
   if (format === 'dotenv') return [readDotenv(bytes, where)]
-  if (format === 'yaml') return typeof yaml === 'function' ? yaml(toText(bytes, where), where) : yaml
+  if (format === 'yaml') return readYaml(toText(bytes, where), where)
   const text = toText(bytes, where)
   return [format === 'ini' ? readIni(text, where) : readJson(text, where)]
 }

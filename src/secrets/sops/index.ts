@@ -17,8 +17,7 @@
  * or plaintext is ever in one.
  *
  * Recipients: age X25519 and post-quantum hybrid, and ssh-ed25519. Not built, and said so by `sops.not-supported`:
- * ssh-rsa, age plugins, keys of other kinds (pgp, kms, …; they are kept on `editFile`, but cannot be wrapped anew), and
- * `\p{…}` in regular expressions.
+ * ssh-rsa, age plugins and keys of other kinds (pgp, kms, …; they are kept on `editFile`, but cannot be wrapped anew).
  *
  * Where upstream would lose something, this does otherwise or refuses: a bare `#` in a list is left out, ini keys that
  * read as comments and text after a JSON object are refused, and what `writeYaml` names. A comment between two levels of

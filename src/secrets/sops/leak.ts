@@ -6,7 +6,6 @@ import { selector, type Selection } from './selection.ts'
 import type { Mapping } from './tree.ts'
 import { parseValue } from './value.ts'
 import { places } from './walk.ts'
-import { readYaml } from './yaml-read.ts'
 
 /**
  * Values that a file's own rules want encrypted and that are in clear, as paths of keys; needs no identity. Such a file
@@ -15,7 +14,7 @@ import { readYaml } from './yaml-read.ts'
  */
 export function findLeaks(content: string | Uint8Array, options: FileOptions): readonly (readonly string[])[] {
   const where = { file: options.file }
-  const { documents, metadata } = readSealed(toBytes(content), options.format, where, readYaml)
+  const { documents, metadata } = readSealed(toBytes(content), options.format, where)
   return leaksIn(documents, metadata.selection, where)
 }
 

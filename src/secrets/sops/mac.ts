@@ -1,5 +1,4 @@
 import { concatBytes } from '../bytes.ts'
-import type { Primitives } from '../primitives.ts'
 import { leafContent } from './value.ts'
 import type { Place } from './walk.ts'
 import type { Leaf } from './tree.ts'
@@ -18,7 +17,6 @@ export async function computeMac(
   places: readonly Place[],
   plain: readonly Leaf[],
   onlyEncrypted: boolean,
-  { sha512 }: Primitives,
 ): Promise<string> {
   const parts: Uint8Array[] = onlyEncrypted ? [ONLY_ENCRYPTED_START] : []
   let texts: string[] = []
@@ -37,7 +35,7 @@ export async function computeMac(
     }
   }
   flush()
-  const digest = await sha512(concatBytes(...parts))
+  const digest = new Uint8Array(await crypto.subtle.digest('SHA-512', concatBytes(...parts)))
   return Array.from(digest, (byte) => byte.toString(16).padStart(2, '0'))
     .join('')
     .toUpperCase()

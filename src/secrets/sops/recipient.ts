@@ -1,6 +1,7 @@
-import { openWithScalars, sealToPoint, x25519Point, x25519Scalar } from '../age-file.ts'
-import type { Primitives } from '../primitives.ts'
+import { armor, Decrypter, Encrypter, type Identity as AgeIdentity } from 'age-encryption'
+import { Problem } from '../../core/problem.ts'
 import { refusal, type Where } from './refusal.ts'
+import { SshIdentity, SshRecipient } from './ssh-recipient.ts'
 
 /** Identities in one key file or variable; people carry a handful. */
 const MAX_IDENTITIES = 100
@@ -42,48 +43,75 @@ export function parseIdentities(text: string, where: Where): Identity[] {
 }
 
 /**
- * Wraps a data key or a share of it for one recipient, as an armoured age file.
- * @throws Problem `sops.bad-recipient`; `sops.not-supported` for ssh-rsa and for plugins.
+ * Encrypts a data key, or a share of it, to one recipient as an armored age file.
+ * @throws Problem `sops.bad-recipient`; `sops.not-supported` for ssh-rsa and plugin recipients.
  */
-export async function wrapFor(
-  recipient: string,
-  secret: Uint8Array<ArrayBuffer>,
-  where: Where,
-  primitives: Primitives,
-): Promise<string> {
-  const point = x25519Point(recipient)
+export async function wrapFor(recipient: string, secret: Uint8Array<ArrayBuffer>, where: Where): Promise<string> {
+  const encrypter = new Encrypter()
   try {
-    if (point !== undefined) return await sealToPoint(secret, point, primitives)
-  } catch {
-    // A point of low order: what is wrong with it is said below.
+    // Bech32 may be written in either case, but age-encryption accepts only lower-case recipients.
+    const native = /^AGE1[0-9A-Z]+$/.test(recipient) ? recipient.toLowerCase() : recipient
+    if (recipient.startsWith('ssh-ed25519 ')) encrypter.addRecipient(new SshRecipient(recipient))
+    else if (/^age1(pq1|tag1|tagpq1)?[02-9ac-hj-np-z]+$/.test(native)) encrypter.addRecipient(native)
+    else throw new TypeError('unknown recipient type')
+    return `${armor.encode(await encrypter.encrypt(secret)).trimEnd()}\n`
+  } catch (cause) {
+    const shown = recipient.length > 100 ? `${recipient.slice(0, 100)}…` : recipient
+    const remedy = 'Use an age recipient (age1…) or an SSH public key (ssh-ed25519 AAAA…).'
+    throw /^(ssh-rsa |age1[a-z0-9-]+1)/.test(recipient)
+      ? refusal('not-supported', `encrypting to "${shown}" is not supported`, where, remedy, cause)
+      : refusal('bad-recipient', `"${shown}" is not an age recipient`, where, remedy, cause)
   }
-  return (await import('./any-recipient.ts')).wrapForAny(recipient, secret, where)
 }
 
+/** Decrypts an armored age file. Returns undefined if no identity matches or the file is corrupt. */
+export type Unwrap = (armored: string) => Promise<Uint8Array<ArrayBuffer> | undefined>
+
 /**
- * Opens what {@link wrapFor} made with the first of the identities that can.
- * @returns undefined when none of them is a recipient, or when the age file is damaged.
+ * Prepares identities for decrypting what {@link wrapFor} wrote.
  * @throws Problem `sops.bad-identity`
  */
-export async function unwrapWith(
-  identities: readonly Identity[],
-  armored: string,
-  where: Where,
-  primitives: Primitives,
-): Promise<Uint8Array<ArrayBuffer> | undefined> {
-  if (armored.length > MAX_ARMOR_CHARACTERS || identities.length === 0) return undefined
-  const scalars: Uint8Array<ArrayBuffer>[] = []
+export function unwrapper(identities: readonly Identity[], where: Where): Unwrap {
+  const decrypter = new Decrypter()
   for (const [i, identity] of identities.entries()) {
-    const scalar = x25519Scalar(identity)
-    if (scalar !== undefined) scalars.push(scalar)
-    else if (/^AGE-SECRET-KEY-1/i.test(identity))
-      throw refusal('bad-identity', `identity ${i + 1} is damaged: its check digits are wrong`, where, 'Copy it again.')
+    if (isOfPlugin(identity)) continue
+    // The library's error may quote the key, so it is not attached as the cause.
+    const invalid = (): Problem =>
+      refusal(
+        'bad-identity',
+        `identity ${i + 1} is corrupt or of an unsupported type`,
+        where,
+        'Copy it again: a line that starts with AGE-SECRET-KEY-1, or an OpenSSH ed25519 private key without a passphrase.',
+      )
+    try {
+      const isSsh = identity.trimStart().startsWith('-----BEGIN')
+      decrypter.addIdentity(isSsh ? lazySshIdentity(identity, invalid) : identity.toUpperCase())
+    } catch {
+      throw invalid()
+    }
   }
-  const opened = await openWithScalars(armored, scalars, primitives)
-  if (opened === 'nobody') return undefined
-  if (opened !== 'other') return opened
-  const usable = identities.filter((identity) => !isOfPlugin(identity))
-  return (await import('./any-recipient.ts')).unwrapWithAny(usable, armored, where)
+  return async (armored) => {
+    if (armored.length > MAX_ARMOR_CHARACTERS) return undefined
+    try {
+      return Uint8Array.from(await decrypter.decrypt(armor.decode(armored)))
+    } catch (error) {
+      if (error instanceof Problem) throw error
+      return undefined
+    }
+  }
+}
+
+/** Parses the key only for a file with an SSH recipient, so an unusable key in `~/.ssh` does not block other files. */
+function lazySshIdentity(keyFile: string, invalid: () => Problem): AgeIdentity {
+  return {
+    async unwrapFileKey(stanzas) {
+      if (!stanzas.some(({ args }) => args[0]?.startsWith('ssh-') === true)) return null
+      const identity = await SshIdentity.read(keyFile).catch(() => {
+        throw invalid()
+      })
+      return identity.unwrapFileKey(stanzas)
+    },
+  }
 }
 
 /** Recipients are long; this much tells them apart. */

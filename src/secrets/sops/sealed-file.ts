@@ -1,5 +1,5 @@
-import { equalBytes, fromBase64, toBase64 } from '../bytes.ts'
-import type { AesGcm, Primitives } from '../primitives.ts'
+import { equalBytes, fromBase64, randomBytes, toBase64, type RandomSource } from '../bytes.ts'
+import { aesGcm, type AesGcm } from './aes-gcm.ts'
 import { DATA_KEY_BYTES, openDataKey, sealDataKey } from './data-key.ts'
 import { readPlain, readSealed, toBytes, writePlain, writeSealed, type SopsFormat } from './format.ts'
 import { needHidden } from './left-clear.ts'
@@ -20,7 +20,6 @@ import {
   type SealedValue,
 } from './value.ts'
 import { places, withLeaves, type Place } from './walk.ts'
-import { yamlOrReader } from './yaml-reader.ts'
 
 export interface FileOptions {
   /** What the file is called in errors: its path. */
@@ -28,8 +27,8 @@ export interface FileOptions {
   readonly format: SopsFormat
   /** Spaces per level, where `.sops.yaml` says so. */
   readonly indent?: number | undefined
-  /** Chance and ciphers; Web Crypto's when left out. */
-  readonly primitives?: Primitives | undefined
+  /** Replaces the source of data keys, nonces and key shares, for reproducible tests. Ciphers cannot be replaced. */
+  readonly primitives?: { readonly random: RandomSource } | undefined
 }
 
 export interface OpenOptions extends FileOptions {
@@ -105,12 +104,11 @@ export async function encryptFile(
   const format = options.outputFormat ?? options.format
   if (format === 'binary' && options.format !== 'binary')
     throw refusal('not-supported', `a ${options.format} file cannot be sealed as binary`, where, 'Read it as binary.')
-  const documents = await readPlainLater(toBytes(content), options, where)
+  const documents = readPlain(toBytes(content), options.format, where)
   ageAlone(options, where)
-  const primitives = await primitivesOf(options)
-  const dataKey = primitives.random(DATA_KEY_BYTES)
+  const dataKey = randomOf(options)(DATA_KEY_BYTES)
   const metadata: Metadata = {
-    ...(await sealDataKey(dataKey, options.keyGroups, options.shamirThreshold ?? 0, primitives, where)),
+    ...(await sealDataKey(dataKey, options.keyGroups, options.shamirThreshold ?? 0, randomOf(options), where)),
     lastModified: instant(options.now),
     mac: '',
     selection: format === 'binary' ? undefined : (options.selection ?? DEFAULT_SELECTION),
@@ -133,10 +131,10 @@ export async function editFile(
 ): Promise<{ readonly changed: boolean; readonly content: Uint8Array<ArrayBuffer> }> {
   const where = { file: options.file }
   const opened = await openFile(content, options, { nonces: new ByValue() })
-  const edited = await readPlainLater(toBytes(plaintext), options, where)
+  const edited = readPlain(toBytes(plaintext), options.format, where)
   const print = (trees: readonly Mapping[]): Uint8Array<ArrayBuffer> => writePlain(trees, options.format, {}, where)
   // What an editor would have been shown, read again: a float 1.0 is printed as 1, which reads as an integer.
-  const shown = await readPlainLater(print(opened.documents), options, where)
+  const shown = readPlain(print(opened.documents), options.format, where)
   if (equalBytes(print(edited), print(shown))) return { changed: false, content: toBytes(content) }
   const documents = withOriginals(edited, shown, opened.documents, selector(opened.metadata.selection, where), where)
   const metadata = { ...opened.metadata, lastModified: instant(options.now), version: newer(opened.metadata.version) }
@@ -180,9 +178,8 @@ export async function rotateFile(
       (recipient) => !removed.has(recipient),
     ),
   )
-  const primitives = await primitivesOf(options)
-  const dataKey = primitives.random(DATA_KEY_BYTES)
-  const sealed = await sealDataKey(dataKey, groups, opened.metadata.shamirThreshold, primitives, where)
+  const dataKey = randomOf(options)(DATA_KEY_BYTES)
+  const sealed = await sealDataKey(dataKey, groups, opened.metadata.shamirThreshold, randomOf(options), where)
   const metadata = { ...opened.metadata, ...sealed, lastModified: instant(options.now) }
   return sealFile({ ...opened, metadata, dataKey, nonces: new ByValue() }, options)
 }
@@ -202,7 +199,7 @@ export async function updateKeys(
   readonly removed: readonly string[]
 }> {
   const where = { file: options.file }
-  const { documents, metadata } = await readSealedLater(toBytes(content), options, where)
+  const { documents, metadata } = readSealed(toBytes(content), options.format, where)
   ageOnly(metadata, where)
   ageAlone(options, where)
   const before = metadata.keyGroups.map((group) => group.age.map((key) => key.recipient))
@@ -214,13 +211,12 @@ export async function updateKeys(
     JSON.stringify(groups.map((group) => [...new Set(group)].sort()))
   if (same(before) === same(options.keyGroups) && (shamirThreshold === metadata.shamirThreshold || before.length === 1))
     return { changed: false, content: toBytes(content), added, removed }
-  const primitives = await primitivesOf(options)
-  const dataKey = await openDataKey(metadata, options.identities, where, primitives)
+  const dataKey = await openDataKey(metadata, options.identities, where)
   const sealed = await sealDataKey(
     dataKey,
     options.keyGroups,
     options.keyGroups.length === 1 ? 0 : shamirThreshold,
-    primitives,
+    randomOf(options),
     where,
   )
   return {
@@ -284,24 +280,8 @@ function withOriginals(
   return withLeaves(edited, leaves)
 }
 
-async function primitivesOf({ primitives }: FileOptions): Promise<Primitives> {
-  return primitives ?? (await import('../web-primitives.ts')).webPrimitives
-}
-
-async function readPlainLater(
-  bytes: Uint8Array<ArrayBuffer>,
-  { format }: FileOptions,
-  where: Where,
-): Promise<readonly Mapping[]> {
-  return readPlain(bytes, format, where, await yamlOrReader(bytes, format))
-}
-
-async function readSealedLater(
-  bytes: Uint8Array<ArrayBuffer>,
-  { format }: FileOptions,
-  where: Where,
-): Promise<{ documents: Mapping[]; metadata: Metadata }> {
-  return readSealed(bytes, format, where, await yamlOrReader(bytes, format))
+function randomOf({ primitives }: FileOptions): RandomSource {
+  return primitives?.random ?? randomBytes
 }
 
 async function openFile(
@@ -310,21 +290,20 @@ async function openFile(
   { ignoreMac = false, nonces = FORGETTING }: { readonly ignoreMac?: boolean; readonly nonces?: Nonces } = {},
 ): Promise<Opened> {
   const where = { file: options.file }
-  const { documents, metadata } = await readSealedLater(toBytes(content), options, where)
+  const { documents, metadata } = readSealed(toBytes(content), options.format, where)
   const select = selector(metadata.selection, where)
   const found = places(documents, select, where)
-  const primitives = await primitivesOf(options)
-  const dataKey = await openDataKey(metadata, options.identities, where, primitives)
-  const key = await primitives.aesGcm(dataKey)
+  const dataKey = await openDataKey(metadata, options.identities, where)
+  const key = await aesGcm(dataKey)
   const clear = await openPlaces(found, key, nonces)
-  if (!ignoreMac) await verifyMac(found, clear, metadata, key, nonces, primitives, where)
+  if (!ignoreMac) await verifyMac(found, clear, metadata, key, nonces, where)
   return { documents: withLeaves(documents, clear), metadata, dataKey, nonces }
 }
 
 /** The clear leaf of each place. */
 async function openPlaces(found: readonly Place[], key: AesGcm, nonces: Nonces): Promise<readonly Leaf[]> {
   const sealed = found.map(sealedAt)
-  const plain = await key.open(sealed.filter((value) => value !== undefined))
+  const plain = await key.decrypt(sealed.filter((value) => value !== undefined))
   let next = 0
   return found.map((place, i) => {
     const value = sealed[i]
@@ -387,7 +366,6 @@ async function verifyMac(
   metadata: Metadata,
   key: AesGcm,
   nonces: Nonces,
-  primitives: Primitives,
   where: Where,
 ): Promise<void> {
   if (metadata.mac === '')
@@ -400,9 +378,9 @@ async function verifyMac(
   const here = { file: `${where.file}: sops.mac` }
   const context = metadata.lastModified
   const sealed = parseValue(metadata.mac, here)
-  const [plain] = await key.open([{ ...sealed, context }])
+  const [plain] = await key.decrypt([{ ...sealed, context }])
   const stored = readOpened(plain, sealed.type, here)
-  const computed = str(await computeMac(found, clear, metadata.macOnlyEncrypted, primitives))
+  const computed = str(await computeMac(found, clear, metadata.macOnlyEncrypted))
   if (stored.kind !== 'str' || !equalBytes(leafBytes(stored), leafBytes(computed)))
     throw refusal(
       'mac-mismatch',
@@ -418,26 +396,24 @@ async function sealFile(
   options: FileOptions & WriteOptions & HidingOptions,
 ): Promise<Uint8Array<ArrayBuffer>> {
   const where = { file: options.file }
-  const primitives = await primitivesOf(options)
   const select = selector(metadata.selection, where)
   const kept = documents.map((document) => withoutEmptyListComments(document))
   const found = places(kept, select, where)
   if (options.mustHide === true) needHidden(found, metadata.selection, where)
-  const key = await primitives.aesGcm(dataKey)
+  const key = await aesGcm(dataKey)
   const mac = await computeMac(
     found,
     found.map((place) => place.leaf),
     metadata.macOnlyEncrypted,
-    primitives,
   )
   const isSealed = ({ leaf, sealed }: Place): boolean => sealed && !isEmpty(leaf)
   const clear = (leaf: Leaf, context: string) => {
     const known = nonces.take(leaf, context)
-    const nonce = known === undefined ? newNonce(primitives.random) : fromBase64(known)
+    const nonce = known === undefined ? newNonce(randomOf(options)) : fromBase64(known)
     return { plain: leafContent(leaf), nonce, context }
   }
   const texts = found.filter(isSealed).map(({ leaf, path }) => clear(leaf, valueContext(path)))
-  const sealed = await key.seal([...texts, clear(str(mac), metadata.lastModified)])
+  const sealed = await key.encrypt([...texts, clear(str(mac), metadata.lastModified)])
   let next = 0
   const text = (leaf: Leaf): string => {
     const value = sealed[next++]

@@ -1,4 +1,4 @@
-import type { GcmText } from '../primitives.ts'
+import type { Ciphertext } from './aes-gcm.ts'
 import { floatPlain, isInt64 } from './number.ts'
 import { refusal, type Where } from './refusal.ts'
 import { canonicalTime } from './time.ts'
@@ -45,7 +45,7 @@ export function valueContext(path: readonly string[]): string {
   return `${path.join(':')}:`
 }
 
-export interface SealedValue extends GcmText {
+export interface SealedValue extends Ciphertext {
   readonly type: string
 }
 
@@ -115,7 +115,7 @@ export function readOpened(plain: Uint8Array<ArrayBuffer> | undefined, type: str
 }
 
 /** A sealed value as it stands in a file. */
-export function printValue({ data, nonce, tag }: GcmText, leaf: Leaf): string {
+export function printValue({ data, nonce, tag }: Ciphertext, leaf: Leaf): string {
   const type = leaf.kind === 'bytes' ? 'str' : leaf.kind
   return `ENC[AES256_GCM,data:${data},iv:${nonce},tag:${tag},type:${type}]`
 }

@@ -18,7 +18,6 @@ import {
 import { checkDepth, MAX_DOCUMENTS, MAX_EXPANDED_CHARACTERS, MAX_NODES } from './limits.ts'
 import { refusal, type Where } from './refusal.ts'
 import { comment, entry, mapping, sequence, type Comment, type Entry, type Mapping, type Node } from './tree.ts'
-import { readLeanYaml } from './yaml-lean.ts'
 import { readScalar } from './yaml-scalar.ts'
 
 /** Upstream puts the brace of an empty mapping with a comment in the first column, which no other reader takes. */
@@ -31,11 +30,6 @@ const OUTDENTED_BRACE = /(\n +)(#[^\n]*)\n([}\]])(?=\r?\n|$)/g
  * are lists or single values, repeated keys, keys that are not text.
  */
 export function readYaml(text: string, where: Where): readonly Mapping[] {
-  return readLeanYaml(text) ?? readWholeYaml(text, where)
-}
-
-/** {@link readYaml} without the shorter way that most texts can take. */
-export function readWholeYaml(text: string, where: Where): Mapping[] {
   const source = new Source(
     (text.startsWith('\ufeff') ? text.slice(1) : text).replace(OUTDENTED_BRACE, '$1$2$1$3'),
     where,

@@ -126,10 +126,6 @@ class YamlWriter {
     if (tail !== '') this.#tail = tail
   }
 
-  #isNothingNoted(): boolean {
-    return this.#head === '' && this.#line === '' && this.#foot === '' && this.#tail === ''
-  }
-
   /** @param end - Comments of the container itself that go-yaml passes on with its end, not its start. */
   #mapping({ children }: Placed<Entry>, inSequence: boolean, end: Around): void {
     if (children.length === 0) return this.#emptyFlow('{', '}', end)
@@ -137,13 +133,6 @@ class YamlWriter {
     this.#deeper(inSequence)
     let tail = ''
     for (const { child, around } of children) {
-      if (around === NOTHING && tail === '' && this.#isNothingNoted() && isOneLine(child)) {
-        this.#writeIndent()
-        this.#put(`${child.key}: ${child.value.value}`)
-        this.#whitespace = false
-        this.#indention = false
-        continue
-      }
       const key = textOf({ kind: 'str', value: child.key })
       this.#note({ ...NOTHING, head: around.head }, tail)
       tail = around.foot
@@ -468,13 +457,6 @@ const ORDINARY: Facts = { multiline: false, plainAllowed: true, singleAllowed: t
 
 /** Encrypted values and most others: nothing in them that YAML minds. Colons and spaces are minded by what follows. */
 const PLAIN = /^[A-Za-z0-9/_+](?:[!"$-9;-~]|:(?=[^ ])| (?=[^ #]))*$/
-
-/** What most entries are: a plain key with a plain text. They are written at once. */
-function isOneLine(item: Entry): item is Entry & { readonly value: { readonly kind: 'str' } } {
-  const { key, value } = item
-  if (value.kind !== 'str' || key.length * 3 > MAX_SIMPLE_KEY_BYTES) return false
-  return PLAIN.test(key) && PLAIN.test(value.value) && !readsAsOther(key) && !readsAsOther(value.value)
-}
 
 /** What a text allows, as libyaml's emitter looks at it. */
 function analyse(value: string): Facts {

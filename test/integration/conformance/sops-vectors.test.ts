@@ -14,8 +14,8 @@ import {
   updateKeys,
   type SopsFormat,
 } from '../../../src/secrets/sops/index.ts'
-import { unwrapWith } from '../../../src/secrets/sops/recipient.ts'
-import { webPrimitives } from '../../../src/secrets/web-primitives.ts'
+import { unwrapper } from '../../../src/secrets/sops/recipient.ts'
+import { aesGcm } from '../../../src/secrets/sops/aes-gcm.ts'
 import { parseValue, readOpened } from '../../../src/secrets/sops/value.ts'
 import { upstream } from '../upstream.ts'
 
@@ -224,8 +224,8 @@ describe("upstream's unit tests", () => {
   const where = { file: 'x' }
   const open = async ({ keyAscii, aad, encrypted }: Value) => {
     const sealed = parseValue(encrypted, where)
-    const key = await webPrimitives.aesGcm(Uint8Array.from(Buffer.from(keyAscii)))
-    const [plain] = await key.open([{ ...sealed, context: aad }])
+    const key = await aesGcm(Uint8Array.from(Buffer.from(keyAscii)))
+    const [plain] = await key.decrypt([{ ...sealed, context: aad }])
     return readOpened(plain, sealed.type, where)
   }
 
@@ -236,7 +236,7 @@ describe("upstream's unit tests", () => {
     await expect(open(value)).rejects.toMatchObject({ code: 'sops.auth-failed' })
   })
   test.each(primitives.age ?? [])('an age file %#', async ({ identity, sshIdentity, armored, plain }) => {
-    const opened = await unwrapWith([identity ?? sshIdentity ?? ''], armored, where, webPrimitives)
+    const opened = await unwrapper([identity ?? sshIdentity ?? ''], where)(armored)
     expect(bytes(opened ?? new Uint8Array())).toBe(plain)
   })
 })

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { afterAll, describe, expect, test } from 'vitest'
-import { nodePrimitives } from '../../../src/cli/secrets/node-primitives.ts'
 import { newAgeKey, newHybridAgeKey } from '../../../src/secrets/age.ts'
 import {
   decryptFile,
@@ -156,9 +155,9 @@ describe('the sops binary', () => {
     expect(theyOpen(shared, 'yaml')).toBeUndefined()
   })
 
-  test('many values, which the command line seals together', async () => {
+  test('handles a file with many values in both directions', async () => {
     const lines = Array.from({ length: 300 }, (_, n) => `k${n}: ${'ü'.repeat(n % 40)}${n}${'x'.repeat(n % 70)}\n`)
-    const yaml = { ...options('yaml'), primitives: nodePrimitives() }
+    const yaml = options('yaml')
     const plain = text(theyOpen(theySeal(lines.join(''), 'yaml')!, 'yaml'))
     const ours = await encryptFile(lines.join(''), yaml)
     expect(text(theyOpen(ours, 'yaml'))).toBe(plain)

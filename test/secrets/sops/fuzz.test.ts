@@ -3,14 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { Problem } from '../../../src/core/problem.ts'
 import { equalBytes } from '../../../src/secrets/bytes.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import {
-  readPlain as readPlainWith,
-  readSealed as readSealedWith,
-  writePlain,
-  type SopsFormat,
-} from '../../../src/secrets/sops/format.ts'
-import { openWithScalars } from '../../../src/secrets/age-file.ts'
-import { readBech32 } from '../../../src/secrets/bech32.ts'
+import { readPlain, readSealed, writePlain, type SopsFormat } from '../../../src/secrets/sops/format.ts'
 import {
   auditFile,
   decryptFile,
@@ -23,20 +16,13 @@ import {
   placedConfig,
 } from '../../../src/secrets/sops/index.ts'
 import { recipientNames } from '../../../src/secrets/sops/recipient-names.ts'
-import { webPrimitives } from '../../../src/secrets/web-primitives.ts'
-import { readYaml, readWholeYaml } from '../../../src/secrets/sops/yaml-read.ts'
-import { readLeanYaml } from '../../../src/secrets/sops/yaml-lean.ts'
+import { unwrapper, wrapFor } from '../../../src/secrets/sops/recipient.ts'
 import { compilePattern } from '../../../src/secrets/sops/pattern.ts'
 import { combine, split } from '../../../src/secrets/sops/shamir.ts'
 import type { Entry, Mapping, Node } from '../../../src/secrets/sops/tree.ts'
 
 const FORMATS: SopsFormat[] = ['yaml', 'json', 'dotenv', 'ini', 'binary']
 const where = { file: 'x' }
-type Content = Uint8Array<ArrayBuffer>
-const readPlain = (content: Content, format: SopsFormat, at: typeof where) =>
-  readPlainWith(content, format, at, readYaml)
-const readSealed = (content: Content, format: SopsFormat, at: typeof where) =>
-  readSealedWith(content, format, at, readYaml)
 const RUNS = { numRuns: 300 }
 const bytes = (text: string) => new TextEncoder().encode(text)
 const { identity, recipient } = await newAgeKey()
@@ -156,7 +142,6 @@ describe('whatever is read', () => {
       fc.property(text, (given) => {
         expect(defect(() => parseKeyPath(given, where))).toBeUndefined()
         expect(defect(() => recipientNames(given))).toBeUndefined()
-        expect(defect(() => readBech32(given, 'age'))).toBeUndefined()
         expect(defect(() => parseIdentities(given, where))).toBeUndefined()
         for (const format of FORMATS) expect(defect(() => auditFile(given, { file: 'x', format }))).toBeUndefined()
       }),
@@ -165,8 +150,7 @@ describe('whatever is read', () => {
     await fc.assert(
       fc.asyncProperty(text, async (given) => {
         const armored = `-----BEGIN AGE ENCRYPTED FILE-----\n${btoa(`age-encryption.org/v1\n-> X25519 ${given.replaceAll(/[^ -~\n]/g, '')}`)}\n-----END AGE ENCRYPTED FILE-----\n`
-        for (const file of [given, armored])
-          expect(await openWithScalars(file, [new Uint8Array(32).fill(8)], webPrimitives)).toBeTypeOf('string')
+        for (const file of [given, armored]) expect(await unwrapper([identity], where)(file)).toBeUndefined()
       }),
       RUNS,
     )
@@ -189,105 +173,6 @@ describe('whatever is read', () => {
       }),
       RUNS,
     )
-  })
-})
-
-describe('the lean reader of YAML', () => {
-  const word = fc.constantFrom(
-    'a',
-    'b',
-    'key',
-    'y',
-    'yes',
-    'null',
-    '~',
-    '1',
-    '0x1F',
-    '1.5',
-    '-1',
-    '- ',
-    '-',
-    'true',
-    '2001-01-01',
-    '"q"',
-    "'s'",
-    "'it''s'",
-    '"\\n"',
-    'a:',
-    'a: ',
-    'x: ',
-    '"k": ',
-    "'k': ",
-    '<<: ',
-    '|',
-    '|-',
-    '|+',
-    '>',
-    '[]',
-    '{}',
-    '[a]',
-    '&x ',
-    '*x',
-    '# c',
-    ' # c',
-    '!!str ',
-    ': ',
-    ' ',
-    '  ',
-    '    ',
-    '\n',
-    '\n',
-    '\n  ',
-    '\n    ',
-    '\n\n',
-    '---\n',
-    '...',
-    '%',
-    'ENC[AES256_GCM,data:x,iv:y]',
-    '@',
-    '`',
-    'é',
-    '\t',
-    '\r',
-  )
-  // Mostly what it takes, so that many texts are answered, and now and then a line of anything.
-  const mostly = (usual: fc.Arbitrary<string>) =>
-    fc.oneof({ weight: 14, arbitrary: usual }, { weight: 1, arbitrary: word })
-  const line = fc
-    .tuple(
-      fc.constantFrom('', '', '  ', '    '),
-      fc.constantFrom('', '', '', '- '),
-      mostly(fc.constantFrom('a', 'b', 'c', '"d"', 'f.g', 'h', 'i', 'j')),
-      fc.constant(': '),
-      mostly(fc.constantFrom('', '', 'z', '1', 'a b', '"q: r"', '|', '|-', '|+', '[]', '- x', '- k: v', 'x#y', '-1')),
-    )
-    .map((parts) => parts.join(''))
-  const texts = fc.oneof(
-    fc.array(word, { maxLength: 30 }).map((words) => `${words.join('')}\n`),
-    fc.array(line, { maxLength: 5 }).map((lines) => `${lines.join('\n')}\n`),
-    soup.map((text) => `${text}\n`),
-  )
-
-  test('says what the whole reader says, or nothing', () => {
-    let answered = 0
-    fc.assert(
-      fc.property(texts, (text) => {
-        const lean = readLeanYaml(text)
-        if (lean === undefined) return
-        answered += 1
-        expect(readWholeYaml(text, where)).toEqual(lean)
-      }),
-      { numRuns: 6_000 },
-    )
-    expect(answered).toBeGreaterThan(100)
-  })
-
-  test('takes what SOPS writes', async () => {
-    const text = 'a: 1\nb:\n  - x\n  - y: 2\n    z: {}\n  - []\nc:\n  d: "e"\n  f: |\n    g\n\n     h\n  i: yes\n'
-    const sealed = await encryptFile(text, { file: 'x', format: 'yaml', keyGroups: [[recipient]], now: new Date(0) })
-    const written = new TextDecoder().decode(sealed)
-    expect(readLeanYaml(written)).toEqual(readWholeYaml(written, where))
-    expect(readLeanYaml(text)).toEqual(readWholeYaml(text, where))
   })
 })
 
@@ -315,14 +200,17 @@ describe('a reader of foreign files is done soon', () => {
     ],
     ['lines of blanks and dashes', () => auditFile(`${' -'.repeat(500)}x\n`.repeat(900), { file: 'x', format: 'ini' })],
     ['a path of many parts', () => defect(() => parseKeyPath('["a"]'.repeat(100_000), where))],
-    ['a long Bech32 text', () => readBech32(`age1${'q'.repeat(1_000_000)}`, 'age')],
-    ['a long armoured file', () => openWithScalars(`${'A'.repeat(64)}\n`.repeat(100_000), [], webPrimitives)],
+    [
+      'a long Bech32 text',
+      () => expect(wrapFor(`age1${'q'.repeat(1_000_000)}`, new Uint8Array(32), where)).rejects.toThrow(Problem),
+    ],
+    ['a long armoured file', () => unwrapper([identity], where)(`${'A'.repeat(64)}\n`.repeat(100_000))],
   ])('%s', async (_what, read) => {
     await expect(Promise.resolve().then(read)).resolves.not.toThrow()
   })
 
   test('rules that multiply are refused', () => {
-    const rule = '  - path_regex: ((.?){40}){40}y$\n'
+    const rule = '  - path_regex: ((.?){30}){30}y$\n'
     const config = () => placedConfig('.sops.yaml', `creation_rules:\n${rule.repeat(900)}`)
     expect(() => isSecretPath(`${'deep/'.repeat(200)}x`, [config()])).toThrow(Problem)
   })

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { Problem } from '../../../src/core/problem.ts'
-import { webPrimitives } from '../../../src/secrets/web-primitives.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import {
   decryptFile,
@@ -313,7 +312,7 @@ describe('what randomness and time decide', () => {
   test('is handed in', async () => {
     let next = 0
     const random = (length: number) => Uint8Array.from({ length }, () => next++ & 0xff)
-    const primitives = { ...webPrimitives, random }
+    const primitives = { random }
     const { recipient, identity } = await newAgeKey()
     const options = { file: 'x', format: 'yaml' as const, keyGroups: [[recipient]], now: new Date(0) }
     const values = async () => {
