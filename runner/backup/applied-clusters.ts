@@ -40,7 +40,7 @@ export async function appliedClusters(input: {
         const text = commit === undefined ? undefined : await mirror.readFile(commit, file)
         if (text === undefined) continue
         const repository = repositoryOf(offer)
-        const { spec: applied, problems } = parseClusterSpec(text, file, { repository })
+        const { spec: applied, problems } = parseClusterSpec(text, file, { repository, applied: true })
         if (applied === undefined) {
           log.warn(`${cluster} is not backed up: this release refuses its file: ${problems[0]?.what ?? ''}`)
           continue

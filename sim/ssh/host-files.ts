@@ -184,7 +184,12 @@ export function bootFiles(host: SimHost): void {
   disk.kernelFile('/sys/class/net/eth0/address', () => `${spec.mac.toLowerCase()}\n`)
   disk.kernelFile('/sys/class/net/eth0/operstate', () => 'up\n')
   disk.kernelFile('/sys/class/net/lo/address', () => '00:00:00:00:00:00\n')
-  disk.kernelFile('/sys/fs/cgroup/cgroup.controllers', () => 'cpuset cpu io memory hugetlb pids rdma misc\n')
+  disk.kernelFile('/sys/fs/cgroup/cgroup.controllers', () => {
+    // As on a Raspberry Pi, but a change of the kernel's command line needs no reboot here.
+    const cmdline = disk.text('/boot/firmware/cmdline.txt') ?? ''
+    const disabled = cmdline.includes('cgroup_disable=memory') && !cmdline.includes('cgroup_enable=memory')
+    return `cpuset cpu io ${disabled ? '' : 'memory '}hugetlb pids rdma misc\n`
+  })
   disk.put('/run/systemd/resolve/resolv.conf', spec.nameservers.map((address) => `nameserver ${address}\n`).join(''))
   host.kernel.mount(disk)
 }

@@ -319,6 +319,11 @@ export function keyringAccepts(content: Uint8Array, armoured: boolean, repositor
   return !text.startsWith('-----') && (bytes[0]! & 0x80) !== 0
 }
 
+/** True for a keyring that holds an expired copy of the repository's key: `armour('EXPIRED:isv:kubernetes')`. */
+export function keyringExpired(text: string, repository: Repository): boolean {
+  return dearmour(text)?.toString('latin1') === `EXPIRED:${repository.key}`
+}
+
 /** The entries of all sources lists, in both of apt's forms. */
 export function sourcesIn(files: readonly { readonly path: string; readonly text: string }[]): Source[] {
   return files.flatMap(({ path, text }) => (path.endsWith('.sources') ? deb822(path, text) : oneLine(path, text)))

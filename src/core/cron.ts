@@ -41,6 +41,16 @@ export function lastTime(schedule: string, now: number): number | undefined {
   return undefined
 }
 
+/** The same schedule for a cron that has no day of the week 7: `5-7` becomes `5,6,0`. Other entries stay as written. */
+export function withSundayAsZero(schedule: string): string {
+  const rewrite = (entry: string): string => {
+    const days = [...(values(entry, FIELDS[4]) ?? [])]
+    const hasSeven = days.includes(7) || /-0?7\b/.test(entry)
+    return hasSeven && !entry.startsWith('*') ? days.map((day) => day % 7).join(',') : entry
+  }
+  return schedule.replace(/\S+(?=\s*$)/, (weekdays) => weekdays.split(',').map(rewrite).join(','))
+}
+
 /** `1,5-9/2` as numbers; `undefined` when it is no such field. */
 function values(
   text: string,

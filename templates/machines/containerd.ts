@@ -1,5 +1,7 @@
 import type { HostFile } from '../../src/core/steps/host.ts'
 import { minorOf, pauseImage } from '../../src/core/catalogue.ts'
+import { mirrorApiPath, mirrorApiUrl } from '../../src/core/registry-mirror.ts'
+import type { HostFixes } from './host-fixes.ts'
 
 export const CONTAINERD_SOCKET = 'unix:///run/containerd/containerd.sock'
 
@@ -13,6 +15,7 @@ export function containerdFiles(
   kubernetesVersion: string,
   containerd: string,
   registries: Readonly<Record<string, string>>,
+  fixes: HostFixes,
 ): readonly HostFile[] {
   return [
     {
@@ -29,7 +32,7 @@ export function containerdFiles(
       .map(([host, endpoint]) => ({
         path: `/etc/containerd/certs.d/${host}/hosts.toml`,
         mode: '0644',
-        content: hostsToml(host, endpoint),
+        content: hostsToml(host, endpoint, fixes),
         restarts: [],
       })),
     {
@@ -88,13 +91,15 @@ imports = ["/etc/containerd/conf.d/*.toml"]
 }
 
 /** docker.io's registry lives at another name than the one people write. */
-function hostsToml(host: string, endpoint: string): string {
+function hostsToml(host: string, endpoint: string, fixes: HostFixes): string {
   const server = host === 'docker.io' ? 'https://registry-1.docker.io' : `https://${host}`
+  // Without `override_path`, containerd appends `/v2` to a path that does not end with it.
+  const overridePath = fixes.has('mirror-path') && !mirrorApiPath(endpoint).endsWith('/v2')
   return `server = ${toml(server)}
 
-[host.${toml(endpoint)}]
+[host.${toml(overridePath ? mirrorApiUrl(endpoint) : endpoint)}]
   capabilities = ["pull", "resolve"]
-`
+${overridePath ? '  override_path = true\n' : ''}`
 }
 
 /** A TOML basic string; JSON's escapes are a subset of TOML's. */

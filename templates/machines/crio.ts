@@ -1,5 +1,7 @@
 import type { HostFile } from '../../src/core/steps/host.ts'
 import { pauseImage } from '../../src/core/catalogue.ts'
+import { mirrorPrefix } from '../../src/core/registry-mirror.ts'
+import type { HostFixes } from './host-fixes.ts'
 
 /** As kubeadm spells it; `/run` is the same place. */
 export const CRIO_SOCKET = 'unix:///var/run/crio/crio.sock'
@@ -13,6 +15,7 @@ export const CRIO_SOCKET = 'unix:///var/run/crio/crio.sock'
 export function crioFiles(
   kubernetesVersion: string,
   registries: Readonly<Record<string, string>>,
+  fixes: HostFixes,
 ): readonly HostFile[] {
   return [
     {
@@ -29,7 +32,7 @@ cgroup_manager = "systemd"
     {
       path: '/etc/containers/registries.conf.d/50-slipway.conf',
       mode: '0644',
-      content: registriesConf(registries),
+      content: registriesConf(registries, fixes),
       restarts: ['crio.service'],
     },
     {
@@ -41,13 +44,14 @@ cgroup_manager = "systemd"
   ]
 }
 
-function registriesConf(registries: Readonly<Record<string, string>>): string {
+function registriesConf(registries: Readonly<Record<string, string>>, fixes: HostFixes): string {
   const mirrors = Object.entries(registries)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([host, endpoint]) => {
       const { protocol, host: at, pathname } = new URL(endpoint)
-      // A mirror is named as part of an image's name: without scheme, and without a slash at its end.
-      const location = `${at}${pathname.replace(/\/$/, '')}`
+      // A mirror is named as part of an image's name: without scheme, `/v2` or trailing slash.
+      const prefix = fixes.has('mirror-path') ? mirrorPrefix(endpoint) : undefined
+      const location = `${at}${prefix ?? pathname.replace(/\/$/, '')}`
       return `
 [[registry]]
 prefix = ${toml(host)}

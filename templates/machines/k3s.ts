@@ -1,7 +1,10 @@
 import type { K3sMembership } from '../../src/core/blueprint.ts'
+import { withSundayAsZero } from '../../src/core/cron.ts'
 import { K3S_BACKENDS } from '../../src/core/flannel.ts'
+import { gatewayApiOwner } from '../../src/core/k3s-gateway-api.ts'
 import { manifest, yamlDocument } from '../../src/core/manifest.ts'
 import { mirrored } from '../../src/core/mirror.ts'
+import { mirrorApiPath, mirrorApiUrl } from '../../src/core/registry-mirror.ts'
 import type { ClusterSpec, K3s, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { HostDownload, HostFile, HostRecipe } from '../../src/core/steps/host.ts'
 import type { K3sConfig } from '../../src/core/steps/k3s.ts'
@@ -27,7 +30,7 @@ const HEADING = 'Slipway'
  * Everything that preparation leaves on a machine that is to run K3s: the program, its unit and its settings. Where the
  * machine belongs comes with the step that starts it ({@link k3sMembership}), so a change of that restarts nobody.
  */
-export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, _fixes: HostFixes): HostRecipe {
+export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): HostRecipe {
   const server = machine.role === 'control-plane'
   const reserved = reservationOf(kubernetes.kubelet, machine)
   return {
@@ -46,7 +49,7 @@ export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, 
     downloads: downloads(spec, kubernetes, server),
     modules: modules(spec),
     sysctls: SYSCTLS,
-    files: files(spec, kubernetes, machine),
+    files: files(spec, kubernetes, machine, fixes),
     services: [
       { unit: 'chrony.service', state: 'enabled' },
       ...['apt-daily.timer', 'apt-daily-upgrade.timer', 'unattended-upgrades.service'].map((unit) => ({
@@ -122,16 +125,16 @@ function downloads({ mirrors }: ClusterSpec, { version }: K3s, server: boolean):
   ]
 }
 
-function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine): readonly HostFile[] {
+function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): readonly HostFile[] {
   const server = machine.role === 'control-plane'
   const unit = unitOf(server)
   const { tailnet, embeddedRegistry } = kubernetes
-  const registries = registriesOf(spec, embeddedRegistry)
+  const registries = registriesOf(spec, embeddedRegistry, fixes)
   return [
     {
       path: `${FOLDER}/config.yaml`,
       mode: '0600',
-      content: manifest([k3sConfig(spec, kubernetes, machine)], HEADING),
+      content: manifest([k3sConfig(spec, kubernetes, machine, fixes)], HEADING),
       restarts: [unit],
     },
     ...(registries === undefined
@@ -176,7 +179,7 @@ function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine): readonly H
  * the cluster's fields alone.
  * @see https://docs.k3s.io/cli/server and https://docs.k3s.io/cli/agent
  */
-function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine): K3sConfig {
+function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
   const { tailnet } = kubernetes
   const { cni } = spec.network
   const iface = tailnet?.interface ?? (cni.kind === 'flannel' ? cni.interface : undefined)
@@ -187,13 +190,14 @@ function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine): K3sCon
     'token-file': `${FOLDER}/token`,
     ...(cni.kind === 'flannel' && iface !== undefined ? { 'flannel-iface': iface } : {}),
     ...kubeletArguments(kubernetes, machine),
-    ...(machine.role === 'control-plane' ? serverConfig(spec, kubernetes, machine) : {}),
+    ...(machine.role === 'control-plane' ? serverConfig(spec, kubernetes, machine, fixes) : {}),
   }
 }
 
-function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine): K3sConfig {
+function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
   const { cni, pods, services, dnsDomain } = spec.network
-  const { disable, tailnet, secretsEncryption, embeddedRegistry } = kubernetes
+  const disable = disabledComponents(spec, kubernetes)
+  const { tailnet, secretsEncryption, embeddedRegistry } = kubernetes
   const names = [spec.endpoint.host, ...spec.endpoint.certSANs]
   return {
     'https-listen-port': API_PORT,
@@ -211,7 +215,7 @@ function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine): K3s
     ...(cni.kind === 'cilium' ? { 'disable-kube-proxy': true } : {}),
     ...(disable.length === 0 ? {} : { disable: [...disable].sort() }),
     ...(embeddedRegistry ? { 'embedded-registry': true } : {}),
-    ...ownSnapshots(spec, kubernetes),
+    ...ownSnapshots(spec, kubernetes, fixes),
   }
 }
 
@@ -219,10 +223,12 @@ function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine): K3s
  * Snapshots that K3s itself keeps on the disk of every server, readable by root: what is left when the runner is lost too.
  * Those that the runner seals and keeps come beside them.
  */
-function ownSnapshots({ backup }: ClusterSpec, { datastore }: K3s): K3sConfig {
+function ownSnapshots({ backup }: ClusterSpec, { datastore }: K3s, fixes: HostFixes): K3sConfig {
   if (backup === undefined || datastore !== 'etcd') return {}
+  const { schedule } = backup.etcd
   return {
-    'etcd-snapshot-schedule-cron': backup.etcd.schedule,
+    // K3s's cron takes the days 0 to 6. It drops the error for a 7, and then takes no snapshots.
+    'etcd-snapshot-schedule-cron': fixes.has('snapshot-sunday') ? withSundayAsZero(schedule) : schedule,
     'etcd-snapshot-retention': Math.min(backup.etcd.keep, OWN_SNAPSHOTS),
   }
 }
@@ -238,12 +244,27 @@ function kubeletArguments({ kubelet }: K3s, machine: Machine): K3sConfig {
 }
 
 /** With the embedded registry every name may come from another node. */
-function registriesOf({ mirrors }: ClusterSpec, embedded: boolean): string | undefined {
+function registriesOf({ mirrors }: ClusterSpec, embedded: boolean, fixes: HostFixes): string | undefined {
   const entries = Object.entries(mirrors.containerImages)
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([host, endpoint]) => [host, { endpoint: [endpoint] }] as const)
+    .map(
+      ([host, endpoint]) =>
+        [host, { endpoint: [fixes.has('mirror-path') ? mirrorEndpoint(endpoint) : endpoint] }] as const,
+    )
   if (entries.length === 0 && !embedded) return undefined
   return yamlDocument({ mirrors: Object.fromEntries([...entries, ...(embedded ? [['*', {}] as const] : [])]) })
+}
+
+/** K3s takes any path as the API root. An endpoint that is one already stays as written, so its recipe is unchanged. */
+function mirrorEndpoint(mirror: string): string {
+  const path = new URL(mirror).pathname.replace(/\/$/, '')
+  return path === '' || path === mirrorApiPath(mirror) ? mirror : mirrorApiUrl(mirror)
+}
+
+/** Cilium's Gateway API brings the CRDs in the version that it needs, so K3s must not install them too. */
+function disabledComponents({ network: { cni } }: ClusterSpec, { disable, version }: K3s): readonly string[] {
+  const owner = gatewayApiOwner(version)
+  return cni.kind === 'cilium' && cni.gatewayApi && owner === 'gateway-api-crd' ? [...disable, owner] : disable
 }
 
 function unitOf(server: boolean): string {

@@ -11,7 +11,7 @@ import { packages, repositories } from './packages.ts'
 import { reservationFiles, reservationOf } from './reserved.ts'
 
 /** Everything that preparation leaves on a Debian or Ubuntu machine that is to run kubeadm's Kubernetes. */
-export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine, _fixes: HostFixes): HostRecipe {
+export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine, fixes: HostFixes): HostRecipe {
   const { mirrors } = spec
   const { runtime, version } = kubernetes
   const crio = runtime.kind === 'crio'
@@ -24,8 +24,8 @@ export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Mach
     sysctls: SYSCTLS,
     files: [
       ...(crio
-        ? crioFiles(version, mirrors.containerImages)
-        : containerdFiles(version, runtime.version ?? containerdSeries(version), mirrors.containerImages)),
+        ? crioFiles(version, mirrors.containerImages, fixes)
+        : containerdFiles(version, runtime.version ?? containerdSeries(version), mirrors.containerImages, fixes)),
       ...reservationFiles(reserved),
       ...cloudInitFiles(machine),
     ],

@@ -3,7 +3,7 @@ import { parse } from 'yaml'
 import { componentsOf } from '../../templates/components/index.ts'
 import { machinesOf } from '../../templates/machines/index.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
-import { homeSpec, host, vm } from '../core/plan-spec.ts'
+import { homeSpec, host, k3sOf, vm } from '../core/plan-spec.ts'
 import { base, config, everything, file, spec, tailnet } from './k3s-specs.ts'
 
 describe('settings of K3s', () => {
@@ -148,4 +148,54 @@ test('Cilium over a tailnet sends no packet that is too long for it', () => {
   const source = (of: ClusterSpec) => componentsOf(of).find(({ name }) => name === 'cilium')?.source
   expect(source({ ...tailnet, network })).toMatchObject({ values: { MTU: 1280 } })
   expect(source({ ...everything, network })).not.toHaveProperty('values.MTU')
+})
+
+describe('the snapshot schedule', () => {
+  const scheduled = (weekdays: string): ClusterSpec =>
+    homeSpec({
+      kubernetes: k3sOf('1.36.4'),
+      backup: { etcd: { schedule: `7 3 * * ${weekdays}`, keep: 7, recipients: [] } },
+    })
+
+  // K3s parses it with robfig/cron, whose days of the week are 0 to 6.
+  test.each([
+    ['7', '0'],
+    ['3,07', '3,0'],
+    ['5-7', '5,6,0'],
+    ['fri-7', '5,6,0'],
+    ['2-7/2', '2,4,6'],
+    ['1/2', '1,3,5,0'],
+    ['2/2', '2/2'],
+    ['*/7', '*/7'],
+    ['MON-FRI', 'MON-FRI'],
+  ])('with the days %s is given to K3s as %s', (written, given) => {
+    const cluster = scheduled(written)
+    const settings = parse(file(cluster, 'cp-1', '/etc/rancher/k3s/config.yaml') ?? '')
+    expect(settings['etcd-snapshot-schedule-cron']).toBe(`7 3 * * ${given}`)
+    const oldest = machinesOf(cluster).earlierRecipes('cp-1').at(-1)
+    expect(oldest?.pendingFixes.some((fix) => fix.includes('Sunday')) ?? false).toBe(written !== given)
+  })
+})
+
+test('from 1.37 on, K3s leaves the Gateway API CRDs to a Cilium that needs them', () => {
+  const disabled = (version: string, gatewayApi: boolean): unknown => {
+    const hubble = { relay: false, ui: false }
+    const cni = {
+      kind: 'cilium',
+      version: '1.20.0',
+      encryption: 'none',
+      routing: 'tunnel',
+      ingress: false,
+      hubble,
+      gatewayApi,
+    } as const
+    const cluster = homeSpec({
+      kubernetes: k3sOf(version, { disable: ['traefik'] }),
+      network: { ...homeSpec().network, cni },
+    })
+    return parse(file(cluster, 'cp-1', '/etc/rancher/k3s/config.yaml') ?? '').disable
+  }
+  expect(disabled('1.37.1', true)).toEqual(['gateway-api-crd', 'traefik'])
+  expect(disabled('1.37.1', false)).toEqual(['traefik'])
+  expect(disabled('1.36.4', true)).toEqual(['traefik'])
 })

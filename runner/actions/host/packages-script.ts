@@ -4,6 +4,8 @@ import { ARCHITECTURE } from './architecture.ts'
 export const NO_VERSION = 93
 /** Exit status when apt would remove what somebody else has installed. */
 export const REMOVES_OTHERS = 96
+/** Exit status when a package is missing and a repository's signing key has expired, even after fetching it again. */
+export const KEY_EXPIRED = 98
 
 /**
  * Functions of scripts that change a host. Expects MODE: with `check`, the first `need` says what differs and ends the
@@ -81,6 +83,9 @@ refresh() {
 }
 # Ends for want of packages, with the sources that gave none as the likely reason.
 lacking() {
+  # The wording of gpgv (Debian 12, Ubuntu) and of sqv (Debian 13).
+  expired=$(printf '%s\\n' "$unfetched" | grep -E 'EXPKEYSIG|Expired on' | head -n 1)
+  if [ -n "$expired" ]; then fail "$1, and the signing key of a repository has expired: $expired" ${KEY_EXPIRED}; fi
   [ -z "$unfetched" ] || printf '%s\\n' "$unfetched" >&2
   fail "$1\${unfetched:+, and not every source of packages could be read}"
 }

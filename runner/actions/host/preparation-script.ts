@@ -8,6 +8,8 @@ import { HELPERS, PACKAGES, REPOSITORIES } from './packages-script.ts'
 export const CLOCK_WRONG = 92
 /** Exit status when a machine has not more than what is to be kept from pods. */
 export const RESERVED_ALL = 94
+/** Exit status when the kernel's memory cgroup is disabled. */
+export const NO_MEMORY_CGROUP = 97
 
 /**
  * Host preparation in one script, told by MODE: `check` only says the first thing that differs, `needed …`; `apply` makes
@@ -32,6 +34,13 @@ if [ -z "$owner" ]; then
 fi
 ${FOREIGN_K3S}
 if foreign_k3s; then exit ${NOT_OURS}; fi
+# Neither K3s nor a kubelet starts without it, and Raspberry Pi OS disables it.
+if [ -r /sys/fs/cgroup/cgroup.controllers ]; then
+  read -r controllers < /sys/fs/cgroup/cgroup.controllers
+  case " $controllers " in *" memory "*) ;; *) exit ${NO_MEMORY_CGROUP} ;; esac
+elif grep -qs '^memory[[:space:]].*[[:space:]]0$' /proc/cgroups; then
+  exit ${NO_MEMORY_CGROUP}
+fi
 if [ "$MODE" = apply ]; then
 ${GUARD}
   now=$(date -u +%s)

@@ -9,8 +9,9 @@ import { scriptProblem } from '../script-problem.ts'
 import { isJoined, withServerAway } from '../k3s/member-server.ts'
 import { WRONG_SUM } from './downloads-script.ts'
 import { shutOut } from './owners-firewall.ts'
-import { NO_VERSION, REMOVES_OTHERS } from './packages-script.ts'
-import { CLOCK_WRONG, PREPARATION, RESERVED_ALL } from './preparation-script.ts'
+import { KEY_EXPIRED, NO_VERSION, REMOVES_OTHERS } from './packages-script.ts'
+import { CLOCK_WRONG, NO_MEMORY_CGROUP, PREPARATION, RESERVED_ALL } from './preparation-script.ts'
+import { signingKeyExpired } from './signing-key.ts'
 
 /** Packages of some two hundred megabytes over a home connection, behind a lock that may be held for minutes. */
 const TIMEOUT_MS = 25 * 60_000
@@ -26,6 +27,7 @@ export const prepareHost: Action<'prepare-host', Lan> = {
       signal: context.signal,
     })
     if (result.exit === RESERVED_ALL) throw reservedAll(step, result)
+    if (result.exit === NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
     if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
       throw scriptProblem(step.target.machine, `looking at ${step.target.machine}`, result, HINT)
     const shut = shutOut(result.stdout, lan.spec, step.target.machine)
@@ -91,9 +93,22 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       retry: 'later',
     })
   if (result.exit === RESERVED_ALL) throw reservedAll(step, result)
+  if (result.exit === NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
+  if (result.exit === KEY_EXPIRED) throw signingKeyExpired(step.target.machine, result)
   if (result.exit === 0) return
   const hint = SERVER_SILENT.test(result.stderr) ? SILENT_HINT : HINT
   throw scriptProblem(step.target.machine, `preparing ${step.target.machine}`, result, hint)
+}
+
+function noMemoryCgroup({ target }: Step<'prepare-host'>): Problem {
+  return new Problem({
+    code: 'host.memory-cgroup',
+    what: `${target.machine}: the kernel's memory cgroup is disabled, and Kubernetes cannot start without it`,
+    where: target.machine,
+    remedy:
+      'Append `cgroup_memory=1 cgroup_enable=memory` to the kernel command line (on Raspberry Pi OS, the single line of /boot/firmware/cmdline.txt), reboot, then comment `/slipway apply`.',
+    retry: 'later',
+  })
 }
 
 function reservedAll({ target }: Step<'prepare-host'>, { stderr }: RemoteResult): Problem {

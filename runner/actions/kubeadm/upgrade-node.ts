@@ -3,7 +3,8 @@ import type { Step } from '../../../src/core/step.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { GUARD, NOT_OURS } from '../fence.ts'
-import { HELPERS, NO_VERSION, PACKAGES, REPOSITORIES } from '../host/packages-script.ts'
+import { HELPERS, KEY_EXPIRED, NO_VERSION, PACKAGES, REPOSITORIES } from '../host/packages-script.ts'
+import { signingKeyExpired } from '../host/signing-key.ts'
 import { repositoryLines } from '../host/prepare-host.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { awaitHealthy, requireQuorum } from './etcd-quorum.ts'
@@ -96,6 +97,7 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
         remedy: `See \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`: kubeadm takes it up again.`,
         retry: 'later',
       })
+    if (result.exit === KEY_EXPIRED) throw signingKeyExpired(machine, result)
     if (result.exit === NO_VERSION)
       throw new Problem({
         code: 'host.no-version',

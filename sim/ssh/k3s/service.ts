@@ -50,6 +50,8 @@ export function stopK3s(host: SimHost): void {
 async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | undefined> {
   const version = k3sVersion(host)
   if (version === undefined) return 'the program cannot be executed'
+  if (host.disk.text('/sys/fs/cgroup/cgroup.controllers')?.includes('memory') === false)
+    return 'failed to find memory cgroup (v2)'
   const settings = readSettings(host, role)
   if (typeof settings === 'string') return settings
   const token = host.disk.text(settings['token-file']?.[0] ?? '')?.trim() ?? settings['token']?.[0]

@@ -2,7 +2,7 @@ import type { SimHost } from '../host.ts'
 import type { Os } from '../os.ts'
 import type { Offered, Source } from '../package.ts'
 import { compareVersions, LOCK_FRONTEND, matchesVersion } from '../package.ts'
-import { keyringAccepts, repositoryAt, sourcesIn } from '../package-catalogue.ts'
+import { keyringAccepts, keyringExpired, repositoryAt, sourcesIn } from '../package-catalogue.ts'
 import type { Answer, Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
@@ -159,15 +159,18 @@ async function update({ host }: Call): Promise<Answer> {
       continue
     }
     if (!source.trusted && !keyFound(host, source)) {
+      const expired = keyringExpired(host.disk.text(source.signedBy ?? '') ?? '', repository)
       const [failed, why] =
         host.spec.os.version === '13'
           ? [
               'OpenPGP signature verification failed',
-              `Sub-process /usr/bin/sqv returned an error code (1), error message is: Missing key ${repository.keyId}, which is needed to verify signature.`,
+              `Sub-process /usr/bin/sqv returned an error code (1), error message is: ${expired ? `Signing key on ${repository.keyId} is bad:            The primary key is not live   because: Expired on 2026-12-29T00:00:00Z` : `Missing key ${repository.keyId}, which is needed to verify signature.`}`,
             ]
           : [
               'GPG error',
-              `The following signatures couldn't be verified because the public key is not available: NO_PUBKEY ${repository.keyId}`,
+              expired
+                ? `The following signatures were invalid: EXPKEYSIG ${repository.keyId} ${repository.key}`
+                : `The following signatures couldn't be verified because the public key is not available: NO_PUBKEY ${repository.keyId}`,
             ]
       stdout += `Get:${at} ${label} InRelease [1186 B]\nErr:${at} ${label} InRelease\n  ${why}\n`
       warnings += `W: ${failed}: ${label} InRelease: ${why}\n`

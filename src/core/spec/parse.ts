@@ -14,6 +14,9 @@ export const MAX_PROBLEMS = 100
 /** Rounds of leaving out what is broken, so that the checks can still look at the rest. Parts nest no deeper. */
 const MAX_ROUNDS = 12
 
+/** Problems that an earlier release did not report. They block new plans, but must not stop a cluster's backups. */
+const LATER_CHECKS: ReadonlySet<string> = new Set(['compat.gateway-api', 'compat.registry-mirror'])
+
 /** Results that are kept, the latest; a pull is read a dozen times, and most of its clusters are as they were. */
 const MAX_READ = 16
 const readBefore = new Map<string, Read>()
@@ -50,7 +53,8 @@ function parse(text: string, file: string, context: SpecContext): Read {
   const dropped = assumed.has('machines') || origins.length !== machineCount(source.value)
   const draft = { ...resolved.draft, complete: resolved.draft.complete && !dropped, assumed }
   problems.push(...resolved.problems)
-  for (const check of checks) problems.push(...check(draft))
+  const applies = ({ code }: FileProblem): boolean => context.applied !== true || !LATER_CHECKS.has(code)
+  for (const check of checks) problems.push(...check(draft).filter(applies))
   const places = new Set(problems.map(placeOf))
   problems.push(...unsupported(draft, issues.flatMap(brokenPaths)).filter((problem) => !places.has(placeOf(problem))))
   return problems.length === 0 ? { spec: draft.spec, problems } : { problems: inOrder(problems) }

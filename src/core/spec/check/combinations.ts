@@ -1,4 +1,6 @@
+import { gatewayApiOwner } from '../../k3s-gateway-api.ts'
 import type { FileProblem } from '../../problem.ts'
+import { mirrorPrefix } from '../../registry-mirror.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { valueAt } from '../schema-problem.ts'
@@ -9,7 +11,9 @@ import { formatSubnet, numbersOf, parseAddress, parseSubnet, rangeOf, subnetOf, 
 export const combinations: Check = (draft) => [
   ...neighbours(draft),
   ...argocdInterval(draft),
-  ...(draft.assumed.has('kubernetes') ? [] : [...k3s(draft), ...tailnet(draft)]),
+  ...(draft.assumed.has('kubernetes')
+    ? []
+    : [...k3s(draft), ...tailnet(draft), ...gatewayApi(draft), ...crioMirrors(draft)]),
 ]
 
 /** Without a tunnel packets of pods go straight to the node that has them, so it has to be in the same layer-2 network. */
@@ -116,6 +120,43 @@ function k3s(draft: Draft): readonly FileProblem[] {
       ),
     )
   return problems
+}
+
+/** The Gateway API CRDs need a single owner. Where K3s has a chart just for them, the recipe disables it. */
+function gatewayApi(draft: Draft): readonly FileProblem[] {
+  const { kubernetes, network } = draft.spec
+  if (kubernetes.distribution !== 'k3s' || network.cni.kind !== 'cilium' || !network.cni.gatewayApi) return []
+  if (gatewayApiOwner(kubernetes.version) !== 'traefik' || kubernetes.disable.includes('traefik')) return []
+  return [
+    problemAt(
+      draft,
+      ['spec', 'network', 'cni', 'gatewayApi'],
+      [
+        'compat.gateway-api',
+        "Cilium's Gateway API and the Traefik in K3s before 1.37 install the same CRDs",
+        'Add traefik to `kubernetes.disable`, or remove `gatewayApi`. On a running cluster, export your Gateways and routes first: removing Traefik can delete their CRDs.',
+      ],
+    ),
+  ]
+}
+
+/** CRI-O names a mirror like an image, so its requests always start with `/v2`. */
+function crioMirrors(draft: Draft): readonly FileProblem[] {
+  const { kubernetes, mirrors } = draft.spec
+  if (kubernetes.distribution !== 'kubeadm' || kubernetes.runtime.kind !== 'crio') return []
+  return Object.entries(mirrors.containerImages)
+    .filter(([, mirror]) => mirrorPrefix(mirror) === undefined)
+    .map(([registry]) =>
+      problemAt(
+        draft,
+        ['spec', 'mirrors', 'containerImages', registry],
+        [
+          'compat.registry-mirror',
+          `CRI-O cannot use the mirror of ${registry}, because its API is not served at /v2`,
+          'Write a URL such as https://HOST or https://HOST/v2/PROJECT, or use containerd.',
+        ],
+      ),
+    )
 }
 
 /** Over a tailnet every node is on it, and nothing that needs ARP works. */

@@ -27,7 +27,9 @@ export const mirrors = z
       .record(z.string().regex(/^[a-z0-9.-]+(?::[0-9]+)?$/, 'is not a registry host'), httpUrl)
       .refine((entries) => Object.keys(entries).length <= MAX_MIRRORS, `must have at most ${MAX_MIRRORS} entries`)
       .default({})
-      .describe('Container images: registry host such as `docker.io` → URL of the mirror.'),
+      .describe(
+        'Container images: registry host such as `docker.io` → URL of the mirror. A path is a project (`/hub`) or, with a `v2` segment, the API root (`/v2/hub`).',
+      ),
     osImages: prefixes('Operating system images'),
   })
   .prefault({})
