@@ -6,6 +6,7 @@ process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, 'node_modules', 
 
 /** Timeouts only end a hung test. They are long enough that a slow or busy machine never reaches them. */
 const SIMULATED_TIMEOUT_MS = 600_000
+const POLL_TIMEOUT_MS = 60_000
 const LAB_TIMEOUT_MS = 1_800_000
 
 /** Load tests with Node's own type stripping, as the product is loaded, instead of through Vite. */
@@ -19,6 +20,7 @@ const simulated = {
   setupFiles: ['test/property-seed.ts'],
   testTimeout: SIMULATED_TIMEOUT_MS,
   hookTimeout: SIMULATED_TIMEOUT_MS,
+  expect: { poll: { timeout: POLL_TIMEOUT_MS } },
 }
 
 /** One project per test tier; see CONTRIBUTING.md. */
