@@ -14,8 +14,8 @@ const COMPONENT = 'main'
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg'
 /** Of what servers run; all that these packages depend on is there too. */
 const SECTIONS = new Set(['admin', 'net'])
-/** From other sections, for a site's own mirror. */
-const MORE = ['docker-registry', 'skopeo']
+/** From other sections: a site's own mirror, and the guest agent that VMs get. */
+const MORE = ['docker-registry', 'qemu-guest-agent', 'skopeo']
 
 /** One package of an index: its text, and the fields that say what it needs and gives. */
 interface Entry {

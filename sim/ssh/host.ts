@@ -529,7 +529,6 @@ function baseUnits(spec: HostSpec): Unit[] {
     unit('apt-daily.service', { enabled: false, oneShot: true }),
     unit('apt-daily-upgrade.service', { enabled: false, oneShot: true }),
     unit('unattended-upgrades.service', { enabled: spec.os.id === 'ubuntu' }),
-    unit('qemu-guest-agent.service', { enabled: spec.cloudInit !== undefined, exec: '/usr/sbin/qemu-ga' }),
     ...(spec.cloudInit === undefined ? [] : [unit('cloud-final.service', { oneShot: true })]),
     ...(spec.os.id === 'ubuntu'
       ? [unit('ufw.service', { oneShot: true }), unit('multipathd.service'), unit('snapd.service')]

@@ -289,7 +289,9 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
     },
     async interfaces(id): Promise<readonly GuestInterface[] | undefined> {
       const made = machines.get(id)
-      return made?.agentAnswers === true ? made.host.interfaces() : undefined
+      // Cloud images come without the agent.
+      const running = made?.host.units.get('qemu-guest-agent.service')?.active === true
+      return running && made.agentAnswers ? made.host.interfaces() : undefined
     },
     async addBareHost(bare) {
       const made = build(

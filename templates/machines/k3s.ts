@@ -10,6 +10,7 @@ import type { HostDownload, HostFile, HostRecipe } from '../../src/core/steps/ho
 import type { K3sConfig } from '../../src/core/steps/k3s.ts'
 import { joinedTailnet } from '../../src/core/tailnet.ts'
 import { cloudInitFiles } from './cloud-init.ts'
+import { guestAgentPackages } from './guest-agent.ts'
 import type { HostFixes } from './host-fixes.ts'
 import { k3sUnit, tailnetDropIn } from './k3s-unit.ts'
 import { modules, SYSCTLS } from './kernel.ts'
@@ -45,6 +46,7 @@ export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, 
       // K3s has no program that copies its file while it runs.
       ...(server && kubernetes.datastore === 'sqlite' && spec.backup !== undefined ? ['sqlite3'] : []),
       ...kubernetes.packages,
+      ...guestAgentPackages(machine, fixes),
     ),
     downloads: downloads(spec, kubernetes, server),
     modules: modules(spec),

@@ -32,7 +32,7 @@ export function ofDistribution(...names: readonly string[]): readonly PinnedPack
  * What kubeadm, the kubelet and the network need on a Debian or Ubuntu host. Versions that must not move by themselves
  * are pinned and held; the rest are the distribution's.
  */
-export function packages(kubernetes: Kubeadm): readonly PinnedPackage[] {
+export function packages(kubernetes: Kubeadm, extra: readonly string[] = []): readonly PinnedPackage[] {
   const { version } = kubernetes
   const pinned = [
     runtimePackage(kubernetes),
@@ -50,6 +50,7 @@ export function packages(kubernetes: Kubeadm): readonly PinnedPackage[] {
       // containerd comes with a program of its own; kubeadm's package brings crictl no longer.
       ...(kubernetes.runtime.kind === 'crio' ? ['cri-tools'] : []),
       ...kubernetes.packages.filter((wanted) => !pinned.some(({ name }) => name === wanted)),
+      ...extra,
     ),
     ...pinned,
   ]

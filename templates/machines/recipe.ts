@@ -5,6 +5,7 @@ import { cloudInitFiles } from './cloud-init.ts'
 import { CONTAINERD_SOCKET, containerdFiles } from './containerd.ts'
 import { CRIO_SOCKET, crioFiles } from './crio.ts'
 import { firewallRules } from './firewall.ts'
+import { guestAgentPackages } from './guest-agent.ts'
 import type { HostFixes } from './host-fixes.ts'
 import { IPVS_MODULES, modules, SYSCTLS } from './kernel.ts'
 import { packages, repositories } from './packages.ts'
@@ -19,7 +20,7 @@ export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Mach
   return {
     hostname: machine.name,
     repositories: repositories(kubernetes, mirrors),
-    packages: packages(kubernetes),
+    packages: packages(kubernetes, guestAgentPackages(machine, fixes)),
     modules: [...modules(spec), ...(kubernetes.proxyMode === 'ipvs' ? IPVS_MODULES : [])],
     sysctls: SYSCTLS,
     files: [

@@ -90,7 +90,7 @@ describe('recipes', () => {
     expect(names(more).toSorted()).toEqual([...names(base), 'open-iscsi'].toSorted())
     expect(recipe(more, 'w-1').packages).toEqual(expect.arrayContaining([...recipe(base, 'w-1').packages]))
     const k3s = homeSpec({ kubernetes: k3sOf('1.36.4', { packages: ['open-iscsi', 'curl'] }) })
-    expect(names(k3s)).toEqual(['ca-certificates', 'chrony', 'curl', 'iptables', 'open-iscsi'])
+    expect(names(k3s)).toEqual(['ca-certificates', 'chrony', 'curl', 'iptables', 'open-iscsi', 'qemu-guest-agent'])
   })
 
   test('take packages from where the spec says', () => {

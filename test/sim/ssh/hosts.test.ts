@@ -150,12 +150,13 @@ describe('SSH', () => {
 })
 
 describe('the machine room', () => {
-  test('boots a virtual machine with its cloud-init user, address and agent, and remembers its disk', async () => {
+  test('boots a virtual machine with its cloud-init user and address, and remembers its disk', async () => {
     await hosts.powerOn(machine('a'))
     expect(hosts.state('cp-1')).toBe('booting')
     expect(await hosts.interfaces('pve/401')).toBeUndefined()
     await hosts.ready('cp-1')
-    expect((await hosts.interfaces('pve/401'))?.[1]?.addresses[0]?.address).toBe('10.4.0.21')
+    // A cloud image has no guest agent.
+    expect(await hosts.interfaces('pve/401')).toBeUndefined()
     const client = await connect('10.4.0.21', 'ops')
     const waited = await execute(client, 'cloud-init status --wait; sudo sh -c "echo kept > /etc/mark"; hostname')
     expect(waited.stdout).toMatch(/status: done\ncp-1\n$/)
