@@ -80,7 +80,9 @@ describe('pages that people write', () => {
   test('the Proxmox page gives every privilege that doctor asks for', () => {
     const names = (text: string) =>
       unique([...text.matchAll(/\b(?:VM|Datastore|SDN|Sys)\.[A-Z][\w.]*\w/g)].map(([name]) => name))
-    const asked = names(page('src/cli/doctor/proxmox.ts'))
+    const asked = names(
+      ['', '-privileges', '-network'].map((part) => page(`src/cli/doctor/proxmox${part}.ts`)).join('\n'),
+    )
     expect(asked.length).toBeGreaterThan(10)
     const given = names(page('docs/how-to/prepare-proxmox.md'))
     expect(asked.filter((name) => !given.includes(name))).toEqual([])

@@ -4,28 +4,11 @@ import type { ProxmoxApi } from '../../../runner/lan/proxmox-api.ts'
 import { isRecord } from '../../core/conditions.ts'
 import type { ClusterSpec, ProxmoxProvider, VirtualMachine } from '../../core/spec/cluster-spec.ts'
 import type { Finding } from '../../core/finding.ts'
+import { networkFindings } from './proxmox-network.ts'
+import { missingPrivileges, neededPrivileges } from './proxmox-privileges.ts'
 
 /** Clocks further apart break certificates and signatures sooner or later. */
 const MAX_CLOCK_DIFFERENCE_S = 30
-
-/** What making, changing and removing a VM asks for. @see https://pve.proxmox.com/pve-docs/chapter-pveum.html */
-const VM_PRIVILEGES = [
-  'VM.Allocate',
-  'VM.Audit',
-  'VM.Config.CDROM',
-  'VM.Config.CPU',
-  'VM.Config.Cloudinit',
-  'VM.Config.Disk',
-  'VM.Config.HWType',
-  'VM.Config.Memory',
-  'VM.Config.Network',
-  'VM.Config.Options',
-  'VM.PowerMgmt',
-] as const
-
-/** Reading what the guest agent tells; the privilege has another name since release 9. */
-const agentPrivilege = (version: string): string =>
-  Number.parseInt(version, 10) >= 9 ? 'VM.GuestAgent.Audit' : 'VM.Monitor'
 
 /** Whether each hypervisor of a cluster answers, and lets its token do what the cluster needs. */
 export async function proxmoxFindings(spec: ClusterSpec, lan: Lan, config: RunnerConfig): Promise<readonly Finding[]> {
@@ -49,7 +32,7 @@ async function providerFindings(
   const findings: Finding[] = [
     { about, state: 'fine', what: `Proxmox VE ${version} answers, and its certificate is the one expected` },
   ]
-  for (const [path, needed] of neededPrivileges(provider, machines, version)) {
+  for (const [path, needed] of neededPrivileges(provider, machines)) {
     const missing = await missingPrivileges(api, path, needed)
     if (missing.length > 0)
       findings.push({
@@ -59,14 +42,13 @@ async function providerFindings(
         remedy: `Give user and token a role with them on ${path.at(-1)}.`,
       })
   }
+  const nodes = [...new Set(machines.map((machine) => machine.node))]
+  findings.push(...(await networkFindings(about, api, provider, nodes)))
   if (findings.length === 1)
     findings.push({ about, state: 'fine', what: 'the token has every privilege that this cluster needs' })
   findings.push(await imageStorage(about, api, provider))
-  const node = machines[0]?.node
-  if (node !== undefined) findings.push(await clock(about, api, node, lan))
-  const denied = [...new Set(machines.map((machine) => machine.node))].filter(
-    (one) => !config.allow.nodes.includes(one),
-  )
+  for (const node of nodes) findings.push(await clock(about, api, node, lan))
+  const denied = nodes.filter((one) => !config.allow.nodes.includes(one))
   if (denied.length > 0)
     findings.push({
       about,
@@ -75,50 +57,6 @@ async function providerFindings(
       remedy: 'Add it to `allow.nodes`, if that is meant.',
     })
   return findings
-}
-
-/** ACL paths of which one has to carry the privileges, and the privileges. */
-function neededPrivileges(
-  provider: ProxmoxProvider,
-  machines: readonly VirtualMachine[],
-  version: string,
-): readonly (readonly [paths: readonly string[], privileges: readonly string[]])[] {
-  const [first] = machines
-  const extra = machines.flatMap(({ extraDisks }) => extraDisks)
-  const bridge = `/sdn/zones/localnetwork/${provider.bridge}${provider.vlan === undefined ? '' : `/${provider.vlan}`}`
-  const vms =
-    provider.pool === undefined
-      ? [`/vms/${first?.vmid ?? ''}`]
-      : [`/vms/${first?.vmid ?? ''}`, `/pool/${provider.pool}`]
-  return [
-    ...(first === undefined ? [] : [[vms, [...VM_PRIVILEGES, agentPrivilege(version)]] as const]),
-    ...[...new Set([provider.storage, ...extra.map(({ storage }) => storage)])].map(
-      (storage) => [[`/storage/${storage}`], ['Datastore.AllocateSpace', 'Datastore.Audit']] as const,
-    ),
-    ...(provider.template === undefined
-      ? [
-          [[`/storage/${provider.imageStorage}`], ['Datastore.AllocateTemplate', 'Datastore.Audit']] as const,
-          ...[...new Set(machines.map(({ node }) => node))].map(
-            (node) => [[`/nodes/${node}`], ['Sys.AccessNetwork']] as const,
-          ),
-        ]
-      : [[[`/vms/${provider.template}`], ['VM.Clone']] as const]),
-    [[bridge], ['SDN.Use']],
-  ]
-}
-
-async function missingPrivileges(
-  api: ProxmoxApi,
-  paths: readonly string[],
-  needed: readonly string[],
-): Promise<readonly string[]> {
-  const held = new Set<string>()
-  for (const path of paths) {
-    const answer = await api.get(`/access/permissions?path=${encodeURIComponent(path)}`)
-    const here = isRecord(answer) ? answer[path] : undefined
-    if (isRecord(here)) for (const privilege of Object.keys(here)) held.add(privilege)
-  }
-  return needed.filter((privilege) => !held.has(privilege))
 }
 
 async function imageStorage(about: string, api: ProxmoxApi, provider: ProxmoxProvider): Promise<Finding> {
