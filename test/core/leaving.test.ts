@@ -83,7 +83,10 @@ describe('machines that the file no longer has', () => {
     const replaced = change(withHosts('desk-1', 'desk-3'))
     expect(replaced.find(({ id }) => id === 'drain-node/desk-2')?.after).toContain('join-node/desk-3')
     const notes = (wanted: ClusterSpec) => planOf(wanted, seenFrom(made, wanted)).notes
-    expect(notes(withHosts('desk-1', 'desk-3'))).toEqual([expect.stringContaining('may shut desk-2 out')])
+    expect(notes(withHosts('desk-1', 'desk-3'))).toEqual([
+      expect.stringContaining('may shut desk-2 out'),
+      expect.stringContaining('osPackages'),
+    ])
     expect(notes(withHosts('desk-1'))).toBeUndefined()
   })
 
@@ -120,7 +123,7 @@ describe('machines that the file no longer has', () => {
     const warning = [expect.stringContaining('With two control planes home stops when either of them does')]
     expect(planOf(two, seenFrom(three, two)).notes).toEqual(warning)
     const one = cluster(first!, ...workers)
-    expect(planOf(two, seenFrom(one, two)).notes).toEqual(warning)
+    expect(planOf(two, seenFrom(one, two)).notes).toEqual([...warning, expect.stringContaining('osPackages')])
     expect(planOf(two, seenFrom(two, two)).notes).toBeUndefined()
     expect(planOf(three, seenFrom(one, three)).notes).toBeUndefined()
   })

@@ -360,6 +360,7 @@ describe('a running cluster', () => {
     const away = { ...facts.machines, desk: { host: { reachable: false, kubeadm: 'none' as const } } }
     expect(planOf(grown, { ...facts, machines: away }).notes).toEqual([
       expect.stringContaining('desk (10.4.0.31) did not answer SSH'),
+      expect.stringContaining('spec.upgrades.osPackages'),
     ])
   })
 

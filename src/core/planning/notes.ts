@@ -7,8 +7,8 @@ import { pendingFixNotes } from './host-recipe.ts'
 import { named } from './named.ts'
 import { shutOutNotes } from './removal.ts'
 import { isInPlace, isLost, isMember, type Situation } from './situation.ts'
-import { updateNotes } from './updates.ts'
 import { untestedNotes } from './untested.ts'
+import { updateNotes, updatesOffNotes } from './updates.ts'
 
 /** Time for somebody who is on holiday. */
 const LOGIN_ENDS_WITHIN_DAYS = 30
@@ -40,6 +40,7 @@ export function planNotes(situation: Situation): readonly string[] {
     ...nowhereNotes(situation),
     ...loginNotes(situation),
     ...updateNotes(situation),
+    ...updatesOffNotes(situation),
     ...pendingFixNotes(situation),
   ]
 }

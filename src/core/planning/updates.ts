@@ -30,6 +30,15 @@ export function planFirstUpdates(situation: Situation, draft: PlanDraft): void {
   }
 }
 
+/** Preparing a machine turns its automatic updates off, so a plan that adds one warns if nothing replaces them. */
+export function updatesOffNotes({ spec, facts, machines }: Situation): readonly string[] {
+  const addsMachines = facts.apiSilent !== true && machines.some((view) => !isMember(view) && !view.skipped)
+  if (spec.upgrades.osPackages !== undefined || !addsMachines) return []
+  return [
+    'Machines get no OS security updates, because Slipway turns automatic updates off; set `spec.upgrades.osPackages: security` to include them in plans',
+  ]
+}
+
 /** Machines of which nobody knows what waits. */
 export function updateNotes({ spec, machines }: Situation): readonly string[] {
   const names = machines.filter(({ host }) => host?.updates?.unknown === true).map(({ machine }) => machine.name)

@@ -6,11 +6,12 @@ import { noFacts } from '../../../src/core/facts.ts'
 import { hostFacts } from '../../../runner/facts/host-facts.ts'
 import type { Lan } from '../../../runner/lan/lan.ts'
 import { systemClock } from '../../../runner/system-clock.ts'
+import { GUIDE_TOKEN } from '../../../sim/proxmox/guide-token.ts'
 import { ownerMark } from '../../../src/core/owner-mark.ts'
 import { Problem } from '../../../src/core/problem.ts'
 import { FactsJson } from '../../../src/core/wire.ts'
 import { homeSpec, host } from '../../core/plan-spec.ts'
-import { clusterText, MAKING, parsed, POOL_TOKEN, vmSite } from '../vm-site.ts'
+import { clusterText, MAKING, parsed, vmSite } from '../vm-site.ts'
 
 test('before anything is made there is nothing but the images', async () => {
   await using site = await vmSite()
@@ -134,7 +135,7 @@ test('a node that is away takes nothing with it but its own machines', async () 
   const grown = parsed(clusterText({ memory: '8GiB' }))
   const seen = await gatherFacts(grown, site.lan)
   expect(site.plan(grown, seen).steps.map(({ id }) => id)).toContain('resize-vm/cp-1')
-  expect(site.plan(grown, seen).notes).toBeUndefined()
+  expect(site.plan(grown, seen).notes).toEqual([expect.stringContaining('osPackages')])
   control.setFaults({ serverError: { probability: 1, match: '/nodes/pve1/' } })
   const facts = await gatherFacts(grown, site.lan)
   expect(facts.machines['cp-1']).toEqual({ host: expect.objectContaining({ reachable: true }) })
@@ -171,7 +172,7 @@ test('a VM that is being made is nobody’s yet', async () => {
 test('an id is taken, though by a VM outside the pool that the token sees', async () => {
   await using site = await vmSite({
     source: 'image: debian-13\n      pool: slipway',
-    world: { proxmox: { tokens: [POOL_TOKEN] } },
+    world: { proxmox: { tokens: [GUIDE_TOKEN] } },
   })
   expect((await gatherFacts(site.spec, site.lan)).machines['cp-1']).toEqual({})
   site.world.proxmox.control.addVm({ vmid: 401, node: 'pve2', config: { name: 'home-assistant' } })
@@ -182,10 +183,10 @@ test('an id is taken, though by a VM outside the pool that the token sees', asyn
 })
 
 test('where machines are copied from a template, no right on images is needed', async () => {
-  const { '/storage/local': _, ...privileges } = POOL_TOKEN.privileges
+  const { '/storage/local': _, ...privileges } = GUIDE_TOKEN.privileges
   await using site = await vmSite({
     source: 'template: 9000\n      pool: slipway',
-    world: { proxmox: { tokens: [{ ...POOL_TOKEN, privileges }] } },
+    world: { proxmox: { tokens: [{ ...GUIDE_TOKEN, privileges }] } },
   })
   expect((await gatherFacts(site.spec, site.lan)).images).toEqual({})
 })
