@@ -212,6 +212,7 @@ function runnerConfig(
       nodes: ['pve1', 'pve2'],
       storages: ['local', 'local-lvm'],
       bridges: ['vmbr0'],
+      pools: ['slipway'],
       hosts: ['10.4.0.0/24'],
       steps: 'all',
       impact: 'reboot',

@@ -49,6 +49,8 @@ export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): 
     machines,
     images: proxmox.images,
     ...(proxmox.devices === undefined ? {} : { devices: proxmox.devices }),
+    ...(proxmox.templates === undefined ? {} : { templates: proxmox.templates }),
+    ...(proxmox.providerErrors === undefined ? {} : { providerErrors: proxmox.providerErrors }),
     strays: proxmox.strays,
     ...(ended ? {} : kubernetes),
     ...(!ended && kubernetes.apiSilent === true ? lastVersions(before) : {}),

@@ -1,4 +1,4 @@
-import type { DiskFacts, Facts, VmFacts } from '../../src/core/facts.ts'
+import type { DiskFacts, Facts, TemplateFacts, VmFacts } from '../../src/core/facts.ts'
 import { isRecord } from '../../src/core/conditions.ts'
 import { markedMachine } from '../../src/core/owner-mark.ts'
 import { deviceKey } from '../../src/core/planning/devices.ts'
@@ -10,15 +10,17 @@ import { isMaking } from '../actions/proxmox/making.ts'
 import { isAppearing } from '../actions/proxmox/own-vm.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from '../lan/proxmox-api.ts'
+import { templateFacts } from './template-facts.ts'
 
 /** Strays that are told; more than these are a mistake that a person has to look at anyway. */
 const MAX_STRAYS = 200
 const MAX_IMAGES = 1_000
 const MAX_DEVICES = 1_000
 const MAX_MAPPING = 128
+const MAX_ERROR_CHARACTERS = 500
 
 /** What the hypervisors of a cluster tell. */
-export interface ProxmoxFacts extends Pick<Facts, 'images' | 'devices' | 'strays'> {
+export interface ProxmoxFacts extends Pick<Facts, 'images' | 'devices' | 'templates' | 'providerErrors' | 'strays'> {
   /** By machine; of a machine whose hypervisor was looked at, `undefined` means that it is not there. */
   readonly vms: ReadonlyMap<string, VmFacts | undefined>
   /** Machines without a VM that we are shown, though one has their id. */
@@ -26,8 +28,8 @@ export interface ProxmoxFacts extends Pick<Facts, 'images' | 'devices' | 'strays
 }
 
 /**
- * Looks at the machines, strays and images of every connection in the spec. What is on a hypervisor that does not answer
- * now is left out; one that can never answer (wrong token, untrusted certificate) is a problem.
+ * Looks at the machines, strays and images of every connection in the spec. A temporary failure is recorded in
+ * `providerErrors`; a permanent one (wrong token, untrusted certificate) is thrown.
  */
 export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<ProxmoxFacts> {
   const machines = spec.machines.filter((machine) => machine.kind === 'vm')
@@ -35,11 +37,13 @@ export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<Proxmox
   const hidden = new Set<string>()
   const images: Record<string, readonly string[]> = {}
   const devices: Record<string, Readonly<Record<string, number>>> = {}
+  const templates: Record<string, TemplateFacts> = {}
+  const providerErrors: Record<string, string> = {}
   const strays: Facts['strays'][number][] = []
   const connections = [...new Set(Object.values(spec.providers).map(({ connection }) => connection))].sort()
   for (const connection of connections) {
     const here = machines.filter(({ provider }) => spec.providers[provider]?.connection === connection)
-    await tolerant(async () => {
+    const error = await temporaryFailure(async () => {
       const api = lan.proxmox(connection)
       const { read: present, unread } = await api.vms()
       for (const machine of here) {
@@ -61,22 +65,28 @@ export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<Proxmox
       const reached = here.filter(({ node }) => !away.has(node))
       Object.assign(images, await imagesOf(spec, connection, reached, lan))
       Object.assign(devices, await devicesOf(spec, connection, reached, present, api))
+      Object.assign(templates, await templateFacts(spec, connection, present, api))
     })
+    if (error !== undefined) providerErrors[connection] = error.what.slice(0, MAX_ERROR_CHARACTERS)
   }
   return {
     vms,
     hidden,
     images,
     ...(Object.keys(devices).length === 0 ? {} : { devices }),
+    ...(Object.keys(templates).length === 0 ? {} : { templates }),
+    ...(Object.keys(providerErrors).length === 0 ? {} : { providerErrors }),
     strays: strays.slice(0, MAX_STRAYS),
   }
 }
 
-async function tolerant(look: () => Promise<void>): Promise<void> {
+async function temporaryFailure(read: () => Promise<void>): Promise<Problem | undefined> {
   try {
-    await look()
+    await read()
+    return undefined
   } catch (error) {
     if (!(error instanceof Problem) || error.retry === 'never') throw error
+    return error
   }
 }
 

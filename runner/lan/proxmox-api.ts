@@ -36,9 +36,4 @@ export interface ProxmoxApi {
     body: Readonly<Record<string, unknown>>,
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal; readonly progress?: (text: string) => void },
   ): Promise<unknown>
-  /** MAC addresses and IPv4 addresses that the guest agent reports; `undefined` while no agent answers. */
-  guestAddresses(
-    node: string,
-    vmid: number,
-  ): Promise<readonly { readonly mac: string; readonly addresses: readonly string[] }[] | undefined>
 }

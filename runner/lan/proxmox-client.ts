@@ -7,6 +7,7 @@ import type { Clock } from '../../src/seams/clock.ts'
 import type { ProxmoxConnection } from '../config.ts'
 import { httpsAgent, type Dial, type ServerTrust } from './https-agent.ts'
 import type { ProxmoxApi, ProxmoxVm } from './proxmox-api.ts'
+import { apiBaseUrl } from './proxmox-url.ts'
 import { readSecretFile } from './secret-file.ts'
 
 /** pveproxy gives up on a forwarded request after 30 s. */
@@ -74,7 +75,7 @@ export function proxmoxClient(
 ): ProxmoxApi & { close(): Promise<void> } {
   const authorization = `PVEAPIToken=${readToken(name, connection.tokenFile)}`
   const agent = httpsAgent(dial, trustOf(connection), ANSWER_TIMEOUT_MS)
-  const base = `${connection.url.replace(/\/+$/, '')}/api2/json`
+  const base = apiBaseUrl(connection.url)
 
   async function once(
     method: Dispatcher.HttpMethod,
@@ -107,6 +108,8 @@ export function proxmoxClient(
         body: jsonObject(Buffer.concat(chunks).toString('utf8')),
       }
     } catch (error) {
+      if (error instanceof Problem && error.code === 'tls.untrusted')
+        throw new Problem({ ...error.toJSON(), remedy: certificateRemedy(name) }, { cause: error })
       if (error instanceof Problem || signal?.aborted === true) throw error
       const why = error instanceof Error ? error.message : String(error)
       throw new ProxmoxRefusal(name, 0, `${method} ${plain(path)}: ${redact(why)}`, error)
@@ -120,6 +123,13 @@ export function proxmoxClient(
     signal?: AbortSignal,
   ): Promise<unknown> {
     const answer = await once(method, path, body, signal)
+    if (isForeign(answer))
+      throw new Problem({
+        code: 'proxmox.not-api',
+        what: `Proxmox "${name}": ${base} is not a Proxmox VE API (${method} ${plain(path)} returned HTTP ${answer.status})`,
+        remedy: `Set \`connections.${name}.url\` in runner.yaml to the address of a node, such as https://pve1.lan:8006.`,
+        retry: 'never',
+      })
     if (answer.status >= 300) throw refusal(name, method, path, answer)
     return answer.body['data']
   }
@@ -271,21 +281,6 @@ export function proxmoxClient(
       if (typeof data === 'string' && data.startsWith('UPID:')) await taskEnd(data, options)
       return data
     },
-    async guestAddresses(node, vmid) {
-      const answer = await call('GET', `/nodes/${node}/qemu/${vmid}/agent/network-get-interfaces`).catch(
-        (error: unknown) => {
-          if (error instanceof ProxmoxRefusal && error.status >= 500) return undefined
-          throw error
-        },
-      )
-      if (!isRecord(answer)) return undefined
-      return records(answer['result']).map(({ 'hardware-address': mac, ...entry }) => ({
-        mac: typeof mac === 'string' ? mac.toLowerCase() : '',
-        addresses: records(entry['ip-addresses']).flatMap((address) =>
-          address['ip-address-type'] === 'ipv4' ? [String(address['ip-address'])] : [],
-        ),
-      }))
-    },
     close: () => agent.destroy(),
   }
 }
@@ -315,6 +310,15 @@ function vmOf(row: Listed, running: boolean, config: Readonly<Record<string, unk
     ...(typeof lock === 'string' ? { lock } : {}),
     config,
   }
+}
+
+/** A login page, a redirect or a 404 comes from some other server. Reading it as "no VMs" would plan a new cluster. */
+function isForeign({ status, body }: Answer): boolean {
+  return (status < 400 || status === 404) && !('data' in body)
+}
+
+function certificateRemedy(connection: string): string {
+  return `Update \`connections.${connection}.tls\` in runner.yaml if the certificate was replaced. An ACME certificate needs \`{ check: system }\`, because pve-root-ca.pem does not sign it.`
 }
 
 /** Questions are harmless; they are asked again unless the answer will stay the same. */

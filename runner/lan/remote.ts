@@ -48,5 +48,7 @@ export interface Remote {
   ): Promise<void>
   /** The host key that answers at an address, without logging in; `undefined` while nothing answers. */
   offeredHostKey(address: string, port: number, signal?: AbortSignal): Promise<string | undefined>
+  /** Whether a device accepts or refuses a TCP connection at this address. */
+  isAddressInUse(address: string, port: number): Promise<boolean>
   close(): Promise<void>
 }

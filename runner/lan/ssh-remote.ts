@@ -6,6 +6,7 @@ import { Problem } from '../../src/core/problem.ts'
 import type { SshTarget } from '../../src/core/steps/host.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import { sshBlob, type SshKeyPair } from '../../src/secrets/ssh-key.ts'
+import { isAddressInUse } from './address-probe.ts'
 import type { Dial } from './https-agent.ts'
 import type { Remote, RemoteResult, TransferOptions } from './remote.ts'
 import { scriptText, shellQuoted } from './shell.ts'
@@ -91,6 +92,7 @@ export function sshRemote(dial: Dial, identity: SshIdentity): Remote {
       await (await line(target)).upload(path, content, options)
     },
     offeredHostKey: (address, port, signal) => offeredHostKey(dial, address, port, signal),
+    isAddressInUse: (address, port) => isAddressInUse(dial, address, port),
     async close() {
       closed = true
       const open = [...lines.values()]

@@ -29,7 +29,7 @@ export interface Access {
   /** ACL path → privilege → 1, as `GET /access/permissions` answers. */
   permissions(): Readonly<Record<string, Readonly<Record<string, 1>>>>
   /** The same for one path, with what it inherits. */
-  permissionsAt(path: string): Readonly<Record<string, 1>>
+  permissionsAt(path: string, pool?: string): Readonly<Record<string, 1>>
 }
 
 /**
@@ -63,13 +63,14 @@ function accessOf(token: TokenSpec, release: '8' | '9'): Access {
       if (here === '' || here === '/') return []
     }
   }
+  const withPool = (path: string, pool: string | undefined): readonly string[] => [
+    ...at(path),
+    ...(pool === undefined ? [] : at(`/pool/${pool}`)),
+  ]
   return {
     token: token.id,
-    may: (path, privileges, pool) => {
-      const granted = [...at(path), ...(pool === undefined ? [] : at(`/pool/${pool}`))]
-      return privileges.some((privilege) => granted.includes(privilege))
-    },
-    permissionsAt: (path) => Object.fromEntries(at(path).map((name) => [name, 1 as const])),
+    may: (path, privileges, pool) => privileges.some((privilege) => withPool(path, pool).includes(privilege)),
+    permissionsAt: (path, pool) => Object.fromEntries(withPool(path, pool).map((name) => [name, 1 as const])),
     permissions: () =>
       Object.fromEntries(
         Object.entries(grants).map(([path, names]) => [

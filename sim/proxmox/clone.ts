@@ -32,6 +32,9 @@ export async function cloneVm(world: World, source: Vm, input: CloneInput): Prom
   if (input.storage !== undefined && !world.storages.spec(input.storage).content.includes('images')) {
     throw badParameters({ storage: `storage '${input.storage}' does not support vm images` })
   }
+  if (input.storage !== undefined && target !== source.node && world.storages.spec(input.storage).shared !== true) {
+    throw failed(`can't clone to non-shared storage '${input.storage}'`)
+  }
   return world.locks.hold(configLock(source.vmid), CLONE_SOURCE_LOCK_WAIT_MS, async () => {
     await world.clock.work(world.durations.cloneLookup)
     refuseLocked(source)

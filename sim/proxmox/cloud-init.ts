@@ -5,14 +5,18 @@ import { parseProperties } from './property.ts'
 /** What the cloud-init drive of a VM says; keys of the first interface only. */
 export function cloudInitOf(config: Values): CloudInit {
   const text = (key: string) => String(config.get(key) ?? '')
-  const { named } = parseProperties(text('ipconfig0'))
+  // A `cicustom` snippet replaces the generated file. Its content is not simulated, so it counts as empty.
+  const custom = parseProperties(text('cicustom')).named
+  const { named } = parseProperties(custom.has('network') ? '' : text('ipconfig0'))
   const address = named.get('ip')
   const gateway = named.get('gw')
   const words = (value: string) => value.split(/[\s,;]+/).filter((word) => word !== '')
   const keys = decodeURIComponent(text('sshkeys')).split('\n')
+  // PVE/QemuServer/Cloudinit.pm writes keys as unquoted YAML. If one parses as a mapping, cloud-init installs none.
+  const installsKeys = !custom.has('user') && !keys.some((key) => /:(\s|$)/.test(key))
   return {
-    ...(config.has('ciuser') && { user: text('ciuser') }),
-    sshKeys: keys.map((key) => key.trim()).filter((key) => key !== ''),
+    ...(config.has('ciuser') && !custom.has('user') && { user: text('ciuser') }),
+    sshKeys: (installsKeys ? keys : []).map((key) => key.trim()).filter((key) => key !== ''),
     ...(address !== undefined && address !== 'dhcp' && { address }),
     ...(gateway !== undefined && { gateway }),
     nameservers: words(text('nameserver')),

@@ -28,9 +28,10 @@ export function clusterRoutes(release: Release): readonly Route[] {
       method: 'GET',
       path: '/access/permissions',
       parameters: { path: PARAMETER.optionalText, userid: PARAMETER.optionalText },
-      run: ({ access, params }) => {
+      run: ({ world, access, params }) => {
         const path = params['path']
-        return path === undefined ? access.permissions() : { [path]: access.permissionsAt(String(path)) }
+        const pool = world.vms.get(Number(/^\/vms\/(\d+)$/.exec(String(path))?.[1]))?.pool
+        return path === undefined ? access.permissions() : { [path]: access.permissionsAt(String(path), pool) }
       },
     },
     {
@@ -182,11 +183,13 @@ function resources({ world, access, params }: Call): readonly Record<string, unk
       ...(vm.config.has('tags') && { tags: vm.config.get('tags') }),
     }))
   const storages = [...world.nodes.keys()].flatMap((node) =>
-    world.storages.specs.map(({ storage }) => {
-      const { type, content, total, used, shared } = world.storages.status(node, storage)
-      const facts = { id: `storage/${node}/${storage}`, type: 'storage', node, storage, status: 'available' }
-      return { ...facts, plugintype: type, content, maxdisk: total, disk: used, shared }
-    }),
+    world.storages.specs
+      .filter(({ storage }) => access.may(`/storage/${storage}`, ['Datastore.Audit']))
+      .map(({ storage }) => {
+        const { type, content, total, used, shared } = world.storages.status(node, storage)
+        const facts = { id: `storage/${node}/${storage}`, type: 'storage', node, storage, status: 'available' }
+        return { ...facts, plugintype: type, content, maxdisk: total, disk: used, shared }
+      }),
   )
   return [...(wants('node') ? nodes : []), ...(wants('vm') ? vms : []), ...(wants('storage') ? storages : [])]
 }

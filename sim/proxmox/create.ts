@@ -1,3 +1,4 @@
+import type { Access } from './access.ts'
 import { badParameters, failed } from './answer.ts'
 import { DISK_KEY } from './config-keys.ts'
 import type { Value } from './config-keys.ts'
@@ -6,6 +7,7 @@ import { configLock, LOCK_WAIT_MS } from './locks.ts'
 import { startVm } from './power.ts'
 import { parseProperties, printProperties } from './property.ts'
 import type { Volume } from './storage.ts'
+import { assertTagPermissions } from './tags.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
@@ -16,6 +18,7 @@ export interface CreateInput {
   readonly node: string
   readonly vmid: number
   readonly user: string
+  readonly access: Access
   readonly pool: string | undefined
   readonly start: boolean
   readonly values: ReadonlyMap<string, Value>
@@ -39,7 +42,11 @@ export function createVm(world: World, input: CreateInput): string {
     const made: Volume[] = []
     try {
       await world.locks.hold(configLock(vmid), LOCK_WAIT_MS, async () => {
-        vm.config = await finishConfig(world, vm, values, made, log)
+        const config = await finishConfig(world, vm, values, made, log)
+        // Since qemu-server 9.2.0 the task checks tags, and it does so before the VM joins its pool.
+        if (values.has('tags') && !world.version.startsWith('8.'))
+          assertTagPermissions(world, input.access, vm, String(values.get('tags')))
+        vm.config = config
         if (input.pool !== undefined) vm.pool = input.pool
       })
     } catch (error) {

@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util'
 import { scaledClock } from '../clock.ts'
 import { machinesOver } from '../machines-http.ts'
+import { GUIDE_TOKEN } from './guide-token.ts'
 import { simProxmox } from './proxmox.ts'
 
 /** `node sim/proxmox/main.ts --port 0 --machines http://127.0.0.1:PORT --speed 60 --image local:import/x.qcow2` */
@@ -18,6 +19,7 @@ const pve = await simProxmox({
   clock: scaledClock(Number(values.speed)),
   seed: Number(values.seed),
   port: Number(values.port),
+  tokens: [GUIDE_TOKEN],
   images: values.image,
   ...(values.machines !== undefined && { machines: machinesOver(values.machines) }),
 })

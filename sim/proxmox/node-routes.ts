@@ -46,18 +46,28 @@ export const nodeRoutes: readonly Route[] = [
     method: 'GET',
     path: '/nodes/{node}/network',
     parameters: { type: PARAMETER.optionalText },
-    run: ({ world, params }) => {
-      const bridges = world.node(String(params['node'])).bridges.map((iface) => ({
-        iface,
-        type: 'bridge',
-        method: 'manual',
-        method6: 'manual',
-        families: ['inet'],
-        active: 1,
-        autostart: 1,
-        bridge_ports: 'eno1',
-        priority: 4,
-      }))
+    run: ({ world, access, params }) => {
+      // Bridges and VNets are listed for callers with access to them or to one of their VLANs (check_sdn_bridge).
+      const visible = (bridge: string): boolean => {
+        const path = world.bridgePath(bridge)
+        const vlans = Object.keys(access.permissions()).filter((granted) => granted.startsWith(`${path}/`))
+        return [path, ...vlans].some((one) => access.may(one, ['SDN.Audit', 'SDN.Use']))
+      }
+      const vnets = [...world.vnets.keys()].filter(visible).map((iface) => ({ iface, type: 'vnet', active: 1 }))
+      const bridges = world
+        .node(String(params['node']))
+        .bridges.filter(visible)
+        .map((iface) => ({
+          iface,
+          type: 'bridge',
+          method: 'manual',
+          method6: 'manual',
+          families: ['inet'],
+          active: 1,
+          autostart: 1,
+          bridge_ports: 'eno1',
+          priority: 4,
+        }))
       const eth = {
         iface: 'eno1',
         type: 'eth',
@@ -69,6 +79,7 @@ export const nodeRoutes: readonly Route[] = [
       }
       const type = params['type']
       if (type === undefined) return [{ ...eth, priority: 3 }, ...bridges]
+      if (type === 'any_bridge') return [...bridges, ...vnets]
       return /bridge/.test(String(type)) ? bridges : type === 'eth' ? [{ ...eth, priority: 3 }] : []
     },
   },

@@ -89,6 +89,11 @@ async function cutPower(world: World, vm: Vm): Promise<void> {
 
 async function shutDown(world: World, vm: Vm, seconds: number, force: boolean): Promise<void> {
   if (!vm.running) return
+  if (world.faults.strikes('hungShutdown', String(vm.vmid))) {
+    await world.clock.work(seconds * 1_000)
+    if (force) return cutPower(world, vm)
+    throw new Error('VM quit/powerdown failed - got timeout')
+  }
   const off = world.machines.powerOff(world.machineId(vm.vmid), 'shutdown').then(() => true)
   // Not by the hypervisor's clock, which may be a fast one: what a guest does takes the time it takes.
   const waited = new AbortController()
@@ -123,7 +128,7 @@ function checkHost(world: World, vm: Vm): void {
   for (const [key, value] of vm.config) {
     const { first, named } = parseProperties(String(value))
     const bridge = named.get('bridge')
-    if (/^net\d+$/.test(key) && bridge !== undefined && !node.bridges.includes(bridge)) {
+    if (/^net\d+$/.test(key) && bridge !== undefined && !node.bridges.includes(bridge) && !world.vnets.has(bridge)) {
       throw new Error(`bridge '${bridge}' does not exist`)
     }
     const mapping = named.get('mapping')

@@ -74,6 +74,10 @@ export interface SimProxmoxOptions {
   readonly nodes?: readonly NodeSpec[]
   readonly storages?: readonly StorageSpec[]
   readonly pools?: readonly string[]
+  /** The datacenter option `user-tag-access` with `user-allow=list`. Any tag is allowed when omitted. */
+  readonly allowedTags?: readonly string[]
+  /** SDN VNets, available on every node: name → zone. */
+  readonly vnets?: Readonly<Record<string, string>>
   readonly mappings?: readonly PciMapping[]
   readonly tokens?: readonly TokenSpec[]
   /** Files that are there from the start, on every node, e.g. `local:import/debian-12-generic-amd64.qcow2`. */
@@ -121,6 +125,8 @@ export async function simProxmox(options: SimProxmoxOptions = {}): Promise<SimPr
     version: RELEASES[release].version,
     storages: options.storages ?? DEFAULT_STORAGES,
     pools: options.pools ?? ['slipway'],
+    allowedTags: options.allowedTags,
+    vnets: options.vnets ?? {},
     mappings: options.mappings ?? [],
     durations: { ...DURATIONS, ...options.durations },
     downloads: options.downloads ?? (() => ({ sizeBytes: IMAGE_BYTES, checksums: {} })),

@@ -11,6 +11,7 @@ import { parseProperties } from './property.ts'
 import { rebootVm, resetVm, shutdownVm, startVm, stopVm, type PowerParameters } from './power.ts'
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'
+import { assertTagPermissions } from './tags.ts'
 import { digestOf, isTemplate, summary } from './vm.ts'
 import type { Vm } from './vm.ts'
 
@@ -207,21 +208,35 @@ function create(call: Call): string {
   const values = checkConfig(rest, false)
   checkKeyPrivileges(access, vmid, pool, values)
   checkUse(call, values)
-  return createVm(world, { node: String(params['node']), vmid, user, pool, start: params['start'] === 1, values })
+  return createVm(world, {
+    node: String(params['node']),
+    vmid,
+    user,
+    access,
+    pool,
+    start: params['start'] === 1,
+    values,
+  })
 }
 
-/** Storages to allocate on and bridges to plug into. */
-function checkUse({ access }: Call, values: Values): void {
+/** Storages to allocate on, and devices to attach. */
+function checkUse(call: Call, values: Values): void {
+  const { access } = call
   for (const storage of storagesUsed(values)) {
     if (!access.may(`/storage/${storage}`, ['Datastore.AllocateSpace'])) {
       throw forbidden(`/storage/${storage}`, ['Datastore.AllocateSpace'])
     }
   }
+  checkDevices(call, values)
+}
+
+/** Bridges and PCI mappings: check_bridge_access and check_mapping_access in PVE/QemuServer.pm. */
+function checkDevices({ world, access }: Call, values: Values): void {
   for (const [key, value] of values) {
     const { named } = parseProperties(String(value))
     const bridge = named.get('bridge')
     if (/^net\d+$/.test(key) && bridge !== undefined) {
-      const path = `/sdn/zones/localnetwork/${bridge}`
+      const path = `${world.bridgePath(bridge)}${named.has('tag') ? `/${named.get('tag')}` : ''}`
       if (!access.may(path, ['SDN.Use'])) throw forbidden(path, ['SDN.Use'])
     }
     const mapping = named.get('mapping')
@@ -243,6 +258,9 @@ function changeOf(call: Call, vm: Vm): ConfigChange {
   const touched = [...remove, ...revert].map((key) => [key, vm.config.get(key) ?? ''] as const)
   checkKeyPrivileges(call.access, vm.vmid, vm.pool, new Map([...touched, ...values]))
   checkUse(call, values)
+  // Replacing an interface also needs access to its current bridge.
+  checkDevices(call, new Map([...vm.config].filter(([key]) => /^net\d+$/.test(key) && values.has(key))))
+  if (values.has('tags')) assertTagPermissions(call.world, call.access, vm, String(values.get('tags')))
   return {
     values,
     remove,
@@ -286,6 +304,7 @@ function clone(call: Call): Promise<string> {
   const pool = world.checkPool(params['pool'])
   if (!access.may(`/vms/${newid}`, ['VM.Allocate'], pool)) throw forbidden(`/vms/${newid}`, ['VM.Allocate'])
   if (params['snapname'] !== undefined) throw failed(`snapshot '${params['snapname']}' does not exist`)
+  checkDevices(call, source.config)
   const full = params['full'] === undefined ? undefined : params['full'] === 1
   return cloneVm(world, source, {
     newid,

@@ -19,6 +19,7 @@ export type ProxmoxFault =
   | 'closedConnection'
   | 'lockTimeout'
   | 'taskFails'
+  | 'hungShutdown'
 
 export interface NodeSpec {
   readonly node: string
@@ -88,6 +89,8 @@ interface WorldParts {
   readonly nodes: readonly NodeSpec[]
   readonly storages: readonly StorageSpec[]
   readonly pools: readonly string[]
+  readonly allowedTags: readonly string[] | undefined
+  readonly vnets: Readonly<Record<string, string>>
   readonly mappings: readonly PciMapping[]
   readonly durations: Durations
   readonly downloads: (url: string) => Download | undefined
@@ -106,6 +109,8 @@ export class World {
   readonly nodes: Map<string, NodeSpec>
   readonly storages: Storages
   readonly pools: Set<string>
+  readonly allowedTags: readonly string[] | undefined
+  readonly vnets: ReadonlyMap<string, string>
   readonly mappings: PciMapping[]
   readonly vms = new Map<number, Vm>()
   readonly locks: Locks
@@ -125,6 +130,8 @@ export class World {
     this.nodes = new Map(parts.nodes.map((node) => [node.node, node]))
     this.storages = new Storages(parts.storages)
     this.pools = new Set(parts.pools)
+    this.allowedTags = parts.allowedTags
+    this.vnets = new Map(Object.entries(parts.vnets))
     this.mappings = [...parts.mappings]
     this.bootedAt = this.clock.now() - 86_400_000
     this.locks = new Locks(this.clock, (file) => this.faults.strikes('lockTimeout', file))
@@ -147,6 +154,11 @@ export class World {
       throw failed(`Configuration file 'nodes/${node}/qemu-server/${vmid}.conf' does not exist`)
     }
     return vm
+  }
+
+  /** ACL path of a bridge or VNet. See check_vnet_access in PVE/GuestHelpers.pm. */
+  bridgePath(bridge: string): string {
+    return `/sdn/zones/${this.vnets.get(bridge) ?? 'localnetwork'}/${bridge}`
   }
 
   /** Identifies the machine to the back end. */

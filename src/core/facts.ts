@@ -20,6 +20,10 @@ export interface Facts {
    * others have them all. Looked for where the spec passes any through.
    */
   readonly devices?: Readonly<Record<string, Readonly<Record<string, number>>>>
+  /** The VM templates that the spec names, by `connection/vmid`. */
+  readonly templates?: Readonly<Record<string, TemplateFacts>>
+  /** Why a provider could not be read, by connection. */
+  readonly providerErrors?: Readonly<Record<string, string>>
   /** VMs that carry this cluster's mark but are not in the spec. */
   readonly strays: readonly {
     readonly connection: string
@@ -42,6 +46,14 @@ export interface Facts {
 
 /** Exact versions without `v`, of Kubernetes and of each installed CNI or engine. */
 export type RunningVersions = { readonly [Name in 'kubernetes' | Addon]?: string }
+
+export interface TemplateFacts {
+  readonly node: string
+  /** Storages that hold its drives. */
+  readonly storages: readonly string[]
+  /** All storages of the Proxmox cluster that are known not to be shared between nodes. */
+  readonly localStorages: readonly string[]
+}
 
 export interface BackupFacts {
   readonly kept: number

@@ -247,6 +247,17 @@ export const FactsJson = z.strictObject({
   ),
   images: z.record(z.string().max(300), z.array(z.string().max(300)).max(1000)),
   devices: z.record(z.string().max(300), z.record(Mapping, z.int().min(0))).optional(),
+  templates: z
+    .record(
+      z.string().max(300),
+      z.strictObject({
+        node: z.string().max(63),
+        storages: z.array(z.string().max(300)).max(200),
+        localStorages: z.array(z.string().max(300)).max(200),
+      }),
+    )
+    .optional(),
+  providerErrors: z.record(z.string().max(63), z.string().max(500)).optional(),
   strays: z
     .array(
       z.strictObject({

@@ -44,6 +44,7 @@ export function starterCluster(answers: StarterAnswers = STARTER): string {
     pve:
       kind: proxmox
       connection: ${answers.connection} # address and token are only in the runner's runner.yaml
+      pool: slipway # the API token's privileges on VMs are limited to this pool
       image: debian-13
       storage: ${answers.storage}
       bridge: ${answers.bridge}
@@ -122,7 +123,8 @@ spec:
     pods: 10.244.0.0/16 # must overlap nothing else and cannot change later
     services: 10.96.0.0/16
     cni: { kind: flannel }
-${machines}  gitops: { engine: ${engine} }
+${machines}  upgrades: { osPackages: security } # plans include security updates; automatic updates are turned off
+  gitops: { engine: ${engine} }
 ${
   recovery === undefined
     ? ''

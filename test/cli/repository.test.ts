@@ -380,7 +380,6 @@ describe('plan', () => {
   test('the example for the runner allows the pool of the tutorial; what is refused is not to be applied next', async () => {
     using repository = await started()
     const { folder } = repository
-    change(folder, CLUSTER, 'bridge: vmbr0', 'bridge: vmbr0\n      pool: slipway')
     const runner = readFileSync(join(folder, 'runner.example.yaml'), 'utf8')
     writeFileSync(join(folder, 'runner.yaml'), runner, { mode: 0o600 })
     writeFileSync(join(folder, 'facts.json'), JSON.stringify(noFacts('home')))

@@ -120,7 +120,6 @@ spec:
         return [before, await actions[kind].check(of, lan, context())]
       },
       step,
-      addresses: () => lan.proxmox('lab').guestAddresses('pve1', 401),
       /** With the runner's own key, and the host key that it recorded; as root by sudo. */
       async on(script: string): Promise<string> {
         const { exit, stdout, stderr } = await lan.remote.run(
@@ -190,7 +189,11 @@ describe.skipIf(missing !== undefined)(
     )
 
     test('the agent inside answers through the API', async () => {
-      expect(await place.addresses()).toContainEqual({ mac: expect.any(String), addresses: [place.address] })
+      expect((await place.call('GET', `${AGENT}/network-get-interfaces`)).data.result).toContainEqual(
+        expect.objectContaining({
+          'ip-addresses': expect.arrayContaining([expect.objectContaining({ 'ip-address': place.address })]),
+        }),
+      )
       expect((await place.call('POST', `${AGENT}/ping`)).data).toEqual({ result: {} })
       expect((await place.call('GET', `${AGENT}/get-osinfo`)).data.result).toMatchObject({
         id: 'debian',

@@ -26,6 +26,7 @@ import { openLan } from '../../runner/lan/open-lan.ts'
 import { scaledClock } from '../../sim/clock.ts'
 import type { SimComment, SimForge, SimPull } from '../../sim/forge.ts'
 import { simGithub } from '../../sim/github/server.ts'
+import { GUIDE_TOKEN } from '../../sim/proxmox/guide-token.ts'
 import { nspawnMachines, type NspawnMachines } from '../../sim/proxmox/nspawn-machines.ts'
 import { simProxmox, type Exchange, type SimProxmox } from '../../sim/proxmox/proxmox.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
@@ -158,6 +159,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
     const proxmox = parts.use(
       await simProxmox({
         machines,
+        tokens: [GUIDE_TOKEN],
         clock: scaledClock(HYPERVISOR_SPEED),
         observe: (exchange) => void exchanges.push(exchange),
       }),
@@ -216,6 +218,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
             nodes: ['pve1', 'pve2'],
             storages: ['local', 'local-lvm'],
             bridges: ['vmbr0'],
+            pools: ['slipway'],
             hosts: [subnet],
             steps: 'all',
             ...changes,
@@ -312,6 +315,7 @@ ${endpoint}  network:
     pve:
       kind: proxmox
       connection: lab
+      pool: slipway
       image: debian-12
       storage: local-lvm
       bridge: vmbr0

@@ -33,21 +33,6 @@ const REPOSITORY = {
   knownHosts: ['git.example ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'],
 }
 
-/** Rights as the page on preparing Proxmox gives them: on machines they end at the pool. */
-const VM_RIGHTS =
-  'VM.Allocate VM.Audit VM.Clone VM.Config.CDROM VM.Config.Cloudinit VM.Config.CPU VM.Config.Disk VM.Config.HWType VM.Config.Memory VM.Config.Network VM.Config.Options VM.PowerMgmt VM.GuestAgent.Audit'
-export const POOL_TOKEN = {
-  id: 'slipway@pve!runner',
-  secret: '6b1c0d1e-5f0a-4c7e-9a53-2f8f7d3f0c11',
-  privileges: {
-    '/pool/slipway': VM_RIGHTS.split(' '),
-    '/storage/local-lvm': ['Datastore.AllocateSpace', 'Datastore.Audit'],
-    '/storage/local': ['Datastore.AllocateTemplate', 'Datastore.AllocateSpace', 'Datastore.Audit'],
-    '/nodes/pve1': ['Sys.Audit', 'Sys.AccessNetwork'],
-    '/sdn/zones/localnetwork/vmbr0': ['SDN.Use'],
-  },
-}
-
 export interface VmSiteOptions {
   readonly world?: Omit<SimWorldOptions, 'speed'>
   /** What machines are made from, e.g. `template: 9000`; an image when left out. */

@@ -370,7 +370,13 @@ describe('a simulated Proxmox VE', () => {
       status: 403,
       reason: 'Permission check failed (/vms/401, VM.Allocate)',
     })
-    expect(await ended(call, (await call('POST', '/nodes/pve1/qemu', params)).data)).toBe('OK')
+    // Tags are checked before the VM joins its pool.
+    expect(await ended(call, (await call('POST', '/nodes/pve1/qemu', params)).data)).toContain(
+      'Permission check failed (/vms/401, VM.Config.Options)',
+    )
+    const { tags, ...untagged } = params
+    expect(await ended(call, (await call('POST', '/nodes/pve1/qemu', untagged)).data)).toBe('OK')
+    expect((await call('PUT', '/nodes/pve1/qemu/401/config', { tags })).status).toBe(200)
     expect((await call('GET', '/nodes/pve1/qemu')).data).toMatchObject([{ vmid: 401 }])
     expect((await call('GET', '/nodes/pve1/qemu/100/config')).status).toBe(403)
     expect((await call('PUT', '/nodes/pve1/qemu/401/config', { startup: 'order=1' })).reason).toContain(

@@ -42,7 +42,7 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     const [pull] = await site.forge.pulls(REPOSITORY)
     await site.forge.merge(REPOSITORY, pull!.number, 'ada')
     const run = await site.run(pull!)
-    expect(run).toContain('### `home`: done, 21 steps')
+    expect(run).toContain('### `home`: done, 24 steps')
     expect(run).toContain('3 nodes on Kubernetes')
     expect(await site.kubectl('get', 'nodes', '-o', 'name')).toBe('node/cp-1\nnode/w-1\nnode/w-2')
     expect(

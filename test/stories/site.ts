@@ -24,6 +24,7 @@ import type { SimComment, SimForge, SimPull } from '../../sim/forge.ts'
 import { simGithub } from '../../sim/github/server.ts'
 import { simGitlab } from '../../sim/gitlab/server.ts'
 import { simWorld, type SimWorld, type SimWorldOptions } from '../../sim/lan-world/world.ts'
+import { GUIDE_TOKEN } from '../../sim/proxmox/guide-token.ts'
 import type { Exchange } from '../../sim/proxmox/proxmox.ts'
 import { createToken } from '../../src/app/enroll-runner.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
@@ -174,7 +175,7 @@ export async function storySite({
     workSpeed: WORK_SPEED,
     seed: 7,
     ...worldOptions,
-    proxmox: { ...worldOptions.proxmox, observe: (exchange) => void proxmox.push(exchange) },
+    proxmox: { tokens: [GUIDE_TOKEN], ...worldOptions.proxmox, observe: (exchange) => void proxmox.push(exchange) },
   })
   const { log, lines: logs } = collectedLog()
   await forge.createUser('ada')
@@ -240,6 +241,7 @@ export async function storySite({
           nodes: ['pve1', 'pve2'],
           storages: ['local', 'local-lvm'],
           bridges: ['vmbr0'],
+          pools: ['slipway'],
           hosts: ['10.4.0.0/24'],
           steps: 'all',
           ...changes,

@@ -16,6 +16,7 @@ describe('the starter cluster', () => {
   test.each(['flux', 'argocd', 'fleet'] as const)('can be planned as it is, with %s', (engine) => {
     const { spec, problems } = read(starterCluster({ ...STARTER, engine }), 'home')
     expect(problems).toEqual([])
+    expect(spec).toMatchObject({ upgrades: { osPackages: 'security' }, providers: { pve: { pool: 'slipway' } } })
     expect(spec?.machines.map(({ name, address }) => [name, address])).toEqual([
       ['cp-1', '10.4.0.11'],
       ['w-1', '10.4.0.12'],

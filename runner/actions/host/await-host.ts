@@ -1,7 +1,6 @@
 import { Problem } from '../../../src/core/problem.ts'
 import type { Step } from '../../../src/core/step.ts'
 import type { SshTarget } from '../../../src/core/steps/host.ts'
-import { sameSshKey } from '../../../src/secrets/ssh-key.ts'
 import type { Action, ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../lan/remote.ts'
@@ -37,11 +36,13 @@ cloud-init status --long >&2
 exit 4
 `
 
+const MAC_ADDRESSES = 'cat /sys/class/net/*/address'
+
 export const awaitHost: Action<'await-host', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
     if (step.target.hostKey.from === 'recorded' && lan.keys.hostKey(step.target.machine) === undefined) return 'needed'
-    const result = await look(step, lan, context)
+    const result = await look(step, LOOK, lan, context)
     return !(result instanceof Problem) && result.exit === 0 ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
@@ -50,7 +51,7 @@ export const awaitHost: Action<'await-host', Lan> = {
       await recordHostKey(step, lan, context)
     context.progress('booted, waiting for cloud-init')
     for (;;) {
-      const result = await look(step, lan, context)
+      const result = await look(step, LOOK, lan, context)
       if (!(result instanceof Problem)) {
         if (result.exit === 0) return
         if (result.exit === 4) throw cloudInitProblem(target, result)
@@ -86,9 +87,14 @@ function cloudInitProblem({ machine, address }: SshTarget, { stderr }: RemoteRes
 }
 
 /** One login, or why it does not work yet. */
-async function look(step: Step<'await-host'>, lan: Lan, context: ActionContext): Promise<RemoteResult | Problem> {
+async function look(
+  step: Step<'await-host'>,
+  script: string,
+  lan: Lan,
+  context: ActionContext,
+): Promise<RemoteResult | Problem> {
   try {
-    return await lan.remote.run(step.target, LOOK, {}, { timeoutMs: LOGIN_TIMEOUT_MS, signal: context.signal })
+    return await lan.remote.run(step.target, script, {}, { timeoutMs: LOGIN_TIMEOUT_MS, signal: context.signal })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     // A VM's sshd may be up before cloud-init has put the keys in place; on an existing machine a person has to do that.
@@ -98,8 +104,8 @@ async function look(step: Step<'await-host'>, lan: Lan, context: ActionContext):
 }
 
 /**
- * Takes the first host key of a machine that this job made, between its boot and the first login. That it is that
- * machine is seen by its mark at the hypervisor and, where the guest agent answers, by its MAC address.
+ * Trusts a new VM's host key on first use. The key is recorded only after a login has shown that the guest has the VM's MAC
+ * address, so an address conflict cannot leave another machine's key in the keystore.
  */
 async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: ActionContext): Promise<void> {
   const { target, vm } = step
@@ -120,18 +126,16 @@ async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: Action
         remedy: 'Comment `/slipway plan` to see how things are now.',
         retry: 'later',
       })
-    const guests = await proxmox.guestAddresses(machine.node, vm.vmid)
     const offered = await lan.remote.offeredHostKey(target.address, target.port, context.signal)
-    if (offered !== undefined) {
-      checkMac(step, machine.config['net0'], guests)
-      const again = await lan.remote.offeredHostKey(target.address, target.port, context.signal)
-      // cloud-init makes new host keys at first boot: only one that stays is taken.
-      if (again !== undefined && sameSshKey(again, offered)) {
-        lan.keys.recordHostKey(target.machine, offered)
-        return
-      }
+    const login = offered === undefined ? undefined : await firstLogin(step, offered, lan, context)
+    if (offered !== undefined && login !== undefined && !(login instanceof Problem)) {
+      assertMac(target, machine.config['net0'], login.stdout)
+      lan.keys.recordHostKey(target.machine, offered)
+      return
     }
-    context.progress(offered === undefined ? 'booting' : 'waiting for its host key to settle')
+    context.progress(offered === undefined ? 'booting' : 'waiting for the first login')
+    if (login instanceof Problem && REFUSED.has(login.code) && lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS)
+      throw login
     if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS)
       throw new Problem({
         code: 'host.unreachable',
@@ -144,25 +148,35 @@ async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: Action
   }
 }
 
-function checkMac(
+/** Logs in with the offered host key pinned, and lists the guest's MAC addresses. */
+async function firstLogin(
   step: Step<'await-host'>,
-  net0: unknown,
-  guests: readonly { readonly mac: string; readonly addresses: readonly string[] }[] | undefined,
-): void {
-  const mac = /([0-9A-F]{2}(?::[0-9A-F]{2}){5})/i.exec(typeof net0 === 'string' ? net0 : '')?.[1]?.toLowerCase()
-  const guest = guests?.find((entry) => entry.mac.toLowerCase() === mac)
-  if (
-    mac === undefined ||
-    guest === undefined ||
-    guest.addresses.length === 0 ||
-    guest.addresses.includes(step.target.address)
-  )
-    return
+  key: string,
+  lan: Lan,
+  context: ActionContext,
+): Promise<RemoteResult | Problem> {
+  try {
+    return await look(
+      { ...step, target: { ...step.target, hostKey: { from: 'spec', key } } },
+      MAC_ADDRESSES,
+      lan,
+      context,
+    )
+  } catch (error) {
+    // cloud-init regenerates host keys during the first boot, before it installs the login key.
+    if (error instanceof Problem && error.code === 'ssh.host-key-changed') return error
+    throw error
+  }
+}
+
+function assertMac({ machine, address }: SshTarget, net0: unknown, guestMacs: string): void {
+  const mac = /[0-9a-f]{2}(?::[0-9a-f]{2}){5}/.exec(String(net0).toLowerCase())?.[0]
+  if (mac !== undefined && guestMacs.toLowerCase().split(/\s+/).includes(mac)) return
   throw new Problem({
     code: 'host.wrong-address',
-    what: `${step.target.machine} has ${guest.addresses.join(', ')}, not ${step.target.address}: something else answers there`,
-    where: step.target.machine,
-    remedy: `Find out which machine uses ${step.target.address}, or give ${step.target.machine} another address. ${CORRECTED}`,
+    what: `the machine at ${address} is not ${machine}: it does not have the MAC address of the VM's net0 (${mac ?? 'none'})`,
+    where: machine,
+    remedy: `Find out which machine uses ${address}, or give ${machine} another address. ${CORRECTED}`,
     retry: 'later',
   })
 }

@@ -3,6 +3,7 @@ import type { Step } from '../../../src/core/step.ts'
 import type { Action, ActionContext } from '../../engine/action.ts'
 import { readKubeconfig } from '../../lan/kubeconfig.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { assertVipFree } from '../free-vip.ts'
 import { refuseSecondCluster } from '../second-cluster.ts'
 import { k3sState } from './k3s-state.ts'
 import { addressOf, START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
@@ -22,6 +23,7 @@ export const initK3s: Action<'init-k3s', Lan> = {
   async apply(step, lan, context) {
     const { joined, marked } = await k3sState(step, lan, context)
     if (!joined) await refuseSecondCluster(step, marked, lan)
+    if (!joined && !marked) await assertVipFree(lan)
     await takeOverToken(step, lan, context)
     context.progress('starting the first server')
     const admin = await startK3s(step, { role: 'server', restart: false }, lan, context)

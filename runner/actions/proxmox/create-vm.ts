@@ -1,9 +1,10 @@
 import { Problem } from '../../../src/core/problem.ts'
 import type { Step } from '../../../src/core/step.ts'
-import { sameSshKey } from '../../../src/secrets/ssh-key.ts'
 import type { Action, ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from '../../lan/proxmox-api.ts'
+import { ProxmoxRefusal } from '../../lan/proxmox-client.ts'
+import { snippetRemoval, sshKeysValue } from './cloud-init.ts'
 import { bootDisk } from './disk.ts'
 import { isMaking } from './making.ts'
 import { isAppearing, ownVm, unlockedVm, vmPath } from './own-vm.ts'
@@ -37,8 +38,13 @@ export const createVm: Action<'create-vm', Lan> = {
           retry: 'now',
         })
     }
-    if (!isConfigured(vm, step))
+    // Before the changes that `check` looks for, so that an interrupted run still sets them.
+    await setTags(api, vm, lan, context)
+    if (!isConfigured(vm, step)) {
+      if (snippetRemoval(vm) !== undefined)
+        context.progress(`removing cicustom snippets from VM ${step.vmid}: they replace the generated cloud-init data`)
       await api.change('POST', `${vmPath(vm)}/config`, await cloneConfig(vm, step, lan), changing(lan, context))
+    }
     const disk = bootDisk(vm)
     if (disk !== undefined && disk.sizeGiB < step.diskGiB)
       await api.change(
@@ -127,11 +133,29 @@ async function make(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context:
   )
 }
 
+/**
+ * Proxmox VE 9 checks tag permissions before a new VM joins its pool, so tags need a second request. Ownership does not
+ * depend on tags, and a datacenter may restrict them, so a denial does not fail the step.
+ */
+async function setTags(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: ActionContext): Promise<void> {
+  const tags = ['slipway', lan.spec.name]
+  const present = typeof vm.config['tags'] === 'string' ? vm.config['tags'].split(';') : []
+  if (vm.running || tags.every((tag) => present.includes(tag))) return
+  try {
+    // PUT is synchronous, so a denial arrives as a 403 and not as a failed task.
+    await api.change('PUT', `${vmPath(vm)}/config`, { tags: tags.join(';') }, changing(lan, context))
+  } catch (error) {
+    if (!(error instanceof ProxmoxRefusal) || error.status !== 403) throw error
+    context.progress(`could not tag VM ${vm.vmid}; see the datacenter option user-tag-access. ${error.what}`)
+  }
+}
+
 /** What a copy of a template needs to become the machine of the step, in one change. */
 async function cloneConfig(vm: ProxmoxVm, step: Step<'create-vm'>, lan: Lan): Promise<Record<string, unknown>> {
   const hasDrive = Object.values(vm.config).some((value) => typeof value === 'string' && value.includes('cloudinit'))
   return {
     ...(await settings(step, lan)),
+    ...snippetRemoval(vm),
     ...(hasDrive ? {} : { [cloudInitKey(vm, step)]: `${step.storage}:cloudinit` }),
     onboot: 1,
   }
@@ -147,12 +171,8 @@ function cloudInitKey({ config }: ProxmoxVm, step: Step<'create-vm'>): 'ide2' | 
   return modern && config['scsi1'] === undefined ? 'scsi1' : 'ide2'
 }
 
-/** What both ways of making a machine set: size, network, cloud-init and tags. */
+/** Settings shared by imported and cloned VMs: size, network and cloud-init. */
 async function settings(step: Step<'create-vm'>, lan: Lan): Promise<Record<string, unknown>> {
-  const site = (await lan.keys.site()).publicKey
-  const keys = step.authorizedKeys.some((key) => sameSshKey(key, site))
-    ? step.authorizedKeys
-    : [...step.authorizedKeys, site]
   return {
     cores: step.cores,
     sockets: 1,
@@ -169,11 +189,9 @@ async function settings(step: Step<'create-vm'>, lan: Lan): Promise<Record<strin
     ...(step.nameservers.length === 0 ? {} : { nameserver: step.nameservers.join(' ') }),
     ...(step.searchDomain === undefined ? {} : { searchdomain: step.searchDomain }),
     ciuser: step.user,
-    // The API takes the keys percent-encoded inside whatever encoding the request has.
-    sshkeys: encodeURIComponent(keys.map((key) => key.trim()).join('\n')),
+    sshkeys: sshKeysValue(step, (await lan.keys.site()).publicKey),
     // An upgrade at first boot would hold apt's lock for minutes.
     ciupgrade: 0,
-    tags: `slipway;${lan.spec.name}`,
   }
 }
 
@@ -192,7 +210,8 @@ function addressConfig({ address, gateway }: Step<'create-vm'>): string {
  * A copy of a template has its own settings until ours came, all in one change. One that runs has what it was started with:
  * others would only reach it with a restart.
  */
-function isConfigured({ config, running }: ProxmoxVm, step: Step<'create-vm'>): boolean {
+function isConfigured(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
+  const { config, running } = vm
   const has = (key: string, word: string): boolean => {
     const value = config[key]
     return typeof value === 'string' && value.split(',').includes(word)
@@ -203,7 +222,7 @@ function isConfigured({ config, running }: ProxmoxVm, step: Step<'create-vm'>): 
       .every((word) => has('ipconfig0', word)) &&
     has('net0', `bridge=${step.bridge}`) &&
     (step.vlan === undefined ? !/,tag=/.test(String(config['net0'])) : has('net0', `tag=${step.vlan}`))
-  return running || (reaches && config['ciuser'] === step.user)
+  return running || (reaches && config['ciuser'] === step.user && snippetRemoval(vm) === undefined)
 }
 
 function isComplete(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {

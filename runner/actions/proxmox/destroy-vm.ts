@@ -3,6 +3,7 @@ import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { etcdWithout } from '../etcd/without-machine.ts'
 import { carries, ownVm, unlockedVm, vmPath } from './own-vm.ts'
+import { shutDown } from './power.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 /**
@@ -11,7 +12,6 @@ const TIMEOUT_MS = 10 * 60_000
  * that does not listen to its signal, and nothing on its own disks is kept.
  */
 const SHUTDOWN_S = 30
-const OFF_POLL_MS = 2_000
 
 export const destroyVm: Action<'destroy-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -32,11 +32,7 @@ export const destroyVm: Action<'destroy-vm', Lan> = {
         retry: 'later',
       })
     await etcdWithout(step.machine, lan, context)
-    if (found.running) {
-      await api.change('POST', `${vmPath(found)}/status/shutdown`, { timeout: SHUTDOWN_S, forceStop: 1 }, options())
-      // Of a VM that is highly available this only asks the manager, which acts some seconds later.
-      while ((await api.findVm(step.vmid))?.running === true) await lan.clock.sleep(OFF_POLL_MS, context.signal)
-    }
+    if (found.running) await shutDown(api, found, SHUTDOWN_S, lan, context)
     // Looked at once more: shutting down took its time, and nothing without the mark may ever be deleted.
     const vm = await unlockedVm(api, step, lan.clock, context)
     if (vm !== undefined && carries(vm, step.mark)) {

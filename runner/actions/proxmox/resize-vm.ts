@@ -10,6 +10,7 @@ import { REBOOTED_WITHIN_MS, rebootGate } from '../reboot-gate.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { bootDisk, coresOf, memoryMiB } from './disk.ts'
 import { missingVm, ownVm, presentVm, vmPath } from './own-vm.ts'
+import { powerOn, shutDown } from './power.ts'
 
 /** A clean shutdown of a node with many Pods, and a start; then etcd has to be whole again. */
 const TIMEOUT_MS = 10 * 60_000 + REBOOTED_WITHIN_MS
@@ -32,7 +33,7 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     const vm = await ownVm(api, step)
     if (vm === undefined) throw missingVm(step)
     if (!hasSize(vm, step) || (bootDisk(vm)?.sizeGiB ?? 0) < step.diskGiB) return 'needed'
-    return step.restart && (await awaitsRestart(api, vm, step)) ? 'needed' : 'done'
+    return step.restart && (!vm.running || (await awaitsRestart(api, vm, step))) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const api = lan.proxmox(step.connection)
@@ -61,8 +62,16 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     // Where memory and cores are changed live, none is needed any more.
     if (restarts && (await awaitsRestart(api, vm, step))) {
       context.progress(`restarting VM ${step.vmid}: cores and memory change with a restart`)
-      await api.change('POST', `${vmPath(vm)}/status/reboot`, { timeout: SHUTDOWN_S }, options())
+      // Not `status/reboot`: it never forces a stop, and a guest that shuts down after its timeout stays off.
+      await shutDown(api, vm, SHUTDOWN_S, lan, context)
+      await powerOn(api, vm, lan, context)
       await whole?.()
+    } else if (step.restart && !vm.running) {
+      // An earlier attempt ended between shutdown and start. Starting cannot cost quorum, so the gate comes after it.
+      await powerOn(api, vm, lan, context)
+      await (
+        await rebootGate(step.machine, lan, context)
+      )?.()
     } else if (grows && vm.running) await growInside(step, lan, context)
   },
 }

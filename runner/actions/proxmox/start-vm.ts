@@ -1,7 +1,8 @@
 import { Problem } from '../../../src/core/problem.ts'
-import type { Action, ActionContext } from '../../engine/action.ts'
+import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { missingVm, ownVm, presentVm, vmPath } from './own-vm.ts'
+import { missingVm, ownVm, presentVm } from './own-vm.ts'
+import { powerOn } from './power.ts'
 
 /** Proxmox allows a second per GiB of memory, and four where devices are passed through: all of it is pinned then. */
 const TIMEOUT_MS = 15 * 60_000
@@ -17,33 +18,20 @@ export const startVm: Action<'start-vm', Lan> = {
     const api = lan.proxmox(step.connection)
     const vm = await presentVm(api, step, lan.clock, context)
     if (vm.running) return
-    if (lan.keys.hostKey(step.machine) === undefined) await requireFreeAddress(step.machine, lan, context)
-    await api
-      .change(
-        'POST',
-        `${vmPath(vm)}/status/start`,
-        {},
-        {
-          timeoutMs: context.deadline - lan.clock.now(),
-          signal: context.signal,
-        },
-      )
-      .catch((error: unknown) => {
-        // Somebody was faster, or an earlier request whose answer was lost.
-        if (!(error instanceof Problem) || !/already running/.test(error.what)) throw error
-      })
+    if (lan.keys.hostKey(step.machine) === undefined) await assertAddressFree(step.machine, lan)
+    await powerOn(api, vm, lan, context)
   },
 }
 
-/** Before its first start: both would answer there, and the host key of the other one would be taken for the machine's. */
-async function requireFreeAddress(name: string, lan: Lan, { signal }: ActionContext): Promise<void> {
+/** Checked before a VM's first start, so that it never takes the address of another device. */
+async function assertAddressFree(name: string, lan: Lan): Promise<void> {
   const machine = lan.spec.machines.find((one) => one.name === name)
-  if (machine === undefined || (await lan.remote.offeredHostKey(machine.address, 22, signal)) === undefined) return
+  if (machine === undefined || !(await lan.remote.isAddressInUse(machine.address, 22))) return
   throw new Problem({
     code: 'host.address-in-use',
-    what: `something answers SSH at ${machine.address}, the address that ${name} is to get`,
+    what: `another device already uses ${machine.address}, the address of ${name}`,
     where: name,
-    remedy: 'Give the machine a free address, or switch the other one off.',
+    remedy: `Give ${name} a free address, or turn the other device off.`,
     retry: 'later',
   })
 }

@@ -7,6 +7,7 @@ import { fixedRefusals } from './fixed.ts'
 import { isInPlace, isMember, mayRun, own, type MachineView, type OurVm, type Situation } from './situation.ts'
 import { driverRefusals, passthroughRefusals } from './devices.ts'
 import { diskRefusals } from './disks.ts'
+import { proxmoxPreflight } from './proxmox-preflight.ts'
 import { quorumRefusals } from './quorum.ts'
 import { refugeRefusals } from './refuge.ts'
 import { upgradeRefusals } from './upgrade-refusal.ts'
@@ -16,6 +17,7 @@ export function refusals(situation: Situation): readonly ProblemFields[] {
   return [
     ...situation.machines.flatMap((view) => machineRefusals(situation, view)),
     ...copyRefusals(situation.leaving.flatMap(({ stray }) => (stray === undefined ? [] : [stray]))),
+    ...proxmoxPreflight(situation),
     ...quorumRefusals(situation),
     ...refugeRefusals(situation),
     ...passthroughRefusals(situation),

@@ -1,9 +1,13 @@
+import { once } from 'node:events'
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import type { ProxmoxConnection } from '../../../runner/config.ts'
 import { dialler } from '../../../runner/lan/dial.ts'
 import { proxmoxClient } from '../../../runner/lan/proxmox-client.ts'
+import { makePki } from '../../../sim/proxmox/pki.ts'
 import { vmSite, type VmSiteOptions } from '../vm-site.ts'
 
 async function site(options: VmSiteOptions = {}) {
@@ -44,8 +48,34 @@ describe('who answers', () => {
   ])('with %s the token is not sent', async (_, tls) => {
     await using pve = await site()
     const client = pve.clientOf({ tls })
-    await expect(client.version()).rejects.toMatchObject({ code: 'tls.untrusted', retry: 'never' })
+    await expect(client.version()).rejects.toMatchObject({
+      code: 'tls.untrusted',
+      retry: 'never',
+      remedy: expect.stringContaining('ACME'),
+    })
     expect(pve.seen).toEqual([])
+    await client.close()
+  })
+})
+
+describe('the URL', () => {
+  test.each(['/api2/json', '/api2/json/', '/#v1:0:18:4:::::::', '/?console=kvm'])('may end in %s', async (end) => {
+    await using pve = await site()
+    const client = pve.clientOf({ url: `https://10.4.0.2:8006${end}` })
+    expect(await client.version()).toMatch(/^9\./)
+    await client.close()
+  })
+
+  test.each([200, 302, 404])('is rejected if another server responds with HTTP %i', async (status) => {
+    await using pve = await site()
+    const { keyPem, certPem, fingerprint } = await makePki(['localhost'], ['127.0.0.1'])
+    await using server = createServer({ key: keyPem, cert: certPem }, (_, response) =>
+      response.writeHead(status).end('<html>Sign in</html>'),
+    )
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const client = pve.clientOf({ url, tls: { check: 'fingerprint', sha256: fingerprint } })
+    await expect(client.vms()).rejects.toMatchObject({ code: 'proxmox.not-api', retry: 'never' })
     await client.close()
   })
 })
@@ -118,12 +148,6 @@ describe('questions and changes', () => {
       code: 'proxmox.task-failed',
       what: expect.stringContaining('signal 9'),
     })
-  })
-
-  test('a guest without an agent has no addresses yet', async () => {
-    await using pve = await site()
-    pve.world.proxmox.control.addVm({ vmid: 500, node: 'pve1', running: true, config: { agent: 'enabled=1' } })
-    expect(await pve.lan.proxmox('lab').guestAddresses('pve1', 500)).toBeUndefined()
   })
 
   test('an unknown connection is told with the file to mend', async () => {

@@ -40,16 +40,22 @@ const proxmox = z.strictObject({
   imageStorage: proxmoxStorage.default('local').describe('Storage that keeps images (content type `import`).'),
   bridge: z
     .string()
-    .regex(/^[A-Za-z][A-Za-z0-9]{0,14}$/, 'must be the name of a bridge')
+    .regex(
+      /^[-A-Za-z0-9_.]{1,15}$/,
+      'must be a bridge or VNet name of up to 15 letters, digits, hyphens, underscores and dots',
+    )
     .default('vmbr0')
-    .describe('Bridge that the network card is on.'),
+    .describe('Bridge or SDN VNet that the VMs are connected to.'),
   vlan: z.int().min(1).max(4094).optional().describe('VLAN tag.'),
   gateway: ipAddress.describe("The LAN's gateway."),
   nameservers: z.array(ipAddress).max(3).default([]).describe('DNS servers, at most three; the gateway when left out.'),
   searchDomain: hostName.optional().describe('DNS search domain.'),
   pool: z
     .string()
-    .regex(/^[A-Za-z0-9][-A-Za-z0-9_.]{0,63}$/, 'must be the name of a Proxmox pool')
+    .regex(
+      /^[-A-Za-z0-9_.]{1,64}(?:\/[-A-Za-z0-9_.]{1,64}){0,2}$/,
+      'must be a Proxmox pool such as slipway or infra/k8s, at most three levels deep',
+    )
     .optional()
     .describe("Proxmox pool for the VMs; the API token's rights can then end at that pool."),
   cpuType: z

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { gatherFacts } from '../../../../runner/facts/gather.ts'
 import type { Lan } from '../../../../runner/lan/lan.ts'
+import { GUIDE_TOKEN } from '../../../../sim/proxmox/guide-token.ts'
 import { ownerMark } from '../../../../src/core/owner-mark.ts'
 import type { Step, StepKind } from '../../../../src/core/step.ts'
 import { FactsJson } from '../../../../src/core/wire.ts'
-import { clusterText, MAKING, parsed, POOL_TOKEN, vmSite } from '../../vm-site.ts'
+import { clusterText, MAKING, parsed, vmSite } from '../../vm-site.ts'
 
 const stepOf = <K extends StepKind>(plan: { steps: readonly { step: Step }[] }, kind: K): Step<K> => {
   const found = plan.steps.find(({ step }) => step.kind === kind)
@@ -60,7 +61,7 @@ describe('a machine from an image', () => {
     expect(vm?.description.trim()).toBe(ownerMark(site.spec, 'cp-1'))
     expect(String(vm?.config['scsi0'])).toMatch(/^local-lvm:.*size=40G/)
     const login = await site.lan.keys.site()
-    expect(decodeURIComponent(String(vm?.config['sshkeys']))).toContain(login.publicKey)
+    expect(decodeURIComponent(String(vm?.config['sshkeys']))).toBe(login.publicKey.split(' ', 2).join(' '))
     expect(String(vm?.config['tags']).split(';').sort()).toEqual(['home', 'slipway'])
     const machine = site.world.hosts.names()[0] ?? ''
     expect(site.lan.keys.hostKey('cp-1')?.split(' ')[1]).toBe(site.world.hosts.knownHost(machine).split(' ')[2])
@@ -81,7 +82,7 @@ describe('a machine from an image', () => {
 
   test.each([
     ['every VM', {}, 'image: debian-13'],
-    ['those of its pool', { tokens: [POOL_TOKEN] }, 'image: debian-13\n      pool: slipway'],
+    ['those of its pool', { tokens: [GUIDE_TOKEN] }, 'image: debian-13\n      pool: slipway'],
   ])('is waited for when an earlier run began to make it, by a token that sees %s', async (_, proxmox, source) => {
     const slow = { ...proxmox, durations: { importDisk: 20 * 60_000 } }
     await using site = await vmSite({ source, world: { proxmox: slow } })

@@ -35,7 +35,7 @@ const GROWS: Plan['steps'][number] = {
   uses: [],
 }
 
-/** A hypervisor under the hosts of a site: a reboot cuts the machine's power, and it starts once the runner waits. */
+/** A hypervisor under the hosts of a site: a shutdown cuts the power, and a started machine boots once the runner waits. */
 function hypervisor({ lan, world }: Site) {
   const changes: string[] = []
   const size = { cores: 4, sockets: 1, memory: '8192', scsi0: 'local-lvm:vm-401-disk-0,size=40G' }
@@ -44,16 +44,18 @@ function hypervisor({ lan, world }: Site) {
     { ...size, memory: '4096' },
   ]
   let off = false
+  let running = true
   const api = {
-    findVm: async () => ({ vmid: 401, node: 'pve1', name: 'cp-1', running: true, description: MARK, config }),
+    findVm: async () => ({ vmid: 401, node: 'pve1', name: 'cp-1', running, description: MARK, config }),
     get: async () => runsWith,
     async change(_method: string, path: string) {
       changes.push(path)
       config = size
       if (path.endsWith('/config')) return
       runsWith = size
-      await world.hosts.crash('cp-1')
-      off = true
+      running = path.endsWith('/start')
+      if (running) off = true
+      else await world.hosts.crash('cp-1')
     },
   } as unknown as ProxmoxApi
   const clock: Lan['clock'] = {
@@ -80,7 +82,7 @@ test('a control plane is rebooted when etcd goes on without it, and etcd is whol
   await site.world.hosts.start('cp-3')
   const { outcome, events } = await site.run(resized, undefined, hands)
   expect(outcome).toEqual({ outcome: 'succeeded' })
-  expect(changes).toEqual(['/nodes/pve1/qemu/401/config', '/nodes/pve1/qemu/401/status/reboot'])
+  expect(changes).toEqual(['config', 'status/shutdown', 'status/start'].map((call) => `/nodes/pve1/qemu/401/${call}`))
   expect(events).toContainEqual(
     expect.objectContaining({ text: expect.stringMatching(/^waiting for etcd: member cp-1 is not healthy/) }),
   )
@@ -90,5 +92,5 @@ test('before there is a cluster nobody is asked', async () => {
   await using site = await bareSite(HA)
   const { hands, changes } = hypervisor(site)
   expect(failures(await site.run({ ...site.firstPlan(), steps: [GROWS] }, undefined, hands))).toEqual([])
-  expect(changes).toHaveLength(2)
+  expect(changes).toHaveLength(3)
 })
