@@ -5,6 +5,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { describe, expect, test } from 'vitest'
 import { GUARD, HOST_FORMAT_FILE } from '../runner/actions/fence.ts'
 import { scriptProblem } from '../runner/actions/script-problem.ts'
+import { fileBackups, invalidRecords } from '../runner/backup/backup-folder.ts'
 import { factsArchive } from '../runner/facts-archive.ts'
 import { hostFacts } from '../runner/facts/host-facts.ts'
 import { fileKeystore } from '../runner/keystore.ts'
@@ -89,6 +90,16 @@ describe("the runner's state directory", () => {
     archive.keep('77', noFacts('lab'))
     expect(() => archive.last('77', 'home')).toThrow(problem('runner.invalid-state'))
     expect(archive.last('77', 'lab')).toEqual(noFacts('lab'))
+  })
+
+  test('names an invalid backup record and never prunes its archive', async () => {
+    const keys = fileKeystore(newDirectory())
+    keys.write('clusters/77/home/backups/home-1.json', '{}')
+    keys.write('clusters/77/home/backups/home-1.tar.age', 'archive')
+    const backups = fileBackups(keys, '77', 'home')
+    await backups.prune(0, { takenAt: '2026-11-21T12:00:00.000Z' })
+    expect(invalidRecords(backups)).toEqual([join(backups.folder, 'home-1.json')])
+    expect(readdirSync(backups.folder)).toHaveLength(2)
   })
 })
 

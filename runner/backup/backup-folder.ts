@@ -160,6 +160,14 @@ export const CLUSTER_FILES = [
 /** With these the runner logs in on the machines. */
 export const SITE_FILES = ['site/key', 'site/key.pub'] as const
 
+/** Paths of the records that `list` leaves out because they are unreadable or invalid. Pruning never touches them. */
+export function invalidRecords({ folder }: Pick<BackupFolder, 'folder'>): readonly string[] {
+  return namesIn(folder)
+    .filter((name) => name.endsWith('.json'))
+    .map((name) => join(folder, name))
+    .filter((file) => !BackupRecord.safeParse(readJson(file)).success)
+}
+
 /** Names of the clusters of a repository whose administrator's credentials are kept here. */
 export function clustersIn(keys: Keystore, repository: string): readonly string[] {
   return namesIn(keys.path(`clusters/${repository}`)).filter(

@@ -98,9 +98,9 @@ test.each(['cluster', 'job', 'facts'] as const)(
 
     await expect(h.app.store.get(key)).rejects.toMatchObject({ code: 'store.invalid-document', where: key })
     expect((await clusterStatus(h.app)).map(({ cluster }) => cluster)).toEqual(['lab'])
-    const given = [await runner.take(), await (await enrolled(h, 'attic')).poll()] as const
-    const clusters = [given[0].order.cluster, JSON.parse(given[1].body.job?.order ?? '{}').cluster]
-    expect(clusters).toContain('lab')
+    // Two runners, because the first may get the job of `home`, which needs no facts.
+    for (const each of [runner, await enrolled(h, 'attic')]) expect((await each.poll()).status).toBe(200)
+    expect((await jobOf(h, 'lab'))?.state).toBe('running')
     expect((await h.store.get(key))?.value).toEqual({ damaged: true })
     expect(h.logged.filter((line) => line.startsWith(`error the document ${key} `))).toHaveLength(1)
   },

@@ -1,5 +1,5 @@
 import { bucketAddress } from '../../../runner/accept/backup-policy.ts'
-import { type BackupFolder, fileBackups, mebibytes } from '../../../runner/backup/backup-folder.ts'
+import { type BackupFolder, fileBackups, invalidRecords, mebibytes } from '../../../runner/backup/backup-folder.ts'
 import { fileKeystore } from '../../../runner/keystore.ts'
 import type { BackupBucket } from '../../core/spec/cluster-spec.ts'
 import { repositoriesOf } from '../backup/kept-clusters.ts'
@@ -20,6 +20,8 @@ export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
     const kept = clusters.flatMap(({ cluster, spec }) =>
       repositoriesOf(keys).flatMap((repository) => {
         const folder = fileBackups(keys, repository, cluster)
+        for (const file of invalidRecords(folder))
+          terminal.err(`warning: ${file} is not a valid backup record, so its archive is neither listed nor pruned\n`)
         return folder.list().length === 0 ? [] : [{ cluster, folder, bucket: spec?.backup?.etcd.s3 }]
       }),
     )
