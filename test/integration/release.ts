@@ -1,0 +1,61 @@
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+/** The checkout that the tests run from. */
+export const CURRENT = join(import.meta.dirname, '../..')
+
+/**
+ * Unpacks an earlier commit of this repository and returns its directory. It shares this checkout's node_modules, which
+ * still has every package that the releases under test import.
+ */
+export function unpackRelease(commit: string): string {
+  const root = mkdtempSync(join(tmpdir(), `slipway-${commit}-`))
+  const archive = join(root, 'release.tar')
+  try {
+    execFileSync('git', ['archive', '--output', archive, commit], { cwd: CURRENT, stdio: 'pipe' })
+  } catch (cause) {
+    throw new Error(`This test needs commit ${commit}. In a shallow clone, run: git fetch --unshallow`, { cause })
+  }
+  execFileSync('tar', ['-xf', archive, '-C', root])
+  symlinkSync(join(CURRENT, 'node_modules'), join(root, 'node_modules'))
+  return root
+}
+
+export interface SlipwayProcess {
+  /** Resolves to the exit status. */
+  readonly exited: Promise<number | null>
+  stdout(): string
+  /** Standard output and standard error so far. */
+  output(): string
+  stop(): Promise<void>
+}
+
+/** Starts the `slipway` command of the release in `root`. */
+export function startSlipway(
+  root: string,
+  argv: readonly string[],
+  options: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
+): SlipwayProcess {
+  const child = spawn(process.execPath, [join(root, 'bin/slipway.js'), ...argv], {
+    cwd: options.cwd,
+    env: { PATH: process.env['PATH'], TMPDIR: tmpdir(), ...options.env },
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
+  let stdout = ''
+  let stderr = ''
+  child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text))
+  const exited = once(child, 'close').then(() => child.exitCode)
+  return {
+    exited,
+    stdout: () => stdout,
+    output: () => stdout + stderr,
+    async stop() {
+      child.kill('SIGTERM')
+      await exited
+    },
+  }
+}
