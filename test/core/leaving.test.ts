@@ -125,7 +125,7 @@ describe('machines that the file no longer has', () => {
     const one = cluster(first!, ...workers)
     expect(planOf(two, seenFrom(one, two)).notes).toEqual([...warning, expect.stringContaining('osPackages')])
     expect(planOf(two, seenFrom(two, two)).notes).toBeUndefined()
-    expect(planOf(three, seenFrom(one, three)).notes).toBeUndefined()
+    expect(planOf(three, seenFrom(one, three)).notes).toEqual([expect.stringContaining('osPackages')])
   })
 })
 
