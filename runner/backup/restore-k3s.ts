@@ -8,6 +8,7 @@ import { OWN_K3S_HOST } from '../actions/k3s/own-k3s-host.ts'
 import { keepCredentials } from '../actions/k3s/init-k3s.ts'
 import { k3sState } from '../actions/k3s/k3s-state.ts'
 import { START_TIMEOUT_MS, startK3s } from '../actions/k3s/start-k3s.ts'
+import { AGENT_TOKEN_CONFIG, AGENT_TOKEN_FILE, TOKEN_FILE, tokenPassword } from '../actions/k3s/tokens.ts'
 import { scriptProblem } from '../actions/script-problem.ts'
 import type { ActionContext } from '../engine/action.ts'
 import { addressOf } from '../facts/kube-facts.ts'
@@ -25,7 +26,6 @@ const FINISH_TIMEOUT_MS = 60_000
 /** A kubelet tells its address when it starts, and every ten seconds. */
 const ADDRESS_WITHIN_MS = 2 * 60_000
 const LOOK_AGAIN_MS = 2_000
-const TOKEN = '/etc/rancher/k3s/token'
 /** With it a machine proves that it is the node of that name. */
 const PASSWORD = '/etc/rancher/node/password'
 
@@ -34,7 +34,8 @@ const PASSWORD = '/etc/rancher/node/password'
  * those of the previous cluster are moved aside with its data. Images and manifests from host preparation stay.
  *
  * The marker `restoring` exists from before the first change until K3s is ready; a run that finds it starts over.
- * Expects FENCE, MARK, OVER, ID, SHA256, DATASTORE, CONFIG, NODE_INTERFACE (may be empty), TOKEN and PASSWORD.
+ * Expects FENCE, MARK, OVER, ID, SHA256, DATASTORE, CONFIG, NODE_INTERFACE (may be empty), TOKEN, AGENT_TOKEN (may be empty) and
+ * PASSWORD.
  * @see https://docs.k3s.io/datastore/backup-restore
  */
 const RESTORE = `
@@ -59,7 +60,7 @@ if [ -e $server/token ] || [ -e $server/db/etcd ] || [ -e $server/db/state.db ] 
   systemctl disable --now k3s.service
   copy_aside /etc/rancher/k3s /etc/rancher/node
   move_aside $server/db/etcd $server/db/state.db $server/db/state.db-wal $server/db/state.db-shm \\
-    $server/tls $server/cred $server/token $server/agent-token
+    $server/tls $server/cred $server/agent-token $server/token
   close_aside
   rm -f $server/db/reset-flag /etc/rancher/k3s/k3s.yaml /var/lib/slipway/joined
 fi
@@ -67,7 +68,13 @@ printf '%s\\n' "$MARK" > /var/lib/slipway/cluster
 echo "$ID" > /var/lib/slipway/restoring
 umask 077
 mkdir -p /etc/rancher/k3s/config.yaml.d /etc/rancher/node $server/db /run/slipway
-printf '%s\\n' "$TOKEN" > ${TOKEN}
+printf '%s\\n' "$TOKEN" > ${TOKEN_FILE}
+# The restored agents and datastore expect the agent token of the backup, or none.
+rm -f ${AGENT_TOKEN_CONFIG} ${AGENT_TOKEN_FILE}
+if [ -n "$AGENT_TOKEN" ]; then
+  printf '%s\\n' "$AGENT_TOKEN" > ${AGENT_TOKEN_FILE}
+  echo "agent-token-file: ${AGENT_TOKEN_FILE}" > ${AGENT_TOKEN_CONFIG}
+fi
 printf '%s\\n' "$CONFIG" > /etc/rancher/k3s/config.yaml.d/50-slipway.yaml
 if [ -n "$NODE_INTERFACE" ]; then
   node_address_settings "$NODE_INTERFACE" > ${NODE_ADDRESS_FILE} || fail "$NODE_INTERFACE has no address"
@@ -104,7 +111,7 @@ rm -rf ${ASIDE}
 export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3s'>>): Promise<void> {
   const { step, contents, progress, signal } = request
   const { target, mark } = step
-  const { token, password } = k3sSecrets(contents, target.machine)
+  const { token, agentToken, password } = k3sSecrets(contents, target.machine)
   progress('sending the snapshot')
   await lan.remote.upload(target, UPLOADED, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
   progress(`K3s begins again from ${contents.manifest.datastore === 'etcd' ? 'the snapshot' : 'the saved file'}`)
@@ -122,6 +129,7 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
       CONFIG: yamlDocument(step.config).trimEnd(),
       NODE_INTERFACE: step.nodeInterface ?? '',
       TOKEN: token,
+      AGENT_TOKEN: agentToken ?? '',
       PASSWORD: password,
     },
     { timeoutMs: RESTORE_TIMEOUT_MS, signal },
@@ -134,9 +142,15 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
     })
   // The cluster on the machine has the token of the backup now, whatever was in the keystore.
   lan.keys.recordK3sToken(token)
+  lan.keys.recordK3sAgentToken(agentToken)
   const context: ActionContext = { signal, progress, deadline: lan.clock.now() + START_TIMEOUT_MS }
   const restart = result.stdout.includes('restart=yes')
-  const admin = await startK3s(step, { role: 'server', restart, restoring: true }, lan, context)
+  const admin = await startK3s(
+    step,
+    { role: 'server', tokens: { token, agentToken }, restart, restoring: true },
+    lan,
+    context,
+  )
   if (!admin.includes('certificate-authority-data'))
     throw new Problem({
       code: 'k3s.no-kubeconfig',
@@ -203,9 +217,10 @@ export function k3sSecrets({ manifest, node }: BackupContents, machine: string) 
     Buffer.from(node.get(path) ?? [])
       .toString('utf8')
       .trim()
-  const token = line(TOKEN)
+  const token = tokenPassword(line(TOKEN_FILE))
+  const agentToken = node.has(AGENT_TOKEN_FILE) ? line(AGENT_TOKEN_FILE) : undefined
   const password = line(PASSWORD)
-  if (/^\S+$/.test(token) && /^\S+$/.test(password)) return { token, password }
+  if (/^\S+$/.test(token) && /^\S+$/.test(password)) return { token, agentToken, password }
   throw new Problem({
     code: 'backup.archive',
     what: `the backup cannot be used: it has no ${token === '' ? 'token' : 'password of the node'}`,

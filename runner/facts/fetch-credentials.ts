@@ -2,14 +2,15 @@ import type { HostFacts } from '../../src/core/facts.ts'
 import { Problem } from '../../src/core/problem.ts'
 import { targetOf } from '../actions/kubeadm/target.ts'
 import { addressOf, atServer } from '../actions/k3s/start-k3s.ts'
+import { READ_TOKENS, recordTokens } from '../actions/k3s/tokens.ts'
 import type { Lan } from '../lan/lan.ts'
 
 const LOOK_TIMEOUT_MS = 30_000
 
 const KUBEADM = 'cat /etc/kubernetes/admin.conf'
-/** Machines join K3s with its token. */
+/** Machines join K3s with its tokens. */
 const K3S = `
-echo "token=$(cat /etc/rancher/k3s/token)"
+${READ_TOKENS}
 cat /etc/rancher/k3s/k3s.yaml
 `
 
@@ -35,9 +36,10 @@ export async function fetchCredentials(lan: Lan, hosts: ReadonlyMap<string, Host
         throw error
       })
     if (!stdout.includes('certificate-authority-data')) continue
-    const [, token] = /^token=(.+)$/m.exec(stdout) ?? []
-    if (token !== undefined) lan.keys.recordK3sToken(token)
-    lan.keys.recordKubeconfig(isK3s ? atServer(stdout.replace(/^token=.*\n/m, ''), addressOf(endpoint)) : stdout)
+    recordTokens(stdout, lan.keys)
+    lan.keys.recordKubeconfig(
+      isK3s ? atServer(stdout.replaceAll(/^(token|agent-token|ca-hash)=.*\n/gm, ''), addressOf(endpoint)) : stdout,
+    )
     return
   }
 }

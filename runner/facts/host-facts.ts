@@ -15,6 +15,7 @@ import { LOOK_FOR_UPDATES } from '../actions/host/updates-script.ts'
 import { targetOf } from '../actions/kubeadm/target.ts'
 import { FOREIGN_K3S } from '../actions/k3s/foreign.ts'
 import { TAILNET_STATE } from '../actions/k3s/tailnet-state.ts'
+import { AGENT_TOKEN_FILE } from '../actions/k3s/tokens.ts'
 import type { Lan } from '../lan/lan.ts'
 import { AUTHORITY, trustsOthers } from './authority.ts'
 import { authoritiesUntil, CERTIFICATES, certificatesUntil } from './certificates.ts'
@@ -58,6 +59,7 @@ if [ -e /var/lib/rancher/k3s/server/db/etcd ]; then echo datastore=etcd; elif [ 
 if [ -d /var/lib/rancher/k3s/server/db ] && [ -r /etc/rancher/k3s/config.yaml ]; then
   while read -r name value; do if [ "$name" = secrets-encryption: ]; then echo "encrypted=$value"; fi; done < /etc/rancher/k3s/config.yaml
 fi
+if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e ${AGENT_TOKEN_FILE} ]; then echo shared-token=yes; fi
 if [ -e ${KUBE_VIP_MANIFEST} ]; then echo "vip=$(sha256sum < ${KUBE_VIP_MANIFEST})"; fi
 ${TAILNET_STATE}
 if [ -n "$TAILNET" ]; then tailnet_state "$TAILNET"; fi
@@ -205,6 +207,7 @@ function readLook(stdout: string, mark: string | undefined): Omit<HostFacts, 're
     ...(owner === mark && kubeVip !== undefined ? { kubeVip } : {}),
     ...datastore(text('datastore')),
     ...(/^(true|false)$/.test(text('encrypted')) ? { secretsEncryption: text('encrypted') === 'true' } : {}),
+    ...(owner === mark && said.get('shared-token') === 'yes' ? { sharedK3sToken: true } : {}),
     ...(owner === mark && said.get('joining') === 'yes' ? { joining: true } : {}),
     ...(text('upgrading') === '' ? {} : { upgrading: text('upgrading') }),
   }

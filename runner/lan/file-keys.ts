@@ -159,6 +159,11 @@ export function fileLanKeys(
     recordBootstrapToken: (token) => write('bootstrap-token', `${token} ${clock.now()}\n`),
     k3sToken: async () => (await keys.readOrMake(`${folder}/k3s-token`, async () => `${newK3sToken()}\n`)).trim(),
     recordK3sToken: (token) => write('k3s-token', `${token}\n`),
+    k3sAgentToken: () => line('k3s-agent-token'),
+    recordK3sAgentToken(token) {
+      if (token === undefined) keys.remove(`${folder}/k3s-agent-token`)
+      else write('k3s-agent-token', `${token}\n`)
+    },
     artifacts,
     recordArtifact: (url, sha256) => write('artifacts.json', `${JSON.stringify({ ...artifacts(), [url]: sha256 })}\n`),
   }

@@ -71,6 +71,9 @@ export interface LanKeys {
   k3sToken(): Promise<string>
   /** That of a cluster which came out of a backup, in the place of whatever was there. */
   recordK3sToken(token: string): void
+  /** The password that K3s agents join with; `undefined` if the cluster has no separate agent token. */
+  k3sAgentToken(): string | undefined
+  recordK3sAgentToken(token: string | undefined): void
   /** SHA-256 of fetched artifacts by URL, pinned on first use. */
   artifacts(): Readonly<Record<string, string>>
   recordArtifact(url: string, sha256: string): void

@@ -28,6 +28,8 @@ export interface K3sServer {
   readonly version: string
   /** What has to be the same on all servers, as text. */
   readonly critical: string
+  /** Password of the user `node`; without it, that is the server token. */
+  readonly agentToken: string | undefined
   /** See {@link NodeInfo.ownNetwork}. */
   readonly network: string | undefined
 }
@@ -36,6 +38,8 @@ export interface K3sServer {
 export interface K3sControl {
   /** What K3s logs when it refuses; `undefined` when the machine is in. */
   join(input: {
+    readonly user: string
+    /** The password part of the token. */
     readonly token: string
     /** What the machine proves its name with. */
     readonly password: string

@@ -80,7 +80,7 @@ export function k3sControl(seams: K3sSeams): K3sControl {
   const servers = new Map<string, K3sServer>()
   return {
     admit,
-    async join({ token, password, node: joining, critical }) {
+    async join({ user, token, password, node: joining, critical }) {
       const { init } = seams
       // Whichever of them answers is asked.
       const answering = seams
@@ -88,7 +88,8 @@ export function k3sControl(seams: K3sSeams): K3sControl {
         .flatMap(({ name, running }) => (running && name !== joining.name ? (servers.get(name) ?? []) : []))
       // What the servers have for a network, all nodes have.
       const node = { ...joining, ownNetwork: answering[0]?.network }
-      if (token !== init.token)
+      // See genUsers in pkg/daemons/control/deps/deps.go.
+      if (token !== (user === 'node' ? (answering[0]?.agentToken ?? init.token) : init.token))
         return 'Error: starting kubernetes: preparing server: failed to get CA certs: https://127.0.0.1:6444/cacerts: 401 Unauthorized: token is not valid'
       const refused = admit(node.name, password)
       if (refused !== undefined) return refused

@@ -122,6 +122,8 @@ export interface HostFacts {
   readonly datastore?: 'etcd' | 'sqlite'
   /** Whether K3s on a server encrypts Secrets there. */
   readonly secretsEncryption?: boolean
+  /** Set on a K3s server without an agent token: its agents join with the server token. */
+  readonly sharedK3sToken?: true
   /** Its address in the tailnet that the spec has it join; absent while it is not in. */
   readonly tailnet?: string
   /** Day on which its login to its tailnet ends: `2027-05-20`; absent when it does not, or when it is in none. */

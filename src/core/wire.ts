@@ -225,6 +225,7 @@ export const FactsJson = z.strictObject({
           kubeVip: Hex64.optional(),
           datastore: z.enum(['etcd', 'sqlite']).optional(),
           secretsEncryption: z.boolean().optional(),
+          sharedK3sToken: z.literal(true).optional(),
           tailnet: z.ipv4().optional(),
           tailnetUntil: z.iso.date().optional(),
           joining: z.literal(true).optional(),

@@ -12,7 +12,6 @@ import type { HostRecipe } from '../../src/core/steps/host.ts'
  */
 const HOST_FIXES = [
   { id: 'guest-agent', description: 'install the QEMU guest agent' },
-  { id: 'k3s-agent-token', description: 'use a separate K3s agent token' },
   { id: 'k3s-agent-notify', description: 'make systemd wait until the K3s agent is ready' },
   { id: 'mirror-path', description: 'correct the path of a registry mirror' },
   { id: 'snapshot-sunday', description: 'write Sunday as 0 in the K3s snapshot schedule' },

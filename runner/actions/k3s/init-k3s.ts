@@ -7,6 +7,7 @@ import { assertVipFree } from '../free-vip.ts'
 import { refuseSecondCluster } from '../second-cluster.ts'
 import { k3sState } from './k3s-state.ts'
 import { addressOf, START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
+import { initTokens } from './tokens.ts'
 
 /** kube-vip has to be pulled and win its election before the shared address answers. */
 const ENDPOINT_WITHIN_MS = 5 * 60_000
@@ -24,9 +25,9 @@ export const initK3s: Action<'init-k3s', Lan> = {
     const { joined, marked } = await k3sState(step, lan, context)
     if (!joined) await refuseSecondCluster(step, marked, lan)
     if (!joined && !marked) await assertVipFree(lan)
-    await takeOverToken(step, lan, context)
+    const tokens = await initTokens(step, lan, context)
     context.progress('starting the first server')
-    const admin = await startK3s(step, { role: 'server', restart: false }, lan, context)
+    const admin = await startK3s(step, { role: 'server', tokens, restart: false }, lan, context)
     if (!admin.includes('certificate-authority-data'))
       throw new Problem({
         code: 'k3s.no-kubeconfig',
@@ -36,16 +37,6 @@ export const initK3s: Action<'init-k3s', Lan> = {
       })
     await keepCredentials(admin, step, lan, context)
   },
-}
-
-const TOKEN = 'cat /etc/rancher/k3s/token 2>/dev/null || true'
-const LOOK_TIMEOUT_MS = 60_000
-
-/** K3s opens what it has stored with the token that it began with, whatever a runner with a new state folder would make. */
-async function takeOverToken({ target }: Step<'init-k3s'>, lan: Lan, context: ActionContext): Promise<void> {
-  const { stdout } = await lan.remote.run(target, TOKEN, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
-  const token = stdout.trim()
-  if (token !== '' && token !== (await lan.keys.k3sToken())) lan.keys.recordK3sToken(token)
 }
 
 /**

@@ -6,6 +6,7 @@ import { awaitRegistration } from '../kubeadm/registration.ts'
 import { awaitServers } from './etcd-quorum.ts'
 import { k3sState } from './k3s-state.ts'
 import { START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
+import { joinTokens } from './tokens.ts'
 
 /** After a server has joined, etcd makes a voter of it. */
 const VOTER_WITHIN_MS = 5 * 60_000
@@ -35,7 +36,8 @@ export const joinK3s: Action<'join-k3s', Lan> = {
     context.progress(server ? 'joining as server and member of etcd' : 'joining as agent')
     // One whose Node was deleted registers it again when it starts.
     const restart = (await kube.get({ apiVersion: 'v1', kind: 'Node', name: machine })) === undefined
-    await startK3s(step, { role: server ? 'server' : 'agent', restart }, lan, context)
+    const tokens = await joinTokens(step, lan, context)
+    await startK3s(step, { role: server ? 'server' : 'agent', tokens, restart }, lan, context)
     if (!(await awaitRegistration(machine, lan, context)))
       throw new Problem({
         code: 'k3s.node-not-there',

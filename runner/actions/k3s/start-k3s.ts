@@ -5,9 +5,18 @@ import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { ADMIN_BEGIN, START_K3S } from './start-script.ts'
+import type { K3sTokens } from './tokens.ts'
 
 /** Images come over a home connection and etcd is joined, and then the API or the kubelet is waited for. */
 export const START_TIMEOUT_MS = 25 * 60_000
+
+interface StartOptions {
+  readonly role: 'server' | 'agent'
+  readonly tokens: K3sTokens
+  /** Restart K3s even if no file changed. */
+  readonly restart: boolean
+  readonly restoring?: boolean
+}
 
 /**
  * Starts K3s on a host of this cluster.
@@ -15,11 +24,7 @@ export const START_TIMEOUT_MS = 25 * 60_000
  */
 export async function startK3s(
   { target, mark, config, endpoint, nodeInterface = '' }: Step<'init-k3s' | 'join-k3s'>,
-  {
-    role,
-    restart,
-    restoring = false,
-  }: { readonly role: 'server' | 'agent'; readonly restart: boolean; readonly restoring?: boolean },
+  { role, tokens, restart, restoring = false }: StartOptions,
   lan: Lan,
   context: ActionContext,
 ): Promise<string> {
@@ -33,7 +38,8 @@ export async function startK3s(
       ROLE: role,
       CONFIG: yamlDocument(config).trimEnd(),
       NODE_INTERFACE: nodeInterface,
-      TOKEN: await lan.keys.k3sToken(),
+      TOKEN: tokens.token,
+      AGENT_TOKEN: tokens.agentToken ?? '',
       RESTART: restart ? 'yes' : 'no',
       RESTORING: restoring ? 'yes' : 'no',
     },

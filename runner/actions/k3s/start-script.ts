@@ -2,15 +2,17 @@ import { NODE_ADDRESS_FILE } from '../../../src/core/tailnet.ts'
 import { NODE_ADDRESS } from './node-address.ts'
 import { OWN_K3S_HOST } from './own-k3s-host.ts'
 import { RESTART_K3S } from './restart-script.ts'
+import { AGENT_TOKEN_CONFIG, AGENT_TOKEN_FILE, TOKEN_FILE } from './tokens.ts'
 
 /** Before it is the talk of programs, after it the administrator's kubeconfig. */
 export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
 
 /**
- * Tells K3s where the machine belongs and starts it. K3s goes on by itself where a start was cut off, so nothing is ever
- * reset; the note `joined` says that it came up. The token is in a file that only root reads. Expects FENCE, MARK, ROLE
- * (`server` or `agent`), CONFIG, NODE_INTERFACE (may be empty), TOKEN and RESTART (`yes` when it has to start anew although nothing changed)
- * and RESTORING (`yes` within a restore, whose note stays until its end; another start is no part of one).
+ * Configures the machine's membership and starts K3s. K3s resumes an interrupted start by itself, so nothing is ever
+ * reset; the marker `joined` records that it came up. Only root can read the token files.
+ *
+ * Expects FENCE, MARK, ROLE (`server` or `agent`), CONFIG, TOKEN, AGENT_TOKEN and NODE_INTERFACE (both may be empty),
+ * RESTART (`yes` to restart although nothing changed) and RESTORING (`yes` during a restore, whose marker then stays).
  */
 export const START_K3S = `
 set -u
@@ -30,7 +32,14 @@ put() {
   ( umask 077; mkdir -p "$(dirname "$1")" && printf '%s\\n' "$2" > "$1.slipway" ) && mv "$1.slipway" "$1" || fail "writing $1"
   changed=yes
 }
-put /etc/rancher/k3s/token "$TOKEN"
+# The agent token comes first: a server that has only the other file counts as one of a cluster without an agent token.
+if [ -n "$AGENT_TOKEN" ]; then
+  put ${AGENT_TOKEN_FILE} "$AGENT_TOKEN"
+  put ${AGENT_TOKEN_CONFIG} "agent-token-file: ${AGENT_TOKEN_FILE}"
+else
+  rm -f ${AGENT_TOKEN_CONFIG} ${AGENT_TOKEN_FILE}
+fi
+put ${TOKEN_FILE} "$TOKEN"
 put /etc/rancher/k3s/config.yaml.d/50-slipway.yaml "$CONFIG"
 if [ -n "$NODE_INTERFACE" ]; then
   found=$(node_address_settings "$NODE_INTERFACE") && [ -n "$found" ] || fail "$NODE_INTERFACE has no address"

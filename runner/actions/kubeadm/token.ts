@@ -53,8 +53,8 @@ const Kubeconfig = z.looseObject({
   clusters: z.array(z.looseObject({ cluster: z.looseObject({ 'certificate-authority-data': z.string() }) })).min(1),
 })
 
-/** What a joining node pins: SHA-256 over the public key of the cluster's CA, `sha256:<hex>`. */
-export function caCertHash(kubeconfig: string): string {
+/** The cluster's CA certificate in PEM format, as the kubeconfig embeds it. */
+export function certificateAuthority(kubeconfig: string): Buffer {
   const parsed = Kubeconfig.safeParse(yamlValue(kubeconfig))
   const data = parsed.success ? parsed.data.clusters[0]?.cluster['certificate-authority-data'] : undefined
   if (data === undefined)
@@ -64,7 +64,12 @@ export function caCertHash(kubeconfig: string): string {
       remedy: 'Remove it from the keystore; it is fetched again.',
       retry: 'later',
     })
-  const certificate = new X509Certificate(Buffer.from(data, 'base64'))
+  return Buffer.from(data, 'base64')
+}
+
+/** What a joining node pins: SHA-256 over the public key of the cluster's CA, `sha256:<hex>`. */
+export function caCertHash(kubeconfig: string): string {
+  const certificate = new X509Certificate(certificateAuthority(kubeconfig))
   return `sha256:${createHash('sha256')
     .update(certificate.publicKey.export({ type: 'spki', format: 'der' }))
     .digest('hex')}`

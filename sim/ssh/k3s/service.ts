@@ -5,6 +5,7 @@ import type { Unit } from '../unit.ts'
 import { reservedByFlags } from '../reserved.ts'
 import { agentCertificate, serverCertificates, withAdmin } from './certificates.ts'
 import { digestOf, readSaved } from './snapshot.ts'
+import { hashOfCa, parseToken } from './token.ts'
 import { criticalSettings, readSettings, type K3sSettings } from './config.ts'
 
 /** A small server on a solid-state disk, from nothing; etcd elects, certificates are made. */
@@ -54,7 +55,7 @@ async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | un
     return 'failed to find memory cgroup (v2)'
   const settings = readSettings(host, role)
   if (typeof settings === 'string') return settings
-  const token = host.disk.text(settings['token-file']?.[0] ?? '')?.trim() ?? settings['token']?.[0]
+  const token = secretOf(host, settings, 'token')
   const known = host.disk.find(role === 'server' ? `${DATA}/server/token` : AGENT_CERTIFICATE)
   if (known === undefined || (settings['server'] !== undefined && wasTakenOut(host))) host.node = undefined
   if (host.node !== undefined) return kept(host, settings, await again(host, host.node.cluster, settings, version))
@@ -102,7 +103,8 @@ async function again(
   node.kubeletVersion = version
   await certificates(host, cluster)
   if (node.controlPlane) {
-    cluster.k3s?.serves(node.nodeName, started(settings, version))
+    cluster.k3s?.serves(node.nodeName, started(host, settings, version))
+    tokenFiles(host, cluster, settings)
     cluster.k3s?.deploy(manifests(host))
   } else cluster.kubeletVersion(node.nodeName, version)
   cluster.kubelet(node.nodeName, 'running')
@@ -123,7 +125,7 @@ async function init(host: SimHost, token: string, settings: K3sSettings, version
   const cluster = await host.world.kube.initK3s?.({
     kubernetesVersion: version.replace(/^v/, ''),
     node,
-    token,
+    token: parseToken(token).password,
     podSubnet: settings['cluster-cidr']?.[0] ?? '10.42.0.0/16',
     serviceSubnet: settings['service-cidr']?.[0] ?? '10.43.0.0/16',
     dnsDomain: settings['cluster-domain']?.[0] ?? 'cluster.local',
@@ -135,9 +137,9 @@ async function init(host: SimHost, token: string, settings: K3sSettings, version
   if (cluster === undefined) throw new Error('this Kubernetes has no K3s')
   const refused = cluster.k3s?.admit(node.name, passwordOf(host))
   if (refused !== undefined) return refused
-  cluster.k3s?.serves(node.name, started(settings, version))
+  cluster.k3s?.serves(node.name, started(host, settings, version))
   await became(host, cluster, 'server', version)
-  serverFiles(host, cluster, token, datastore)
+  serverFiles(host, cluster, settings, datastore)
   for (const path of [RESTORED, `${DATA}/server/db/reset-flag`])
     if (host.disk.find(path) !== undefined) host.disk.remove(path)
   await host.clock.work(INIT_MS / 2)
@@ -162,22 +164,47 @@ async function join(
   if (cluster?.k3s === undefined)
     return `failed to get CA certs: Get \\"${server}/cacerts\\": dial tcp: connect: no route to host`
   const node = nodeInfo(host, role, settings, version, 'etcd')
+  const { caHash, user = 'node', password } = parseToken(token)
+  if (caHash !== undefined && caHash !== caHashOf(cluster))
+    return `token CA hash does not match the Cluster CA certificate hash: ${caHash} != ${caHashOf(cluster)}`
   const refused = await cluster.k3s.join({
-    token,
+    user: role === 'server' ? 'server' : user,
+    token: password,
     password: passwordOf(host),
     node,
     ...(role === 'server' ? { critical: criticalSettings(settings) } : {}),
   })
   if (refused !== undefined) return refused
-  if (role === 'server') cluster.k3s.serves(node.name, started(settings, version))
+  if (role === 'server') cluster.k3s.serves(node.name, started(host, settings, version))
   host.mutated(`k3s ${role}`)
   await became(host, cluster, role, version)
-  if (role === 'server') serverFiles(host, cluster, token, 'etcd')
+  if (role === 'server') serverFiles(host, cluster, settings, 'etcd')
   return undefined
 }
 
-function started(settings: K3sSettings, version: string): K3sServer {
-  return { version, critical: criticalSettings(settings), network: networkOf(settings) }
+function started(host: SimHost, settings: K3sSettings, version: string): K3sServer {
+  const agentToken = secretOf(host, settings, 'agent-token')
+  return { version, critical: criticalSettings(settings), agentToken, network: networkOf(settings) }
+}
+
+/** The `-file` option wins over the plain one. */
+function secretOf(host: SimHost, settings: K3sSettings, option: 'token' | 'agent-token'): string | undefined {
+  return host.disk.text(settings[`${option}-file`]?.[0] ?? '')?.trim() ?? settings[option]?.[0]
+}
+
+function caHashOf({ pki }: KubeCluster): string {
+  return hashOfCa(pki.get('/etc/kubernetes/pki/ca.crt')!)
+}
+
+/** A server writes both tokens in secure form at every start. @see https://docs.k3s.io/cli/token#token-types */
+function tokenFiles(host: SimHost, cluster: KubeCluster, settings: K3sSettings): void {
+  const prefix = `K10${caHashOf(cluster)}::`
+  const { password } = parseToken(secretOf(host, settings, 'token') ?? '')
+  host.disk.put(`${DATA}/server/token`, `${prefix}server:${password}\n`, 0o600)
+  const agentToken = secretOf(host, settings, 'agent-token')
+  host.disk.remove(`${DATA}/server/agent-token`)
+  if (agentToken === undefined) host.disk.link(`${DATA}/server/agent-token`, `${DATA}/server/token`)
+  else host.disk.put(`${DATA}/server/agent-token`, `${prefix}node:${agentToken}\n`, 0o600)
 }
 
 /** As Flannel names it. */
@@ -218,8 +245,8 @@ function passwordOf(host: SimHost): string {
   return made
 }
 
-function serverFiles(host: SimHost, cluster: KubeCluster, token: string, datastore: 'etcd' | 'sqlite'): void {
-  host.disk.put(`${DATA}/server/token`, `K10${hex(host.world.random, 64)}::server:${token}\n`, 0o600)
+function serverFiles(host: SimHost, cluster: KubeCluster, settings: K3sSettings, datastore: 'etcd' | 'sqlite'): void {
+  tokenFiles(host, cluster, settings)
   host.disk.put(datastore === 'etcd' ? `${DATA}/server/db/etcd/name` : STATE, `${host.hostname}\n`, 0o600)
   cluster.k3s?.deploy(manifests(host))
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { SimHost } from '../host.ts'
+import { parseToken } from './token.ts'
 
 const DIGEST_BYTES = 32
 
@@ -12,7 +13,7 @@ export interface K3sSaved {
   readonly bootstrap: { readonly token: string; readonly authority: string }
 }
 
-export const digestOf = (token: string): string => createHash('sha256').update(token).digest('hex')
+export const digestOf = (token: string): string => createHash('sha256').update(parseToken(token).password).digest('hex')
 
 /** All that the datastore of this server holds, as text. */
 export function savedText(host: SimHost, token: string): string {

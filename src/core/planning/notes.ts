@@ -1,4 +1,5 @@
 import { daysUntil } from '../certificates.ts'
+import { agentTokenNotes } from './agent-token.ts'
 import { certificateNotes, endedPlanes } from './certificates.ts'
 import { passthroughNotes } from './devices.ts'
 import { extraDiskNotes } from './disks.ts'
@@ -39,6 +40,7 @@ export function planNotes(situation: Situation): readonly string[] {
     ...copyNotes(situation),
     ...nowhereNotes(situation),
     ...loginNotes(situation),
+    ...agentTokenNotes(situation),
     ...updateNotes(situation),
     ...updatesOffNotes(situation),
     ...pendingFixNotes(situation),

@@ -307,6 +307,7 @@ async function memoryKeys(site: Awaited<ReturnType<typeof newSshKey>>): Promise<
   let kubeconfig: string | undefined
   let token: string | undefined
   let k3sToken = K3S_TOKEN
+  let k3sAgentToken: string | undefined
   let registered: string | undefined
   return {
     site: async () => site,
@@ -335,6 +336,8 @@ async function memoryKeys(site: Awaited<ReturnType<typeof newSshKey>>): Promise<
     recordBootstrapToken: (made) => void (token = made),
     k3sToken: async () => k3sToken,
     recordK3sToken: (made) => void (k3sToken = made),
+    k3sAgentToken: () => k3sAgentToken,
+    recordK3sAgentToken: (made) => void (k3sAgentToken = made),
     artifacts: () => artifacts,
     recordArtifact: (url, sha256) => void (artifacts[url] = sha256),
   }

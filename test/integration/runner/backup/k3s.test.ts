@@ -138,6 +138,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     await restore()
     await isBack()
     expect(site.world.hosts.readFile('cp-1', '/etc/rancher/k3s/token')?.trim()).toBe(K3S_TOKEN)
+    expect(cp1().disk.text(`${SERVER}/agent-token`)).toBe(site.world.hosts.readFile('w-1', '/etc/rancher/k3s/token'))
     const again = await site.run(site.firstPlan(), withoutRepository)
     expect(again.outcome).toEqual({ outcome: 'succeeded' })
     expect(again.done).toEqual(expect.arrayContaining(['init-k3s/cp-1 already', 'join-k3s/w-1 already']))
@@ -158,6 +159,19 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     await restore()
     await isBack()
     expect(await site.lan.keys.k3sToken()).toBe(K3S_TOKEN)
+  })
+
+  test('restores a backup that has no agent token without one', async () => {
+    await restore(true, (node) => new Map([...node].filter(([path]) => !path.includes('agent-token'))))
+    await isBack()
+    expect(cp1().disk.text(`${SERVER}/agent-token`)).toBe(cp1().disk.text(`${SERVER}/token`))
+    expect(site.keys.k3sAgentToken()).toBeUndefined()
+  })
+
+  test('restores a backup whose token is in secure form, as on a server that joined', async () => {
+    await restore(true, (node) => node.set('/etc/rancher/k3s/token', node.get(`${SERVER}/token`)!))
+    await isBack()
+    expect(await site.keys.k3sToken()).toBe(K3S_TOKEN)
   })
 
   test('without the password of its node it would not come back under its name', async () => {

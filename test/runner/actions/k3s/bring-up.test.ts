@@ -33,12 +33,12 @@ describe('a server and an agent', () => {
     expect((await kube.list('v1', 'Node')).map(({ metadata }) => metadata.name).toSorted()).toEqual(['cp-1', 'w-1'])
     for (const name of ['cp-1', 'w-1']) {
       expect(hosts.mutations(name).filter((what) => what.startsWith('k3s'))).toHaveLength(1)
-      expect(hosts.readFile(name, '/etc/rancher/k3s/token')?.trim()).toBe(K3S_TOKEN)
       const { stdout } = await hosts.runAsRoot(name, 'stat -c %a /etc/rancher/k3s/token /etc/rancher/k3s/config.yaml')
       expect(stdout).toBe('600\n600\n')
       expect(hosts.readFile(name, '/etc/rancher/k3s/config.yaml.d/50-slipway.yaml')).not.toContain(K3S_TOKEN)
     }
-    expect(JSON.stringify([plan, events, hosts.commands(), hosts.processes()])).not.toContain(K3S_TOKEN)
+    for (const token of [K3S_TOKEN, site.keys.k3sAgentToken()!])
+      expect(JSON.stringify([plan, events, hosts.commands(), hosts.processes()])).not.toContain(token)
   })
 
   test('a second pass changes nothing, and nothing is left to plan', async () => {
