@@ -1,11 +1,12 @@
 import { NODE_ADDRESS_FILE } from '../../src/core/tailnet.ts'
+import type { HostFixes } from './host-fixes.ts'
 
 /**
  * The unit of K3s as upstream's installer writes it. Everything is said in `config.yaml`: an option on the command line
  * would replace whole lists of the file.
  * @see https://github.com/k3s-io/k3s/blob/master/install.sh (create_systemd_service_file)
  */
-export function k3sUnit(role: 'server' | 'agent'): string {
+export function k3sUnit(role: 'server' | 'agent', fixes: HostFixes): string {
   const name = role === 'server' ? 'k3s' : 'k3s-agent'
   return `[Unit]
 Description=Lightweight Kubernetes
@@ -17,7 +18,7 @@ After=network-online.target
 WantedBy=multi-user.target
 
 [Service]
-Type=${role === 'server' ? 'notify' : 'exec'}
+Type=${role === 'server' || fixes.has('k3s-agent-notify') ? 'notify' : 'exec'}
 EnvironmentFile=-/etc/default/%N
 EnvironmentFile=-/etc/sysconfig/%N
 EnvironmentFile=-/etc/systemd/system/${name}.service.env

@@ -169,7 +169,7 @@ function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: Host
     {
       path: `/etc/systemd/system/${unit}`,
       mode: '0644',
-      content: k3sUnit(server ? 'server' : 'agent'),
+      content: k3sUnit(server ? 'server' : 'agent', fixes),
       restarts: [unit],
     },
     ...cloudInitFiles(machine),

@@ -6,7 +6,7 @@ import type { Action, ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../lan/remote.ts'
 import { scriptProblem } from '../script-problem.ts'
-import { isJoined, withServerAway } from '../k3s/member-server.ts'
+import { isJoined, guardK3sRestart } from '../k3s/guard-restart.ts'
 import { WRONG_SUM } from './downloads-script.ts'
 import { shutOut } from './owners-firewall.ts'
 import { KEY_EXPIRED, NO_VERSION, REMOVES_OTHERS } from './packages-script.ts'
@@ -35,7 +35,7 @@ export const prepareHost: Action<'prepare-host', Lan> = {
     return /^needed /m.test(result.stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
-    await withServerAway(step, lan, context, () => prepare(step, lan, context))
+    await guardK3sRestart(step, lan, context, () => prepare(step, lan, context))
   },
 }
 

@@ -8,6 +8,7 @@ import type { Lan } from '../../lan/lan.ts'
 import { NOT_OURS } from '../fence.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { awaitServers, requireServers } from './etcd-quorum.ts'
+import { K3S_KUBE_VIP, KUBE_VIP_PENDING } from './kube-vip-script.ts'
 import { OWN_K3S_HOST } from './own-k3s-host.ts'
 import { RESTART_K3S } from './restart-script.ts'
 import { ADMIN_BEGIN } from './start-script.ts'
@@ -21,6 +22,7 @@ const UNIT = `if [ "$ROLE" = server ]; then unit=k3s.service; else unit=k3s-agen
 const LOOK = `
 ${UNIT}
 echo "unit=$(systemctl is-active "$unit" 2>/dev/null)"
+if [ -e ${KUBE_VIP_PENDING} ]; then echo kube-vip=pending; fi
 ${CERTIFICATES}
 exit 0
 `
@@ -38,14 +40,17 @@ ${OWN_K3S_HOST}
 if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OURS}; fi
 ${UNIT}
 ${RESTART_K3S}
+${K3S_KUBE_VIP}
 kubelet() { cat /var/lib/rancher/k3s/agent/client-kubelet.crt 2>/dev/null; }
 before=$(kubelet)
 there() {
   [ "$(kubelet)" != "$before" ] || return 1
   [ "$ROLE" = agent ] || k3s kubectl get --raw /readyz >/dev/null 2>&1
 }
+if [ "$ROLE" = server ]; then note_kubeconfig; fi
 restart_k3s
 await_k3s
+refresh_kube_vip
 ${CERTIFICATES}
 if [ "$ROLE" = server ]; then echo ${ADMIN_BEGIN}; cat /etc/rancher/k3s/k3s.yaml; fi
 `
@@ -56,13 +61,14 @@ export function isK3sRenewal(step: Step<'renew-certificates'>): step is Renewal 
   return step.k3s !== undefined
 }
 
-/** Whether K3s runs on the machine with certificates that last. */
+/** Whether K3s runs with certificates that do not expire soon, and no restart of kube-vip is pending. */
 export async function hasLastingCertificates(step: Renewal, lan: Lan, context: ActionContext): Promise<boolean> {
   const { target, k3s } = step
   const limits = { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal }
   const look = await lan.remote.run(target, LOOK, { ROLE: k3s }, limits)
   if (look.exit !== 0)
     throw scriptProblem(target.machine, `looking at the certificates of ${target.machine}`, look, hint(step))
+  if (look.stdout.includes('kube-vip=pending\n')) return false
   return look.stdout.includes('unit=active\n') && isLasting(certificatesUntil(look.stdout), lan)
 }
 

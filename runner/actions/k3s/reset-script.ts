@@ -1,3 +1,4 @@
+import { KUBE_VIP_PENDING } from './kube-vip-script.ts'
 import { LEAVE_TAILNET } from './tailnet-state.ts'
 
 /**
@@ -45,5 +46,5 @@ export const RESET_K3S = `
   ${LEAVE_TAILNET}
   # The next preparation starts from nothing.
   rm -rf /var/lib/slipway/joined /var/lib/slipway/making /var/lib/slipway/prepared /var/lib/slipway/downloads \\
-    /var/lib/slipway/restarts /var/lib/slipway/restored /var/lib/slipway/restoring
+    /var/lib/slipway/restarts /var/lib/slipway/restored /var/lib/slipway/restoring ${KUBE_VIP_PENDING}
 `

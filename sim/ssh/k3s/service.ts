@@ -4,6 +4,7 @@ import type { SimHost } from '../host.ts'
 import type { Unit } from '../unit.ts'
 import { reservedByFlags } from '../reserved.ts'
 import { agentCertificate, serverCertificates, withAdmin } from './certificates.ts'
+import { syncKubeVip } from './kube-vip.ts'
 import { digestOf, readSaved } from './snapshot.ts'
 import { hashOfCa, parseToken } from './token.ts'
 import { criticalSettings, readSettings, type K3sSettings } from './config.ts'
@@ -37,8 +38,8 @@ export async function startK3s(host: SimHost, at: Unit): Promise<void> {
   if (powerSignal.aborted) return
   if (failure === undefined) return
   at.journal = `time="1970-01-01T00:00:00Z" level=fatal msg="${failure}"`
-  // An agent is of type exec: it counts as started, and tries again and again.
-  if (at.name === 'k3s.service') {
+  // Only with `Type=notify` does systemd wait for K3s; otherwise the unit counts as started, and crash-loops.
+  if (/^Type=notify$/m.test(host.disk.text(`/etc/systemd/system/${at.name}`) ?? '')) {
     at.active = false
     at.failed = true
   } else at.mainPid = 0
@@ -56,6 +57,8 @@ async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | un
   const settings = readSettings(host, role)
   if (typeof settings === 'string') return settings
   const token = secretOf(host, settings, 'token')
+  const gate = unknownFeatureGate(settings)
+  if (gate !== undefined) return `kubelet exited: unrecognized feature gate: ${gate}`
   const known = host.disk.find(role === 'server' ? `${DATA}/server/token` : AGENT_CERTIFICATE)
   if (known === undefined || (settings['server'] !== undefined && wasTakenOut(host))) host.node = undefined
   if (host.node !== undefined) return kept(host, settings, await again(host, host.node.cluster, settings, version))
@@ -76,6 +79,11 @@ async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | un
  */
 function wasTakenOut({ node }: SimHost): boolean {
   return node?.controlPlane === true && node.cluster.etcdMembers().every(({ name }) => name !== node.nodeName)
+}
+
+/** The simulator has no list of feature gates: it rejects those that start with `Unknown`. */
+function unknownFeatureGate(settings: K3sSettings): string | undefined {
+  return /feature-gates=(?:\S*,)?(Unknown\w*)=/.exec((settings['kubelet-arg'] ?? []).join(' '))?.[1]
 }
 
 /** The kubelet inside tells its node what it keeps from pods. */
@@ -232,6 +240,7 @@ async function certificates(host: SimHost, cluster: KubeCluster): Promise<void> 
   if (controlPlane) {
     await serverCertificates(host, cluster)
     host.disk.put(KUBECONFIG, withAdmin(host, cluster.kubeconfig('admin', 'https://127.0.0.1:6443')), 0o600)
+    syncKubeVip(host)
   }
   await agentCertificate(host, cluster, nodeName)
 }

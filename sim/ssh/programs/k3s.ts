@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { posix } from 'node:path'
 import type { SimHost } from '../host.ts'
+import { k3sCrictl } from '../k3s/kube-vip.ts'
 import { isOption } from '../k3s/options.ts'
 import { readSettings } from '../k3s/config.ts'
 import { digestOf, opened, readSaved, savedText, sealed } from '../k3s/snapshot.ts'
@@ -36,6 +37,7 @@ const k3s: Program = async (call) => {
     return host.node.cluster.kubectl(words, Buffer.from(call.stdin, 'latin1').toString())
   }
   if (login.uid !== 0 && verb !== undefined) return fatal(`${verb} must be run as root`)
+  if (verb === 'crictl') return k3sCrictl(host, words)
   if (verb === 'etcd-snapshot') return etcdSnapshot(host, words)
   if (verb === 'server' && words.includes('--cluster-reset')) return clusterReset(host, words, call.env)
   return err(`the simulator runs k3s ${verb ?? ''} through systemd only\n`)

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { issue, readAuthority } from '../../../../sim/kube/pki.ts'
 import { hastyClock } from '../../../hasty-clock.ts'
-import { bareSite, CP_1, impatient, K3S_TOKEN, only, withoutRepository, type Site } from '../bare-site.ts'
+import { bareSite, CP_1, impatient, K3S_TOKEN, only, W_1, withoutRepository, type Site } from '../bare-site.ts'
 
 const YEAR_MS = 366 * 86_400_000
 
@@ -135,6 +135,27 @@ describe('a server and an agent', () => {
       expect(stdout).toBe('')
     }
   })
+})
+
+test('a setting that an agent rejects stops the run at the first agent', async () => {
+  await using site = await bareSite({
+    kubernetes: '{ distribution: k3s, version: 1.36 }',
+    cni: '{ kind: flannel }',
+    machines: [CP_1, W_1, { ...W_1, name: 'w-2', address: '10.4.0.22' }],
+  })
+  expect(failures(await site.run(site.firstPlan(), withoutRepository))).toEqual([])
+  const changed = site.changed((text) =>
+    text.replace('1.36 }', '1.36, kubelet: { featureGates: { UnknownGate: true } } }'),
+  )
+  const { plan } = await changed.plan()
+  const run = await site.run(
+    plan!,
+    ({ step, machine }) => step.kind === 'prepare-host' && machine !== 'cp-1',
+    changed.hands,
+  )
+  expect(failures(run)).toEqual([expect.stringMatching(/^prepare-host\/w-1: host.prepare .*restarting k3s-agent/)])
+  expect(site.world.hosts.readFile('w-2', '/etc/rancher/k3s/config.yaml')).not.toContain('UnknownGate')
+  expect((await changed.plan()).plan?.steps.map(({ id }) => id)).toContain('prepare-host/w-1')
 })
 
 test('an endpoint at which nothing answers can be corrected', async () => {

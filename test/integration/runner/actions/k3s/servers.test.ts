@@ -1,9 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { requireServers } from '../../../../../runner/actions/k3s/etcd-quorum.ts'
+import { K3S_KUBE_VIP } from '../../../../../runner/actions/k3s/kube-vip-script.ts'
 import type { ActionContext } from '../../../../../runner/engine/action.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
 import { issue, readAuthority } from '../../../../../sim/kube/pki.ts'
+import { kubeVipContainer } from '../../../../../sim/ssh/k3s/kube-vip.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/plan-cluster.ts'
 import {
@@ -163,6 +165,10 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     const lastsFor = (pem: string | Buffer) => (Date.parse(new X509Certificate(pem).validTo) - Date.now()) / DAY_MS
     const keptFor = () =>
       lastsFor(Buffer.from(/client-certificate-data: (\S+)/.exec(site.keys.kubeconfig()!)![1]!, 'base64'))
+    const hasOutdatedKubeVip = (name: string) => {
+      const host = site.world.hosts.host(name)
+      return kubeVipContainer(host)?.kubeconfig !== host.disk.text('/etc/rancher/k3s/k3s.yaml')
+    }
     const renewals = async () =>
       (await rising().plan()).plan!.steps.filter(({ step }) => step.kind === 'renew-certificates')
 
@@ -176,7 +182,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
       expect(plan?.notes?.join()).toContain('The certificate authorities of home end on ')
       // A runner was killed when the first had restarted, and the second was about to.
       await hosts.runAsRoot('cp-1', 'systemctl restart k3s.service')
-      await hosts.runAsRoot('cp-2', 'systemctl restart k3s.service; systemctl stop k3s.service')
+      await hosts.runAsRoot('cp-2', `${K3S_KUBE_VIP}note_kubeconfig; systemctl restart k3s; systemctl stop k3s`)
       const ran = await site.run(plan!, only('renew-certificates'), rising().hands)
       expect(failures(ran)).toEqual([])
       expect(ran.done).toEqual([
@@ -185,8 +191,21 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
       ])
       expect(await renewals()).toEqual([])
       expect(keptFor()).toBeGreaterThan(300)
+      expect(['cp-2', 'cp-3'].filter(hasOutdatedKubeVip)).toEqual([])
       expect(await nodes()).toHaveLength(4)
       expect(lastsFor(hosts.readFile('w-1', '/var/lib/rancher/k3s/agent/client-kubelet.crt')!)).toBeGreaterThan(300)
+    })
+
+    test('are renewed by a restart for a new setting restart kube-vip only on that server', async () => {
+      await age(100, ['cp-2'])
+      const { mutations } = site.world.hosts.host('cp-3')
+      const before = mutations.length
+      const changed = site.changed((text) => text.replace(OLD, `${NEW}, disable: [traefik]`))
+      for (const { plan, hands } of [changed, rising()])
+        expect(failures(await site.run((await plan()).plan!, only('prepare-host'), hands))).toEqual([])
+      expect(hasOutdatedKubeVip('cp-2')).toBe(false)
+      expect(mutations.slice(before).map(({ what }) => what)).toContain('systemctl restart k3s.service')
+      expect(mutations.slice(before).map(({ what }) => what)).not.toContain('k3s crictl stop kube-vip')
     })
 
     test('have ended restart together, and the runner is let in again', async () => {
