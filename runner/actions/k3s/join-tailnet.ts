@@ -7,6 +7,7 @@ import type { Lan } from '../../lan/lan.ts'
 import type { TailnetKey } from '../../lan/tailnet-key.ts'
 import { GUARD } from '../fence.ts'
 import { scriptProblem } from '../script-problem.ts'
+import { settingFlags } from './tailnet-settings.ts'
 import { HAS_LOGIN, TAILNET_STATE } from './tailnet-state.ts'
 
 const LOOK_TIMEOUT_MS = 60_000
@@ -15,6 +16,7 @@ const LOGIN_TIMEOUT_S = 90
 const TIMEOUT_MS = (LOGIN_TIMEOUT_S + 90) * 1_000
 /** Looks, a second apart, until Tailscale knows how things are, or the interface has its address. */
 const LOOKS = 30
+const MAX_QUOTED_CHARS = 300
 
 const LOOK = `
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -29,10 +31,9 @@ if [ -e /var/lib/slipway/joined ]; then sed -n 's/^node-ip: /node=/p' ${NODE_ADD
 `
 
 /**
- * Logs Tailscale in. The key is in a file in memory that only root reads, for as long as that takes, and nowhere else on
- * the machine. The note `tailnet` says that the login is ours: giving the machine back takes it out again, and one that has
- * ended is renewed, however many keys are refused before. Other settings of Tailscale are not touched. Expects FENCE, MARK,
- * INTERFACE, AUTH_KEY and LOGIN_SERVER (may be empty).
+ * Logs Tailscale in. The key exists on the machine only during the login, in a tmpfs file that only root can read. The
+ * marker `tailnet` records that the login is ours: a reset logs out again, and an expired login is renewed even after keys
+ * were refused. Expects FENCE, MARK, INTERFACE, AUTH_KEY, LOGIN_SERVER (may be empty) and SETTINGS (one flag per line).
  * @see https://tailscale.com/kb/1241/tailscale-up
  */
 const JOIN = `
@@ -47,6 +48,9 @@ trap 'rm -f /run/slipway/tailnet-key' EXIT
 date -u +%FT%TZ > /var/lib/slipway/tailnet || fail "writing /var/lib/slipway/tailnet"
 set -- --auth-key="file:$key" --timeout=${LOGIN_TIMEOUT_S}s
 if [ -n "$LOGIN_SERVER" ]; then set -- "$@" --login-server="$LOGIN_SERVER"; fi
+while IFS= read -r flag; do
+  if [ -n "$flag" ]; then set -- "$@" "$flag"; fi
+done <<< "$SETTINGS"
 if ! tailscale up "$@" </dev/null >&2; then
   tailscale status --json --peers=false 2>/dev/null | ${HAS_LOGIN} || rm -f /var/lib/slipway/tailnet
   exit 1
@@ -58,8 +62,13 @@ for look in $(seq ${LOOKS}); do
 done
 `
 
+const READ_PREFS = `
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+tailscale debug prefs
+`
+
 export const joinTailnet: Action<'join-tailnet', Lan> = {
-  timeoutMs: TIMEOUT_MS + LOOK_TIMEOUT_MS,
+  timeoutMs: TIMEOUT_MS + 2 * LOOK_TIMEOUT_MS,
   async check(step, lan, context) {
     const state = await look(step, lan, context)
     return state.said === 'Running' ? inTailnet(step, state) : 'needed'
@@ -69,6 +78,12 @@ export const joinTailnet: Action<'join-tailnet', Lan> = {
     refuse(step, await look(step, lan, context))
     const key = lan.tailnetKey(step.connection)
     context.progress('joining the tailnet')
+    const prefs = await lan.remote.run(
+      step.target,
+      READ_PREFS,
+      {},
+      { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal },
+    )
     const result = await lan.remote.run(
       step.target,
       JOIN,
@@ -78,12 +93,14 @@ export const joinTailnet: Action<'join-tailnet', Lan> = {
         INTERFACE: step.interface,
         AUTH_KEY: key.authKey,
         LOGIN_SERVER: key.loginServer ?? '',
+        SETTINGS: settingFlags(prefs.stdout).join('\n'),
       },
       { timeoutMs: TIMEOUT_MS, signal: context.signal },
     )
     const clean = redactor([key.authKey])
     const [stdout, stderr] = [clean(result.stdout), clean(result.stderr)]
     if (result.exit === 0) return
+    if (stderr.includes('requires mentioning all')) throw settingsInTheWay(machine, stderr)
     // Some words of the control server are about the key, others about the machine.
     if (/auth ?key|API key|invalid key/i.test(stderr)) throw keyRefused(step, key, stderr)
     if ((await look(step, lan, context)).said === 'NeedsMachineAuth') throw notApproved(machine)
@@ -168,6 +185,19 @@ function refuse({ target }: Step<'join-tailnet'>, { said, login }: TailnetState)
       remedy: `Run \`tailscale up\` on ${machine} to go on with it, or \`tailscale logout\` to have it join with the runner's key; then comment \`/slipway apply\`.`,
       retry: 'later',
     })
+}
+
+/** Tailscale's error ends with the command that would keep every setting. */
+function settingsInTheWay(machine: string, stderr: string): Problem {
+  const command = /^\s+tailscale up (.*)$/m.exec(stderr)?.[1] ?? ''
+  const flags = command.split(' ').filter((flag) => !/^--(auth-key|timeout)=/.test(flag))
+  return new Problem({
+    code: 'tailnet.settings',
+    what: `Tailscale on ${machine} has settings that a login with the runner's key would reset: ${flags.join(' ').slice(0, MAX_QUOTED_CHARS)}`,
+    where: machine,
+    remedy: `Log ${machine} in yourself with \`tailscale up\` and those flags, or drop them with \`tailscale logout\`. Then comment \`/slipway apply\`.`,
+    retry: 'later',
+  })
 }
 
 function notApproved(machine: string): Problem {

@@ -1,13 +1,14 @@
 import type { Call, Answer, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 import { savedLogin, saveLogin, tailnetAddress, tailnetState } from '../tailnet.ts'
+import { applyUpFlags, givenSettings, prefsJson, readSettings, writeSettings } from '../tailscale-prefs.ts'
 
 const LOGIN_MS = 2_000
 const NOT_RUNNING =
   "failed to connect to local tailscaled; it doesn't appear to be running (sudo systemctl start tailscaled ?)\n"
 
 /**
- * `tailscale status --json`, `up`, `down`, `logout` and `ip -4`. What changes something needs root.
+ * `tailscale status --json`, `debug prefs`, `set`, `up`, `down`, `logout` and `ip -4`. What changes something needs root.
  * @see https://github.com/tailscale/tailscale/tree/main/cmd/tailscale/cli (status.go, up.go, down.go, logout.go)
  */
 const tailscale: Program = (call) => {
@@ -23,6 +24,12 @@ const tailscale: Program = (call) => {
       const address = tailnetAddress(host)
       return address === undefined ? err('no current Tailscale IPs; state: '.concat(state, '\n')) : out(`${address}\n`)
     }
+    case 'debug':
+      return words[0] === 'prefs' ? out(prefsJson(readSettings(host))) : err('the simulator has only debug prefs\n')
+    case 'set':
+      if (login.uid !== 0) return err('Access denied: prefs write access denied\n')
+      writeSettings(host, { ...readSettings(host), ...givenSettings(words) })
+      return out()
     case 'up':
     case 'down':
     case 'logout':
@@ -66,6 +73,9 @@ function status({ host }: Call): Answer {
 async function up({ host, files, cwd }: Call, words: readonly string[]): Promise<Answer> {
   const { values, rest } = switches(words, ['--auth-key', '--authkey', '--timeout', '--login-server'])
   if (rest.length > 0) return err(`too many non-flag arguments: ${JSON.stringify(rest)}\n`)
+  // A bare `tailscale up` on a machine that is logged in changes no setting.
+  const refused = words.length === 0 && tailnetState(host) !== 'NeedsLogin' ? undefined : applyUpFlags(host, words)
+  if (refused !== undefined) return err(refused)
   const saved = savedLogin(host)
   const given = values.get('--auth-key')?.[0] ?? values.get('--authkey')?.[0]
   const timeout = Number(/^(\d+)s$/.exec(values.get('--timeout')?.[0] ?? '')?.[1] ?? 0) * 1_000
@@ -114,6 +124,7 @@ function logout({ host }: Call): Answer {
   host.mutated('tailscale logout')
   host.world.tailnet.remove(saved.nodeKey)
   saveLogin(host, undefined)
+  writeSettings(host, undefined)
   return out()
 }
 
