@@ -15,6 +15,7 @@ import { bootFiles, CLOUD_INIT_RESULT, firstFiles } from './host-files.ts'
 import { isK3sUnit, startK3s, stopK3s } from './k3s/service.ts'
 import { isOver, KUBELET_CERTIFICATE } from './kubeadm/kubelet-certificate.ts'
 import { KernelSettings } from './kernel-settings.ts'
+import { Netfilter } from './netfilter.ts'
 import type { Os } from './os.ts'
 import type { Installed } from './package.ts'
 import { basePackages } from './package-catalogue.ts'
@@ -128,6 +129,9 @@ export class SimHost {
   timezone = 'Etc/UTC'
   firewall = { active: false, rules: [] as string[], forwardAccept: false }
   links = new Set<string>()
+  /** Addresses with prefix length 32 that were added to eth0 since the last boot. */
+  readonly virtualIps = new Set<string>()
+  readonly netfilter = new Netfilter()
   /** Disks beside the one with the system, in the order in which they were plugged in. */
   devices: readonly BlockDevice[] = []
   /** Ends when the last unit that takes its time has started or failed. */
@@ -180,6 +184,8 @@ export class SimHost {
     this.#powerLost = new AbortController()
     this.modules.clear()
     this.links.clear()
+    this.virtualIps.clear()
+    this.netfilter.clear()
     this.aptLock = undefined
     this.kernel.reset()
     bootFiles(this)

@@ -5,6 +5,7 @@ import type { Lan } from '../../lan/lan.ts'
 import { GUARD } from '../fence.ts'
 import { RESET_K3S } from '../k3s/reset-script.ts'
 import { RESET_KUBEADM } from '../kubeadm/reset-script.ts'
+import { virtualIp } from '../node-network.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { HAND_BACK } from './hand-back.ts'
 
@@ -73,7 +74,7 @@ export const resetHost: Action<'reset-host', Lan> = {
     const result = await lan.remote.run(
       step.target,
       resetScript(distribution),
-      { FENCE: String(lan.fence), MARK: step.mark, DIALED: step.target.address },
+      { FENCE: String(lan.fence), MARK: step.mark, DIALED: step.target.address, VIP: virtualIp(lan.spec) },
       { timeoutMs: TIMEOUT_MS, signal: context.signal },
     )
     if (result.exit !== 0) throw scriptProblem(machine, `giving ${machine} back`, result, HINT)

@@ -6,6 +6,7 @@ import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { GUARD } from '../fence.ts'
 import { HAND_BACK } from '../host/hand-back.ts'
+import { virtualIp } from '../node-network.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { kubeletAlive } from '../kubeadm/kubelet-alive.ts'
 import { requireRestOfServers } from './etcd-quorum.ts'
@@ -74,7 +75,12 @@ async function onHost(target: SshTarget, script: string, lan: Lan, context: Acti
     const result = await lan.remote.run(
       target,
       script,
-      { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, machine), DIALED: target.address },
+      {
+        FENCE: String(lan.fence),
+        MARK: ownerMark(lan.spec, machine),
+        DIALED: target.address,
+        VIP: virtualIp(lan.spec),
+      },
       { timeoutMs: RESET_TIMEOUT_MS, signal: context.signal },
     )
     if (result.exit !== 0)

@@ -1,10 +1,12 @@
+import { ASIDE } from '../../backup/restore-aside.ts'
+import { CLEAN_NODE_NETWORK } from '../node-network.ts'
 import { KUBE_VIP_PENDING } from './kube-vip-script.ts'
 import { LEAVE_TAILNET } from './tailnet-state.ts'
 
 /**
- * Takes K3s off a host that carries our mark, with everything that it made: containers, mounts, links, its data and what
- * preparation put there, and out of the tailnet if we had it join. Volumes of local-path stay, and so do rules of the
- * firewall and routes of Tailscale, which upstream's own script takes away from whoever else uses them. Expects DIALED.
+ * Uninstalls K3s from a host that carries our mark: its containers, mounts, links, rules, data and prepared files. The host
+ * leaves the tailnet if Slipway made it join. Volumes of local-path stay, and so do Tailscale's advertised routes, which
+ * upstream's script would clear. Expects DIALED and VIP.
  */
 export const RESET_K3S = `
   for unit in k3s.service k3s-agent.service; do
@@ -33,6 +35,7 @@ export const RESET_K3S = `
     rmdir "$1" 2>/dev/null || true
   }
   for link in cni0 flannel.1 flannel-wg kube-ipvs0 cilium_host cilium_net cilium_vxlan; do ip link delete "$link" 2>/dev/null || true; done
+  ${CLEAN_NODE_NETWORK}
   for entry in /var/lib/rancher/k3s/*; do
     case "$entry" in */storage) ;; *) rm -rf "$entry" ;; esac
   done
@@ -46,5 +49,5 @@ export const RESET_K3S = `
   ${LEAVE_TAILNET}
   # The next preparation starts from nothing.
   rm -rf /var/lib/slipway/joined /var/lib/slipway/making /var/lib/slipway/prepared /var/lib/slipway/downloads \\
-    /var/lib/slipway/restarts /var/lib/slipway/restored /var/lib/slipway/restoring ${KUBE_VIP_PENDING}
+    /var/lib/slipway/restarts /var/lib/slipway/restored /var/lib/slipway/restoring ${KUBE_VIP_PENDING} ${ASIDE}
 `

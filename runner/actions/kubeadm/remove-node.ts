@@ -10,6 +10,7 @@ import { isLeaving, markLeaving } from '../node-mark.ts'
 import { HAND_BACK } from '../host/hand-back.ts'
 import { isK3sServer } from '../k3s/leave-etcd.ts'
 import { removeK3sNode } from '../k3s/remove-k3s-node.ts'
+import { virtualIp } from '../node-network.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { RESET_KUBEADM } from './reset-script.ts'
 import { kubeletAlive } from './kubelet-alive.ts'
@@ -55,7 +56,7 @@ export const removeNode: Action<'remove-node', Lan> = {
         const result = await lan.remote.run(
           target,
           RESET,
-          { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, target.machine) },
+          { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, target.machine), VIP: virtualIp(lan.spec) },
           { timeoutMs: 5 * 60_000, signal: context.signal },
         )
         if (result.exit !== 0)

@@ -1,7 +1,9 @@
+import { ASIDE } from '../../backup/restore-aside.ts'
+import { CLEAN_NODE_NETWORK } from '../node-network.ts'
 import { RUNTIME_SOCKET } from '../runtime-socket.ts'
 
 /** A bridge that stays from an earlier cluster has its address, with which Flannel makes no pod a network. */
-const REMOVE_LINKS = `for link in cni0 flannel.1 cilium_host cilium_net cilium_vxlan; do ip link delete "$link" 2>/dev/null || true; done`
+const REMOVE_LINKS = `for link in cni0 flannel.1 flannel-wg kube-ipvs0 cilium_host cilium_net cilium_vxlan; do ip link delete "$link" 2>/dev/null || true; done`
 
 /**
  * For a host that is in no cluster, before it comes into one. The container runtime takes the pod network whose file comes first
@@ -16,14 +18,12 @@ export const NO_OTHER_NETWORK = `
   ${REMOVE_LINKS}
 `
 
-/**
- * Takes back what kubeadm and the CNI made on a host that carries our mark; settings of the host itself stay. Only links
- * are removed, not rules: emptying whole tables would cut off what others run on the machine.
- */
+/** Undoes what kubeadm and the CNI did on a host that carries our mark. The host's own settings stay. Expects VIP. */
 export const RESET_KUBEADM = `
   ${RUNTIME_SOCKET}
   kubeadm reset -f --cri-socket "$socket" >/dev/null
   rm -rf /etc/cni/net.d/* /var/lib/slipway/joined /var/lib/slipway/making /var/lib/slipway/upgraded /var/lib/slipway/upgrading \\
-    /var/lib/slipway/restored /var/lib/slipway/restoring
+    /var/lib/slipway/restored /var/lib/slipway/restoring ${ASIDE}
   ${REMOVE_LINKS}
+  ${CLEAN_NODE_NETWORK}
 `

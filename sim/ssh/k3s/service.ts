@@ -1,6 +1,7 @@
 import type { K3sServer, KubeCluster, NodeInfo } from '../../kube/cluster.ts'
 import { hex } from '../../random.ts'
 import type { SimHost } from '../host.ts'
+import { claimVirtualIp, startNodeNetwork } from '../node-network.ts'
 import type { Unit } from '../unit.ts'
 import { reservedByFlags } from '../reserved.ts'
 import { agentCertificate, serverCertificates, withAdmin } from './certificates.ts'
@@ -148,6 +149,7 @@ async function init(host: SimHost, token: string, settings: K3sSettings, version
   cluster.k3s?.serves(node.name, started(host, settings, version))
   await became(host, cluster, 'server', version)
   serverFiles(host, cluster, settings, datastore)
+  claimVirtualIp(host, `${DATA}/server/manifests`)
   for (const path of [RESTORED, `${DATA}/server/db/reset-flag`])
     if (host.disk.find(path) !== undefined) host.disk.remove(path)
   await host.clock.work(INIT_MS / 2)
@@ -232,6 +234,7 @@ async function became(host: SimHost, cluster: KubeCluster, role: 'server' | 'age
   }
   await certificates(host, cluster)
   for (const link of ['cni0', 'flannel.1']) host.links.add(link)
+  startNodeNetwork(host)
 }
 
 /** What every start does with them; a server also writes its administrator's kubeconfig. */

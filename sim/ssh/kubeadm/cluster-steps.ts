@@ -2,6 +2,7 @@ import { stringify } from 'yaml'
 import type { NodeInfo } from '../../kube/cluster.ts'
 import { hex } from '../../random.ts'
 import type { SimHost } from '../host.ts'
+import { claimVirtualIp, startNodeNetwork } from '../node-network.ts'
 import type { Answer, Call } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 import { containerdVersion, upstreamVersion } from '../programs/container.ts'
@@ -298,6 +299,8 @@ async function initAs(call: Call, config: KubeadmConfig): Promise<Answer> {
     staticPods: true,
   }
   writeKubelet(host, config.kubelet, socket, node.address)
+  startNodeNetwork(host)
+  claimVirtualIp(host, '/etc/kubernetes/manifests')
   await host.clock.work(INIT_MS / 2)
   stdout +=
     '[certs] Using certificateDir folder "/etc/kubernetes/pki"\n[kubeconfig] Using kubeconfig folder "/etc/kubernetes"\n[control-plane] Using manifest folder "/etc/kubernetes/manifests"\n[kubelet-start] Starting the kubelet\n[api-client] The API server is healthy\n' +
@@ -459,6 +462,7 @@ async function joinAs(call: Call, config: KubeadmConfig): Promise<Answer> {
         staticPods: controlPlane,
       }
       writeKubelet(host, undefined, socket, node.address)
+      startNodeNetwork(host)
       stdout += `[preflight] Reading configuration from the "kubeadm-config" ConfigMap in namespace "kube-system"...\n[kubelet-start] Writing kubelet configuration to file "/var/lib/kubelet/config.yaml"\n[kubelet-start] Starting the kubelet\n[kubelet-start] Waiting for the kubelet to perform the TLS Bootstrap\n\nThis node has joined the cluster${controlPlane ? ' and a new control plane instance was created' : ''}:\n* Certificate signing request was sent to apiserver and a response was received.\n* The Kubelet was informed of the new secure connection details.\n\nRun 'kubectl get nodes' on the control-plane to see this node join the cluster.\n\n`
       return { stdout, stderr: refused?.stderr ?? '', exit: 0 }
     }

@@ -54,6 +54,12 @@ const ip: Program = ({ host, argv, login }) => {
     host.mutated(`ip link delete ${device}`)
     return out()
   }
+  if (/^(a|addr|address)$/.test(object) && /^(del|delete)$/.test(verb) && login.uid === 0) {
+    if (device !== 'eth0' || !host.virtualIps.delete(words[0]?.replace(/\/32$/, '') ?? ''))
+      return err('RTNETLINK answers: Cannot assign requested address\n', 2)
+    host.mutated(`ip address delete ${words[0]}`)
+    return out()
+  }
   if (/^(a|addr|address|l|link)$/.test(object)) {
     if (verb !== 'show' && verb !== 'list' && verb !== 'dev')
       return login.uid === 0 ? out() : err('RTNETLINK answers: Operation not permitted\n', 2)
@@ -93,6 +99,13 @@ const ip: Program = ({ host, argv, login }) => {
             scope: 'global',
             label: 'eth0',
           },
+          ...[...host.virtualIps].map((local) => ({
+            family: 'inet',
+            local,
+            prefixlen: 32,
+            scope: 'global',
+            label: 'eth0',
+          })),
         ],
       },
       ...flannel.map((name, n) => ({
@@ -119,6 +132,17 @@ const ip: Program = ({ host, argv, login }) => {
       })),
     ].filter(({ ifname }) => wanted === undefined || ifname === wanted)
     if (json) return out(`${JSON.stringify(entries)}\n`)
+    if (flags.has('-o') && object.startsWith('a'))
+      return out(
+        entries
+          .flatMap(({ ifindex, ifname, addr_info: addresses }) =>
+            addresses.map(
+              (info) =>
+                `${ifindex}: ${ifname}    inet ${info.local}/${info.prefixlen} scope ${info.scope} ${info.label}\\       valid_lft forever preferred_lft forever\n`,
+            ),
+          )
+          .join(''),
+      )
     const brief = flags.has('--brief') || (flags.has('-b') && flags.has('-r'))
     if (brief)
       return out(
@@ -317,6 +341,16 @@ const iptables: Program = (call) => {
   return out(`-P INPUT DROP\n-A INPUT -j ufw-user-input\n${lines.join('')}`)
 }
 
+const iptablesSave: Program = (call) => (call.login.uid === 0 ? out(call.host.netfilter.save()) : quiet(call))
+
+const iptablesRestore: Program = (call) => {
+  if (call.login.uid !== 0) return quiet(call)
+  const { flags } = switches(call.argv)
+  const failed = call.host.netfilter.restore(call.stdin, { flush: !flags.has('--noflush') && !flags.has('-n') })
+  call.host.mutated('iptables-restore')
+  return failed === undefined ? out() : err(`iptables-restore: line ${failed} failed\n`)
+}
+
 /** Answers of programs that only have to be there and to succeed. */
 const quiet: Program = ({ login }) => (login.uid === 0 ? out() : err('Operation not permitted\n', 4))
 
@@ -338,8 +372,8 @@ export const networkPrograms: Readonly<Record<string, Program>> = {
   ufw,
   iptables,
   ip6tables: quiet,
-  'iptables-save': quiet,
-  'iptables-restore': quiet,
+  'iptables-save': iptablesSave,
+  'iptables-restore': iptablesRestore,
   ebtables: quiet,
   ipset: quiet,
   ethtool: quiet,
