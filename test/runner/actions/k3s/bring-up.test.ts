@@ -144,9 +144,11 @@ test('a setting that an agent rejects stops the run at the first agent', async (
     machines: [CP_1, W_1, { ...W_1, name: 'w-2', address: '10.4.0.22' }],
   })
   expect(failures(await site.run(site.firstPlan(), withoutRepository))).toEqual([])
-  const changed = site.changed((text) =>
-    text.replace('1.36 }', '1.36, kubelet: { featureGates: { UnknownGate: true } } }'),
-  )
+  // It takes effect at the next restart.
+  const dropIn = 'kubelet-arg+: [feature-gates=UnknownGate=true]\n'
+  for (const name of ['w-1', 'w-2'])
+    site.world.hosts.writeFile(name, '/etc/rancher/k3s/config.yaml.d/90-own.yaml', dropIn)
+  const changed = site.changed((text) => text.replace('1.36 }', '1.36, kubelet: { maxPods: 77 } }'))
   const { plan } = await changed.plan()
   const run = await site.run(
     plan!,
@@ -154,7 +156,7 @@ test('a setting that an agent rejects stops the run at the first agent', async (
     changed.hands,
   )
   expect(failures(run)).toEqual([expect.stringMatching(/^prepare-host\/w-1: host.prepare .*restarting k3s-agent/)])
-  expect(site.world.hosts.readFile('w-2', '/etc/rancher/k3s/config.yaml')).not.toContain('UnknownGate')
+  expect(site.world.hosts.readFile('w-2', '/etc/rancher/k3s/config.yaml')).not.toContain('max-pods=77')
   expect((await changed.plan()).plan?.steps.map(({ id }) => id)).toContain('prepare-host/w-1')
 })
 
