@@ -58,7 +58,7 @@ export function writeOpenSshKey(key: {
  * @param bad - The Problem to throw, which must not quote the text.
  */
 export function readOpenSshKey(file: string, bad: (what: string) => Problem): OpenSshKey {
-  if (file.length > MAX_FILE_CHARACTERS) throw bad('the file is too long')
+  if (file.length > MAX_FILE_CHARACTERS) throw bad('the file is too large')
   const lines = file.trim().split(/\r?\n/)
   if (lines[0] !== BEGIN || lines.at(-1) !== END) throw bad('the BEGIN and END lines are missing')
   let bytes: Uint8Array
@@ -71,11 +71,11 @@ export function readOpenSshKey(file: string, bad: (what: string) => Problem): Op
   if (new TextDecoder().decode(outer.take(MAGIC.length)) !== MAGIC) throw bad('it is not in the openssh-key-v1 format')
   const [cipher, kdf] = [outer.text(), outer.text()]
   if (cipher !== 'none' || kdf !== 'none' || outer.string().length !== 0) throw bad('it is protected by a passphrase')
-  if (outer.uint32() !== 1) throw bad('it holds more than one key')
+  if (outer.uint32() !== 1) throw bad('it contains more than one key')
   const blob = outer.string()
   const fields = new SshFields(outer.string(), bad)
   outer.end()
-  if (fields.uint32() !== fields.uint32()) throw bad('its check words differ')
+  if (fields.uint32() !== fields.uint32()) throw bad('its check integers do not match')
   return { type: fields.text(), blob, fields, privateKey: `${lines.join('\n')}\n` }
 }
 
@@ -89,7 +89,7 @@ export function badSshKey(remedy: string): (what: string) => Problem {
   return (what) =>
     new Problem({
       code: 'secrets.ssh-key',
-      what: `reading an OpenSSH private key: ${what}`,
+      what: `cannot read the OpenSSH private key: ${what}`,
       remedy,
       retry: 'never',
     })
@@ -116,7 +116,7 @@ export class SshFields {
   }
 
   take(length: number): Uint8Array {
-    if (this.#offset + length > this.#bytes.length) throw this.#bad('it is cut short')
+    if (this.#offset + length > this.#bytes.length) throw this.#bad('it is truncated')
     const part = this.#bytes.slice(this.#offset, this.#offset + length)
     this.#offset += length
     return part
@@ -135,12 +135,12 @@ export class SshFields {
   }
 
   end(): void {
-    if (this.#offset !== this.#bytes.length) throw this.#bad('something follows the key')
+    if (this.#offset !== this.#bytes.length) throw this.#bad('it has trailing data')
   }
 
   padding(): void {
     const rest = this.#bytes.slice(this.#offset)
     if (rest.length > 7 || this.#bytes.length % 8 !== 0 || rest.some((byte, i) => byte !== i + 1))
-      throw this.#bad('its padding is wrong')
+      throw this.#bad('its padding is invalid')
   }
 }

@@ -33,8 +33,8 @@ export async function signerFrom(pkcs8: string): Promise<Signer> {
   } catch {
     throw new Problem({
       code: 'secrets.signing-key',
-      what: 'reading the signing key: it is not an Ed25519 private key in PKCS#8',
-      remedy: 'Make one with: openssl genpkey -algorithm ed25519 -out signing.pem',
+      what: 'the signing key is not an Ed25519 private key in PKCS#8 format',
+      remedy: 'Generate one with: openssl genpkey -algorithm ed25519 -out signing.pem',
       retry: 'never',
     })
   }
@@ -43,7 +43,7 @@ export async function signerFrom(pkcs8: string): Promise<Signer> {
 /** A new private key as PKCS#8 PEM. */
 export async function newSigningKey(): Promise<string> {
   const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
-  if (!('privateKey' in pair)) throw new TypeError('Ed25519 gave no key pair')
+  if (!('privateKey' in pair)) throw new TypeError('Ed25519 key generation returned no key pair')
   const der = toBase64(new Uint8Array(await crypto.subtle.exportKey('pkcs8', pair.privateKey)))
   return `-----BEGIN PRIVATE KEY-----\n${der}\n-----END PRIVATE KEY-----\n`
 }

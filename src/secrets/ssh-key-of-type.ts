@@ -20,6 +20,6 @@ export function newSshKeyOfType(type: KeyType, comment: string): Promise<SshKeyP
  * @throws Problem `secrets.ssh-key` when it is anything else; the text itself is never quoted.
  */
 export function readAnySshKey(file: string): Promise<SshKeyPair & { readonly comment: string }> {
-  const bad = badSshKey('Give an Ed25519 or RSA key without a passphrase, as `ssh-keygen -N ""` writes it.')
+  const bad = badSshKey('Use an Ed25519 or RSA key without a passphrase, as `ssh-keygen -N ""` creates.')
   return readOpenSshKey(file, bad).type === 'ssh-rsa' ? readRsaSshKey(file) : readSshKey(file)
 }

@@ -17,7 +17,7 @@ const text = new TextEncoder()
 /** Makes a new ed25519 key pair with Web Crypto's randomness. */
 export async function newSshKey(comment: string): Promise<SshKeyPair> {
   const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
-  if (!('privateKey' in pair)) throw new TypeError('Ed25519 gave no key pair')
+  if (!('privateKey' in pair)) throw new TypeError('Ed25519 key generation returned no key pair')
   const seed = new Uint8Array(await crypto.subtle.exportKey('pkcs8', pair.privateKey)).slice(-32)
   const publicBytes = new Uint8Array(await crypto.subtle.exportKey('raw', pair.publicKey))
   const check = crypto.getRandomValues(new Uint8Array(4))
@@ -47,7 +47,7 @@ export function sshKeyFrom(parts: {
 export async function readSshKey(
   file: string,
 ): Promise<SshKeyPair & { readonly seed: Uint8Array; readonly comment: string }> {
-  const bad = badSshKey('Give an ed25519 key without a passphrase, as `ssh-keygen -t ed25519 -N ""` writes it.')
+  const bad = badSshKey('Use an ed25519 key without a passphrase, as `ssh-keygen -t ed25519 -N ""` creates.')
   const { type, blob, fields, privateKey } = readOpenSshKey(file, bad)
   if (type !== TYPE) throw bad('it is not an ed25519 key')
   const publicBytes = fields.string()
@@ -57,8 +57,8 @@ export async function readSshKey(
   if (publicBytes.length !== 32 || privateBytes.length !== 64) throw bad('its key has the wrong length')
   const seed = privateBytes.slice(0, 32)
   if (!equalBytes(privateBytes.slice(32), publicBytes) || !equalBytes(blob, publicBlob(publicBytes)))
-    throw bad('its public halves differ')
-  if (!equalBytes(await publicOf(seed), publicBytes)) throw bad('its public half does not belong to it')
+    throw bad('its copies of the public key differ')
+  if (!equalBytes(await publicOf(seed), publicBytes)) throw bad('its public key does not match its private key')
   return { privateKey, publicKey: publicKeyLine(TYPE, blob, comment), seed, comment }
 }
 
@@ -83,7 +83,7 @@ export function sshBlob(publicKey: string): Uint8Array<ArrayBuffer> {
   }
   throw new Problem({
     code: 'secrets.ssh-public-key',
-    what: 'reading an SSH public key: it is not of the form "ssh-ed25519 AAAA…" or "ssh-rsa AAAA…"',
+    what: 'invalid SSH public key: expected "ssh-ed25519 AAAA…" or "ssh-rsa AAAA…"',
     retry: 'never',
   })
 }

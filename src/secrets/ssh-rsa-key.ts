@@ -25,7 +25,7 @@ export async function newRsaSshKey(comment: string): Promise<SshKeyPair> {
   )
   const jwk = await crypto.subtle.exportKey('jwk', pair.privateKey)
   const [n, e, d, qi, p, q] = [jwk.n, jwk.e, jwk.d, jwk.qi, jwk.p, jwk.q].map(mpint)
-  if (!n || !e || !d || !qi || !p || !q) throw new TypeError('RSA gave no key pair')
+  if (!n || !e || !d || !qi || !p || !q) throw new TypeError('RSA key generation returned no key pair')
   const blob = publicBlob(e, n)
   const check = crypto.getRandomValues(new Uint8Array(4))
   return {
@@ -40,7 +40,7 @@ export async function newRsaSshKey(comment: string): Promise<SshKeyPair> {
  * @throws Problem `secrets.ssh-key` when it is anything else; the text itself is never quoted.
  */
 export async function readRsaSshKey(file: string): Promise<SshKeyPair & { readonly comment: string }> {
-  const bad = badSshKey('Give an RSA key without a passphrase, as `ssh-keygen -t rsa -b 4096 -N ""` writes it.')
+  const bad = badSshKey('Use an RSA key without a passphrase, as `ssh-keygen -t rsa -b 4096 -N ""` creates.')
   const { type, blob, fields, privateKey } = readOpenSshKey(file, bad)
   if (type !== TYPE) throw bad('it is not an RSA key')
   const number = (from: SshFields): readonly [Uint8Array, bigint] => {
@@ -59,10 +59,11 @@ export async function readRsaSshKey(file: string): Promise<SshKeyPair & { readon
   const comment = fields.text()
   fields.padding()
   const bits = n.toString(2).length
-  if (bits < MIN_BITS || bits > MAX_BITS) throw bad(`it has ${bits} bits, and ${MIN_BITS} to ${MAX_BITS} are taken`)
-  if (!equalBytes(blob, publicBlob(eBytes, nBytes))) throw bad('its public halves differ')
+  if (bits < MIN_BITS || bits > MAX_BITS)
+    throw bad(`it has ${bits} bits, but only ${MIN_BITS} to ${MAX_BITS} are supported`)
+  if (!equalBytes(blob, publicBlob(eBytes, nBytes))) throw bad('its copies of the public key differ')
   const belong = p > 1n && q > 1n && p * q === n && (e * d) % (p - 1n) === 1n && (e * d) % (q - 1n) === 1n
-  if (!belong || (qi * q) % p !== 1n) throw bad('its numbers do not belong together')
+  if (!belong || (qi * q) % p !== 1n) throw bad('its RSA parameters are inconsistent')
   return { privateKey, publicKey: publicKeyLine(TYPE, blob, comment), comment }
 }
 

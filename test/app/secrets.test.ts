@@ -129,7 +129,7 @@ describe('a pull with a secret in clear', () => {
     const h = await withRules(['ada', ada.recipient])
     const file = await seal(DB, [ada.recipient], { rule: 'encrypted_regex', value: '^user$' })
     const { check } = await reviewed(h, { [DB]: file })
-    expect(check?.annotations).toMatchObject([{ file: DB, line: 3, what: 'stringData.password is in clear' }])
+    expect(check?.annotations).toMatchObject([{ file: DB, line: 3, what: 'stringData.password is not encrypted' }])
   })
 })
 
@@ -160,7 +160,7 @@ describe('who can open it', () => {
     const file = 'clusters/home/secrets/db.sops.yaml'
     const sealed = await seal(file, [ada.recipient])
     const { comment, check } = await reviewed(h, { [file]: sealed })
-    expect(comment).toContain('the cluster home cannot open it')
+    expect(comment).toContain('the cluster home cannot decrypt the file')
     expect(check?.state).toBe('failure')
     expect((await reviewed(h, { [file]: `${sealed}\n` }, { fork: true })).comment).not.toContain('the cluster home')
   })
@@ -245,7 +245,7 @@ describe('who can open it', () => {
     const file = 'clusters/home/secrets/db.sops.yaml'
     const outcome = async (...recipients: readonly string[]) => {
       const { comment } = await reviewed(h, { [file]: await seal(file, [ada.recipient, ...recipients]) })
-      return comment.includes('the cluster home cannot open it')
+      return comment.includes('the cluster home cannot decrypt the file')
     }
     expect(await outcome()).toBe(true)
     const at = await h.store.now()

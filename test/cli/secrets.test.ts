@@ -117,7 +117,7 @@ describe('slipway secrets init', () => {
     const file = join(ada.env['HOME'] ?? '', '.config/sops/age/keys.txt')
     chmodSync(file, 0o644)
     const { err } = await ada.run(['init'])
-    expect(err).toContain('could be read by others')
+    expect(err).toContain('was readable by other users')
     expect(statSync(file).mode & 0o777).toBe(0o600)
   })
 
@@ -272,7 +272,7 @@ describe('the recovery key that slipway init left in the repository', () => {
     expect(closed.err).toContain(`slipway secrets init`)
     expect(closed.err).toContain(ADVICE)
     const { out } = await ada.run(['init'])
-    expect(out).toContain(`2. Let yourself in with the recovery key: ${ADVICE}`)
+    expect(out).toContain(`2. Grant yourself access with the recovery key: ${ADVICE}`)
     expect(closed.err + out).not.toContain('AGE-SECRET-KEY-1')
 
     const line = /Add this to the rules in \.sops\.yaml: {3}(- age1\S+)/.exec(out)?.[1] ?? ''
@@ -295,7 +295,7 @@ describe('the recovery key that slipway init left in the repository', () => {
     const recovery = join(ada.folder, '.slipway/recovery.agekey')
     const asks = async (): Promise<void> => {
       expect((await ada.run(['decrypt', FILE])).err).toContain('or ask one of them to add yours')
-      expect((await ada.run(['init'])).out).toContain('Ask somebody who is among them')
+      expect((await ada.run(['init'])).out).toContain('Ask an existing recipient')
     }
     const { identity } = await newAgeKey()
     writeFileSync(recovery, `${identity}\n`)
@@ -332,7 +332,7 @@ describe('changing sealed files', () => {
     await ada.run(['set', '--as-json', 'a.sops.yaml', 'stringData.list'], { input: '["one", {"x": 1}, "three"]' })
     const before = ada.file('a.sops.yaml')
     const done = await ada.run(['unset', 'a.sops.yaml', '["stringData"]["password"]'])
-    expect(done).toMatchObject({ status: 0, out: expect.stringContaining('stringData.password is gone') as string })
+    expect(done).toMatchObject({ status: 0, out: expect.stringContaining('removed stringData.password') as string })
     const without = (text: string) => text.split('\n').filter((one) => !/^ *(password|lastmodified|mac):/.test(one))
     expect(without(ada.file('a.sops.yaml'))).toEqual(without(before))
     expect((await ada.run(['decrypt', 'a.sops.yaml'])).out).not.toContain('password')
@@ -469,7 +469,7 @@ describe('changing sealed files', () => {
     for (const path of ['password', 'stringdata.password', 'metadata.labels.password']) {
       const { status, out, err } = await ada.run(['set', 'a.sops.yaml', path], { answers: [CANARY] })
       expect(status).toBe(1)
-      expect(err).toContain(`${path} would be in clear`)
+      expect(err).toContain(`${path} would not be encrypted`)
       expect(err).toContain('encrypted_regex: ^(data|stringData)$')
       expect(err).toContain('Set stringData.password instead.')
       expect(out + err).not.toContain(CANARY)
@@ -495,7 +495,7 @@ describe('changing sealed files', () => {
     ada.write('a.sops.yaml', ada.file('a.sops.yaml').replace(/^stringData:\n.*\n/m, ''))
     const { status, err } = await ada.run(['check'])
     expect(status).toBe(1)
-    expect(err).toContain('nothing in it is encrypted')
+    expect(err).toContain('nothing in the file is encrypted')
     expect(err).toContain('a.sops.yaml:1')
     expect(err).not.toContain(CANARY)
     // Values in clear that say so themselves, and an object without values, are as they should be.
@@ -555,7 +555,7 @@ describe('slipway secrets check', () => {
     ada.write('main.yaml', `password: ${CANARY}\n`)
     const { status, out, err } = await ada.run(['check'])
     expect(status).toBe(1)
-    expect(err).toContain('in clear: stringData.password, stringData.user')
+    expect(err).toContain('plaintext values: stringData.password, stringData.user')
     expect(err).toContain('apps/db.sops.yaml:6')
     expect(err).toContain('clusters/home/secrets/token.env:1')
     expect(err).not.toContain('main.yaml')
@@ -580,12 +580,12 @@ describe('slipway secrets check', () => {
         {
           file: 'clusters/home/apps/db.yaml',
           line: 9,
-          what: 'the file is not sealed; in clear: stringData.password, stringData.user',
+          what: 'the file is not encrypted; plaintext values: stringData.password, stringData.user',
           remedy: expect.stringContaining(
-            'Rename it to clusters/home/apps/db.sops.yaml and seal it: slipway secrets encrypt -i clusters/home/apps/db.sops.yaml.',
+            'Rename it to clusters/home/apps/db.sops.yaml and encrypt it: slipway secrets encrypt -i clusters/home/apps/db.sops.yaml.',
           ) as string,
         },
-        { file: 'list.json', what: 'the file is not sealed; in clear: data.token' },
+        { file: 'list.json', what: 'the file is not encrypted; plaintext values: data.token' },
       ])
       expect(out).not.toContain(CANARY)
     }
@@ -623,9 +623,9 @@ describe('slipway secrets check', () => {
       const names = ['apps/web.yaml', 'old', 'apps/db.yaml']
       const { out, err } = await ada.run(['check', ...argv, ...names])
       expect(out + err).toContain('apps/db.yaml')
-      expect(out + err).toContain('in clear')
+      expect(out + err).toContain('plaintext values')
       expect(await ada.run(['check', ...argv, ...names, 'apps/wbe.yaml'])).toMatchObject({
-        err: expect.stringContaining('there is no apps/wbe.yaml in') as string,
+        err: expect.stringContaining(': apps/wbe.yaml') as string,
       })
     }
     rmSync(join(ada.folder, 'apps/web.yaml'))
@@ -642,10 +642,10 @@ describe('slipway secrets check', () => {
     ada.write('apps/db.yaml', SECRET)
     const { status, err } = await ada.run(['check', '--ci', 'apps', 'apps/db.yml'])
     expect(status).toBe(1)
-    expect(err).toContain('there is no apps/db.yml')
+    expect(err).toMatch(/not found in .*: apps\/db\.yml/)
     ada.git('add', '.')
     rmSync(join(ada.folder, 'apps'), { recursive: true })
-    expect((await ada.run(['check', '--staged', 'apps/db.yaml'])).err).toContain('in clear')
+    expect((await ada.run(['check', '--staged', 'apps/db.yaml'])).err).toContain('plaintext values')
   })
 
   test.each([
@@ -700,7 +700,7 @@ describe('slipway secrets check', () => {
     await ada.run(['encrypt', '-i', '--encrypted-regex', '^user$', 'a.sops.yaml'])
     const { status, err } = await ada.run(['check'])
     expect(status).toBe(1)
-    expect(err).toContain('stringData.password is in clear')
+    expect(err).toContain('stringData.password is not encrypted')
     expect(err).not.toContain(CANARY)
     expect(err).toContain('slipway secrets decrypt -i a.sops.yaml, then slipway secrets encrypt -i a.sops.yaml')
     for (const command of ['decrypt', 'encrypt']) await ada.run([command, '-i', 'a.sops.yaml'])
@@ -718,7 +718,7 @@ describe('slipway secrets check', () => {
     ada.write('a.sops.yaml', sealed.replace(from, to))
     const { err } = await ada.run(['check'])
     expect(err).toContain(
-      `Restore the file from Git, or take out the key if it is new, then: slipway secrets set a.sops.yaml ${key}.`,
+      `Restore the file from Git, or remove the key if it is new, then run: slipway secrets set a.sops.yaml ${key}.`,
     )
     ada.write('a.sops.yaml', sealed)
     await ada.run(['set', 'a.sops.yaml', key.replaceAll("'", '')], { input: CANARY })
@@ -733,15 +733,18 @@ describe('slipway secrets check', () => {
     await ada.run(['rotate', '-i', '--add-age', eve.recipient, 'a.sops.yaml'])
     ada.write('.sops.yaml', ada.file('.sops.yaml').replace(/^( +- )(age1\S+).*$/gm, `$1$2\n$1${bob.recipient} # bob`))
     const { err } = await ada.run(['check'])
-    expect(err).toMatch(/bob \(age1\S+…\S+\) cannot open it/)
-    expect(err).toMatch(/age1\S+…\S+ can open it, but \.sops\.yaml does not name/)
+    expect(err).toMatch(/bob \(age1\S+…\S+\) cannot decrypt the file/)
+    expect(err).toMatch(/age1\S+…\S+ can decrypt the file but is not listed in \.sops\.yaml/)
   })
 
   test('a tampered file fails where a key is at hand, and says that only the form was looked at where none is', async () => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     await ada.run(['encrypt', '-i', 'a.sops.yaml'])
-    expect(await ada.run(['check'])).toMatchObject({ status: 0, out: expect.stringContaining('whole') as string })
+    expect(await ada.run(['check'])).toMatchObject({
+      status: 0,
+      out: expect.stringContaining('integrity verified') as string,
+    })
     ada.write('a.sops.yaml', ada.file('a.sops.yaml').replace('name: db', 'name: other'))
     expect(await ada.run(['check'])).toMatchObject({
       status: 1,
@@ -749,7 +752,7 @@ describe('slipway secrets check', () => {
     })
     expect(await ada.run(['check', '--ci'])).toMatchObject({
       status: 0,
-      out: expect.stringContaining('none was opened') as string,
+      out: expect.stringContaining('integrity not verified') as string,
     })
   })
 
@@ -788,11 +791,11 @@ describe('slipway secrets check', () => {
     ada.write('ü\nnew line.sops.yaml', SECRET)
     ada.git('add', '.')
     expect(await processes()).toBe(one)
-    expect((await ada.run(['check', '--staged'])).err).toContain('21 problems; 21 files looked at')
+    expect((await ada.run(['check', '--staged'])).err).toContain('21 problems; 21 files checked')
     // More than one answer of Git holds.
     for (const name of ['a', 'b', 'c']) ada.write(`clusters/home/secrets/${name}`, 'x'.repeat(9 * 1024 * 1024))
     ada.git('add', '.')
-    expect((await ada.run(['check', '--staged'])).err).toContain('24 problems; 24 files looked at')
+    expect((await ada.run(['check', '--staged'])).err).toContain('24 problems; 24 files checked')
   })
 
   test('a sealed file of a cluster that opens none is named, and fails nothing: an operator of its owner may open it', async () => {
@@ -829,7 +832,7 @@ describe('slipway secrets check', () => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     const { out } = await ada.run(['check', '--ci', '--code-quality', 'report.json'])
-    expect(out).toMatch(/^::error file=a\.sops\.yaml,line=6,title=sops\.not-sealed::the file is not sealed/)
+    expect(out).toMatch(/^::error file=a\.sops\.yaml,line=6,title=sops\.not-sealed::the file is not encrypted/)
     expect(JSON.parse(ada.file('report.json'))).toMatchObject([
       { location: { path: 'a.sops.yaml', lines: { begin: 6 } }, severity: 'blocker' },
     ])
@@ -868,7 +871,7 @@ describe('slipway secrets new', () => {
   test('says when the cluster itself cannot open what was sealed, and how it comes to that', async () => {
     using ada = await cluster()
     const first = await ada.run(NEW, { answers: [CANARY] })
-    expect(first.out).toContain('! home cannot open this yet')
+    expect(first.out).toContain('! home cannot decrypt this yet')
     expect(first.out).toContain('run slipway secrets updatekeys clusters/home/apps, then commit')
     const { recipient } = await newAgeKey()
     ada.write('.sops.yaml', ada.file('.sops.yaml').replace(/^( +- )age1.*$/gm, `$&\n$1${recipient} # home`))

@@ -84,52 +84,52 @@ export const commands: readonly CommandEntry[] = [
   },
   {
     name: 'secrets init',
-    summary: 'make your age identity and the `.sops.yaml` of the repository, and say what to back up',
+    summary: "create your age identity and the repository's `.sops.yaml`",
     load: async () => (await import('./secrets-init.ts')).secretsInit,
   },
   {
     name: 'secrets encrypt',
-    summary: 'seal files, for the recipients and by the rule that `.sops.yaml` has for them',
+    summary: 'encrypt files according to their creation rule in `.sops.yaml`',
     load: async () => (await import('./secrets-encrypt.ts')).secretsEncrypt,
   },
   {
     name: 'secrets decrypt',
-    summary: 'print sealed files in clear, after checking that they are whole',
+    summary: 'decrypt files and verify their integrity',
     load: async () => (await import('./secrets-decrypt.ts')).secretsDecrypt,
   },
   {
     name: 'secrets edit',
-    summary: 'open a sealed file in your editor and seal what you saved; what did not change keeps its ciphertext',
+    summary: 'edit an encrypted file in your editor; unchanged values keep their ciphertext',
     load: async () => (await import('./secrets-edit.ts')).secretsEdit,
   },
   {
     name: 'secrets set',
-    summary: 'set one value of a sealed file; the others keep their ciphertext',
+    summary: 'set one value in an encrypted file; other values keep their ciphertext',
     load: async () => (await import('./secrets-set.ts')).secretsSet,
   },
   {
     name: 'secrets unset',
-    summary: 'take one value, or all below a key, out of a sealed file; the others keep their ciphertext',
+    summary: 'remove a value or subtree from an encrypted file; other values keep their ciphertext',
     load: async () => (await import('./secrets-unset.ts')).secretsUnset,
   },
   {
     name: 'secrets new',
-    summary: 'write a sealed Secret for a cluster, with values that you type or nobody ever sees',
+    summary: 'create an encrypted Secret for a cluster from prompted or generated values',
     load: async () => (await import('./secrets-new.ts')).secretsNew,
   },
   {
     name: 'secrets rotate',
-    summary: 'give files new data keys and encrypt every value anew',
+    summary: 're-encrypt files with new data keys',
     load: async () => (await import('./secrets-rotate.ts')).secretsRotate,
   },
   {
     name: 'secrets updatekeys',
-    summary: 'seal files to the recipients that `.sops.yaml` names now; values keep their ciphertext',
+    summary: 'update the recipients of files to match `.sops.yaml`; values keep their ciphertext',
     load: async () => (await import('./secrets-updatekeys.ts')).secretsUpdatekeys,
   },
   {
     name: 'secrets check',
-    summary: 'say what is not sealed, or not for the right recipients, or not whole',
+    summary: 'check for plaintext secrets, wrong recipients and tampered files',
     load: async () => (await import('./secrets-check.ts')).secretsCheck,
   },
   {

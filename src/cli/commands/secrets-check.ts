@@ -33,17 +33,17 @@ interface CheckFlags {
 
 export const secretsCheck: CommandSpec<CheckFlags> = {
   arguments: '[path...]',
-  argumentText: 'files or folders; the whole repository when none is given',
+  argumentText: 'files or directories; default: the whole repository',
   options: [
-    ['--staged', 'look at what the next commit would bring, as it is in the index'],
-    ['--install-hook', 'make Git run this with `--staged` before every commit in this checkout'],
-    ['--ci', 'use no key, and print annotations for GitHub Actions'],
+    ['--staged', 'check the staged content instead of the working tree'],
+    ['--install-hook', 'install a Git pre-commit hook that runs this command with `--staged`'],
+    ['--ci', 'use no identity, and print GitHub Actions annotations'],
     ['--code-quality <file>', 'also write a Code Quality report for GitLab'],
   ],
   details:
-    'A file has to be sealed when a creation rule with a `path_regex` of its own names it, or it is in `clusters/NAME/secrets/`; README.md, kustomization.yaml and files of Git may stand beside. A Kubernetes Secret with values has to be sealed in any file. Every sealed file is held against its rule in `.sops.yaml`; one among the manifests of a cluster that opens none is named. Where an identity at hand opens a file, its MAC is checked too.',
+    "A file must be encrypted if a creation rule with a specific `path_regex` matches it, or if it is in `clusters/NAME/secrets/`; README.md, kustomization.yaml and Git's own files are exempt. A Kubernetes Secret with values must be encrypted in any file. Every encrypted file is compared with its rule in `.sops.yaml`, and gets a warning if it belongs to a cluster that has SOPS decryption turned off. If an available identity can decrypt a file, its MAC is verified too.",
   output: '{ files: number, opened: number, problems: FileProblem[] }',
-  exits: { 0: 'everything is sealed as it should be', 1: 'something is not' },
+  exits: { 0: 'no problems found', 1: 'problems found' },
   async run({ options, names, terminal, globals, say, json, note }) {
     const folder = workFolderOf({ globals, terminal })
     if (options.installHook === true) {
@@ -64,27 +64,32 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
     if (missing.length > 0)
       throw new Problem({
         code: 'secrets.no-file',
-        what: `there is no ${missing.join(' and no ')} in ${folder}`,
-        remedy: 'Correct the path; without one the whole repository is looked at.',
+        what: `not found in ${folder}: ${missing.join(', ')}`,
+        remedy: 'Fix the path, or omit it to check the whole repository.',
         retry: 'never',
       })
     const files = { ...all, paths: all.paths.filter(below(all.root, folder, names)) }
     const identities = options.ci === true ? [] : readIdentities(terminal.environment)
     const { checked, opened, problems, unopened } = await checkFiles(files, identities, folder)
     for (const { file, what, remedy = '' } of unopened)
-      note(`! ${file}: ${what}\n  → ${remedy} Or something else opens it there.\n`)
+      note(`! ${file}: ${what}\n  → ${remedy} Ignore this if another tool decrypts it in the cluster.\n`)
     for (const problem of problems) {
       if (options.ci === true && !globals.json) terminal.out(workflowCommand(problem))
       else if (!globals.json) note(problemText({ ...problem, where: `${problem.file}:${problem.line}` }))
     }
     if (options.codeQuality !== undefined)
       writeWhole(resolve(folder, options.codeQuality), Buffer.from(codeQuality(problems)))
-    const opening = opened === checked ? 'whole' : opened === 0 ? 'none was opened' : `${opened} opened and whole`
+    const opening =
+      opened === checked
+        ? 'integrity verified'
+        : opened === 0
+          ? 'integrity not verified without an identity'
+          : `integrity of ${opened} verified`
     if (problems.length === 0)
-      say(`✔ ${checked} ${checked === 1 ? 'file is sealed as it' : 'files are sealed as they'} should be, ${opening}\n`)
+      say(`✔ ${checked} ${checked === 1 ? 'file is' : 'files are'} correctly encrypted, ${opening}\n`)
     else
       note(
-        `✖ ${problems.length} ${problems.length === 1 ? 'problem' : 'problems'}; ${checked} ${checked === 1 ? 'file' : 'files'} looked at\n`,
+        `✖ ${problems.length} ${problems.length === 1 ? 'problem' : 'problems'}; ${checked} ${checked === 1 ? 'file' : 'files'} checked\n`,
       )
     json({ files: checked, opened, problems })
     return problems.length === 0 ? 0 : 1
@@ -162,7 +167,7 @@ function isSealedFile(content: Uint8Array, path: string): boolean {
   return (
     hasSopsBlock(Buffer.from(content).toString('latin1')) &&
     auditFile(content, { file: path, format: formatOf(path) }).every(
-      ({ code, what }) => code !== 'sops.not-sealed' || !what.startsWith('the file is not sealed'),
+      ({ code, what }) => code !== 'sops.not-sealed' || !what.startsWith('the file is not encrypted'),
     )
   )
 }

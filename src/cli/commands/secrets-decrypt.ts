@@ -12,15 +12,15 @@ interface DecryptFlags extends FileFlags {
 
 export const secretsDecrypt: CommandSpec<DecryptFlags> = {
   arguments: '<file...>',
-  argumentText: 'sealed files; `-` is standard input',
+  argumentText: 'encrypted files; `-` reads standard input',
   options: [
-    ['--extract <path>', 'print one value or branch only: `\'["stringData"]["password"]\'` or `stringData.password`'],
-    ['--ignore-mac', 'open a file although its MAC is missing or wrong; each value is checked all the same'],
+    ['--extract <path>', 'print only one value or subtree: `\'["stringData"]["password"]\'` or `stringData.password`'],
+    ['--ignore-mac', 'decrypt even if the MAC is missing or wrong; each value is still authenticated'],
     ...WRITE_OPTIONS,
     ...READ_OPTIONS,
   ],
   details:
-    'Identities come from SOPS_AGE_KEY, SOPS_AGE_KEY_FILE, SOPS_AGE_SSH_PRIVATE_KEY_FILE or `~/.ssh/id_ed25519`, and the default file of SOPS. Of several YAML files one stream of documents is made.',
+    'Identities come from SOPS_AGE_KEY, SOPS_AGE_KEY_FILE, SOPS_AGE_SSH_PRIVATE_KEY_FILE or `~/.ssh/id_ed25519`, and the default SOPS key file. Several YAML files are printed as one multi-document stream.',
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   run: (call) =>
@@ -37,6 +37,6 @@ export const secretsDecrypt: CommandSpec<DecryptFlags> = {
         options.extract === undefined
           ? await decryptFile(file.content, { ...given, ignoreMac: options.ignoreMac })
           : await extractFile(file.content, parseKeyPath(options.extract, { file: '--extract' }), given)
-      return { outcome: 'opened', changed: true, secret: true, content }
+      return { outcome: 'opened', message: 'decrypted', changed: true, secret: true, content }
     }),
 }

@@ -16,15 +16,15 @@ interface EditFlags extends FileFlags, RecipientFlags {
 
 export const secretsEdit: CommandSpec<EditFlags> = {
   arguments: '<file>',
-  argumentText: 'a sealed file, or a new one',
+  argumentText: 'an encrypted file, or a new file to create',
   options: [
-    ['--allow-disk', 'where there is no memory file system, let the text in clear come to a disk'],
+    ['--allow-disk', 'allow writing the plaintext to disk if no in-memory file system is available'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
   details:
-    'The editor is `$SOPS_EDITOR`, `$VISUAL` or `$EDITOR`, else `vi`. The text in clear lies in `$XDG_RUNTIME_DIR` or `/dev/shm`, in a folder of your account alone, only when that is a file system in memory; it goes once the file is sealed, or after a crash with the next `slipway secrets`. Swap may take memory to a disk: encrypt it.',
+    'The editor is `$SOPS_EDITOR`, `$VISUAL`, `$EDITOR` or `vi`. The plaintext is stored in a private directory under `$XDG_RUNTIME_DIR` or `/dev/shm`, and only if that is an in-memory file system. It is deleted once the file is encrypted, or after a crash by the next `slipway secrets` command. Memory can be swapped to disk, so encrypt your swap.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
-  exits: { ...SOPS_EXITS, 200: 'you changed nothing' },
+  exits: { ...SOPS_EXITS, 200: 'the file was not changed' },
   run: (call) => {
     const name = call.names[0] ?? ''
     const isNew = !existsSync(resolve(workFolderOf(call), name))
@@ -43,7 +43,7 @@ function editSealed(call: EditCall): Promise<number> {
       return result.changed ? result.content : undefined
     })
     if (content === undefined) throw unchanged(file.shown)
-    return { outcome: 'sealed with what you changed', content, changed: true, written: true }
+    return { outcome: 'sealed with what you changed', message: 'updated', content, changed: true, written: true }
   })
 }
 
@@ -67,7 +67,7 @@ async function sealNew(call: EditCall, name: string): Promise<number> {
         }),
       )
       if (content === undefined) throw unchanged(name)
-      return { outcome: 'sealed', content, changed: true, written: true }
+      return { outcome: 'sealed', message: 'created', content, changed: true, written: true }
     },
     'may be new',
   )

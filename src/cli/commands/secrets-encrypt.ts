@@ -5,14 +5,15 @@ import { RECIPIENT_OPTIONS, sealingOf, type RecipientFlags } from '../secrets/re
 import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/sealed-files.ts'
 
 export const secretsEncrypt: CommandSpec<FileFlags & RecipientFlags> = {
-  arguments: '<file...>',
+  arguments: 'plaintext files; `-` reads standard input',
   argumentText: 'files in clear; `-` is standard input',
   options: [...WRITE_OPTIONS, ...READ_OPTIONS, ...RECIPIENT_OPTIONS],
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
-  exits: { ...SOPS_EXITS, 61: 'no such `.sops.yaml`', 111: 'nobody to seal to', 203: 'sealed already' },
+  exits: { ...SOPS_EXITS, 61: '`.sops.yaml` not found', 111: 'no recipients', 203: 'the file is already encrypted' },
   run: (call) =>
     onFiles(call, 'print', async (file, keys) => ({
       outcome: 'sealed',
+      message: 'encrypted',
       changed: true,
       content: await encryptFile(file.content, {
         file: file.shown,

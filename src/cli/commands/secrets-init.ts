@@ -18,40 +18,46 @@ interface InitFlags {
 
 export const secretsInit: CommandSpec<InitFlags> = {
   options: [
-    ['--name <name>', 'what to call you in `.sops.yaml`; default: your account'],
-    ['--recovery <recipient>', 'another recipient, whose identity lies in a safe'],
-    ['--post-quantum', 'make a hybrid identity (ML-KEM-768 with X25519), which sops 3.12 and newer open'],
+    ['--name <name>', 'your name in `.sops.yaml`; default: your user name'],
+    ['--recovery <recipient>', 'an additional recipient whose identity is stored offline'],
+    ['--post-quantum', 'generate a hybrid identity (ML-KEM-768 with X25519); requires sops 3.12 or later'],
   ],
   details:
-    'The identity goes where `sops` looks for it: `$XDG_CONFIG_HOME/sops/age/keys.txt`, or SOPS_AGE_KEY_FILE, readable by you alone. One that is there is kept. A `.sops.yaml` that is there is never changed: when it does not name you or the recovery recipient, the line to add is shown.',
+    'The identity is written with mode 0600 to where `sops` looks for it: `$XDG_CONFIG_HOME/sops/age/keys.txt`, or SOPS_AGE_KEY_FILE. An existing identity is reused. An existing `.sops.yaml` is never changed: if it does not list you or the recovery recipient, the command prints the line to add.',
   output:
     '{ identityFile: string, made: boolean, recipient: string, config: string, written: boolean, named: boolean }',
-  exits: { 0: 'done', 1: 'a problem' },
+  exits: { 0: 'success', 1: 'an error occurred' },
   async run(call) {
     const { options, terminal, globals, say, note, json } = call
     const { environment } = terminal
     const named = environment['SOPS_AGE_KEY_FILE'] ?? ''
     const file = named === '' ? identityFile(environment) : named
     if (file === undefined)
-      throw wrongOption('there is no home folder to keep an identity in', 'Set HOME or SOPS_AGE_KEY_FILE.')
+      throw wrongOption('cannot store an identity: there is no home directory', 'Set HOME or SOPS_AGE_KEY_FILE.')
     const recovery = options.recovery
     if (recovery !== undefined && !/^age1[02-9ac-hj-np-z]{20,}$/.test(recovery))
       // Not quoted: people mix up the two halves, and the other one is a secret.
-      throw wrongOption('the value of --recovery is no age recipient', 'Give the public half, which begins with age1.')
+      throw wrongOption(
+        'the value of --recovery is not an age recipient',
+        'Pass the public key, which starts with age1.',
+      )
     const { recipient, made } = await identityIn(file, options.postQuantum === true)
     if (isExposed(file)) {
       chmodSync(file, 0o600)
       note(
-        `! ${file} could be read by others on this machine. It is for you alone now; if others use it, make a new identity.\n`,
+        `! ${file} was readable by other users. Its mode is now 0600. If others use this machine, generate a new identity.\n`,
       )
     }
-    say(`${made ? '+' : '·'} ${file}${made ? '' : ' (kept as it was)'}\n  your recipient: ${recipient}\n`)
+    say(`${made ? '+' : '·'} ${file}${made ? '' : ' (unchanged)'}\n  your recipient: ${recipient}\n`)
 
     const copy = await openFolder(workFolderOf({ globals, terminal }))
     const path = join(copy.root, '.sops.yaml')
     const who = options.name ?? environment['USER'] ?? environment['LOGNAME'] ?? 'me'
     if (!/^[\w.@ -]{1,40}$/.test(who))
-      throw wrongOption('the name has characters that do not fit in a comment', 'Use --name.')
+      throw wrongOption(
+        'the name is not valid for a comment in .sops.yaml',
+        'Pass --name with up to 40 letters, digits, spaces or the characters _.@-',
+      )
     const present = existsSync(path)
     if (!present) writeWhole(path, Buffer.from(newConfig(who, recipient, recovery)))
     const text = readFileSync(path, 'utf8')
@@ -59,13 +65,15 @@ export const secretsInit: CommandSpec<InitFlags> = {
     const recipients = config.rules?.flatMap((rule) => rule.keyGroups.flat()) ?? []
     const isRecipient = (one: string): boolean => recipients.includes(one)
     const isNamed = isRecipient(recipient)
-    say(`${present ? '·' : '+'} ${path}${present ? ' (kept as it was)' : ''}\n`)
+    say(`${present ? '·' : '+'} ${path}${present ? ' (unchanged)' : ''}\n`)
     if (copy.underGit) ignoreIdentities(join(copy.root, '.gitignore'))
     if (!isNamed) say(joining(adding(text, recipient, who), await recoveryCommand(call, recipients)))
     if (recovery !== undefined && !isRecipient(recovery)) say(recovering(adding(text, recovery, 'recovery')))
     if (made) say(backup(file))
     if (!present && recovery === undefined)
-      say('\n! Nobody but you can open what is sealed here. Name a second recipient, on paper in a safe.\n')
+      say(
+        '\n! Only you can decrypt the files in this repository. Add a recovery recipient and store its identity offline.\n',
+      )
     json({ identityFile: file, made, recipient, config: path, written: !present, named: isNamed })
     return 0
   },
@@ -80,9 +88,9 @@ async function identityIn(
     if (!statSync(file).isFile())
       throw new Problem({
         code: 'secrets.identity',
-        what: 'this is no file',
+        what: 'the identity path is not a regular file',
         where: file,
-        remedy: 'Move it away.',
+        remedy: 'Move it, or set SOPS_AGE_KEY_FILE to another path.',
         retry: 'never',
       })
     const first = parseIdentities(readFileSync(file, 'utf8'), { file }).find((identity) =>
@@ -113,11 +121,11 @@ function newConfig(who: string, recipient: string, recovery: string | undefined)
     ...group,
   ]
   return `${[
-    '# Who can open what. After a change: slipway secrets updatekeys .',
+    '# Who can decrypt which files. After a change, run: slipway secrets updatekeys .',
     'creation_rules:',
-    '  # Kubernetes manifests: only what a Secret hides is encrypted, so that the rest can be read and built.',
+    '  # Kubernetes manifests: only Secret values are encrypted, so the rest can be reviewed and built.',
     ...rule(String.raw`\.sops\.ya?ml$`, ['    encrypted_regex: ^(data|stringData)$']),
-    '  # Anything else in a folder called secrets, as a whole.',
+    '  # Any other file in a secrets directory: all values are encrypted.',
     ...rule(String.raw`(^|/)secrets/`, []),
   ].join('\n')}\n`
 }
@@ -143,11 +151,11 @@ function adding(config: string, recipient: string, who: string): string {
 function joining(add: string, recovery: string | undefined): string {
   return [
     '',
-    'You are not among the recipients yet. On a branch:',
+    'You are not a recipient yet. On a branch:',
     `  1. ${add}`,
     recovery === undefined
-      ? '  2. Ask somebody who is among them to run on that branch: slipway secrets updatekeys .'
-      : `  2. Let yourself in with the recovery key: ${recovery}`,
+      ? '  2. Ask an existing recipient to run on that branch: slipway secrets updatekeys .'
+      : `  2. Grant yourself access with the recovery key: ${recovery}`,
     '',
   ].join('\n')
 }
@@ -155,9 +163,9 @@ function joining(add: string, recovery: string | undefined): string {
 function recovering(add: string): string {
   return [
     '',
-    'The recovery recipient cannot open anything yet:',
+    'The recovery recipient cannot decrypt anything yet:',
     `  1. ${add}`,
-    '  2. Seal what is there to it, too: slipway secrets updatekeys .',
+    '  2. Update the existing files: slipway secrets updatekeys .',
     '',
   ].join('\n')
 }
@@ -165,9 +173,9 @@ function recovering(add: string): string {
 function backup(file: string): string {
   return [
     '',
-    `Back up ${file} now: who loses it can open nothing, and nobody can make it again.`,
-    '  - Put its AGE-SECRET-KEY line into a password manager, or on paper in a safe.',
-    '  - Never into this repository, a chat or a mail.',
+    `Back up ${file} now. It cannot be recreated, and without it you cannot decrypt your files.`,
+    '  - Store its AGE-SECRET-KEY line in a password manager, or on paper in a safe.',
+    '  - Never put it in this repository, a chat or an email.',
     '',
   ].join('\n')
 }

@@ -9,17 +9,17 @@ export interface NewFlags {
 
 export const secretsNew: CommandSpec<NewFlags> = {
   arguments: '<cluster> [name]',
-  argumentText: 'a cluster of the repository, and the name of a Secret of your own',
+  argumentText: 'a cluster in the repository, and optionally the name of your own Secret',
   options: [
-    ['--ask <keys>', 'keys of that Secret that you are asked for, with commas between them'],
-    ['--generate <keys>', 'keys of that Secret that get 32 random bytes in base64url'],
-    ['--namespace <name>', 'namespace of that Secret; default: default'],
+    ['--ask <keys>', 'comma-separated keys whose values you are prompted for'],
+    ['--generate <keys>', 'comma-separated keys that get 32 random bytes in base64url'],
+    ['--namespace <name>', 'namespace of the Secret; default: default'],
     ['--sops-config <file>', '`.sops.yaml` to use instead of the nearest one'],
   ],
   details:
-    'Without a name, the credentials that the cluster\'s components declare and the repository lacks are asked for or generated. The manifest has the form that the cluster\'s engine opens (a Secret for Flux, a SopsSecret for Argo CD and Fleet), stands in the folder of its apps and is added to its `kustomization.yaml`. Values are asked for without showing them; where nobody sits, standard input is read as JSON, `{ "key": "value" }`.',
+    'Without a name, the command creates the credentials that the cluster\'s components declare and the repository lacks. It writes the kind of manifest that the cluster\'s engine decrypts (a Secret for Flux, a SopsSecret for Argo CD and Fleet) to the cluster\'s apps directory and adds it to `kustomization.yaml`. Prompts do not echo. In a non-interactive session, values are read from standard input as JSON: `{ "key": "value" }`.',
   output: '{ files: string[] }',
-  exits: { 0: 'written, or nothing is missing', 1: 'a problem; nothing was written' },
+  exits: { 0: 'the files were written, or none were missing', 1: 'an error occurred; nothing was written' },
   // It reads specs and components, which the other commands of secrets do without.
   run: async (call) => (await import('../secrets/new-secret.ts')).newSecret(call),
 }

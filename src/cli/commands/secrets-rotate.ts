@@ -18,20 +18,21 @@ interface RotateFlags extends FileFlags {
 
 export const secretsRotate: CommandSpec<RotateFlags> = {
   arguments: '<file...>',
-  argumentText: 'sealed files; a folder stands for every sealed file below it',
+  argumentText: 'encrypted files, or directories to search for them',
   options: [
-    ['--add-age <recipients>', 'seal to these as well'],
-    ['--rm-age <recipients>', 'seal to these no more'],
+    ['--add-age <recipients>', 'comma-separated recipients to add'],
+    ['--rm-age <recipients>', 'comma-separated recipients to remove'],
     ...WRITE_OPTIONS.filter(([flags]) => !flags.startsWith('--output-type')),
     ...READ_OPTIONS,
   ],
   details:
-    'A recipient that is gone reads nothing that is written from then on. It may have kept what it read before, and Git keeps the old files: change those secrets themselves.',
+    'A removed recipient cannot decrypt later versions of a file. It can still decrypt the old versions in Git history, so rotate the secrets themselves too.',
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   run: (call) =>
     onFiles({ ...call, names: withFolders(workFolderOf(call), call.names) }, 'print', async (file, keys) => ({
       outcome: 'has a new data key',
+      message: 'data key rotated',
       changed: true,
       content: await rotateFile(file.content, {
         file: file.shown,

@@ -18,14 +18,14 @@ const MAX_GENERATED = 1024
 
 export const secretsSet: CommandSpec<SetFlags> = {
   arguments: '<file> <path>',
-  argumentText: 'a sealed file, and where in it: `\'["stringData"]["password"]\'` or `stringData.password`',
+  argumentText: 'an encrypted file and a key path: `\'["stringData"]["password"]\'` or `stringData.password`',
   options: [
-    ['--as-json', 'the value is JSON: a number, a list, a mapping; default: text as it is'],
-    ['--generate <bytes>', 'a new random value of so many bytes, in base64url, that nobody sees'],
+    ['--as-json', 'parse the value as JSON instead of using it as a string'],
+    ['--generate <bytes>', 'generate a random value of this many bytes, in base64url, without printing it'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
   details:
-    'The value is asked for without showing it, or read from standard input, where one line break at the end is taken off. It is no argument, because other accounts of a machine see those.',
+    'The command prompts for the value without echoing it, or reads it from standard input and strips one trailing newline. It does not accept the value as an argument, because other users of the machine can see arguments.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   async run(call) {
@@ -50,7 +50,12 @@ export const secretsSet: CommandSpec<SetFlags> = {
           now: new Date(),
         },
       )
-      return { outcome: changed ? `${path.join('.')} is set` : 'has that value already', content, changed }
+      return {
+        outcome: changed ? `${path.join('.')} is set` : 'has that value already',
+        message: changed ? `set ${path.join('.')}` : 'unchanged',
+        content,
+        changed,
+      }
     })
   },
 }
@@ -60,8 +65,8 @@ async function valueOf({ options, terminal }: Parameters<typeof secretsSet.run>[
     const length = Number(options.generate)
     if (!Number.isInteger(length) || length < MIN_GENERATED || length > MAX_GENERATED)
       throw wrongOption(
-        `"${options.generate}" is no number of bytes`,
-        `Use ${MIN_GENERATED} to ${MAX_GENERATED}; 32 suits most.`,
+        `invalid --generate value "${options.generate}"`,
+        `Use ${MIN_GENERATED} to ${MAX_GENERATED} bytes; 32 suits most purposes.`,
       )
     return { kind: 'str', value: Buffer.from(crypto.getRandomValues(new Uint8Array(length))).toString('base64url') }
   }
@@ -70,6 +75,6 @@ async function valueOf({ options, terminal }: Parameters<typeof secretsSet.run>[
     : new TextDecoder('utf-8', { fatal: false, ignoreBOM: true })
         .decode(await terminal.inputBytes())
         .replace(/\r?\n$/, '')
-  if (text === '') throw wrongOption('there is no value', 'Type it when asked, or pipe it in.')
+  if (text === '') throw wrongOption('the value is empty', 'Type it at the prompt, or pipe it to standard input.')
   return options.asJson === true ? readJsonValue(text, { file: 'the value' }) : { kind: 'str', value: text }
 }

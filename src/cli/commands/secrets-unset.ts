@@ -11,13 +11,13 @@ interface UnsetFlags extends FileFlags {
 
 export const secretsUnset: CommandSpec<UnsetFlags> = {
   arguments: '<file> <path>',
-  argumentText: 'a sealed file, and where in it: `\'["stringData"]["password"]\'` or `stringData.password`',
+  argumentText: 'an encrypted file and a key path: `\'["stringData"]["password"]\'` or `stringData.password`',
   options: [
-    ['--idempotent', 'change nothing, and succeed, when there is nothing at the path'],
+    ['--idempotent', 'succeed without changes if the path does not exist'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
   details:
-    'The result is written over the file, as `sops unset` does. Comments stay. A position in a list counts its items; `sops` counts the comments between them too.',
+    'Like `sops unset`, this rewrites the file in place. Comments are preserved. List indexes count only items, whereas `sops` also counts the comments between them.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   async run(call) {
@@ -35,7 +35,7 @@ export const secretsUnset: CommandSpec<UnsetFlags> = {
             'no-value',
             'there is no value at this path',
             { ...where, path: path.map(String) },
-            'Look which there are with `slipway secrets decrypt`, or give --idempotent.',
+            'List the keys with `slipway secrets decrypt`, or pass --idempotent.',
           )
         },
         {
@@ -46,7 +46,12 @@ export const secretsUnset: CommandSpec<UnsetFlags> = {
           now: new Date(),
         },
       )
-      return { outcome: changed ? `${path.join('.')} is gone` : 'has no such value', content, changed }
+      return {
+        outcome: changed ? `${path.join('.')} is gone` : 'has no such value',
+        message: changed ? `removed ${path.join('.')}` : 'unchanged',
+        content,
+        changed,
+      }
     })
   },
 }

@@ -7,12 +7,12 @@ import { onFiles, READ_OPTIONS, withFolders, workFolderOf, type FileFlags } from
 
 export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }> = {
   arguments: '<file...>',
-  argumentText: 'sealed files; a folder stands for every sealed file below it',
-  options: [['-y, --yes', 'do not ask before a file is written'], ...READ_OPTIONS],
+  argumentText: 'encrypted files, or directories to search for them',
+  options: [['-y, --yes', 'write files without asking for confirmation'], ...READ_OPTIONS],
   details:
-    'Use it when somebody comes or goes. Who goes may have kept the data key: run `slipway secrets rotate -i` as well, and change the secrets.',
+    'Run this after adding or removing a recipient. A removed recipient may have saved the data key, so also run `slipway secrets rotate -i` and rotate the secrets.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
-  exits: { ...SOPS_EXITS, 61: 'no such `.sops.yaml`', 111: 'no rule for the file' },
+  exits: { ...SOPS_EXITS, 61: '`.sops.yaml` not found', 111: 'no creation rule matches the file' },
   async run(call) {
     const { options, terminal } = call
     return onFiles({ ...call, names: withFolders(workFolderOf(call), call.names) }, 'replace', async (file, keys) => {
@@ -20,9 +20,9 @@ export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }>
       if (rule === undefined)
         throw new Problem({
           code: 'sops.no-config',
-          what: 'there is no .sops.yaml with creation rules above the file',
+          what: 'no .sops.yaml with creation rules applies to the file',
           where: file.shown,
-          remedy: 'Start with slipway secrets init.',
+          remedy: 'Run slipway secrets init to create one.',
           retry: 'never',
         })
       const { changed, content, added, removed } = await updateKeys(file.content, {
@@ -34,14 +34,19 @@ export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }>
         shamirThreshold: rule.shamirThreshold,
         otherKinds: rule.otherKinds,
       })
-      if (!changed) return { outcome: 'has these recipients already', content, changed }
+      if (!changed) return { outcome: 'has these recipients already', message: 'unchanged', content, changed }
       const what = [...added.map((one) => `+ ${brief(one)}`), ...removed.map((one) => `- ${brief(one)}`)].join(', ')
       const asked =
         options.yes === true ||
         !terminal.interactive ||
         /^y(?:es)?$/i.test((await terminal.ask(`${file.shown}: ${what}\nWrite it? [y/N] `)).trim())
-      if (!asked) return { outcome: 'left as it was', content, changed: false }
-      return { outcome: `sealed anew: ${what === '' ? 'other groups of keys' : what}`, content, changed }
+      if (!asked) return { outcome: 'left as it was', message: 'skipped', content, changed: false }
+      return {
+        outcome: `sealed anew: ${what === '' ? 'other groups of keys' : what}`,
+        message: `recipients updated: ${what === '' ? 'key groups changed' : what}`,
+        content,
+        changed,
+      }
     })
   },
 }

@@ -42,8 +42,8 @@ export function newEditFolder(env: Environment, disk: string | undefined): strin
   }
   throw new Problem({
     code: 'secrets.no-memory',
-    what: 'there is no file system in memory to edit in, and the text would come to a disk in clear',
-    remedy: 'Mount a tmpfs at /dev/shm, or accept the disk with --allow-disk.',
+    what: 'no in-memory file system is available, so editing would write the plaintext to disk',
+    remedy: 'Mount a tmpfs at /dev/shm, or pass --allow-disk.',
     retry: 'never',
   })
 }

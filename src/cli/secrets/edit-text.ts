@@ -56,7 +56,7 @@ export function editText(
       if ((statSync(file, { throwIfNoEntry: false })?.size ?? MAX_BYTES + 1) > MAX_BYTES)
         throw new Problem({
           code: 'secrets.editor',
-          what: `the editor left no file, or one of more than ${MAX_BYTES} bytes`,
+          what: `the edited file is missing or larger than ${MAX_BYTES} bytes`,
           retry: 'never',
         })
       return readFileSync(file)
@@ -88,8 +88,8 @@ function runEditor({ environment }: Terminal, folder: string, file: string): Pro
     new Problem(
       {
         code: 'secrets.editor',
-        what: `the editor ${what}; the file is as it was`,
-        remedy: 'Set EDITOR to a program that waits until you close the file, e.g. "vim" or "code --wait".',
+        what: `the editor ${what}; the file is unchanged`,
+        remedy: 'Set EDITOR to a command that waits until you close the file, such as "vim" or "code --wait".',
         retry: 'never',
       },
       { cause },
@@ -105,7 +105,7 @@ function runEditor({ environment }: Terminal, folder: string, file: string): Pro
     })
     child.on('error', (cause) => reject(failed('could not be started', cause)))
     child.on('close', (exit, signal) =>
-      exit === 0 ? resolve() : reject(failed(`ended with ${signal ?? `status ${exit}`}`)),
+      exit === 0 ? resolve() : reject(failed(`exited with ${signal ?? `status ${exit}`}`)),
     )
   }).finally(() => process.removeListener('SIGINT', ignore))
 }

@@ -17,9 +17,9 @@ export function exitStatus(code: string): number {
 
 /** For the reference page of a command. */
 export const SOPS_EXITS: Readonly<Record<number, string>> = {
-  0: 'done',
-  1: 'a problem; with several files, the others were still done',
+  0: 'success',
+  1: 'an error occurred; any other files were still processed',
   51: 'the MAC does not match',
-  52: 'there is no MAC',
-  128: 'no identity at hand opens the file',
+  52: 'the MAC is missing',
+  128: 'no available identity can decrypt the file',
 }

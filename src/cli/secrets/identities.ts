@@ -56,9 +56,9 @@ function readNamed(path: string, variable: string): string {
   if (text !== undefined) return text
   throw new Problem({
     code: 'sops.bad-identity',
-    what: `${variable} names a file that is not there or cannot be read`,
+    what: `${variable} points to a missing or unreadable file`,
     where: path,
-    remedy: 'Correct the variable, or take it away.',
+    remedy: `Fix the path in ${variable}, or unset it.`,
     retry: 'never',
   })
 }

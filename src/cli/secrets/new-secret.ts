@@ -35,7 +35,7 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   const { spec, problems } = cluster ?? { problems: [] }
   if (spec === undefined) {
     const [first] = problems
-    throw new Problem(first ?? { code: 'spec.absent', what: 'the cluster cannot be read', retry: 'never' })
+    throw new Problem(first ?? { code: 'spec.absent', what: 'the cluster spec cannot be read', retry: 'never' })
   }
   if (!spec.gitops.secrets.sops) throw new Problem(opensNone(spec))
   const root = workspace.copy.root
@@ -79,11 +79,11 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
     say(`~ ${list}\n`)
   }
   if (sealed.size === 0)
-    say(`No component of ${spec.name} lacks a credential. One of your own: --ask KEY and a name.\n`)
+    say(`No component of ${spec.name} is missing a credential. To create your own Secret, pass a name and --ask KEY.\n`)
   else if (await areAllPeople(recipients, spec, keys)) {
     const apps = typed(relative(workFolderOf(call), join(root, spec.gitops.apps)) || '.')
     say(
-      `\n! ${spec.name} cannot open this yet: .sops.yaml names people alone. The end of the cluster's run tells its recipient; a new cluster is built first, without this.\n` +
+      `\n! ${spec.name} cannot decrypt this yet: .sops.yaml lists only personal and backup keys. The cluster's recipient is printed at the end of its run, so build a new cluster without this Secret first.\n` +
         `\nNext: add that recipient to .sops.yaml, run ${slipway} secrets updatekeys ${apps}, then commit, open a pull request and merge it\n`,
     )
   } else say('\nNext: commit them, open a pull request and merge it\n')
@@ -110,7 +110,7 @@ function wantedCredentials(
   const [, secret] = names
   if (secret === undefined) {
     if (options.ask !== undefined || options.generate !== undefined)
-      throw wrongOption('the Secret with these keys has no name', 'Give a name after that of the cluster.')
+      throw wrongOption('--ask and --generate require a Secret name', 'Pass the name after the cluster name.')
     const components = componentsOf(spec)
     const present = missingCredentials(spec, components, new Set())
       .map((credential) => sealedSecretFile(spec, credential))
@@ -120,22 +120,25 @@ function wantedCredentials(
   const namespace = options.namespace ?? 'default'
   for (const name of [secret, namespace])
     if (!/^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$/.test(name))
-      throw wrongOption(`"${name}" is no name in Kubernetes`, 'Use lower-case letters, digits, dots and hyphens.')
+      throw wrongOption(`"${name}" is not a valid Kubernetes name`, 'Use lower-case letters, digits, dots and hyphens.')
   const keys = [
     ...commaList(options.ask).map((name): CredentialKey => ({ name, text: '', from: 'asked' })),
     ...commaList(options.generate).map((name): CredentialKey => ({ name, text: '', from: 'generated' })),
   ]
   const wrong = keys.find(({ name }) => !/^[-._a-zA-Z0-9]{1,253}$/.test(name))
   if (wrong !== undefined)
-    throw wrongOption(`"${wrong.name}" is no key of a Secret`, 'Use letters, digits, dots, hyphens and underscores.')
-  if (keys.length === 0) throw wrongOption('the Secret has no keys', 'Give --ask, --generate or both.')
+    throw wrongOption(
+      `"${wrong.name}" is not a valid Secret key`,
+      'Use letters, digits, dots, hyphens and underscores.',
+    )
+  if (keys.length === 0) throw wrongOption('the Secret has no keys', 'Pass --ask, --generate or both.')
   const file = sealedSecretFile(spec, { secret, namespace })
   if (isThere(file))
     throw new Problem({
       code: 'secrets.there-already',
-      what: 'this Secret is there already',
+      what: 'the Secret already exists',
       where: file,
-      remedy: `Change it: slipway secrets edit ${file}, or slipway secrets set.`,
+      remedy: `Change it with slipway secrets edit ${file}, or with slipway secrets set.`,
       retry: 'never',
     })
   return [{ secret, namespace, keys }]
@@ -156,7 +159,7 @@ async function valueOf(
       ? await terminal.askSecret(`${secret}: ${name}${text === '' ? '' : `, ${text}`} (not shown): `)
       : (given[name] ?? '')
   if (value === '')
-    throw wrongOption(`there is no value for ${name} of ${secret}`, 'Give one for every key that is asked for.')
+    throw wrongOption(`no value was provided for ${name} of ${secret}`, 'Provide a value for every requested key.')
   return value
 }
 
@@ -166,14 +169,14 @@ async function pipedValues(
   terminal: Call<NewFlags>['terminal'],
 ): Promise<Readonly<Record<string, string>>> {
   if (!wanted.some(({ keys }) => keys.some(({ from }) => from === 'asked'))) return {}
-  const form = 'Pipe in JSON with a text for each key, such as { "password": "…" }.'
+  const form = 'Pipe in a JSON object with a string for each key, such as { "password": "…" }.'
   let data: unknown
   try {
     data = JSON.parse(await terminal.input())
   } catch {
-    throw wrongOption('standard input is not JSON', form)
+    throw wrongOption('standard input is not valid JSON', form)
   }
-  if (typeof data !== 'object' || data === null) throw wrongOption('standard input is no JSON object', form)
+  if (typeof data !== 'object' || data === null) throw wrongOption('standard input is not a JSON object', form)
   return Object.fromEntries(
     Object.entries(data).filter((pair): pair is [string, string] => typeof pair[1] === 'string'),
   )
@@ -188,9 +191,9 @@ function withResources(path: string, names: readonly string[]): Uint8Array | und
   if (!isReadable || !(present === undefined || isSeq(present)))
     throw new Problem({
       code: 'secrets.kustomization',
-      what: 'the resources of this kustomization are no list that can be read',
+      what: 'the kustomization is not valid YAML, or its resources field is not a list',
       where: path,
-      remedy: 'Mend it, then run the same command again.',
+      remedy: 'Fix the file, then run the command again.',
       retry: 'never',
     })
   const there: readonly unknown[] = present?.toJSON() ?? []

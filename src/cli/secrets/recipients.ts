@@ -17,18 +17,15 @@ export interface RecipientFlags {
 }
 
 export const RECIPIENT_OPTIONS: readonly (readonly [flags: string, text: string])[] = [
-  [
-    '-a, --age <recipients>',
-    'recipients, with commas between them, instead of the creation rule; also SOPS_AGE_RECIPIENTS',
-  ],
-  ['--encrypted-regex <regex>', 'encrypt only what is below keys that match'],
-  ['--unencrypted-regex <regex>', 'leave what is below keys that match in clear'],
-  ['--encrypted-suffix <text>', 'encrypt only what is below keys that end so'],
-  ['--unencrypted-suffix <text>', 'leave what is below keys that end so in clear; default: _unencrypted'],
-  ['--encrypted-comment-regex <regex>', 'encrypt only what stands below a comment that matches'],
-  ['--unencrypted-comment-regex <regex>', 'leave what stands below a comment that matches in clear'],
-  ['--mac-only-encrypted', 'let only encrypted values count for the MAC'],
-  ['--shamir-secret-sharing-threshold <number>', 'how many of several key groups are needed'],
+  ['-a, --age <recipients>', 'comma-separated recipients, overriding the creation rule; also SOPS_AGE_RECIPIENTS'],
+  ['--encrypted-regex <regex>', 'encrypt only values under matching keys'],
+  ['--unencrypted-regex <regex>', 'leave values under matching keys unencrypted'],
+  ['--encrypted-suffix <text>', 'encrypt only values under keys with this suffix'],
+  ['--unencrypted-suffix <text>', 'leave values under keys with this suffix unencrypted; default: _unencrypted'],
+  ['--encrypted-comment-regex <regex>', 'encrypt only values below a matching comment'],
+  ['--unencrypted-comment-regex <regex>', 'leave values below a matching comment unencrypted'],
+  ['--mac-only-encrypted', 'compute the MAC over encrypted values only'],
+  ['--shamir-secret-sharing-threshold <number>', 'number of key groups required to decrypt'],
 ]
 
 /** How a new file is to be sealed. */
@@ -52,9 +49,9 @@ export function sealingOf(
   if (given.length === 0 && rule === undefined)
     throw new Problem({
       code: 'sops.no-recipients',
-      what: 'nothing says to whom it is to be sealed: there is no .sops.yaml above it, and no --age',
+      what: 'no recipients: no .sops.yaml applies to the file and --age is not set',
       where: file.shown,
-      remedy: 'Start with slipway secrets init, or give --age.',
+      remedy: 'Run slipway secrets init, or pass --age.',
       retry: 'never',
     })
   const threshold = flags.shamirSecretSharingThreshold

@@ -55,8 +55,8 @@ export async function stagedFiles(folder: string): Promise<RepositoryFiles> {
   if (!underGit)
     throw new Problem({
       code: 'cli.option',
-      what: `${root} is under no Git, so nothing is staged`,
-      remedy: 'Leave --staged out.',
+      what: `--staged requires a Git repository, and ${root} is not one`,
+      remedy: 'Run the command without --staged.',
       retry: 'never',
     })
   const [paths, found, listed] = await Promise.all([
@@ -101,7 +101,7 @@ async function* blobs(
   const sizes = (await ask(paths, '--batch-check=%(objectsize)')).toString().split('\n').map(Number)
   const lost = paths.find((_, i) => Number.isNaN(sizes[i]))
   if (lost !== undefined)
-    throw new Problem({ code: 'secrets.no-file', what: 'Git has no content for it', where: lost, retry: 'never' })
+    throw new Problem({ code: 'secrets.no-file', what: 'Git has no object for this file', where: lost, retry: 'never' })
   for (let start = 0, end = 0; start < paths.length; start = end) {
     let bytes = 0
     do bytes += sizes[end++] ?? 0

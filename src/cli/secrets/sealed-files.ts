@@ -29,15 +29,18 @@ export const CONFIG_OPTION: OptionRow = [
   '`.sops.yaml` to use instead of the nearest one above each file',
 ]
 export const READ_OPTIONS: readonly OptionRow[] = [
-  ['--input-type <format>', '`yaml`, `json`, `dotenv`, `ini` or `binary`; default: by the name of the file'],
-  ['--filename-override <path>', 'name that format and creation rule are looked up by; for `-`, standard input'],
+  ['--input-type <format>', '`yaml`, `json`, `dotenv`, `ini` or `binary`; default: detected from the file name'],
+  [
+    '--filename-override <path>',
+    'path used to detect the format and find the creation rule, for example when reading `-`',
+  ],
   CONFIG_OPTION,
 ]
 export const WRITE_OPTIONS: readonly OptionRow[] = [
-  ['-i, --in-place', 'write the result over the file instead of standard output'],
+  ['-i, --in-place', 'overwrite the file instead of printing to standard output'],
   ['-o, --output <file>', 'write the result to a file'],
-  ['--output-type <format>', 'format of the result; default: that of the file'],
-  ['--indent <spaces>', 'spaces per level, instead of what `.sops.yaml` says'],
+  ['--output-type <format>', 'output format; default: the input format'],
+  ['--indent <spaces>', 'spaces per indentation level, overriding `.sops.yaml`'],
 ]
 
 /** One file to work on. */
@@ -56,7 +59,10 @@ export interface SealedFile {
 
 /** What has become of a file. */
 export interface FileResult {
+  /** The `outcome` field of `--json`. Scripts may compare it, so its values are stable. */
   readonly outcome: string
+  /** The same result for the terminal. */
+  readonly message: string
   /** Nothing when there is nothing to write or print. */
   readonly content?: Uint8Array | undefined
   readonly changed: boolean
@@ -105,9 +111,9 @@ export async function onFiles<Flags extends FileFlags>(
   const keys = new Keys(terminal.environment, config)
   const inPlace = mode === 'replace' || options.inPlace === true
   if (names.length > 1 && options.output !== undefined)
-    throw wrongOption('--output takes the result of one file', 'Use --in-place, or name one file.')
+    throw wrongOption('--output accepts only one input file', 'Use --in-place, or pass a single file.')
   if (inPlace && options.output !== undefined)
-    throw wrongOption('--in-place and --output are both given', 'Keep one of them.')
+    throw wrongOption('--in-place and --output are mutually exclusive', 'Keep one of them.')
   const problems: ProblemFields[] = []
   const done: { file: string; outcome: string; text?: string }[] = []
   let printed = 0
@@ -134,9 +140,9 @@ export async function onFiles<Flags extends FileFlags>(
   const [first] = problems
   return first === undefined ? 0 : exitStatus(first.code)
 
-  function put(file: SealedFile, { outcome, content, changed, secret, written }: FileResult): string | undefined {
+  function put(file: SealedFile, { message, content, changed, secret, written }: FileResult): string | undefined {
     if (content === undefined) {
-      if (outcome !== '') call.say(`  ${file.shown}: ${outcome}\n`)
+      if (message !== '') call.say(`  ${file.shown}: ${message}\n`)
       return undefined
     }
     const target = options.output === undefined ? undefined : resolve(folder, options.output)
@@ -144,7 +150,7 @@ export async function onFiles<Flags extends FileFlags>(
       const mode = secret === true ? 0o600 : 0o644
       if (target !== undefined) writeWhole(target, content, mode)
       else if (changed && written !== true) writeWhole(file.path ?? '', content, mode, file.content)
-      call.say(`${changed ? '✔' : '·'} ${file.shown}: ${outcome}\n`)
+      call.say(`${changed ? '✔' : '·'} ${file.shown}: ${message}\n`)
       return undefined
     }
     if (globals.json) return Buffer.from(content).toString(file.outputFormat === 'binary' ? 'base64' : 'utf8')
@@ -183,7 +189,7 @@ async function withRecovery(error: unknown, file: SealedFile, call: Call<unknown
   const recipients = keyGroups.length === 1 ? keyGroups.flatMap(({ age }) => age.map((key) => key.recipient)) : []
   const command = await recoveryCommand(call, recipients)
   if (command === undefined) return error
-  const remedy = `The recovery key opens it. Name yourself in .sops.yaml, as ${call.slipway} secrets init says, then run: ${command}`
+  const remedy = `The recovery key can decrypt it. Add yourself to .sops.yaml (${call.slipway} secrets init shows how), then run: ${command}`
   return new Problem({ ...error.toJSON(), remedy }, { cause: error })
 }
 
@@ -198,7 +204,7 @@ async function open<Flags extends FileFlags>(
   const path = piped ? undefined : resolve(folder, shown)
   const name = options.filenameOverride === undefined ? path : resolve(folder, options.filenameOverride)
   if (name === undefined && options.inputType === undefined)
-    throw wrongOption('standard input has no name', 'Give --filename-override or --input-type.')
+    throw wrongOption('cannot detect the format of standard input', 'Pass --filename-override or --input-type.')
   const format = formatNamed(options.inputType) ?? formatOf(name ?? '')
   const outputFormat = formatNamed(options.outputType) ?? format
   return {
@@ -236,13 +242,14 @@ const FORMATS: readonly SopsFormat[] = ['yaml', 'json', 'dotenv', 'ini', 'binary
 function formatNamed(text: string | undefined): SopsFormat | undefined {
   if (text === undefined) return undefined
   const format = FORMATS.find((one) => one === text)
-  if (format === undefined) throw wrongOption(`"${text}" is no format`, `Use ${FORMATS.join(', ')}.`)
+  if (format === undefined) throw wrongOption(`unknown format "${text}"`, `Use ${FORMATS.join(', ')}.`)
   return format
 }
 
 function indentOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined
-  if (!/^\d{1,2}$/.test(text)) throw wrongOption(`"${text}" is no number of spaces`, 'Use 2 or 4.')
+  if (!/^\d{1,2}$/.test(text))
+    throw wrongOption(`invalid --indent value "${text}"`, 'Use a number of spaces, such as 2 or 4.')
   return Number(text)
 }
 
@@ -264,7 +271,7 @@ export function withFolders(folder: string, names: readonly string[]): readonly 
       if (item.isDirectory() && item.name !== '.git' && item.name !== 'node_modules') visit(path)
       else if (item.isFile() && looksSealed(resolve(folder, path))) found.push(path)
       if (found.length > MAX_FILES)
-        throw wrongOption(`there are more than ${MAX_FILES} sealed files`, 'Name a folder further down.')
+        throw wrongOption(`found more than ${MAX_FILES} encrypted files`, 'Pass a subdirectory.')
     }
   }
   for (const name of names)

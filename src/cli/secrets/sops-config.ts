@@ -37,7 +37,7 @@ export class SopsConfigs {
       throw new Problem(
         {
           code: 'sops.no-config',
-          what: 'this .sops.yaml cannot be read',
+          what: 'cannot read the SOPS configuration file',
           where: path,
           remedy: 'Check --sops-config.',
           retry: 'never',

@@ -19,8 +19,8 @@ import { Problem } from '../../core/problem.ts'
 const MAX_BYTES = 8 * 1024 * 1024
 
 const REMEDY: Readonly<Record<string, string>> = {
-  ENOENT: 'Check its name. A new file is made by slipway secrets edit.',
-  EISDIR: 'Name the files in this folder.',
+  ENOENT: 'Check the path. To create a new file, use slipway secrets edit.',
+  EISDIR: 'Pass the files in this directory instead.',
 }
 
 /**
@@ -33,7 +33,7 @@ export function readWhole(path: string, shown: string): Uint8Array {
     if (statSync(path).size > MAX_BYTES)
       throw new Problem({
         code: 'sops.too-large',
-        what: `the file has more than ${MAX_BYTES} bytes`,
+        what: `the file is larger than ${MAX_BYTES} bytes`,
         where: shown,
         remedy: 'Split the file.',
         retry: 'never',
@@ -46,7 +46,7 @@ export function readWhole(path: string, shown: string): Uint8Array {
         code: 'secrets.no-file',
         what: `the file cannot be read (${codeOf(cause)})`,
         where: shown,
-        remedy: REMEDY[codeOf(cause)] ?? 'Check your rights.',
+        remedy: REMEDY[codeOf(cause)] ?? 'Check the file permissions.',
         retry: 'never',
       },
       { cause },
@@ -83,9 +83,9 @@ export function writeWhole(path: string, content: Uint8Array, mode = 0o644, read
     throw new Problem(
       {
         code: 'secrets.not-written',
-        what: `the file was not written (${codeOf(cause)}); it is as it was`,
+        what: `cannot write the file (${codeOf(cause)}); it is unchanged`,
         where: path,
-        remedy: 'Check the rights and the space in its folder.',
+        remedy: 'Check the permissions and free space of its directory.',
         retry: 'never',
       },
       { cause },
@@ -104,7 +104,7 @@ function replaceRead(temporary: string, target: string, read: Uint8Array): void 
     closeSync(openSync(lock, 'wx', 0o600))
   } catch (error) {
     throw codeOf(error) === 'EEXIST'
-      ? changedSince(target, `another program writes the file, and holds ${lock}`)
+      ? changedSince(target, `another process is writing the file and holds ${lock}`)
       : error
   }
   try {
@@ -115,13 +115,12 @@ function replaceRead(temporary: string, target: string, read: Uint8Array): void 
   }
 }
 
-function changedSince(path: string, what = 'the file was changed meanwhile, by another program or person'): Problem {
+function changedSince(path: string, what = 'the file was modified by another process'): Problem {
   return new Problem({
     code: 'secrets.changed',
     what,
     where: path,
-    remedy:
-      'See what is new in it with slipway secrets decrypt, and bring that into your text before you save it again.',
+    remedy: 'Review the new content with slipway secrets decrypt, and merge it into your edit before saving again.',
     retry: 'now',
   })
 }

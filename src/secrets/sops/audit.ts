@@ -75,12 +75,12 @@ export function auditFile(content: string | Uint8Array, options: AuditOptions): 
   return [
     ...[...leaks.values()].slice(0, MAX_LEAKS).map(({ path, selection }): FileProblem => ({
       ...LEAK,
-      what: `${path.join('.')} is in clear`,
+      what: `${path.join('.')} is not encrypted`,
       where: `${file}: ${path.join('.')}`,
       remedy:
         selection === sealed.metadata.selection
-          ? `Restore the file from Git, or take out the key if it is new, then: slipway secrets set ${shown} ${typed(path)}. ${PUSHED}`
-          : `Seal the file anew, by its rule in .sops.yaml: slipway secrets decrypt -i ${shown}, then slipway secrets encrypt -i ${shown}. ${PUSHED}`,
+          ? `Restore the file from Git, or remove the key if it is new, then run: slipway secrets set ${shown} ${typed(path)}. ${PUSHED}`
+          : `Re-encrypt the file with its rule from .sops.yaml: slipway secrets decrypt -i ${shown}, then slipway secrets encrypt -i ${shown}. ${PUSHED}`,
       file,
       line: lineOf(text, path),
       column: 1,
@@ -89,7 +89,7 @@ export function auditFile(content: string | Uint8Array, options: AuditOptions): 
       ...LEAK,
       what: hidesNothing(missed, sealed.metadata.selection),
       where: file,
-      remedy: `Move what is secret below a key that the rule encrypts: slipway secrets edit ${shown}. ${PUSHED}`,
+      remedy: `Move the secret values under a key that the rule encrypts: slipway secrets edit ${shown}. ${PUSHED}`,
       file,
       line: lineOf(text, path),
       column: 1,
@@ -98,7 +98,7 @@ export function auditFile(content: string | Uint8Array, options: AuditOptions): 
   ]
 }
 
-const PUSHED = 'If it was ever pushed, change the credential first: history keeps the old one.'
+const PUSHED = 'If the file was ever pushed, rotate the credential first: the old one stays in Git history.'
 
 const LEAK = { code: 'sops.not-sealed', retry: 'never' } as const
 
@@ -119,7 +119,7 @@ export function secretInClear(content: string | Uint8Array, options: AuditOption
   if (format !== 'yaml' && format !== 'json') return undefined
   const bytes = toBytes(content)
   const name = rule === undefined ? sealedName(shown) : shown
-  const sealing = `${name === shown ? 'seal it' : `rename it to ${name} and seal it`}: slipway secrets encrypt -i ${name}. ${PUSHED}`
+  const sealing = `${name === shown ? 'encrypt it' : `rename it to ${name} and encrypt it`}: slipway secrets encrypt -i ${name}. ${PUSHED}`
   let documents: readonly Mapping[]
   try {
     documents = readPlain(bytes, format, { file })
@@ -130,8 +130,8 @@ export function secretInClear(content: string | Uint8Array, options: AuditOption
     return {
       ...at(file, lineIn(error.where), error),
       code: LEAK.code,
-      what: `the file looks like a Secret in clear, and cannot be read: ${error.what}`,
-      remedy: `Correct it, then ${sealing}`,
+      what: `the file looks like an unencrypted Secret and cannot be parsed: ${error.what}`,
+      remedy: `Fix the syntax, then ${sealing}`,
     }
   }
   const paths = keysIn(() =>
@@ -161,7 +161,7 @@ function inClear(
   const selection = rule === undefined ? KUBERNETES_SELECTION : (rule.selection ?? DEFAULT_SELECTION)
   return {
     ...notSealed(bytes, file, secretKeys(bytes, { file, format }, selection, effort)),
-    remedy: `Seal it: slipway secrets encrypt -i ${shown}. ${PUSHED}`,
+    remedy: `Encrypt it: slipway secrets encrypt -i ${shown}. ${PUSHED}`,
   }
 }
 
@@ -171,7 +171,7 @@ function notSealed(bytes: Uint8Array, file: string, paths: readonly (readonly st
   const first = paths[0]
   return {
     ...LEAK,
-    what: `the file is not sealed${named.length === 0 ? '' : `; in clear: ${named.join(', ')}${more}`}`,
+    what: `the file is not encrypted${named.length === 0 ? '' : `; plaintext values: ${named.join(', ')}${more}`}`,
     where: file,
     file,
     line: first === undefined ? 1 : lineOf(new TextDecoder().decode(bytes), first),
@@ -230,15 +230,15 @@ function recipientProblems(
     ...missing.map((recipient) =>
       problem(
         'sops.recipient-missing',
-        `${named(recipient)} cannot open it: .sops.yaml names this recipient, the file is not sealed to it`,
-        `Somebody who can open it runs: slipway secrets updatekeys ${shown}`,
+        `${named(recipient)} cannot decrypt the file: the recipient is in .sops.yaml but not in the file`,
+        `Ask an existing recipient to run: slipway secrets updatekeys ${shown}`,
       ),
     ),
     ...shut.map(({ recipients, who }) =>
       problem(
         'sops.recipient-missing',
-        `${who} cannot open it: the file is not sealed to its recipient ${recipients.map(brief).join(' or ')}`,
-        `Add the recipient to the rule in .sops.yaml, then: slipway secrets updatekeys ${shown}`,
+        `${who} cannot decrypt the file: it is not encrypted to ${recipients.map(brief).join(' or ')}`,
+        `Add the recipient to the rule in .sops.yaml, then run: slipway secrets updatekeys ${shown}`,
       ),
     ),
     ...[...has]
@@ -246,15 +246,15 @@ function recipientProblems(
       .map((recipient) =>
         problem(
           'sops.recipient-extra',
-          `${named(recipient)} can open it, but .sops.yaml does not name this recipient`,
-          `Take it out with slipway secrets updatekeys ${shown} and slipway secrets rotate -i ${shown}, and change the secrets it could read; or name it in .sops.yaml.`,
+          `${named(recipient)} can decrypt the file but is not listed in .sops.yaml`,
+          `Add the recipient to .sops.yaml, or remove it with slipway secrets updatekeys ${shown} and slipway secrets rotate -i ${shown}, then rotate the secrets it could read.`,
         ),
       ),
     ...(rule === undefined ? [] : strangers(metadata, rule.otherKeys)).map((key) =>
       problem(
         'sops.recipient-extra',
-        `a key of the kind ${key} can open it, but .sops.yaml does not name it`,
-        'Seal the file anew to the recipients of .sops.yaml, and change the secrets that the key could read; or name it there.',
+        `the key ${key} can decrypt the file but is not listed in .sops.yaml`,
+        'Add the key to .sops.yaml, or re-encrypt the file to the recipients listed there and rotate the secrets that the key could read.',
       ),
     ),
   ]

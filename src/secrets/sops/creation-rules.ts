@@ -58,7 +58,7 @@ const KIND_IN_FILES: Readonly<Record<string, string>> = { azure_keyvault: 'azure
 export function creationRules(tree: Mapping | undefined, file: string): SopsConfig {
   const where = { file }
   const rules = list(get(tree, 'creation_rules'), 'creation_rules', where)
-  if ((rules?.length ?? 0) > MAX_RULES) throw bad(`creation_rules: there are more than ${MAX_RULES}`, where)
+  if ((rules?.length ?? 0) > MAX_RULES) throw bad(`creation_rules has more than ${MAX_RULES} rules`, where)
   const stores = optionalMapping(get(tree, 'stores'), 'stores', where)
   const indent: { yaml?: number; json?: number; binary?: number } = {}
   for (const [name, store] of [
@@ -70,7 +70,7 @@ export function creationRules(tree: Mapping | undefined, file: string): SopsConf
     const width = whole(get(settings, 'indent'), `stores.${store}.indent`, -1, MAX_INDENT, where)
     // 0 for YAML and -1 for JSON are upstream's names for its defaults.
     if (width === undefined || width === (name === 'yaml' ? 0 : -1)) continue
-    if (width < 0) throw bad(`an indentation of ${width} cannot be written`, where)
+    if (width < 0) throw bad(`invalid indentation: ${width}`, where)
     indent[name] = width
   }
   const effort = newEffort()
@@ -103,7 +103,7 @@ function readRule(node: Node, where: Where, effort: Effort): CreationRule {
   if (selection?.rule.endsWith('_regex') === true) compilePattern(selection.value, where, effort)
   const macOnly = get(rule, 'mac_only_encrypted')
   if (macOnly !== undefined && macOnly.kind !== 'null' && macOnly.kind !== 'bool')
-    throw bad('mac_only_encrypted is not true or false', where)
+    throw bad('mac_only_encrypted must be true or false', where)
   return {
     pathRegex: pathRegex === '' ? undefined : pathRegex,
     keyGroups,
@@ -160,30 +160,30 @@ function text(node: Node | undefined, name: string, where: Where): string {
   if (node === undefined || node.kind === 'null') return ''
   if (node.kind === 'str' || node.kind === 'time') return node.value
   if (node.kind === 'int' || node.kind === 'float' || node.kind === 'bool') return String(node.value)
-  throw bad(`${name} is not text`, where)
+  throw bad(`${name} must be a string`, where)
 }
 
 function list(node: Node | undefined, name: string, where: Where): readonly Node[] | undefined {
   if (node === undefined || node.kind === 'null') return undefined
-  if (node.kind !== 'sequence') throw bad(`${name} is not a list`, where)
+  if (node.kind !== 'sequence') throw bad(`${name} must be a list`, where)
   return node.items.filter((item) => item.kind !== 'comment')
 }
 
 function optionalMapping(node: Node | undefined, name: string, where: Where): Mapping | undefined {
   if (node === undefined || node.kind === 'null') return undefined
-  if (node.kind !== 'mapping') throw bad(`${name} is not a mapping`, where)
+  if (node.kind !== 'mapping') throw bad(`${name} must be a mapping`, where)
   return node
 }
 
 function whole(node: Node | undefined, name: string, least: number, most: number, where: Where): number | undefined {
   if (node === undefined || node.kind === 'null') return undefined
   if (node.kind !== 'int' || node.value < least || node.value > most)
-    throw bad(`${name} is not a whole number from ${least} to ${most}`, where)
+    throw bad(`${name} must be an integer from ${least} to ${most}`, where)
   return Number(node.value)
 }
 
 function bad(what: string, where: Where, cause?: unknown): Error {
-  return refusal('bad-config', what, where, 'See https://getsops.io/docs/ for the form of .sops.yaml.', cause)
+  return refusal('bad-config', what, where, 'See https://getsops.io/docs/ for the .sops.yaml format.', cause)
 }
 
 /**

@@ -35,20 +35,15 @@ export async function openDataKey(
     throw refusal(
       'no-identity',
       needed === 1
-        ? `no identity at hand opens it; it is sealed to ${recipients.join('; ')}`
-        : `${parts.length} of the ${needed} key groups that it needs can be opened; the groups are ${recipients.join('; ')}`,
+        ? `no available identity can decrypt the file; its recipients are ${recipients.join('; ')}`
+        : `only ${parts.length} of the ${needed} required key groups can be decrypted; the groups are ${recipients.join('; ')}`,
       where,
-      `Use the identity of one of these recipients, or ask one of them to add yours.${identities.some(isOfPlugin) ? ' What an AGE-PLUGIN- identity opens, only sops itself can open.' : ''}`,
+      `Use the identity of one of these recipients, or ask one of them to add yours.${identities.some(isOfPlugin) ? ' AGE-PLUGIN- identities work only with sops itself.' : ''}`,
     )
   }
   const dataKey = metadata.keyGroups.length > 1 ? combine(parts) : parts[0]
   if (dataKey?.length !== DATA_KEY_BYTES)
-    throw refusal(
-      'bad-metadata',
-      'what the recipients hold is not a data key of 32 bytes',
-      where,
-      'Restore the file from Git.',
-    )
+    throw refusal('bad-metadata', 'the decrypted data key is not 32 bytes long', where, 'Restore the file from Git.')
   return dataKey
 }
 
@@ -78,7 +73,7 @@ export async function sealDataKey(
       'no-recipients',
       unique.length === 0 ? 'there are no recipients' : 'a key group has no recipients',
       where,
-      'Name at least one age recipient.',
+      'Specify at least one age recipient.',
     )
   if (unique.length > MAX_GROUPS || unique.flat().length > MAX_RECIPIENTS)
     throw refusal('too-large', `there are more than ${MAX_RECIPIENTS} recipients`, where)
@@ -88,7 +83,7 @@ export async function sealDataKey(
       'bad-threshold',
       `shamir_threshold is ${needed}, but there are ${unique.length} key groups`,
       where,
-      `Choose from 2 to ${unique.length}.`,
+      `Set shamir_threshold to a number from 2 to ${unique.length}.`,
     )
   const parts = unique.length === 1 ? [dataKey] : split(dataKey, unique.length, needed, random)
   const keyGroups: KeyGroup[] = []

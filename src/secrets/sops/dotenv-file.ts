@@ -36,7 +36,7 @@ export function readDotenv(bytes: Uint8Array<ArrayBuffer>, where: Where): Mappin
         items.push(entry(utf8Text.decode(content.slice(0, equals)), text))
       }
     } catch {
-      throw bad('a name or comment is not UTF-8')
+      throw bad('a name or comment is not valid UTF-8')
     }
   }
   return mapping(items)
@@ -52,7 +52,12 @@ export function writeDotenv(document: Mapping, where: Where): Uint8Array<ArrayBu
     }
     const { key, value } = item
     if (value.kind === 'mapping' || value.kind === 'sequence' || value.kind === 'comment')
-      throw refusal('dotenv', 'a dotenv file cannot hold nested values', { ...where, path: [key] }, 'Use YAML or JSON.')
+      throw refusal(
+        'dotenv',
+        'a dotenv file cannot contain nested values',
+        { ...where, path: [key] },
+        'Use YAML or JSON.',
+      )
     if (value.kind === 'bytes') parts.push(utf8.encode(`${key}=`), value.value, utf8.encode('\n'))
     else
       parts.push(

@@ -26,7 +26,7 @@ function printNode(node: Node, format: SopsFormat, indent: number | undefined, w
   if (format !== 'yaml' && format !== 'json')
     throw refusal(
       'not-supported',
-      `a ${node.kind} alone cannot be written as ${format}`,
+      `a single ${node.kind} cannot be written as ${format}`,
       where,
       'Use --output-type json.',
     )

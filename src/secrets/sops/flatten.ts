@@ -29,7 +29,7 @@ export function unflatten(entries: readonly Entry[], where: Where): Mapping {
   const bad = (key: string): Error =>
     refusal(
       'bad-metadata',
-      `the metadata key "${key.slice(0, 80)}" does not fit the others`,
+      `the metadata key "${key.slice(0, 80)}" is malformed or conflicts with another key`,
       where,
       'Restore the file from Git.',
     )

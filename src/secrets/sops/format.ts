@@ -47,9 +47,9 @@ export function readPlain(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, wh
   if (documents.some((document) => document.entries.some((item) => item.kind === 'entry' && isMetadata(item, format))))
     throw refusal(
       'already-sealed',
-      'the file has a sops block: it is encrypted already, or uses a name that SOPS keeps for itself',
+      'the file has SOPS metadata: it is already encrypted, or uses a key that SOPS reserves',
       where,
-      'Edit it instead.',
+      'Use slipway secrets edit to change an encrypted file.',
     )
   return documents
 }
@@ -69,9 +69,9 @@ export function readSealed(
   if (first === undefined)
     throw refusal(
       'not-sealed',
-      'the file has no sops block: it is not encrypted',
+      'the file is not encrypted: it has no SOPS metadata',
       where,
-      'Encrypt it; if it was published in clear, change the secrets in it.',
+      'Encrypt it. If it was published in plaintext, rotate the secrets in it.',
     )
   const bad = (what: string): Error => refusal('bad-metadata', what, where, 'Restore the file from Git.')
   let tree: Mapping
@@ -99,7 +99,7 @@ export function readSealed(
   )
   const metadata = readMetadata(tree, where)
   if (format !== 'binary') return { documents, metadata }
-  if (get(documents[0], BINARY_KEY) === undefined) throw bad('the file holds no data')
+  if (get(documents[0], BINARY_KEY) === undefined) throw bad('the file has no "data" key')
   return { documents, metadata: { ...metadata, selection: undefined } }
 }
 
@@ -115,7 +115,7 @@ export function writePlain(
   if (data?.kind === 'str') return toBytes(data.value)
   throw refusal(
     'not-supported',
-    'the file does not hold one binary value, so it cannot be written as one',
+    'the file cannot be written as binary: it has no "data" string',
     where,
     'Choose another output format.',
   )
@@ -142,7 +142,7 @@ export function writeSealed(
       if (item.kind === 'entry' && isMetadata(item, format))
         throw refusal(
           'reserved-key',
-          'SOPS keeps this name for its own block',
+          'this key is reserved for SOPS metadata',
           { ...where, path: [item.key] },
           'Rename the key.',
         )
@@ -168,7 +168,7 @@ function read(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, where: Where):
 function toText(bytes: Uint8Array<ArrayBuffer>, where: Where): string {
   const text = textOrBytes(bytes)
   if (text.kind === 'str') return text.value
-  throw refusal('bad-encoding', 'the file is not UTF-8', where, 'Convert it, or encrypt it as binary.')
+  throw refusal('bad-encoding', 'the file is not valid UTF-8', where, 'Convert it, or encrypt it as binary.')
 }
 
 function write(
@@ -192,7 +192,7 @@ function write(
     case 'json':
     case 'binary': {
       if (indent !== undefined && (indent < 0 || indent > MAX_DEPTH))
-        throw refusal('bad-indent', `an indentation of ${indent} spaces cannot be written`, where)
+        throw refusal('bad-indent', `invalid indentation: ${indent} spaces`, where)
       return toBytes(writeJson(first, indent === undefined ? '\t' : ' '.repeat(indent)))
     }
     default:
@@ -206,7 +206,7 @@ function write(
  */
 function checkIni(text: string, document: Mapping, where: Where): void {
   const lost = (path: readonly string[]): Error =>
-    refusal('ini', 'the ini format cannot carry this key or value', { ...where, path }, 'Use YAML or JSON.')
+    refusal('ini', 'the ini format cannot represent this key or value', { ...where, path }, 'Use YAML or JSON.')
   const sections = (from: Mapping): Entry[] => from.entries.filter((item): item is Entry => item.kind === 'entry')
   const isFilled = (section: Entry): boolean =>
     section.key !== 'DEFAULT' || (section.value.kind === 'mapping' && sections(section.value).length > 0)

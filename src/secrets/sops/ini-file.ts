@@ -73,7 +73,8 @@ class IniReader {
       const [key, rest] = this.#key(content)
       if (key === '') throw this.#bad('a key has no name')
       // The library would number it, and write a name that it then reads as a comment.
-      if (key === '-') throw this.#bad('a key is "-", which stands for a number that could not be read back')
+      if (key === '-')
+        throw this.#bad('the key "-" is not supported: SOPS would replace it with a number that it cannot read back')
       const value = this.#value(rest)
       if (++this.#keys > MAX_NODES) throw refusal('too-large', `there are more than ${MAX_NODES} keys`, this.#where)
       sections.at(-1)?.keys.set(key, { value, comment: this.#takeComment() })
@@ -177,7 +178,7 @@ export function writeIni(document: Mapping, where: Where): string {
   for (const [i, section] of sections.entries()) {
     const { key: name, value } = section
     if (value.kind !== 'mapping')
-      throw refusal('ini', 'an ini file holds sections of keys, not values beside them', { ...where, path: [name] })
+      throw refusal('ini', 'every top-level value in an ini file must be a section', { ...where, path: [name] })
     const { remark, keys } = sectionOf(value, name, where)
     if (remark !== '') out += commentLines(remark)
     if (i > 0 || name.toUpperCase() !== DEFAULT_SECTION) out += `[${name}]\n`
@@ -210,7 +211,7 @@ function sectionOf(
     if (value.kind === 'mapping' || value.kind === 'sequence' || value.kind === 'comment')
       throw refusal(
         'ini',
-        'an ini file cannot hold values this deep',
+        'an ini section cannot contain nested values',
         { ...where, path: [name, key] },
         'Use YAML or JSON.',
       )

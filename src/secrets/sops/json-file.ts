@@ -126,12 +126,11 @@ class JsonReader {
 
   root(): Mapping {
     this.#blank()
-    if (this.#text[this.#at] !== '{')
-      throw this.#bad('the file does not start with an object, and SOPS needs keys with values')
+    if (this.#text[this.#at] !== '{') throw this.#bad('the top-level JSON value must be an object')
     const node = this.#value(0)
     this.#blank()
-    if (this.#at < this.#text.length) throw this.#bad('something follows the object')
-    if (node.kind !== 'mapping') throw this.#bad('the file is not an object')
+    if (this.#at < this.#text.length) throw this.#bad('unexpected data after the top-level object')
+    if (node.kind !== 'mapping') throw this.#bad('the top-level JSON value must be an object')
     return node
   }
 
@@ -175,7 +174,7 @@ class JsonReader {
   }
 
   #word(word: string, node: Node): Node {
-    if (!this.#text.startsWith(word, this.#at)) throw this.#bad('this is not JSON')
+    if (!this.#text.startsWith(word, this.#at)) throw this.#bad('invalid JSON')
     this.#at += word.length
     return node
   }
@@ -186,12 +185,12 @@ class JsonReader {
     if (this.#eat('}')) return mapping(entries)
     do {
       this.#blank()
-      if (this.#text[this.#at] !== '"') throw this.#bad('a key is missing')
+      if (this.#text[this.#at] !== '"') throw this.#bad('expected a key in double quotes')
       const key = this.#string()
-      if (!this.#eat(':')) throw this.#bad('a colon is missing')
+      if (!this.#eat(':')) throw this.#bad('expected ":"')
       entries.push(entry(key, this.#value(depth + 1)))
     } while (this.#eat(','))
-    if (!this.#eat('}')) throw this.#bad('a brace is not closed')
+    if (!this.#eat('}')) throw this.#bad('expected "," or "}"')
     return mapping(entries)
   }
 
@@ -201,7 +200,7 @@ class JsonReader {
     if (this.#eat(']')) return sequence(items)
     do items.push(this.#value(depth + 1))
     while (this.#eat(','))
-    if (!this.#eat(']')) throw this.#bad('a bracket is not closed')
+    if (!this.#eat(']')) throw this.#bad('expected "," or "]"')
     return sequence(items)
   }
 
@@ -219,16 +218,16 @@ class JsonReader {
         // A lone surrogate cannot be encoded; Go replaces it as well.
         return text.toWellFormed()
       }
-      if (character !== '\\') throw this.#bad('a text is not closed')
+      if (character !== '\\') throw this.#bad('unterminated string')
       const kind = this.#text[this.#at + 1] ?? ''
       if (kind === 'u') {
         const hex = this.#text.slice(this.#at + 2, this.#at + 6)
-        if (!/^[0-9a-fA-F]{4}$/.test(hex)) throw this.#bad('an escape is damaged')
+        if (!/^[0-9a-fA-F]{4}$/.test(hex)) throw this.#bad('invalid escape sequence')
         text += String.fromCharCode(Number.parseInt(hex, 16))
         this.#at += 6
       } else {
         const meant = ESCAPED[kind]
-        if (meant === undefined) throw this.#bad('an escape is damaged')
+        if (meant === undefined) throw this.#bad('invalid escape sequence')
         text += meant
         this.#at += 2
       }
@@ -238,7 +237,7 @@ class JsonReader {
   #number(): Node {
     NUMBER.lastIndex = this.#at
     const text = NUMBER.exec(this.#text)?.[0]
-    if (text === undefined || text.length > MAX_NUMBER_CHARACTERS) throw this.#bad('this is not JSON')
+    if (text === undefined || text.length > MAX_NUMBER_CHARACTERS) throw this.#bad('invalid JSON')
     this.#at += text.length
     if (/^-?\d+$/.test(text)) {
       const value = BigInt(text)
@@ -254,6 +253,6 @@ class JsonReader {
 export function readJsonValue(text: string, where: Where): Node {
   const { entries } = new JsonReader(`{"value":${text}\n}`, where).root()
   const [only, more] = entries
-  if (only?.kind !== 'entry' || more !== undefined) throw refusal('json', 'this is not one JSON value', where)
+  if (only?.kind !== 'entry' || more !== undefined) throw refusal('json', 'expected exactly one JSON value', where)
   return only.value
 }

@@ -19,7 +19,7 @@ export function parseKeyPath(text: string, where: Where): KeyPath {
   const bad = (): Error =>
     refusal(
       'bad-path',
-      'the path to the value cannot be read',
+      'invalid key path',
       where,
       'Write it like \'["stringData"]["password"]\', in single quotes for the shell, or stringData.password.',
     )
@@ -97,11 +97,11 @@ function placed(node: Node | undefined, path: KeyPath, value: Node, where: Where
     )
   }
   const missing = (what: string): Error => refusal('no-value', what, { ...where, path: here })
-  if (node.kind !== 'sequence') throw missing('the path goes on below a single value')
-  if (typeof part !== 'number') throw missing('a list has positions, not keys')
+  if (node.kind !== 'sequence') throw missing('the path continues below a scalar value')
+  if (typeof part !== 'number') throw missing('a list needs a numeric index, not a key')
   const items = [...node.items]
   const positions = items.flatMap((item, i) => (item.kind === 'comment' ? [] : [i]))
-  if (part > positions.length) throw missing(`the list has ${positions.length} items`)
+  if (part > positions.length) throw missing(`index out of range: the list has ${positions.length} items`)
   const at = positions[part]
   const item = placed(at === undefined ? undefined : items[at], rest, value, where, here)
   if (at === undefined) items.push(item)
@@ -130,7 +130,8 @@ function removed(node: Node, path: KeyPath, where: Where, above: readonly string
     return below && mapping(node.entries.with(at, entry(found.key, below)))
   }
   if (node.kind !== 'sequence' || typeof part !== 'number') {
-    const what = node.kind === 'sequence' ? 'a list has positions, not keys' : 'the path goes on below a single value'
+    const what =
+      node.kind === 'sequence' ? 'a list needs a numeric index, not a key' : 'the path continues below a scalar value'
     throw refusal('no-value', what, { ...where, path: here })
   }
   const at = node.items.flatMap((item, i) => (item.kind === 'comment' ? [] : [i]))[part]

@@ -36,7 +36,7 @@ export function nothingHidden(
 export function hidesNothing(paths: readonly (readonly string[])[], selection: Selection | undefined): string {
   const named = paths.slice(0, KEYS_NAMED).map((path) => path.join('.'))
   const more = paths.length > KEYS_NAMED ? ` and ${paths.length - KEYS_NAMED} more` : ''
-  return `nothing in it is encrypted, since its rule ${ruleText(selection)} encrypts none of its keys: ${named.join(', ')}${more}`
+  return `nothing in the file is encrypted, because its rule (${ruleText(selection)}) selects none of its keys: ${named.join(', ')}${more}`
 }
 
 /** @throws Problem `sops.nothing-hidden` */
@@ -47,7 +47,7 @@ export function needHidden(found: readonly Place[], selection: Selection | undef
       'nothing-hidden',
       hidesNothing(paths, selection),
       where,
-      'Put what is secret below a key that the rule encrypts, or correct the rule in .sops.yaml.',
+      'Move the secret values under a key that the rule encrypts, or fix the rule in .sops.yaml.',
     )
 }
 
@@ -69,9 +69,9 @@ export function needHiddenAt(
   const likely = ['stringData', String(path.at(-1))]
   throw refusal(
     'nothing-hidden',
-    `${path.join('.')} would be in clear: the rule of the file, ${ruleText(selection)}, does not encrypt it`,
+    `${path.join('.')} would not be encrypted: the file's rule (${ruleText(selection)}) does not select it`,
     where,
-    `${isHidden(likely, select) ? `Set ${likely.join('.')} instead.` : 'Name a path that the rule encrypts.'} What anybody may read is changed with slipway secrets edit.`,
+    `${isHidden(likely, select) ? `Set ${likely.join('.')} instead.` : 'Use a path that the rule encrypts.'} To change a value that is not secret, use slipway secrets edit.`,
   )
 }
 

@@ -42,13 +42,13 @@ const OTHER_KINDS = ['azure_kv', 'gcp_kms', 'hc_vault', 'hckms', 'kms', 'pgp']
  */
 export function readMetadata(tree: Mapping, where: Where): Metadata {
   const bad = (what: string): Error =>
-    refusal('bad-metadata', `the sops block is damaged: ${what}`, where, 'Restore the file from Git.')
+    refusal('bad-metadata', `invalid SOPS metadata: ${what}`, where, 'Restore the file from Git.')
   const text = (node: Node | undefined, name: string): string => {
     if (node === undefined || node.kind === 'null') return ''
     if (node.kind === 'str' || node.kind === 'time') return node.value
     if (node.kind === 'int' || node.kind === 'float') return node.value.toString()
     if (node.kind === 'bool') return node.value ? '1' : '0'
-    throw bad(`${name} is not text`)
+    throw bad(`${name} is not a string`)
   }
   const list = (node: Node | undefined, name: string): readonly Node[] => {
     if (node === undefined || node.kind === 'null') return []
@@ -73,13 +73,13 @@ export function readMetadata(tree: Mapping, where: Where): Metadata {
   })
   const flat = group(tree)
   const isFlat = flat.age.length + flat.other.length > 0
-  if (!isFlat && groups.length === 0) throw bad('it names no keys')
+  if (!isFlat && groups.length === 0) throw bad('it lists no keys')
   const fields: Partial<Record<SelectionRule, string>> = {}
   for (const rule of SELECTION_RULES) fields[rule] = text(get(tree, rule), rule)
   const lastModified = canonicalTime(text(get(tree, 'lastmodified'), 'lastmodified'))
-  if (lastModified === undefined) throw bad('lastmodified is not a time')
+  if (lastModified === undefined) throw bad('lastmodified is not a timestamp')
   const threshold = text(get(tree, 'shamir_threshold'), 'shamir_threshold')
-  if (!/^\d{0,3}$/.test(threshold)) throw bad('shamir_threshold is not a small number')
+  if (!/^\d{0,3}$/.test(threshold)) throw bad('shamir_threshold is not an integer from 0 to 999')
   return {
     keyGroups: isFlat ? [flat] : groups,
     shamirThreshold: Number(threshold),

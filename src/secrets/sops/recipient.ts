@@ -37,7 +37,7 @@ export function parseIdentities(text: string, where: Where): Identity[] {
         'bad-identity',
         `identity ${i + 1} is not an age secret key`,
         where,
-        'Give lines that start with AGE-SECRET-KEY-1, or an OpenSSH ed25519 private key.',
+        'Provide lines that start with AGE-SECRET-KEY-1, or an OpenSSH ed25519 private key.',
       )
   return words
 }

@@ -103,7 +103,12 @@ export async function encryptFile(
   const where = { file: options.file }
   const format = options.outputFormat ?? options.format
   if (format === 'binary' && options.format !== 'binary')
-    throw refusal('not-supported', `a ${options.format} file cannot be sealed as binary`, where, 'Read it as binary.')
+    throw refusal(
+      'not-supported',
+      `a ${options.format} file cannot be encrypted to binary output`,
+      where,
+      'Use --input-type binary.',
+    )
   const documents = readPlain(toBytes(content), options.format, where)
   ageAlone(options, where)
   const dataKey = randomOf(options)(DATA_KEY_BYTES)
@@ -330,9 +335,9 @@ function sealedAt(place: Place): PlacedValue | undefined {
   if (leaf.kind !== 'str')
     throw refusal(
       'not-sealed',
-      `a value that has to be encrypted here is a ${leaf.kind} in clear`,
+      `expected an encrypted value but found a plaintext ${leaf.kind}`,
       place,
-      'Restore the file, or encrypt it anew; if this was a secret, change it.',
+      'Restore the file from Git or re-encrypt it. If the value was a secret, rotate it.',
     )
   return leaf.value === '' ? undefined : { ...parseValue(leaf.value, place), context: valueContext(path) }
 }
@@ -355,7 +360,7 @@ function openedAt(
   }
   const clear = readOpened(plain, type, place)
   if (clear.kind === 'comment' && !inSequence)
-    throw refusal('bad-value', 'a value says that it is a comment', place, 'Restore the file from Git.')
+    throw refusal('bad-value', 'an encrypted mapping value has the type "comment"', place, 'Restore the file from Git.')
   nonces.remember(clear, context, nonce)
   return clear
 }
@@ -371,7 +376,7 @@ async function verifyMac(
   if (metadata.mac === '')
     throw refusal(
       'mac-missing',
-      'the file has no MAC, so nothing says that it is whole',
+      'the file has no MAC, so its integrity cannot be verified',
       where,
       'Restore the file from Git.',
     )
@@ -384,7 +389,7 @@ async function verifyMac(
   if (stored.kind !== 'str' || !equalBytes(leafBytes(stored), leafBytes(computed)))
     throw refusal(
       'mac-mismatch',
-      'the MAC does not match: a value was changed, added, removed or moved after encryption',
+      'MAC mismatch: a value was changed, added, removed or moved after encryption',
       where,
       'Restore the file from Git, and find out who changed it.',
     )
@@ -417,7 +422,7 @@ async function sealFile(
   let next = 0
   const text = (leaf: Leaf): string => {
     const value = sealed[next++]
-    if (value === undefined) throw new RangeError('fewer sealed values than values')
+    if (value === undefined) throw new RangeError('fewer ciphertexts than values')
     return printValue(value, leaf)
   }
   const leaves = found.map((place) => {
@@ -426,7 +431,7 @@ async function sealFile(
     if (leaf.kind === 'comment' && inSequence && select.about === 'comments')
       throw refusal(
         'not-supported',
-        'a comment in a list would be encrypted under a rule about comments, and no SOPS could open that again',
+        'a comment inside a list cannot be encrypted under a comment rule, because SOPS could not decrypt the result',
         place,
         'Move the comment out of the list.',
       )
@@ -434,9 +439,9 @@ async function sealFile(
     if (leaf.kind === 'comment' && select.about === 'comments' && !select.sealsMatches && select.matches(printed))
       throw refusal(
         'bad-regex',
-        'unencrypted_comment_regex matches a comment that is encrypted',
+        'unencrypted_comment_regex matches the ciphertext of a comment',
         place,
-        'Make the expression match whole words of yours.',
+        'Make the expression more specific, for example by matching whole words.',
       )
     return leaf.kind === 'comment' && !inSequence ? comment(printed, leaf.inline) : str(printed)
   })
@@ -476,9 +481,9 @@ function ageOnly(metadata: Metadata, where: Where): void {
   if (other !== undefined)
     throw refusal(
       'not-supported',
-      `the file is sealed to keys of the kind ${other.key} too, and wrapping a data key for those is not built`,
+      `the file also has ${other.key} keys, and encrypting a data key to them is not supported`,
       where,
-      'Use sops itself, or move the file to age recipients.',
+      'Use sops for this file, or migrate it to age recipients.',
     )
 }
 
@@ -487,8 +492,8 @@ function ageAlone({ otherKinds }: RecipientOptions, where: Where): void {
   if (other !== undefined)
     throw refusal(
       'not-supported',
-      `the file is to be sealed to keys of the kind ${other} too, and wrapping a data key for those is not built`,
+      `the creation rule also lists ${other} keys, and encrypting a data key to them is not supported`,
       where,
-      'Use sops itself, or age recipients alone.',
+      'Use sops for this file, or list only age recipients in the rule.',
     )
 }

@@ -46,12 +46,7 @@ export function selector(selection: Selection | undefined, where: Where, effort?
 export function oneSelection(fields: Partial<Record<SelectionRule, string>>, where: Where): Selection | undefined {
   const given = SELECTION_RULES.filter((rule) => (fields[rule] ?? '') !== '')
   if (given.length > 1)
-    throw refusal(
-      'bad-metadata',
-      `${given.join(' and ')} are both set, but a file has one rule`,
-      where,
-      'Keep one of them.',
-    )
+    throw refusal('bad-metadata', `${given.join(' and ')} are mutually exclusive`, where, 'Keep one of them.')
   const rule = given[0]
   return rule === undefined ? undefined : { rule, value: fields[rule] ?? '' }
 }

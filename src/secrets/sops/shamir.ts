@@ -11,7 +11,7 @@ export function split(
   random: (length: number) => Uint8Array,
 ): Uint8Array<ArrayBuffer>[] {
   if (threshold < 2 || parts < threshold || parts > 255)
-    throw new RangeError('a threshold from 2 to the number of parts')
+    throw new RangeError('the threshold must be from 2 to the number of parts, at most 255')
   const shares = Array.from({ length: parts }, (_, i) => {
     const share = new Uint8Array(secret.length + 1)
     share[secret.length] = i + 1

@@ -19,7 +19,7 @@ export function parseCreationRules(text: string, file: string): SopsConfig {
       'bad-config',
       error.what,
       { file: error.where ?? file },
-      'See https://getsops.io/docs/ for the form of .sops.yaml.',
+      'See https://getsops.io/docs/ for the .sops.yaml format.',
       error,
     )
   }

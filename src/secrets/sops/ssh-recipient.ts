@@ -28,7 +28,7 @@ export class SshRecipient implements Recipient {
 
   async wrapFileKey(fileKey: Uint8Array): Promise<Stanza[]> {
     const pair = await crypto.subtle.generateKey('X25519', true, ['deriveBits'])
-    if (!('privateKey' in pair)) throw new TypeError('X25519 gave no key pair')
+    if (!('privateKey' in pair)) throw new TypeError('X25519 key generation returned no key pair')
     const share = new Uint8Array(await crypto.subtle.exportKey('raw', pair.publicKey))
     const shared = await agree(await tweak(this.#blob), await agree(pair.privateKey, this.#point))
     const key = await hkdf(shared, concatBytes(share, this.#point), 32)
@@ -62,7 +62,7 @@ export class SshIdentity implements Identity {
       if (stanza.args[0] !== TYPE || stanza.args[1] !== ours) continue
       const share = fromBase64(padded(stanza.args[2] ?? ''))
       if (share.length !== 32 || stanza.args.length !== 3 || stanza.body.length !== FILE_KEY_BYTES + 16)
-        throw new TypeError('a damaged ssh-ed25519 stanza')
+        throw new TypeError('invalid ssh-ed25519 stanza')
       const shared = await agree(await tweak(this.#blob), await agree(this.#secret, share))
       const key = await hkdf(shared, concatBytes(share, this.#point), 32)
       return chacha20poly1305(key, ZERO_NONCE).decrypt(stanza.body)
@@ -101,7 +101,7 @@ function privateKey(scalar: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {
 async function agree(secret: CryptoKey, point: Uint8Array<ArrayBuffer>): Promise<Uint8Array<ArrayBuffer>> {
   const other = await crypto.subtle.importKey('raw', point, 'X25519', false, [])
   const shared = new Uint8Array(await crypto.subtle.deriveBits({ name: 'X25519', public: other }, secret, 256))
-  if (equalBytes(shared, new Uint8Array(32))) throw new TypeError('a point of low order')
+  if (equalBytes(shared, new Uint8Array(32))) throw new TypeError('low-order X25519 point')
   return shared
 }
 

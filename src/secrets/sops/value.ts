@@ -81,9 +81,9 @@ function parseSomehow(text: string, where: Where): SealedValue {
   if (match === null)
     throw refusal(
       'not-sealed',
-      'a value that has to be encrypted here is in clear',
+      'expected an encrypted value but found plaintext',
       where,
-      'Restore the file, or encrypt it anew; if this was a secret, change it.',
+      'Restore the file from Git or re-encrypt it. If the value was a secret, rotate it.',
     )
   const [, data = '', nonce = '', tag = '', type = ''] = match
   for (const [name, base64] of Object.entries({ data, iv: nonce, tag }))
@@ -105,12 +105,13 @@ export function readOpened(plain: Uint8Array<ArrayBuffer> | undefined, type: str
   if (plain === undefined)
     throw refusal(
       'auth-failed',
-      'an encrypted value does not belong to this file or to this key: it was changed, moved or renamed after encryption',
+      'an encrypted value failed authentication: it was changed, moved or renamed after encryption, or belongs to another file',
       where,
       'Restore the file from Git.',
     )
   const leaf = readLeaf(plain, type)
-  if (leaf === undefined) throw refusal('bad-value', `an encrypted value is not of its type "${typeName(type)}"`, where)
+  if (leaf === undefined)
+    throw refusal('bad-value', `a decrypted value does not match its declared type "${typeName(type)}"`, where)
   return leaf
 }
 

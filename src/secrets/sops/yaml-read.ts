@@ -149,7 +149,7 @@ function compose(source: Source): Composed[] {
       const error = document.errors[0]
       // The parser's own message may quote the text, which may be a secret; its code says what is wrong.
       if (error !== undefined)
-        throw source.bad(`this is not YAML (${error.code.toLowerCase().replaceAll('_', ' ')})`, error.pos[0])
+        throw source.bad(`invalid YAML (${error.code.toLowerCase().replaceAll('_', ' ')})`, error.pos[0])
       documents.push(document)
       if (documents.length > MAX_DOCUMENTS)
         throw refusal('too-large', `there are more than ${MAX_DOCUMENTS} documents`, source.where)
@@ -161,7 +161,7 @@ function compose(source: Source): Composed[] {
     take(composer.end(false, source.text.length))
   } catch (error) {
     if (error instanceof RangeError)
-      throw refusal('too-large', 'values are nested too deep', source.where, 'Flatten the file.', error)
+      throw refusal('too-large', 'values are nested too deeply', source.where, 'Flatten the file.', error)
     throw error
   }
   return documents
@@ -207,9 +207,9 @@ class TreeReader {
       // A root of null counts as empty.
     } else {
       throw this.#source.bad(
-        `a document is ${isCollection(contents) ? 'a list' : 'a single value'}, but SOPS needs keys with values`,
+        `a document is ${isCollection(contents) ? 'a list' : 'a scalar'}, but SOPS requires a mapping at the top level`,
         contents.range[0],
-        'Put it below a key.',
+        'Nest it under a key.',
       )
     }
     items.push(...this.#take(end).map(asComment))
@@ -232,9 +232,9 @@ class TreeReader {
     this.#nodes += nodes
     this.#characters += characters
     if (this.#nodes > MAX_NODES)
-      throw refusal('too-large', `there are more than ${MAX_NODES} values, aliases expanded`, this.#source.where)
+      throw refusal('too-large', `the file has more than ${MAX_NODES} values after alias expansion`, this.#source.where)
     if (this.#characters > MAX_EXPANDED_CHARACTERS)
-      throw refusal('too-large', 'the values are too long, aliases expanded', this.#source.where)
+      throw refusal('too-large', 'the values are too long after alias expansion', this.#source.where)
   }
 
   #anchored<T extends Node>(node: YamlNode, read: () => T): T {
@@ -257,8 +257,7 @@ class TreeReader {
       const keyStart = start(pair.key)
       items.push(...this.#take(keyStart).map(asComment))
       const key = this.#key(pair.key, keyStart)
-      if (seen.has(key))
-        throw this.#source.bad(`the key "${shown(key)}" is there twice`, keyStart, 'Remove one of them.')
+      if (seen.has(key)) throw this.#source.bad(`duplicate key "${shown(key)}"`, keyStart, 'Remove one of them.')
       seen.add(key)
       this.#count(key.length)
       const next = pairs[i + 1]
@@ -280,7 +279,11 @@ class TreeReader {
       const dash = (at: number): number => (list.flow === true ? at : this.#source.dash(at))
       const until = next === undefined ? this.#within(list, end) : dash(start(next))
       if ('key' in node)
-        throw this.#source.bad('a pair stands in a list without braces', start(node.key), 'Put it in braces.')
+        throw this.#source.bad(
+          'a key-value pair in a flow sequence has no braces',
+          start(node.key),
+          'Put it in braces.',
+        )
       items.push(...this.#take(dash(start(node))).map(asComment))
       const { before, value } = this.#value(node, null, until, list.flow === true ? -1 : column, depth, true)
       items.push(...before, value)
@@ -414,11 +417,7 @@ class TreeReader {
     const anchored = this.#anchors.get(alias.source)
     if (anchored === undefined)
       // Its name is not told: it may be a password that begins with `*`.
-      throw this.#source.bad(
-        'an alias stands for nothing that came before it',
-        start(alias),
-        'Put a value that begins with * in quotes.',
-      )
+      throw this.#source.bad('an alias refers to an undefined anchor', start(alias), 'Quote values that start with *.')
     this.#count(anchored.characters, anchored.nodes)
     return anchored.tree
   }
@@ -432,15 +431,15 @@ class TreeReader {
 
   #key(node: YamlNode | null, at: number): string {
     const bad = (what: string): Error =>
-      this.#source.bad(`a key is ${what}, but SOPS takes text only`, at, 'Put the key in quotes.')
+      this.#source.bad(`a key is ${what}, but SOPS requires string keys`, at, 'Put the key in quotes.')
     if (isAlias(node)) {
       const tree = this.#alias(node)
-      if (tree.kind !== 'str') throw bad(`of the kind ${tree.kind}`)
+      if (tree.kind !== 'str') throw bad(`of type ${tree.kind}`)
       return tree.value
     }
     if (!isScalar(node)) throw bad(node === null ? 'missing' : 'a list or a mapping')
     const value = this.#anchored(node, () => this.#scalar(node, null))
-    if (value.kind !== 'str') throw bad(`of the kind ${value.kind}`)
+    if (value.kind !== 'str') throw bad(`of type ${value.kind}`)
     return value.value
   }
 }

@@ -97,11 +97,11 @@ export function readScalar(text: string, tag: string | undefined, plain: boolean
   if (short !== undefined && !['!!bool', '!!int', '!!float', '!!null', '!!timestamp'].includes(short)) return str(text)
   const resolved = resolve(text, short === undefined || short === '!!timestamp')
   if (resolved === 'uint64')
-    throw refusal('number', 'an integer does not fit into 64 bits with a sign', where, 'Put it in quotes.')
+    throw refusal('number', 'an integer does not fit in a signed 64-bit value', where, 'Put it in quotes.')
   if (short === undefined || short === `!!${resolved.tag}`) return resolved.value
   if (short === '!!float' && resolved.value.kind === 'int')
     return { kind: 'float', value: Number(resolved.value.value) }
-  throw refusal('yaml', `a value is tagged ${short}, but does not read as one`, where)
+  throw refusal('yaml', `a value is tagged ${short} but is not valid for that tag`, where)
 }
 
 const BASE_60 = /^[-+]?\d[\d_]*(?::[0-5]?\d)+(?:\.[\d_]*)?$/
