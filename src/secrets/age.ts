@@ -7,7 +7,7 @@ import {
   identityToRecipient,
 } from 'age-encryption'
 
-/** An age X25519 pair: the identity opens, the recipient seals. */
+/** An age key pair. The recipient encrypts and the identity decrypts. */
 export interface AgeKeyPair {
   /** `AGE-SECRET-KEY-1…` */
   readonly identity: string
@@ -30,21 +30,23 @@ export function ageRecipient(identity: string): Promise<string> {
   return identityToRecipient(identity)
 }
 
-/** Seals a text to recipients, as an ASCII-armoured age file. Whoever seals cannot open. */
+/** Encrypts text to recipients as an ASCII-armored age file. */
 export async function seal(plaintext: string, recipients: readonly string[]): Promise<string> {
   const encrypter = new Encrypter()
   for (const recipient of recipients) encrypter.addRecipient(recipient)
   return armor.encode(await encrypter.encrypt(plaintext))
 }
 
-/** Opens what {@link seal} made. */
+/** Decrypts an ASCII-armored age file. */
 export async function unseal(sealed: string, identity: string): Promise<string> {
   const decrypter = new Decrypter()
   decrypter.addIdentity(identity)
   return decrypter.decrypt(armor.decode(sealed), 'text')
 }
 
-/** Seals bytes to recipients as a binary age file, 64 KiB at a time: neither side is ever whole in memory. */
+/**
+ * Encrypts a stream to recipients as a binary age file, in 64 KiB chunks, without buffering the whole input or output.
+ */
 export async function sealStream(
   plaintext: AsyncIterable<Uint8Array>,
   recipients: readonly string[],
@@ -55,9 +57,9 @@ export async function sealStream(
 }
 
 /**
- * Opens what {@link sealStream} made, with whichever of the identities fits. Bytes are given as they are authenticated; a
- * file that was cut off fails at its end.
- * @throws Error when none of the identities fits, or the file was changed.
+ * Decrypts a binary age stream with the first matching identity. Chunks are yielded as they are authenticated, so a
+ * truncated file fails only at its end.
+ * @throws Error if no identity matches or the file was modified.
  */
 export async function unsealStream(
   sealed: AsyncIterable<Uint8Array>,
@@ -73,7 +75,7 @@ function streamOf(bytes: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> 
   return new ReadableStream<Uint8Array>({
     async pull(controller) {
       let next = await source.next()
-      // An empty piece would leave the reader waiting for a pull that never comes.
+      // Skip empty chunks: they would leave the reader waiting for a pull that never comes.
       while (next.done !== true && next.value.length === 0) next = await source.next()
       if (next.done === true) controller.close()
       else controller.enqueue(next.value)

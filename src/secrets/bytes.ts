@@ -1,4 +1,4 @@
-/** Arguments that a function call takes on every engine. */
+/** A number of function arguments that every JavaScript engine accepts. */
 const CHUNK = 8_192
 
 /** Standard base64 with padding. */
@@ -28,7 +28,7 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array<ArrayBu
   return out
 }
 
-/** Whether two byte strings are equal, in time that depends on their lengths only. */
+/** Constant-time comparison: the duration depends only on the lengths. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false
   let difference = 0

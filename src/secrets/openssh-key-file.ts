@@ -2,31 +2,31 @@ import { Problem } from '../core/problem.ts'
 import { concatBytes, fromBase64, toBase64 } from './bytes.ts'
 
 /**
- * The file that OpenSSH keeps a private key in, whatever its kind: one key, without a passphrase.
+ * The OpenSSH private key file format, for any key type. Only files with one key and no passphrase are supported.
  * @see https://github.com/openssh/openssh-portable/blob/master/PROTOCOL.key
  */
 const MAGIC = 'openssh-key-v1\0'
 const BEGIN = '-----BEGIN OPENSSH PRIVATE KEY-----'
 const END = '-----END OPENSSH PRIVATE KEY-----'
-/** An ed25519 file has about 400 bytes, RSA 4096 about 3,400; the bound keeps a hostile one from costing anything. */
+/** Bounds the cost of hostile input. An ed25519 file has about 400 bytes, an RSA 4096 file about 3,400. */
 const MAX_FILE_CHARACTERS = 8_192
 
 const text = new TextEncoder()
 
-/** What such a file says. */
+/** A parsed private key file. */
 export interface OpenSshKey {
-  /** `ssh-ed25519`, `ssh-rsa`: as it stands within the private half. */
+  /** The key type from the private section, such as `ssh-ed25519` or `ssh-rsa`. */
   readonly type: string
-  /** Public half as it stands on the public line. */
+  /** The public key in wire format, as encoded in a public key line. */
   readonly blob: Uint8Array
-  /** At the first field behind the type; the comment comes after the last of them. */
+  /** A reader positioned after the key type. The comment follows the last key field. */
   readonly fields: SshFields
-  /** The file again, with line feeds and a final newline. */
+  /** The file, normalized to LF line endings with a final newline. */
   readonly privateKey: string
 }
 
 /**
- * @param key.fields - What stands between the type and the comment, each with its length before it.
+ * @param key.fields - The fields between the key type and the comment. Each is written with a length prefix.
  * @param key.check - Four random bytes that the format repeats.
  */
 export function writeOpenSshKey(key: {
@@ -54,8 +54,8 @@ export function writeOpenSshKey(key: {
 }
 
 /**
- * Reads the file as far as its form is the same for every kind of key.
- * @param bad - The Problem to throw, which must not quote the text.
+ * Parses the part of the file that is common to all key types.
+ * @param bad - Creates the error to throw. It must not quote the file.
  */
 export function readOpenSshKey(file: string, bad: (what: string) => Problem): OpenSshKey {
   if (file.length > MAX_FILE_CHARACTERS) throw bad('the file is too large')
@@ -84,7 +84,7 @@ export function publicKeyLine(type: string, blob: Uint8Array, comment: string): 
   return `${type} ${toBase64(blob)}${comment === '' ? '' : ` ${comment}`}`
 }
 
-/** The refusal of a private key file; the text itself is never quoted. */
+/** Creates errors for an invalid private key file. They never quote the file. */
 export function badSshKey(remedy: string): (what: string) => Problem {
   return (what) =>
     new Problem({
@@ -99,12 +99,12 @@ function uint32(value: number): Uint8Array {
   return Uint8Array.from([value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255])
 }
 
-/** A field with its length before it, as SSH writes every text and number. */
+/** Prefixes a field with its length, which is how SSH encodes strings and big integers. */
 export function sized(bytes: Uint8Array): Uint8Array {
   return concatBytes(uint32(bytes.length), bytes)
 }
 
-/** Reads SSH's length-prefixed fields, refusing to run over the end. */
+/** Reads length-prefixed SSH fields with bounds checks. */
 export class SshFields {
   #offset = 0
   readonly #bytes: Uint8Array

@@ -1,6 +1,6 @@
 /**
- * What looks like a secret, whoever wrote it: tokens of the forges, private keys, age identities, Proxmox tokens,
- * bootstrap tokens, bearer headers, passwords in URLs. Every pattern is linear in the length of the text.
+ * Patterns for secrets from any source: forge tokens, private keys, age identities, Proxmox tokens, bootstrap tokens,
+ * bearer headers and passwords in URLs. Every pattern runs in linear time.
  */
 const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [
@@ -12,12 +12,13 @@ const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/\bgithub_pat_[A-Za-z0-9_]{20,}/g, '[token]'],
   [/\bgl(?:pat|dt|rt|cbt|ptt|ft|soat|agent)-[A-Za-z0-9_.-]{10,}/g, '[token]'],
   [/PVEAPIToken=[^\s"',]+/g, 'PVEAPIToken=[token]'],
-  // As its file has it, which people also write where the name of that file belongs.
+  // A Proxmox token as stored in its file. Users sometimes paste it where the file's path belongs.
   [/(![A-Za-z][\w.-]{0,127}=)[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/gi, '$1[token]'],
   [/PVEAuthCookie=[^\s;"',]+/g, 'PVEAuthCookie=[token]'],
   [/\b((?:proxy-)?authorization["']?\s*[:=]\s*["']?(?:bearer|basic|token)\s+)[^\s"',]+/gi, '$1[token]'],
   [/\b(bearer\s+)[A-Za-z0-9._~+/-]{16,}=*/gi, '$1[token]'],
-  // From its first dot, looking back: the header hides nothing, and one that is looked for from each eyJ takes time squared.
+  // A JWT, matched from its first dot with a lookbehind. The header is not secret, and matching forward from every
+  // "eyJ" would take quadratic time.
   [/\.(?<=\beyJ[A-Za-z0-9_-]{8,}\.)[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]*/g, '.[token]'],
   [/\b[a-z0-9]{6}\.[a-z0-9]{16}\b/g, '[bootstrap token]'],
   [/\bK10[0-9a-f]{64}::[^\s"']+/g, '[k3s token]'],
@@ -28,28 +29,33 @@ const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/(client-key-data["']?\s*:\s*["']?)[A-Za-z0-9+/=]{40,}/g, '$1[private key]'],
 ]
 
-/** A text with everything that looks like a secret replaced, for logs, comments, errors and kept output. */
+/** Replaces everything that looks like a secret. Use it for logs, comments, errors and stored output. */
 export function redact(text: string): string {
   let out = text
   for (const [pattern, replacement] of PATTERNS) out = out.replace(pattern, replacement)
   return out
 }
 
-/** Characters of a text that are looked at for its beginning: a secret that this cuts is far behind what is kept. */
+/**
+ * Characters that {@link redactStart} scans. A secret cut off at this limit lies far beyond the part that is returned.
+ */
 const LOOKED_AT = 16_384
 
-/** The beginning of what a machine says, which may be megabytes; at most 4,000 characters. */
+/** The redacted start of command output, which may be megabytes long. Keep `characters` at or below 4,000. */
 export function redactStart(text: string, characters: number): string {
   return redact(text.slice(0, LOOKED_AT)).slice(0, characters)
 }
 
-/** {@link redact} with further exact values known to be secret (8 characters or longer; shorter ones would eat words). */
+/**
+ * Like {@link redact}, and also replaces known secret values. Values under 8 characters are ignored, because they would
+ * match ordinary words.
+ */
 export function redactor(secrets: Iterable<string>): (text: string) => string {
   const exact = [...secrets].filter((secret) => secret.length >= 8)
   return (text) => redact(exact.reduce((out, secret) => out.replaceAll(secret, '[secret]'), text))
 }
 
-/** Redacts every string of a value that is going to be logged or stored. Depth is bounded: logs are not trees. */
+/** Redacts every string in a value before it is logged or stored. Anything nested deeper than `depth` is dropped. */
 export function redactValue(value: unknown, clean: (text: string) => string = redact, depth = 8): unknown {
   if (typeof value === 'string') return clean(value)
   if (value === null || typeof value !== 'object') return value

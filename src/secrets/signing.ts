@@ -1,7 +1,7 @@
 import { Problem } from '../core/problem.ts'
 import { fromBase64, toBase64 } from './bytes.ts'
 
-/** An Ed25519 key that signs: the app's (runners pin its public half when they enrol) or a runner's. */
+/** An Ed25519 signing key, either a runner's or the app's. Runners pin the app's public key when they enroll. */
 export interface Signer {
   /** SPKI DER in base64. */
   readonly publicKey: string
@@ -40,7 +40,7 @@ export async function signerFrom(pkcs8: string): Promise<Signer> {
   }
 }
 
-/** A new private key as PKCS#8 PEM. */
+/** Generates a private key as PKCS#8 PEM. */
 export async function newSigningKey(): Promise<string> {
   const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
   if (!('privateKey' in pair)) throw new TypeError('Ed25519 key generation returned no key pair')
@@ -58,7 +58,7 @@ export async function isPublicKey(publicKey: string): Promise<boolean> {
   }
 }
 
-/** Whether `signature` (base64) is by `publicKey` (SPKI DER in base64) over the text; malformed input is a no. */
+/** Verifies a base64 signature against a public key (SPKI DER in base64). Returns false for malformed input. */
 export async function verifySignature(publicKey: string, text: string, signature: string): Promise<boolean> {
   try {
     const key = await crypto.subtle.importKey('spki', fromBase64(publicKey), 'Ed25519', false, ['verify'])
@@ -68,12 +68,12 @@ export async function verifySignature(publicKey: string, text: string, signature
   }
 }
 
-/** What the app signs to give a job: exactly the order's bytes, bound to the fence. */
+/** The text that the app signs for a job: the exact bytes of the job request, bound to the fence. */
 export function jobText(fence: number, order: string): string {
   return `slipway-job-1\n${fence}\n${order}`
 }
 
-/** What the app signs to ask for an act of a rotation, bound to the fence. */
+/** The text that the app signs for a rotation request, bound to the fence. */
 export function rotationText(fence: number, order: string): string {
   return `slipway-rotation-1\n${fence}\n${order}`
 }

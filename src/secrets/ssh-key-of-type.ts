@@ -3,7 +3,7 @@ import { badSshKey, readOpenSshKey } from './openssh-key-file.ts'
 import { newSshKey, readSshKey, type SshKeyPair } from './ssh-key.ts'
 import { newRsaSshKey, readRsaSshKey } from './ssh-rsa-key.ts'
 
-/** Makes a new pair of a kind with Web Crypto's randomness; RSA takes up to some seconds. */
+/** Generates an SSH key pair. RSA can take several seconds. */
 export function newSshKeyOfType(type: KeyType, comment: string): Promise<SshKeyPair> {
   switch (type) {
     case 'ed25519':
@@ -16,8 +16,8 @@ export function newSshKeyOfType(type: KeyType, comment: string): Promise<SshKeyP
 }
 
 /**
- * Reads an unencrypted OpenSSH private key file of either kind, checking everything that the format repeats.
- * @throws Problem `secrets.ssh-key` when it is anything else; the text itself is never quoted.
+ * Parses an unencrypted OpenSSH ed25519 or RSA private key file and checks its redundant fields for consistency.
+ * @throws Problem `secrets.ssh-key`, which never quotes the file.
  */
 export function readAnySshKey(file: string): Promise<SshKeyPair & { readonly comment: string }> {
   const bad = badSshKey('Use an Ed25519 or RSA key without a passphrase, as `ssh-keygen -N ""` creates.')

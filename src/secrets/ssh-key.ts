@@ -2,9 +2,9 @@ import { Problem } from '../core/problem.ts'
 import { concatBytes, equalBytes, fromBase64, toBase64 } from './bytes.ts'
 import { badSshKey, publicKeyLine, readOpenSshKey, sized, writeOpenSshKey } from './openssh-key-file.ts'
 
-/** An ed25519 or RSA key pair in OpenSSH's forms. */
+/** An ed25519 or RSA key pair in OpenSSH format. */
 export interface SshKeyPair {
-  /** Whole private key file with its final newline: controllers that read it insist on that newline. */
+  /** The private key file, including the final newline that GitOps controllers require. */
   readonly privateKey: string
   /** `ssh-ed25519 AAAA… comment` or `ssh-rsa AAAA… comment`, without a space at the end when there is no comment. */
   readonly publicKey: string
@@ -14,7 +14,7 @@ const TYPE = 'ssh-ed25519'
 
 const text = new TextEncoder()
 
-/** Makes a new ed25519 key pair with Web Crypto's randomness. */
+/** Generates an ed25519 key pair. */
 export async function newSshKey(comment: string): Promise<SshKeyPair> {
   const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
   if (!('privateKey' in pair)) throw new TypeError('Ed25519 key generation returned no key pair')
@@ -24,7 +24,9 @@ export async function newSshKey(comment: string): Promise<SshKeyPair> {
   return sshKeyFrom({ seed, publicBytes, check, comment })
 }
 
-/** Writes the OpenSSH forms of given key material; `check` are the four random bytes that the format repeats. */
+/**
+ * Encodes key material in OpenSSH format. `check` is the random four-byte check integer, which the format stores twice.
+ */
 export function sshKeyFrom(parts: {
   readonly seed: Uint8Array
   readonly publicBytes: Uint8Array
@@ -41,8 +43,8 @@ export function sshKeyFrom(parts: {
 }
 
 /**
- * Reads an unencrypted OpenSSH ed25519 private key file, checking everything that the format repeats.
- * @throws Problem `secrets.ssh-key` when it is anything else; the text itself is never quoted.
+ * Parses an unencrypted OpenSSH ed25519 private key file and checks its redundant fields for consistency.
+ * @throws Problem `secrets.ssh-key`, which never quotes the file.
  */
 export async function readSshKey(
   file: string,
@@ -69,7 +71,8 @@ export async function sshFingerprint(publicKey: string): Promise<string> {
 }
 
 /**
- * The binary blob of a public key line or known_hosts key: what keys are compared by, since comments differ.
+ * The wire-format blob of a public key line or known_hosts key. Compare keys by this, because their comments may
+ * differ.
  * @throws Problem `secrets.ssh-public-key`
  */
 export function sshBlob(publicKey: string): Uint8Array<ArrayBuffer> {
@@ -79,7 +82,7 @@ export function sshBlob(publicKey: string): Uint8Array<ArrayBuffer> {
     const length = new DataView(blob.buffer).getUint32(0)
     if (type !== undefined && new TextDecoder().decode(blob.slice(4, 4 + length)) === type) return blob
   } catch {
-    // falls through to the one message below
+    // Reported below.
   }
   throw new Problem({
     code: 'secrets.ssh-public-key',

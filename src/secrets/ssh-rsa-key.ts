@@ -3,20 +3,20 @@ import { badSshKey, publicKeyLine, readOpenSshKey, sized, type SshFields, writeO
 import type { SshKeyPair } from './ssh-key.ts'
 
 /**
- * RSA keys in OpenSSH's forms, for a forge or a machine that takes no ed25519.
+ * RSA keys in OpenSSH format, for forges and hosts that do not accept ed25519.
  * @see https://www.rfc-editor.org/rfc/rfc4253#section-6.6
  */
 const TYPE = 'ssh-rsa'
-/** What a new key has. */
+/** Size of generated keys. */
 const BITS = 4_096
-/** Forges refuse shorter ones. */
+/** Forges reject shorter keys. */
 const MIN_BITS = 2_048
-/** Longer ones gain nothing, and checking one takes time that grows with the square of its length. */
+/** Longer keys add no practical security, and validation time is quadratic in the key size. */
 const MAX_BITS = 8_192
 
 const text = new TextEncoder()
 
-/** Makes a new RSA 4096 key pair with Web Crypto's randomness; takes from a tenth of a second to some seconds. */
+/** Generates an RSA 4096 key pair, which takes from 0.1 to several seconds. */
 export async function newRsaSshKey(comment: string): Promise<SshKeyPair> {
   const pair = await crypto.subtle.generateKey(
     { name: 'RSASSA-PKCS1-v1_5', modulusLength: BITS, publicExponent: Uint8Array.of(1, 0, 1), hash: 'SHA-256' },
@@ -35,9 +35,9 @@ export async function newRsaSshKey(comment: string): Promise<SshKeyPair> {
 }
 
 /**
- * Reads an unencrypted OpenSSH RSA private key file of 2,048 to 8,192 bits, checking everything that the format
- * repeats and that its numbers belong together.
- * @throws Problem `secrets.ssh-key` when it is anything else; the text itself is never quoted.
+ * Parses an unencrypted OpenSSH RSA private key file of 2,048 to 8,192 bits, and checks that its redundant fields and
+ * RSA parameters are consistent.
+ * @throws Problem `secrets.ssh-key`, which never quotes the file.
  */
 export async function readRsaSshKey(file: string): Promise<SshKeyPair & { readonly comment: string }> {
   const bad = badSshKey('Use an RSA key without a passphrase, as `ssh-keygen -t rsa -b 4096 -N ""` creates.')
@@ -46,7 +46,7 @@ export async function readRsaSshKey(file: string): Promise<SshKeyPair & { readon
   const number = (from: SshFields): readonly [Uint8Array, bigint] => {
     const bytes = from.string()
     const [first = 0, second = 0] = bytes
-    // Negative, zero, or with a zero in front that nothing asks for: one number must have one form.
+    // Require a positive number in canonical form, with no unnecessary leading zero.
     if (bytes.length === 0 || first > 127 || (first === 0 && second < 128)) throw bad('one of its numbers is malformed')
     return [bytes, toBigInt(bytes)]
   }
@@ -71,7 +71,7 @@ function publicBlob(e: Uint8Array, n: Uint8Array): Uint8Array<ArrayBuffer> {
   return concatBytes(sized(text.encode(TYPE)), sized(e), sized(n))
 }
 
-/** SSH's form of a positive number: big endian, a zero in front where the first bit would read as a sign. */
+/** Encodes a positive SSH mpint: big-endian, with a leading zero byte if the top bit is set. */
 function mpint(base64url: string | undefined): Uint8Array | undefined {
   if (base64url === undefined) return undefined
   const plain = base64url.replaceAll('-', '+').replaceAll('_', '/')

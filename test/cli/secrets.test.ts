@@ -20,7 +20,7 @@ import { inspectFile } from '../../src/secrets/sops/index.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { type ConsoleOptions, slipway, temporaryRepository, type Ran } from './console.ts'
 
-/** A value that must never be seen but where it was asked for. */
+/** A secret value that must appear only where it was requested. */
 const CANARY = 'canary-5d1f0c'
 const SECRET = `apiVersion: v1\nkind: Secret\nmetadata:\n    name: db\nstringData:\n    password: ${CANARY}\n    user: app\n`
 
@@ -33,7 +33,7 @@ interface Person {
   run(argv: readonly string[], options?: ConsoleOptions): Promise<Ran>
 }
 
-/** Somebody with a home of her own and a checkout in which `slipway secrets init` was run. */
+/** A user with their own home directory, and a checkout in which `slipway secrets init` has run. */
 async function person(init = true): Promise<Person & Disposable> {
   const { folder, git, ...rest } = temporaryRepository()
   const home = mkdtempSync(join(tmpdir(), 'slipway-home-'))
@@ -59,7 +59,7 @@ async function person(init = true): Promise<Person & Disposable> {
 }
 
 describe('slipway secrets init', () => {
-  test('makes an identity for its owner alone, and a .sops.yaml that names her', async () => {
+  test('creates a private identity and a .sops.yaml that lists the user', async () => {
     using ada = await person(false)
     const { out, status } = await ada.run(['init', '--name', 'Ada L.'])
     expect(status).toBe(0)
@@ -73,7 +73,7 @@ describe('slipway secrets init', () => {
     expect(ada.git('check-ignore', 'keys.txt')).toBe('keys.txt')
   })
 
-  test('a second time it keeps everything', async () => {
+  test('changes nothing on a second run', async () => {
     using ada = await person()
     const before = ada.file('.sops.yaml')
     const { json } = await slipway(ada.folder, ['--json', 'secrets', 'init'], { environment: ada.env })
@@ -81,7 +81,7 @@ describe('slipway secrets init', () => {
     expect(ada.file('.sops.yaml')).toBe(before)
   })
 
-  test('a second person is told the line to add, and nothing is changed', async () => {
+  test('prints the line that a second user must add, and changes nothing', async () => {
     using ada = await person()
     using bob = await person(false)
     const before = ada.file('.sops.yaml')
@@ -90,7 +90,7 @@ describe('slipway secrets init', () => {
     expect(ada.file('.sops.yaml')).toBe(before)
   })
 
-  test('what it tells to add fits the file that is there: that of slipway init, and one with recipients in one text', async () => {
+  test('suggests a line in the style of the existing .sops.yaml, list or comma-separated', async () => {
     using ada = await person(false)
     await slipway(ada.folder, ['init', 'home'], { environment: ada.env })
     const advice = async (pattern: RegExp): Promise<string> => pattern.exec((await ada.run(['init'])).out)?.[1] ?? ''
@@ -112,7 +112,7 @@ describe('slipway secrets init', () => {
     })
   })
 
-  test('an identity that others could read is theirs no more, and that is said', async () => {
+  test('restricts a world-readable identity and warns about it', async () => {
     using ada = await person()
     const file = join(ada.env['HOME'] ?? '', '.config/sops/age/keys.txt')
     chmodSync(file, 0o644)
@@ -121,7 +121,7 @@ describe('slipway secrets init', () => {
     expect(statSync(file).mode & 0o777).toBe(0o600)
   })
 
-  test('a post-quantum identity seals and opens', async () => {
+  test('encrypts and decrypts with a post-quantum identity', async () => {
     using ada = await person(false)
     await ada.run(['init', '--post-quantum'])
     ada.write('a.sops.yaml', SECRET)
@@ -130,7 +130,7 @@ describe('slipway secrets init', () => {
     expect((await ada.run(['decrypt', 'a.sops.yaml'])).out).toBe(SECRET)
   })
 
-  test('a recovery recipient that comes later is not passed over', async () => {
+  test('explains how to add a recovery recipient later', async () => {
     using ada = await person()
     const { recipient } = await newAgeKey()
     const line = `- ${recipient} # recovery`
@@ -141,7 +141,7 @@ describe('slipway secrets init', () => {
     expect((await ada.run(['init', '--recovery', recipient])).out).not.toContain('Add this')
   })
 
-  test('an identity given as a recipient is refused and not shown', async () => {
+  test('rejects an identity passed as a recipient without printing it', async () => {
     using ada = await person(false)
     const { identity } = await newAgeKey()
     const { status, out, err } = await ada.run(['init', '--recovery', identity])
@@ -150,8 +150,8 @@ describe('slipway secrets init', () => {
   })
 })
 
-describe('the habits of sops', () => {
-  test('encrypt and decrypt print, and -i writes; the mode of the file is kept', async () => {
+describe('compatibility with the sops command line', () => {
+  test('encrypt and decrypt print by default; -i writes in place and preserves the mode', async () => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     chmodSync(join(ada.folder, 'a.sops.yaml'), 0o640)
@@ -160,7 +160,7 @@ describe('the habits of sops', () => {
     expect(ada.file('a.sops.yaml')).toBe(SECRET)
     expect((await ada.run(['encrypt', '-i', 'a.sops.yaml'])).status).toBe(0)
     expect(ada.file('a.sops.yaml')).not.toContain(CANARY)
-    // The rule says what a Secret hides, so that its name can still be read.
+    // The rule encrypts only the Secret's values, so its name stays readable.
     expect(ada.file('a.sops.yaml')).toContain('name: db')
     expect((await ada.run(['decrypt', 'a.sops.yaml'])).out).toBe(SECRET)
     await ada.run(['decrypt', '-i', 'a.sops.yaml'])
@@ -169,7 +169,7 @@ describe('the habits of sops', () => {
     expect(readdirSync(ada.folder).filter((name) => name.endsWith('.tmp'))).toEqual([])
   })
 
-  test('several files in one call; what fails does not keep the others from being done', async () => {
+  test('processes the remaining files when one fails', async () => {
     using ada = await person()
     for (const name of ['a', 'b']) ada.write(`${name}.sops.yaml`, SECRET)
     const { status, err } = await ada.run(['encrypt', '-i', 'a.sops.yaml', 'missing.sops.yaml', 'b.sops.yaml'])
@@ -179,7 +179,7 @@ describe('the habits of sops', () => {
     expect(out).toBe(`${SECRET}---\n${SECRET}`)
   })
 
-  test('--extract, --output-type, standard input, --output', async () => {
+  test('supports --extract, --output-type, standard input and --output', async () => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     await ada.run(['encrypt', '-i', 'a.sops.yaml'])
@@ -198,7 +198,7 @@ describe('the habits of sops', () => {
     expect(statSync(join(ada.folder, 'clear.yaml')).mode & 0o077).toBe(0)
   })
 
-  test('identities come from the variables of sops, and each alone is enough', async () => {
+  test('reads identities from each of the sops environment variables', async () => {
     using ada = await person(false)
     const [one, ssh] = [await newAgeKey(), await newSshKey('x')]
     const hardware = 'AGE-PLUGIN-YUBIKEY-1QYPQXPQ9QCRSSZG2PVXQ6RS0ZQG3YYC5Z5TPWXQERGD3C8G7RUSQ'
@@ -223,7 +223,7 @@ describe('the habits of sops', () => {
     expect(await opens({})).toBe(0)
   })
 
-  test('flags stand above the rule, and exit statuses are those of sops', async () => {
+  test('flags override the creation rule, and exit codes match sops', async () => {
     using ada = await person()
     const other = await newAgeKey()
     ada.write('a.sops.yaml', 'a: 1\nb: 2\n')
@@ -243,7 +243,7 @@ describe('the habits of sops', () => {
     expect(await ada.run(['decrypt', '--ignore-mac', 't.sops.yaml'], { environment })).toMatchObject({ status: 0 })
   })
 
-  test('a wrong line on the way names the place and no value', async () => {
+  test('a syntax error reports its location and no value', async () => {
     using ada = await person()
     ada.write('a.sops.yaml', `${SECRET}  ${CANARY}: [\n`)
     const { status, out, err } = await ada.run(['encrypt', '-i', 'a.sops.yaml'])
@@ -253,7 +253,7 @@ describe('the habits of sops', () => {
   })
 })
 
-describe('the recovery key that slipway init left in the repository', () => {
+describe('the recovery key from slipway init', () => {
   const ADVICE = 'SOPS_AGE_KEY_FILE=.slipway/recovery.agekey slipway secrets updatekeys -y .'
   const FILE = 'clusters/home/apps/db.sops.yaml'
 
@@ -265,7 +265,7 @@ describe('the recovery key that slipway init left in the repository', () => {
     return ada
   }
 
-  test('its owner is told how to let herself in with it, and it is used by nobody else', async () => {
+  test('is suggested to its owner but never used automatically', async () => {
     using ada = await started()
     const closed = await ada.run(['decrypt', FILE])
     expect(closed).toMatchObject({ status: 128, out: '' })
@@ -282,7 +282,7 @@ describe('the recovery key that slipway init left in the repository', () => {
     expect((await ada.run(['decrypt', FILE])).out).toBe(SECRET)
   })
 
-  test('from another folder the paths are those from there', async () => {
+  test('is suggested with paths relative to the current directory', async () => {
     using ada = await started()
     const { err } = await slipway(join(ada.folder, 'clusters/home'), ['secrets', 'decrypt', 'apps/db.sops.yaml'], {
       environment: ada.env,
@@ -290,7 +290,7 @@ describe('the recovery key that slipway init left in the repository', () => {
     expect(err).toContain('SOPS_AGE_KEY_FILE=../../.slipway/recovery.agekey slipway secrets updatekeys -y ../..')
   })
 
-  test('where it opens nothing, or is in a safe already, somebody else has to be asked', async () => {
+  test('is not suggested when it is absent or cannot decrypt the file', async () => {
     using ada = await started()
     const recovery = join(ada.folder, '.slipway/recovery.agekey')
     const asks = async (): Promise<void> => {
@@ -307,7 +307,7 @@ describe('the recovery key that slipway init left in the repository', () => {
   })
 })
 
-describe('changing sealed files', () => {
+describe('changing encrypted files', () => {
   async function sealed(): Promise<Person & Disposable> {
     const ada = await person()
     ada.write('a.sops.yaml', SECRET)
@@ -327,7 +327,7 @@ describe('changing sealed files', () => {
     expect((await ada.run(['decrypt', '--extract', 'stringData.password', 'a.sops.yaml'])).out).toBe('new one')
   })
 
-  test('unset takes a value or a branch out of the file, and nothing else changes', async () => {
+  test('unset removes a value or subtree and nothing else', async () => {
     using ada = await sealed()
     await ada.run(['set', '--as-json', 'a.sops.yaml', 'stringData.list'], { input: '["one", {"x": 1}, "three"]' })
     const before = ada.file('a.sops.yaml')
@@ -340,7 +340,7 @@ describe('changing sealed files', () => {
     expect((await ada.run(['decrypt', '--extract', '["stringData"]["list"][1]', 'a.sops.yaml'])).out).toBe('three')
   })
 
-  test('unset of what is not there fails, or changes nothing with --idempotent', async () => {
+  test('unset fails on a missing path unless --idempotent is set', async () => {
     using ada = await sealed()
     const before = ada.file('a.sops.yaml')
     for (const path of ['["stringData"]["nothing"]', 'nothing.at.all', 'stringData.password.below', '[0]']) {
@@ -357,7 +357,7 @@ describe('changing sealed files', () => {
     expect(ada.file('a.sops.yaml')).toBe(before)
   })
 
-  test('set asks where somebody is there, makes keys on the way, takes JSON, and generates', async () => {
+  test('set prompts interactively, creates parent keys, parses JSON and generates values', async () => {
     using ada = await sealed()
     await ada.run(['set', 'a.sops.yaml', '["data"]["tls.key"]'], { answers: ['typed'] })
     await ada.run(['set', '--as-json', 'a.sops.yaml', 'data.list'], { input: '[1, {"x": null}]' })
@@ -384,7 +384,7 @@ describe('changing sealed files', () => {
     },
   )
 
-  test('edit that changes nothing, or an editor that fails, leaves the file as it was', async () => {
+  test('edit leaves the file unchanged if nothing was edited or the editor fails', async () => {
     using ada = await sealed()
     const before = ada.file('a.sops.yaml')
     expect(await ada.run(['edit', 'a.sops.yaml'], { environment: { EDITOR: 'true' } })).toMatchObject({ status: 200 })
@@ -394,7 +394,7 @@ describe('changing sealed files', () => {
     expect(ada.file('a.sops.yaml')).toBe(before)
   })
 
-  test('a lock that a clock which was ahead has dated holds nobody up', async () => {
+  test('ignores a lock dated in the future', async () => {
     using ada = await sealed()
     ada.write('.a.sops.yaml.lock', '')
     const later = new Date(Date.now() + 3_600_000)
@@ -402,7 +402,7 @@ describe('changing sealed files', () => {
     expect(await ada.run(['set', 'a.sops.yaml', 'stringData.late'], { input: 'late' })).toMatchObject({ status: 0 })
   })
 
-  test('what several write into one file at once is all there', async () => {
+  test('keeps the changes of all concurrent writers', async () => {
     using ada = await sealed()
     const names = Array.from({ length: 8 }, (_, n) => `key-${n}`)
     const set = (name: string) => ada.run(['set', '--generate', '32', 'a.sops.yaml', `stringData.${name}`])
@@ -416,7 +416,7 @@ describe('changing sealed files', () => {
   })
 
   describe('a value that was set while the file was open in an editor', () => {
-    /** An editor that says when it is open, and takes the text once it may. */
+    /** An editor that signals when it has started and waits for permission to save. */
     async function editing(ada: Person, options: ConsoleOptions, meanwhile: () => Promise<unknown>): Promise<Ran> {
       ada.write(
         'editor.sh',
@@ -433,7 +433,7 @@ describe('changing sealed files', () => {
     const set = (ada: Person) => () => ada.run(['set', 'a.sops.yaml', 'stringData.late'], { input: 'late' })
     const clear = async (ada: Person) => (await ada.run(['decrypt', 'a.sops.yaml'])).out
 
-    test('is kept, and whoever typed is told and asked', async () => {
+    test('is preserved, and the editing user is told about the conflict', async () => {
       using ada = await sealed()
       const { status, err } = await editing(ada, { answers: ['n'] }, set(ada))
       expect({ status, err }).toMatchObject({ status: 1, err: expect.stringContaining('secrets.changed') as string })
@@ -441,17 +441,17 @@ describe('changing sealed files', () => {
       expect(ada.file('opened')).toBe('x\n')
     })
 
-    test('is kept together with what a script does, which is done again', async () => {
+    test('is preserved when a non-interactive edit is retried', async () => {
       using ada = await sealed()
       expect(await editing(ada, {}, set(ada))).toMatchObject({ status: 0 })
       expect(await clear(ada)).toMatch(/late: late\n +typed: "1"/)
     })
   })
 
-  test('a text that could not be written is there again in the editor', async () => {
+  test('reopens the editor with the same text after a failed write', async () => {
     using ada = await person()
     mkdirSync(join(ada.folder, 'later'))
-    // The folder is gone when the text is saved, and back the next time, when nothing is typed any more.
+    // The directory is missing at the first save and restored before the second, which changes nothing.
     ada.write(
       'editor.sh',
       `#!/bin/sh\ncd ${ada.folder}\nif rmdir later; then printf 'stringData:\\n  a: b\\n' > "$1"; else mkdir later; fi 2> /dev/null\n`,
@@ -463,7 +463,7 @@ describe('changing sealed files', () => {
     expect((await ada.run(['decrypt', 'later/new.sops.yaml'])).out).toContain('a: b')
   })
 
-  test('set refuses a path that the rule of the file leaves in clear, and names the likely one', async () => {
+  test('set rejects a path that the rule would not encrypt and suggests one that it would', async () => {
     using ada = await sealed()
     const before = ada.file('a.sops.yaml')
     for (const path of ['password', 'stringdata.password', 'metadata.labels.password']) {
@@ -477,7 +477,7 @@ describe('changing sealed files', () => {
     expect(ada.file('a.sops.yaml')).toBe(before)
   })
 
-  test('encrypt and edit refuse what would hide nothing, and check finds it where another program wrote it', async () => {
+  test('encrypt and edit reject a file with nothing to encrypt, and check reports one from another tool', async () => {
     using ada = await person()
     const clear = `adminPassword: ${CANARY}\n`
     ada.write('a.sops.yaml', clear)
@@ -498,7 +498,7 @@ describe('changing sealed files', () => {
     expect(err).toContain('nothing in the file is encrypted')
     expect(err).toContain('a.sops.yaml:1')
     expect(err).not.toContain(CANARY)
-    // Values in clear that say so themselves, and an object without values, are as they should be.
+    // Explicitly unencrypted values and objects without values are fine.
     ada.write('a.sops.yaml', 'apiVersion: v1\nkind: Secret\nmetadata:\n    name: x\nstringData:\n    later: ""\n')
     ada.write('b.sops.yaml', 'port_unencrypted: 1\n')
     expect(await ada.run(['encrypt', '-i', 'a.sops.yaml'])).toMatchObject({ status: 0 })
@@ -507,7 +507,7 @@ describe('changing sealed files', () => {
     expect((await ada.run(['check', '--ci'])).err).toBe('')
   })
 
-  test('edit of a new file seals it by its rule, in a new folder too', async () => {
+  test('edit creates a new file, and its directory, using the creation rule', async () => {
     using ada = await person()
     const environment = { EDITOR: 'printf "stringData:\\n  a: b\\n" >' }
     for (const file of ['new.sops.yaml', 'apps/db/new.sops.yaml']) {
@@ -530,7 +530,7 @@ describe('changing sealed files', () => {
     },
   )
 
-  test('updatekeys follows .sops.yaml, and rotate shuts out who is gone', async () => {
+  test('updatekeys follows .sops.yaml, and rotate locks out a removed recipient', async () => {
     using ada = await sealed()
     const bob = await newAgeKey()
     const environment = { SOPS_AGE_KEY: bob.identity, HOME: '/nowhere' }
@@ -547,7 +547,7 @@ describe('changing sealed files', () => {
 })
 
 describe('slipway secrets check', () => {
-  test('finds what is in clear with its line, names keys and shows no value', async () => {
+  test('reports plaintext values by line and key without printing them', async () => {
     using ada = await person()
     ada.write('apps/db.sops.yaml', SECRET)
     ada.write('clusters/home/secrets/token.env', `TOKEN=${CANARY}\n`)
@@ -563,7 +563,7 @@ describe('slipway secrets check', () => {
     expect(out + err).not.toContain(CANARY)
   })
 
-  test('a Secret with values is found in any file, under Git or not; one that hides nothing is no leak', async () => {
+  test('finds a Secret with values in any file, with or without Git, and ignores one without values', async () => {
     using ada = await person()
     const secret = (more: string): string => `apiVersion: v1\nkind: Secret\nmetadata: { name: x }\n${more}`
     ada.write('clusters/home/apps/db.yaml', `kind: ConfigMap\ndata: { a: b }\n---\n${SECRET}`)
@@ -594,7 +594,7 @@ describe('slipway secrets check', () => {
     await found()
   })
 
-  test('from another folder its advice names the files from there', async () => {
+  test('suggests paths relative to the current directory', async () => {
     using ada = await person()
     ada.write('apps/a.sops.yaml', SECRET)
     ada.write('apps/db.yaml', SECRET)
@@ -612,7 +612,7 @@ describe('slipway secrets check', () => {
     expect(await check()).toMatchObject({ status: 0 })
   })
 
-  test('of a list of changed files those that were deleted are passed over', async () => {
+  test('skips deleted files in a list of changed files', async () => {
     using ada = await person()
     for (const file of ['apps/web.yaml', 'old/map.yaml']) ada.write(file, 'kind: ConfigMap\n')
     ada.git('add', '.')
@@ -637,7 +637,7 @@ describe('slipway secrets check', () => {
     await found('--ci')
   })
 
-  test('a path that is not there is no file without problems', async () => {
+  test('fails on a path that does not exist', async () => {
     using ada = await person()
     ada.write('apps/db.yaml', SECRET)
     const { status, err } = await ada.run(['check', '--ci', 'apps', 'apps/db.yml'])
@@ -652,7 +652,7 @@ describe('slipway secrets check', () => {
     ['a value that needs quotes', `  password: @${CANARY}\n`, 3],
     ['a tab as indentation', `\tpassword: ${CANARY}\n`, 3],
     ['a key twice', `  password: ${CANARY}\n  password: ${CANARY}\n`, 4],
-  ])('a Secret that is no YAML is found all the same: %s', async (_name, values, line) => {
+  ])('finds a Secret in invalid YAML: %s', async (_name, values, line) => {
     using ada = await person()
     ada.write('db.yaml', `kind:\tSecret\nstringData:\n${values}`)
     ada.write('chart.yaml', `kind: Secret\nstringData:\n{{ toYaml .Values.db }}\n${values}`)
@@ -662,7 +662,7 @@ describe('slipway secrets check', () => {
     expect(out).not.toContain(CANARY)
   })
 
-  test('manifests that SOPS does not take are no leak where no Secret has values', async () => {
+  test('accepts manifests that SOPS cannot parse if no Secret has values', async () => {
     using ada = await person()
     const empty = 'kind: Secret\nmetadata: { name: db }\n'
     const map = 'kind: ConfigMap\ndata:\n  22: gitea/gitea-ssh:22\n'
@@ -694,7 +694,7 @@ describe('slipway secrets check', () => {
     )
   })
 
-  test('a file whose own rules let the secret through is not sealed', async () => {
+  test('reports a file whose own rule leaves the secret in plaintext', async () => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     await ada.run(['encrypt', '-i', '--encrypted-regex', '^user$', 'a.sops.yaml'])
@@ -710,7 +710,7 @@ describe('slipway secrets check', () => {
   test.each([
     ['added to', /stringData:\n/, `$&    tls.key: ${CANARY}\n`, `'["stringData"]["tls.key"]'`],
     ['typed over in', /password: .*/, `password: ${CANARY}`, 'stringData.password'],
-  ])('a value that was %s a sealed file by hand is told how to be sealed', async (_how, from, to, key) => {
+  ])('explains how to encrypt a value that was %s an encrypted file by hand', async (_how, from, to, key) => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     await ada.run(['encrypt', '-i', 'a.sops.yaml'])
@@ -725,7 +725,7 @@ describe('slipway secrets check', () => {
     expect(await ada.run(['check'])).toMatchObject({ status: 0 })
   })
 
-  test('names who is missing and who should not be there', async () => {
+  test('reports missing and unexpected recipients', async () => {
     using ada = await person()
     const [bob, eve] = [await newAgeKey(), await newAgeKey()]
     ada.write('a.sops.yaml', SECRET)
@@ -737,7 +737,7 @@ describe('slipway secrets check', () => {
     expect(err).toMatch(/age1\S+…\S+ can decrypt the file but is not listed in \.sops\.yaml/)
   })
 
-  test('a tampered file fails where a key is at hand, and says that only the form was looked at where none is', async () => {
+  test('detects tampering with an identity, and says that integrity was not verified without one', async () => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     await ada.run(['encrypt', '-i', 'a.sops.yaml'])
@@ -756,25 +756,25 @@ describe('slipway secrets check', () => {
     })
   })
 
-  test('--staged sees what is in the index, and the hook stops the commit', async () => {
+  test('--staged checks the index, and the hook blocks the commit', async () => {
     using ada = await person()
     expect(await ada.run(['check', '--install-hook'])).toMatchObject({ status: 0 })
     ada.write('a.sops.yaml', SECRET)
     ada.git('add', '.')
-    // On disk it is sealed meanwhile; what would be committed is not.
+    // The working tree is now encrypted, but the staged content is not.
     await ada.run(['encrypt', '-i', 'a.sops.yaml'])
     expect(await ada.run(['check', '--staged'])).toMatchObject({ status: 1 })
     expect(() => ada.git('commit', '-m', 'x')).toThrow('in clear')
     ada.git('add', '.')
     expect(await ada.run(['check', '--staged'])).toMatchObject({ status: 0 })
     ada.git('commit', '-m', 'x')
-    // No rule names this one.
+    // No rule matches this file.
     ada.write('apps/db.yaml', SECRET)
     ada.git('add', '.')
     expect(() => ada.git('commit', '-m', 'y')).toThrow('in clear')
   })
 
-  test('--staged starts no process for a file of its own', async () => {
+  test('--staged does not start a process per file', async () => {
     using ada = await person()
     const trace = join(ada.env['HOME'] ?? '', 'trace')
     const processes = async (): Promise<number> => {
@@ -792,13 +792,13 @@ describe('slipway secrets check', () => {
     ada.git('add', '.')
     expect(await processes()).toBe(one)
     expect((await ada.run(['check', '--staged'])).err).toContain('21 problems; 21 files checked')
-    // More than one answer of Git holds.
+    // More content than one git call returns.
     for (const name of ['a', 'b', 'c']) ada.write(`clusters/home/secrets/${name}`, 'x'.repeat(9 * 1024 * 1024))
     ada.git('add', '.')
     expect((await ada.run(['check', '--staged'])).err).toContain('24 problems; 24 files checked')
   })
 
-  test('a sealed file of a cluster that opens none is named, and fails nothing: an operator of its owner may open it', async () => {
+  test('only warns about an encrypted file in a cluster without SOPS decryption', async () => {
     using ada = await person()
     await slipway(ada.folder, ['init', 'home'], { environment: ada.env })
     const [file, spec] = ['clusters/home/apps/db.sops.yaml', 'clusters/home/cluster.yaml']
@@ -819,7 +819,7 @@ describe('slipway secrets check', () => {
     expect((await ada.run(['check', '--staged'])).err).not.toContain('opens no sealed files')
   })
 
-  test("somebody else's hook is left alone", async () => {
+  test('does not overwrite an existing hook', async () => {
     using ada = await person()
     ada.write('.git/hooks/pre-commit', '#!/bin/sh\n')
     const { status, err } = await ada.run(['check', '--install-hook'])
@@ -828,7 +828,7 @@ describe('slipway secrets check', () => {
     expect(ada.file('.git/hooks/pre-commit')).toBe('#!/bin/sh\n')
   })
 
-  test('speaks to GitHub Actions and GitLab in their forms', async () => {
+  test('writes GitHub Actions annotations and a GitLab Code Quality report', async () => {
     using ada = await person()
     ada.write('a.sops.yaml', SECRET)
     const { out } = await ada.run(['check', '--ci', '--code-quality', 'report.json'])
@@ -851,7 +851,7 @@ describe('slipway secrets new', () => {
   const FILE = 'clusters/home/apps/shop-db.sops.yaml'
   const NEW = ['new', 'home', 'db', '--namespace', 'shop', '--ask', 'password', '--generate', 'token']
 
-  test('seals what is typed and what is generated, and lists the file', async () => {
+  test('encrypts prompted and generated values and adds the file to the kustomization', async () => {
     using ada = await cluster()
     const { status, out, err } = await ada.run(NEW, { answers: [CANARY] })
     expect([status, err]).toEqual([0, ''])
@@ -868,7 +868,7 @@ describe('slipway secrets new', () => {
     expect(await ada.run(NEW, { answers: ['x'] })).toMatchObject({ status: 1 })
   })
 
-  test('says when the cluster itself cannot open what was sealed, and how it comes to that', async () => {
+  test('warns when the cluster is not a recipient and explains the fix', async () => {
     using ada = await cluster()
     const first = await ada.run(NEW, { answers: [CANARY] })
     expect(first.out).toContain('! home cannot decrypt this yet')
@@ -882,7 +882,7 @@ describe('slipway secrets new', () => {
     expect(next.out).not.toContain('!')
   })
 
-  test('reads values from standard input where nobody sits, in the form that the engine opens', async () => {
+  test('reads values from standard input and writes the manifest kind that the engine decrypts', async () => {
     using ada = await cluster('fleet')
     ada.write('.sops.yaml', ada.file('.sops.yaml').replace(/encrypted_regex: .*/, 'encrypted_suffix: Templates'))
     expect(await ada.run(NEW, { input: `{"password":"${CANARY}"}` })).toMatchObject({ status: 0 })
@@ -891,7 +891,7 @@ describe('slipway secrets new', () => {
     expect((await ada.run(['decrypt', FILE])).out).toContain(CANARY)
   })
 
-  test('says when no component lacks anything, and refuses a cluster that opens nothing', async () => {
+  test('reports when no credential is missing, and rejects a cluster without SOPS decryption', async () => {
     using ada = await cluster()
     expect(await ada.run(['new', 'home'])).toMatchObject({
       status: 0,
@@ -905,7 +905,7 @@ describe('slipway secrets new', () => {
     })
   })
 
-  test('a value that is missing writes nothing', async () => {
+  test('writes nothing if a value is missing', async () => {
     using ada = await cluster()
     expect(await ada.run(NEW, { input: '{}' })).toMatchObject({ status: 1 })
     expect(existsSync(join(ada.folder, FILE))).toBe(false)

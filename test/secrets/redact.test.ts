@@ -16,12 +16,12 @@ const SECRETS = [
   'token-eyJhbGciOiJSUzI1NiJ9.eyJpc3MiOiJhcHAifQ.c2lnbmF0dXJl',
 ]
 
-test.each(SECRETS)('%s does not survive', (secret) => {
+test.each(SECRETS)('redacts %s', (secret) => {
   for (const around of [secret, `token=${secret}`, `"${secret}"`, `Authorization: Bearer ${secret}\n`])
     expect(redact(around)).not.toContain(secret)
 })
 
-test('private keys, Proxmox tokens and credentials in URLs do not survive', async () => {
+test('redacts private keys, Proxmox tokens and credentials in URLs', async () => {
   const { privateKey } = await newSshKey('canary')
   expect(redact(`before\n${privateKey}after`)).toBe('before\n[private key]\nafter')
   expect(redact(privateKey.slice(0, 200))).toBe('[private key]')
@@ -32,7 +32,7 @@ test('private keys, Proxmox tokens and credentials in URLs do not survive', asyn
   expect(redact('https://user:hunter22@git.example/x')).toBe('https://[credentials]@git.example/x')
 })
 
-test('ordinary text is left alone', () => {
+test('leaves ordinary text unchanged', () => {
   for (const text of [
     'joining w-2 at 10.4.0.12',
     'sha256:6f1c0a2e',
@@ -43,7 +43,7 @@ test('ordinary text is left alone', () => {
     expect(redact(text)).toBe(text)
 })
 
-test('a line that a machine made to take long is read at once, and only the beginning of what is endless', () => {
+test('handles adversarial lines and scans only the start of huge output', () => {
   const line = '-eyJ'.repeat(250_000)
   expect(redact(line)).toBe(line)
   const token = '!slipway=11111111-2222-3333-4444-555555555555'
@@ -51,7 +51,7 @@ test('a line that a machine made to take long is read at once, and only the begi
   expect(redactStart(`error ${token}`, 20)).toBe('error !slipway=[toke')
 })
 
-test('values and known secrets are cleaned wherever they are', () => {
+test('redacts nested values and known secrets', () => {
   const clean = redactor(['correct horse'])
   expect(redactValue({ a: ['x correct horse'], b: { c: 'ghp_abcdefghijklmnopqrstuvwx' } }, clean)).toEqual({
     a: ['x [secret]'],
@@ -59,7 +59,7 @@ test('values and known secrets are cleaned wherever they are', () => {
   })
 })
 
-test('a sealed text opens for its recipient only', async () => {
+test('only the recipient can decrypt an age file', async () => {
   const [mine, other] = [await newAgeKey(), await newAgeKey()]
   const sealed = await seal('plain words', [mine.recipient])
   expect(sealed).not.toContain('plain words')

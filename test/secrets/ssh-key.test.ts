@@ -20,7 +20,7 @@ test("OpenSSH's own tool reads a new key and agrees on its public half and finge
   }
 })
 
-test('a damaged key is refused without quoting it', async () => {
+test('rejects a corrupt key without quoting it', async () => {
   const { privateKey } = await newSshKey('x')
   const lines = privateKey.split('\n')
   for (const damaged of [
@@ -36,7 +36,7 @@ test('a damaged key is refused without quoting it', async () => {
   }
 })
 
-test('keys are the same whatever their comment', async () => {
+test('compares keys regardless of their comments', async () => {
   const key = await newSshKey('one')
   expect(sameSshKey(key.publicKey, key.publicKey.replace(' one', ' two'))).toBe(true)
   expect(sameSshKey(key.publicKey, (await newSshKey('one')).publicKey)).toBe(false)

@@ -8,7 +8,7 @@ describe('RSA keys', () => {
     key = await newRsaSshKey('slipway/home')
   })
 
-  test('a new key has 4096 bits and reads back as it was written', async () => {
+  test('generates a 4096-bit key that parses back unchanged', async () => {
     expect(key.publicKey).toMatch(/^ssh-rsa AAAAB3NzaC1yc2EAAAADAQABAAACAQ[A-Za-z0-9+/]+=* slipway\/home$/)
     // Type, exponent and modulus with their lengths: 4+7, 4+3, 4+1+512 bytes.
     expect(sshBlob(key.publicKey)).toHaveLength(535)
@@ -16,9 +16,9 @@ describe('RSA keys', () => {
     expect(await readRsaSshKey(key.privateKey.replaceAll('\n', '\r\n'))).toMatchObject(key)
   })
 
-  test('one bit changed anywhere in its numbers is noticed', async () => {
+  test('detects a flipped bit in any RSA parameter', async () => {
     const bytes = bodyOf(key.privateKey)
-    // Public half at 58 to 593, private half behind it: n, e, d, qi, p, q.
+    // The public key is at bytes 58 to 593, followed by the private key: n, e, d, qi, p, q.
     const inside = [100, 590, 700, 1_130, 1_400, 1_800, 2_100, 2_300]
     for (const at of inside) {
       const damaged = Uint8Array.from(bytes)
@@ -27,13 +27,13 @@ describe('RSA keys', () => {
     }
   })
 
-  test('every shortened file is refused', async () => {
+  test('rejects every truncated file', async () => {
     const bytes = bodyOf(key.privateKey)
     for (let length = 0; length < bytes.length; length += 97)
       await expect(readRsaSshKey(fileOf(bytes.slice(0, length)))).rejects.toMatchObject({ code: 'secrets.ssh-key' })
   })
 
-  test('a key of another kind is refused by name', async () => {
+  test('rejects a key of another type', async () => {
     const { privateKey } = await newSshKey('x')
     await expect(readRsaSshKey(privateKey)).rejects.toThrow('it is not an RSA key')
   })

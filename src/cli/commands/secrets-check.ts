@@ -53,12 +53,12 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
       return 0
     }
     const all = options.staged === true ? await stagedFiles(folder) : await filesOnDisk(folder)
-    // Deleted since it was staged, it is still what the commit would bring.
+    // A file that was staged and then deleted from disk would still be committed.
     const absent = names.filter(
       (name) => !existsSync(resolve(folder, name)) && !all.paths.some(below(all.root, folder, [name])),
     )
     const placed = (name: string): string => relative(all.root, resolve(folder, name))
-    // A list of what a change touches has what it deletes as well.
+    // A list of changed files also includes deleted ones.
     const deleted = await deletedAmong(all.root, absent.map(placed))
     const missing = absent.filter((name) => !deleted.includes(placed(name)))
     if (missing.length > 0)
@@ -96,14 +96,17 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
   },
 }
 
-/** Files with problems named one by one; more have one cause. */
+/** Checking stops after this many problems, which almost certainly share one cause. */
 const MAX_PROBLEMS = 500
 
 interface Checked {
   readonly checked: number
   readonly opened: number
   readonly problems: readonly FileProblem[]
-  /** Sealed files that a cluster does not open by itself: an operator of its owner's may. */
+  /**
+   * Encrypted files of clusters without SOPS decryption. These are only warnings, because the user's own operator may
+   * decrypt them.
+   */
   readonly unopened: readonly FileProblem[]
 }
 
@@ -128,7 +131,7 @@ async function checkFiles(files: RepositoryFiles, identities: readonly Identity[
     const config = nearestConfig(configs, path)
     const rule = config === undefined ? undefined : ruleIfAny(config, path)
     const shown = relative(folder, resolve(files.root, path))
-    // Pages and tests may show a sealed value; they are no sealed files.
+    // Docs and tests may quote an encrypted value without being encrypted files.
     if (!isSecretPath(path, configs) && !isSealedFile(content, path)) {
       const leak = secretInClear(content, { file: path, shown, format: formatOf(path), rule })
       if (leak !== undefined) problems.push(leak)
@@ -150,7 +153,7 @@ async function checkFiles(files: RepositoryFiles, identities: readonly Identity[
   return { checked, opened, problems, unopened }
 }
 
-/** The clusters whose files can be read; what is wrong with the others is said by `slipway validate`. */
+/** The valid cluster specs. `slipway validate` reports the invalid ones. */
 async function clustersOf(files: RepositoryFiles): Promise<readonly ClusterSpec[]> {
   const specs: ClusterSpec[] = []
   if (files.clusters.length === 0) return specs
@@ -187,7 +190,7 @@ async function openingProblem(
   }
 }
 
-/** Whether a path of the repository is one of the given files or in one of the given folders. */
+/** Returns a filter for repository paths that are among the given files or inside the given directories. */
 function below(root: string, folder: string, names: readonly string[]): (path: string) => boolean {
   const wanted = names.map((name) => resolve(folder, name))
   return (path) => {

@@ -47,14 +47,14 @@ function editSealed(call: EditCall): Promise<number> {
   })
 }
 
-/** A file that is not there yet is sealed by its creation rule. */
+/** Creates a new file and encrypts it according to its creation rule. */
 async function sealNew(call: EditCall, name: string): Promise<number> {
   return onFiles(
     { ...call, names: [name] },
     'replace',
     async (file, keys) => {
       const sealing = sealingOf(call.options, call.terminal.environment, file, keys)
-      // Before anything is typed, which could not be written without it.
+      // Create the directory first, so that a failure does not cost the user their input.
       if (file.path !== undefined) mkdirSync(dirname(file.path), { recursive: true })
       const content = await edited(call, file, new Uint8Array(), (text) =>
         encryptFile(text, {
@@ -73,12 +73,13 @@ async function sealNew(call: EditCall, name: string): Promise<number> {
   )
 }
 
-/** Times that a person may correct a text that cannot be sealed, or make room for it. */
+/** How often the user may reopen the editor after encrypting or writing failed. */
 const MAX_TRIES = 20
 
 /**
- * Lets the person edit until the text is sealed and written; only then it goes. Undefined when nothing was changed.
- * @param seal - Gets the text, and the sealed file as it is now.
+ * Reopens the editor until the text is encrypted and written, and only then deletes the plaintext. Returns undefined if
+ * nothing changed.
+ * @param seal - Receives the plaintext and the current content of the encrypted file.
  */
 async function edited(
   { options, terminal, note }: EditCall,
@@ -98,10 +99,10 @@ async function edited(
         return sealed
       } catch (error) {
         if (!(error instanceof Problem) || !terminal.interactive || tries === MAX_TRIES) throw error
-        // Whoever saves again has been told.
+        // The user is told about the conflict below, so the next save may overwrite the new content.
         if (error.code === 'secrets.changed' && path !== undefined) present = readWhole(path, shown)
         note(problemText(error))
-        // Nobody wants to begin anew with another text.
+        // If the user declines, disable the automatic retry, which would restart the edit with different text.
         if (/^n/i.test((await terminal.ask('Edit it again? [Y/n] ')).trim()))
           throw new Problem({ ...error.toJSON(), retry: 'never' }, { cause: error })
       }

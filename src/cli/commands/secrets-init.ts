@@ -36,7 +36,7 @@ export const secretsInit: CommandSpec<InitFlags> = {
       throw wrongOption('cannot store an identity: there is no home directory', 'Set HOME or SOPS_AGE_KEY_FILE.')
     const recovery = options.recovery
     if (recovery !== undefined && !/^age1[02-9ac-hj-np-z]{20,}$/.test(recovery))
-      // Not quoted: people mix up the two halves, and the other one is a secret.
+      // Do not quote the value: users sometimes pass the secret identity by mistake.
       throw wrongOption(
         'the value of --recovery is not an age recipient',
         'Pass the public key, which starts with age1.',
@@ -79,7 +79,7 @@ export const secretsInit: CommandSpec<InitFlags> = {
   },
 }
 
-/** The person's recipient; a pair is made when there is none yet. */
+/** Returns the user's recipient, generating an identity if the file has none. */
 async function identityIn(
   file: string,
   hybrid: boolean,
@@ -140,14 +140,16 @@ function ignoreIdentities(path: string): void {
     appendFileSync(path, `${before === '' || before.endsWith('\n') ? '' : '\n'}${missing.join('\n')}\n`)
 }
 
-/** How a recipient comes into a `.sops.yaml`, in the form that its rules have: one a line, or one text with commas. */
+/**
+ * Instructions for adding a recipient in the style that `.sops.yaml` already uses: a list or a comma-separated string.
+ */
 function adding(config: string, recipient: string, who: string): string {
   return /^ *(?:- )?age: *[^ #\n]/m.test(config)
     ? `Add this to the end of each age: in .sops.yaml:   ,${recipient}`
     : `Add this to the rules in .sops.yaml:   - ${recipient} # ${who}`
 }
 
-/** @param recovery - Command for whoever has the recovery key at hand. */
+/** @param recovery - The command to run if the recovery key is available. */
 function joining(add: string, recovery: string | undefined): string {
   return [
     '',

@@ -20,6 +20,6 @@ export const secretsNew: CommandSpec<NewFlags> = {
     'Without a name, the command creates the credentials that the cluster\'s components declare and the repository lacks. It writes the kind of manifest that the cluster\'s engine decrypts (a Secret for Flux, a SopsSecret for Argo CD and Fleet) to the cluster\'s apps directory and adds it to `kustomization.yaml`. Prompts do not echo. In a non-interactive session, values are read from standard input as JSON: `{ "key": "value" }`.',
   output: '{ files: string[] }',
   exits: { 0: 'the files were written, or none were missing', 1: 'an error occurred; nothing was written' },
-  // It reads specs and components, which the other commands of secrets do without.
+  // Loaded lazily, because no other secrets command needs specs and components.
   run: async (call) => (await import('../secrets/new-secret.ts')).newSecret(call),
 }

@@ -12,7 +12,7 @@ interface SetFlags extends FileFlags {
   readonly generate?: string
 }
 
-/** Bytes of chance in a generated value; 32 are what any key needs. */
+/** Bounds for `--generate`, in bytes. 32 is enough for any key. */
 const MIN_GENERATED = 16
 const MAX_GENERATED = 1024
 

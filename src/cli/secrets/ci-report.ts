@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { FileProblem } from '../../core/problem.ts'
 
 /**
- * A line that GitHub Actions shows as an annotation.
+ * Formats a problem as a GitHub Actions error annotation.
  * @see https://docs.github.com/actions/reference/workflows-and-actions/workflow-commands
  */
 export function workflowCommand({ file, line, code, what, remedy }: FileProblem): string {

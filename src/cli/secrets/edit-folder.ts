@@ -5,10 +5,10 @@ import { Problem } from '../../core/problem.ts'
 type Environment = Readonly<Record<string, string | undefined>>
 
 const PREFIX = 'slipway-edit-'
-/** File systems of Linux that are in memory: tmpfs and ramfs. @see statfs(2) */
+/** Magic numbers of the Linux in-memory file systems, tmpfs and ramfs. @see statfs(2) */
 const IN_MEMORY = [0x01021994, 0x858458f6]
 
-/** Folders that may be in memory, most private first. */
+/** Directories that may be in memory, most private first. */
 function candidates(env: Environment): readonly string[] {
   const runtime = env['XDG_RUNTIME_DIR'] ?? ''
   return [...(runtime.startsWith('/') ? [runtime] : []), '/dev/shm']
@@ -23,8 +23,8 @@ function isInMemory(folder: string): boolean {
 }
 
 /**
- * A new folder for a file in clear, for this account alone: in memory, so that nothing of it reaches a disk.
- * @param disk - Folder to take where there is no memory file system.
+ * Creates a private directory for a plaintext file on an in-memory file system, so that it is never written to disk.
+ * @param disk - The fallback directory if no in-memory file system is available.
  * @throws Problem `secrets.no-memory`
  */
 export function newEditFolder(env: Environment, disk: string | undefined): string {
@@ -33,7 +33,7 @@ export function newEditFolder(env: Environment, disk: string | undefined): strin
     try {
       return made(base)
     } catch {
-      // Full, or not ours to write to: the next one.
+      // Full or not writable; try the next one.
     }
   }
   if (disk !== undefined) {
@@ -48,7 +48,7 @@ export function newEditFolder(env: Environment, disk: string | undefined): strin
   })
 }
 
-/** The name says which process it belongs to, so that a later one knows when it was left behind. */
+/** The name identifies the owning process, so that a later run can detect an abandoned directory. */
 function made(base: string): string {
   const folder = mkdtempSync(join(base, `${PREFIX}${process.pid}-${startOf(process.pid) ?? 0}-`))
   chmodSync(folder, 0o700)
@@ -56,8 +56,8 @@ function made(base: string): string {
 }
 
 /**
- * Removes what edits of this account left behind in memory when they were killed. Cheap enough for every start: two
- * small folders are listed. What was left on a disk goes with the next edit that may use one.
+ * Removes this user's in-memory edit directories whose process was killed. It lists only two small directories, so it
+ * can run on every start. Directories on disk are removed by the next edit that falls back to disk.
  */
 export function removeAbandoned(env: Environment): void {
   sweep(candidates(env))
@@ -82,7 +82,7 @@ function sweep(bases: readonly string[]): void {
   }
 }
 
-/** Process ids are used again; with the time of start they are not. */
+/** Process IDs are reused, so the start time is compared too. */
 function isRunning(pid: number, start: number): boolean {
   const now = startOf(pid)
   if (now !== undefined) return start === 0 || now === start
@@ -95,7 +95,10 @@ function isRunning(pid: number, start: number): boolean {
   }
 }
 
-/** When a process started, in ticks since the machine did: field 22. The name in field 2 may hold anything but ends at the last bracket. */
+/**
+ * A process's start time in ticks since boot (field 22). The name in field 2 may contain anything, but ends at the last
+ * `)`.
+ */
 function startOf(pid: number): number | undefined {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'latin1')

@@ -7,15 +7,15 @@ import type { SopsFormat } from '../../secrets/sops/index.ts'
 import type { Terminal } from '../terminal.ts'
 import { newEditFolder } from './edit-folder.ts'
 
-/** A text in an editor. */
+/** A temporary plaintext file for the user's editor. */
 export interface EditSession {
   /** Opens the editor and waits until it is closed. */
   edit(): Promise<Uint8Array>
-  /** Removes the text. */
+  /** Deletes the plaintext. */
   end(): void
 }
 
-/** No sealed file is longer; an editor may be told to read anything into it. */
+/** The size limit of an encrypted file. The editor could save anything. */
 const MAX_BYTES = 8 * 1024 * 1024
 const ENDINGS: Readonly<Record<SopsFormat, string>> = {
   yaml: '.yaml',
@@ -26,7 +26,7 @@ const ENDINGS: Readonly<Record<SopsFormat, string>> = {
 }
 
 /**
- * Puts a text in clear where only this account and only memory hold it, for an editor.
+ * Writes plaintext to a private in-memory file for editing.
  * @throws Problem `secrets.no-memory`
  */
 export function editText(
@@ -79,7 +79,7 @@ function write(path: string, content: Uint8Array): void {
   }
 }
 
-/** Runs the editor as a shell would, since people write `code --wait` into the variable. */
+/** Runs the editor through a shell, because the variable may contain arguments, as in `code --wait`. */
 function runEditor({ environment }: Terminal, folder: string, file: string): Promise<void> {
   const editor = [environment['SOPS_EDITOR'], environment['VISUAL'], environment['EDITOR']].find(
     (one) => (one ?? '').trim() !== '',
@@ -94,13 +94,13 @@ function runEditor({ environment }: Terminal, folder: string, file: string): Pro
       },
       { cause },
     )
-  // While the editor has the terminal, Ctrl-C is for it.
+  // Ctrl-C belongs to the editor while it controls the terminal.
   const ignore = (): void => undefined
   process.on('SIGINT', ignore)
   return new Promise<void>((resolve, reject) => {
     const child = spawn('/bin/sh', ['-c', `${editor ?? 'vi'} "$1"`, 'sh', file], {
       stdio: 'inherit',
-      // Its own temporary and backup files stay in memory too, as far as it asks there.
+      // Keeps the editor's temporary and backup files in memory too, if it honors TMPDIR.
       env: { ...environment, TMPDIR: folder },
     })
     child.on('error', (cause) => reject(failed('could not be started', cause)))

@@ -1,4 +1,4 @@
-/** Exit statuses of `sops` for the same trouble, so that scripts written for it keep working. */
+/** The exit codes that `sops` uses for the same errors, so that existing scripts keep working. */
 const STATUS: Readonly<Record<string, number>> = {
   'sops.no-config': 61,
   'sops.mac-mismatch': 51,
@@ -15,7 +15,7 @@ export function exitStatus(code: string): number {
   return STATUS[code] ?? 1
 }
 
-/** For the reference page of a command. */
+/** Exit code descriptions for the command reference. */
 export const SOPS_EXITS: Readonly<Record<number, string>> = {
   0: 'success',
   1: 'an error occurred; any other files were still processed',

@@ -9,8 +9,7 @@ type Environment = Readonly<Record<string, string | undefined>>
 const MAX_KEY_FILE_BYTES = 64 * 1024
 
 /**
- * Where SOPS and Slipway keep a person's age identities: `$XDG_CONFIG_HOME/sops/age/keys.txt`, else the place that the
- * system has for it.
+ * The default age identity file, shared with SOPS: `$XDG_CONFIG_HOME/sops/age/keys.txt`, or the platform's equivalent.
  */
 export function identityFile(env: Environment, platform: string = process.platform): string | undefined {
   const config = env['XDG_CONFIG_HOME'] ?? ''
@@ -22,9 +21,10 @@ export function identityFile(env: Environment, platform: string = process.platfo
 }
 
 /**
- * The identities at hand, from the places that `sops` looks at and in its order: SOPS_AGE_SSH_PRIVATE_KEY_FILE or
+ * Loads identities from the same sources as `sops`, in the same order: SOPS_AGE_SSH_PRIVATE_KEY_FILE or
  * `~/.ssh/id_ed25519`, SOPS_AGE_KEY, SOPS_AGE_KEY_FILE, and the default file.
- * @throws Problem `sops.bad-identity` for what was named and cannot be read; what is only in a usual place and cannot is passed over.
+ * @throws Problem `sops.bad-identity` if an explicitly configured file is unreadable. Unreadable default files are
+ * skipped.
  */
 export function readIdentities(env: Environment): readonly Identity[] {
   const found: Identity[] = []
@@ -32,7 +32,7 @@ export function readIdentities(env: Environment): readonly Identity[] {
   if (ssh !== '') found.push(...parseIdentities(readNamed(ssh, 'SOPS_AGE_SSH_PRIVATE_KEY_FILE'), { file: ssh }))
   else if ((env['HOME'] ?? '') !== '') {
     const text = readIfThere(join(env['HOME'] ?? '', '.ssh', 'id_ed25519'))
-    // With a passphrase it opens nothing here; the bcrypt of it is in clear at a fixed place.
+    // Skip a key with a passphrase, which cannot be used here.
     if (text?.includes('OPENSSH PRIVATE KEY') === true && !hasPassphrase(text)) found.push(text)
   }
   const given = env['SOPS_AGE_KEY'] ?? ''
@@ -45,7 +45,7 @@ export function readIdentities(env: Environment): readonly Identity[] {
   return [...new Set(found)]
 }
 
-/** Whether other accounts of the machine can read a key file. Windows has no such bits. */
+/** True if other users can access the key file. Always false on Windows, which has no mode bits. */
 export function isExposed(path: string): boolean {
   const found = lstatSync(path, { throwIfNoEntry: false })
   return found !== undefined && process.platform !== 'win32' && (found.mode & 0o077) !== 0
@@ -72,7 +72,7 @@ function readIfThere(path: string): string | undefined {
   }
 }
 
-/** The cipher's name follows the magic of an OpenSSH key; `none` means that there is no passphrase. */
+/** In an OpenSSH key, the cipher name follows the magic string. `none` means there is no passphrase. */
 function hasPassphrase(file: string): boolean {
   const bytes = Buffer.from(file.replace(/-----[^\n]*-----/g, '').replace(/\s/g, ''), 'base64')
   const start = 'openssh-key-v1\0'.length + 4

@@ -24,10 +24,10 @@ import { commaList, sealingOf } from './recipients.ts'
 import { Keys, workFolderOf, wrongOption } from './sealed-files.ts'
 import { writeWhole } from './whole-file.ts'
 
-/** Bytes of chance in what nobody has to know. */
+/** Random bytes in a generated value. */
 const GENERATED_BYTES = 32
 
-/** Writes the Secrets that a cluster lacks, or one that a person names. */
+/** Creates the Secrets that a cluster's components are missing, or the one Secret that the user names. */
 export async function newSecret(call: Call<NewFlags>): Promise<number> {
   const { names, globals, terminal, slipway, say, json, options } = call
   const workspace = await openWorkspace(globals, terminal)
@@ -42,7 +42,7 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   const wanted = wantedCredentials(spec, call, (path) => existsSync(join(root, path)))
   const given = terminal.interactive ? undefined : await pipedValues(wanted, terminal)
   const keys = new Keys(terminal.environment, options.sopsConfig && resolve(terminal.folder, options.sopsConfig))
-  // All are sealed before any is written.
+  // Encrypt all files before writing any, so that a failure writes nothing.
   const sealed = new Map<string, Uint8Array>()
   const recipients = new Set<string>()
   for (const credential of wanted) {
@@ -91,7 +91,7 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   return 0
 }
 
-/** Whether none can be the cluster's: all are of the identities at hand, or of those who keep its backups. */
+/** True if no recipient can be the cluster's, because each is one of the user's identities or a backup recipient. */
 async function areAllPeople(
   recipients: ReadonlySet<string>,
   { backup }: ClusterSpec,
@@ -163,7 +163,7 @@ async function valueOf(
   return value
 }
 
-/** Values of keys that are asked for, where nobody can be asked. */
+/** Reads the requested values from standard input in a non-interactive session. */
 async function pipedValues(
   wanted: readonly PlacedCredential[],
   terminal: Call<NewFlags>['terminal'],
@@ -182,7 +182,7 @@ async function pipedValues(
   )
 }
 
-/** A kustomization with these files among its resources, keeping what people wrote around them; nothing when they are. */
+/** Adds files to a kustomization's resources, preserving its comments. Returns undefined if all are already listed. */
 function withResources(path: string, names: readonly string[]): Uint8Array | undefined {
   const document = parseDocument(readFileSync(path, 'utf8'))
   const { contents, errors } = document

@@ -3,7 +3,7 @@ import type { RecipientOptions } from '../../secrets/sops/sealed-file.ts'
 import { oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from '../../secrets/sops/selection.ts'
 import type { Keys, SealedFile } from './sealed-files.ts'
 
-/** Flags that say to whom and what is encrypted; each stands above what a creation rule says. */
+/** Flags that choose the recipients and the values to encrypt. Each overrides the creation rule. */
 export interface RecipientFlags {
   readonly age?: string
   readonly shamirSecretSharingThreshold?: string
@@ -28,15 +28,15 @@ export const RECIPIENT_OPTIONS: readonly (readonly [flags: string, text: string]
   ['--shamir-secret-sharing-threshold <number>', 'number of key groups required to decrypt'],
 ]
 
-/** How a new file is to be sealed. */
+/** The settings for encrypting a new file. */
 export interface Sealing extends RecipientOptions {
   readonly selection: Selection | undefined
   readonly macOnlyEncrypted: boolean
 }
 
 /**
- * From flags, else from the creation rule.
- * @throws Problem `sops.no-recipients` when nothing says to whom, `sops.no-rule`, `sops.bad-config`
+ * Resolves the settings from flags, falling back to the creation rule.
+ * @throws Problem `sops.no-recipients`, `sops.no-rule`, `sops.bad-config`
  */
 export function sealingOf(
   flags: RecipientFlags,
@@ -64,7 +64,7 @@ export function sealingOf(
   }
 }
 
-/** With recipients given, a rule still says what is encrypted, where there is one. */
+/** With explicit recipients a rule is optional, but a matching one still selects what is encrypted. */
 function ruleOrNone(file: Pick<SealedFile, 'name'>, keys: Keys): ReturnType<Keys['configs']['rule']> {
   try {
     return keys.configs.rule(file.name)

@@ -7,13 +7,13 @@ import { typed } from '../call.ts'
 import type { Call } from '../command.ts'
 import { workFolderOf } from './sealed-files.ts'
 
-/** Where `slipway init` leaves the private half of a recovery key until a person has taken it somewhere safe; ignored by Git. */
+/** Where `slipway init` stores the private recovery key until the user moves it somewhere safe. Git ignores it. */
 export const RECOVERY_FILE = '.slipway/recovery.agekey'
 
 /**
- * The command that seals everything anew with the recovery key, for whoever `.sops.yaml` names by now. The key is only
- * pointed at: it is meant for a safe, so nothing may come to depend on its being here.
- * @returns nothing where the key is not here, or is for none of these recipients.
+ * The command that uses the recovery key to re-encrypt all files to the recipients now in `.sops.yaml`. The key is
+ * never used automatically: it belongs in a safe, so nothing may depend on it being here.
+ * @returns undefined if the key is absent or matches none of the recipients.
  */
 export async function recoveryCommand(
   call: Pick<Call<unknown>, 'globals' | 'terminal' | 'slipway'>,
@@ -23,7 +23,7 @@ export async function recoveryCommand(
   const { root } = await openFolder(folder)
   const file = join(root, RECOVERY_FILE)
   if (!(await recipientsIn(file)).some((one) => recipients.includes(one))) return undefined
-  // The shell's folder is where the variable counts from, that of -C where the names do.
+  // The variable's path is relative to the shell's directory, while arguments are relative to -C.
   const key = relative(call.terminal.folder, file)
   return `SOPS_AGE_KEY_FILE=${typed(key)} ${call.slipway} secrets updatekeys -y ${typed(relative(folder, root) || '.')}`
 }
@@ -32,7 +32,7 @@ async function recipientsIn(file: string): Promise<readonly string[]> {
   try {
     return await Promise.all(parseIdentities(readFileSync(file, 'utf8'), { file }).map(ageRecipient))
   } catch {
-    // Not there, or no key: there is nothing to point at.
+    // The file is missing or is not a key, so there is nothing to suggest.
     return []
   }
 }

@@ -5,28 +5,28 @@ import { openFolder, pathsOnDisk } from '../../forge/local/working-copy.ts'
 import { readWhole } from './whole-file.ts'
 import { Problem } from '../../core/problem.ts'
 
-/** Files of a repository, on disk or as they are about to be committed. */
+/** The files of a repository, from the working tree or the index. */
 export interface RepositoryFiles {
   readonly root: string
-  /** All paths that are looked at, relative to the root. */
+  /** The paths to check, relative to the root. */
   readonly paths: readonly string[]
-  /** Those that may be sealed, or hold a Kubernetes Secret. */
+  /** The paths that may be encrypted or contain a Kubernetes Secret. */
   readonly marked: ReadonlySet<string>
-  /** Every `.sops.yaml`, whether it is looked at or not. */
+  /** Every `.sops.yaml`, including those not in `paths`. */
   readonly configs: readonly string[]
-  /** Every `cluster.yaml`, likewise. */
+  /** Every `cluster.yaml`, including those not in `paths`. */
   readonly clusters: readonly string[]
-  /** Each of the paths with its content, in their order. @throws Problem `secrets.no-file` */
+  /** Yields each path with its content, in order. @throws Problem `secrets.no-file` */
   read(paths: readonly string[]): AsyncIterable<readonly [path: string, content: Uint8Array]>
 }
 
-/** Content that one `git` is asked for; it may print twice that. A longer file is asked for alone. */
+/** Content requested from one `git` process, half of its output limit. A larger file is requested on its own. */
 const MAX_READ_BYTES = 16 * 1024 * 1024
 
-/** What every sealed value begins with, and what a Secret says it is; as `git grep` and JavaScript both read it. */
+/** Matches an encrypted value or `kind: Secret`. The syntax must work in both `git grep` and JavaScript. */
 const MARKS = 'ENC\\[AES256_GCM,|kind["\']?[ \t]*:[ \t]*["\']?Secret'
 
-/** What is in the working tree and not ignored; all files where there is no Git. */
+/** The files in the working tree that are not ignored, or all files outside a Git repository. */
 export async function filesOnDisk(folder: string): Promise<RepositoryFiles> {
   const { root, underGit } = await openFolder(folder)
   const read: RepositoryFiles['read'] = async function* (paths) {
@@ -49,7 +49,7 @@ export async function filesOnDisk(folder: string): Promise<RepositoryFiles> {
   return { root, paths, marked: new Set(marked), ...rulesAmong(paths), read }
 }
 
-/** What the next commit would bring: files that are added or changed in the index, with its content. */
+/** The files that are added or modified in the index, with their staged content. */
 export async function stagedFiles(folder: string): Promise<RepositoryFiles> {
   const { root, underGit } = await openFolder(folder)
   if (!underGit)
@@ -76,7 +76,7 @@ export async function stagedFiles(folder: string): Promise<RepositoryFiles> {
   }
 }
 
-/** Those among the paths that Git knows, from the index or any commit: such a file was deleted, and its name is no mistake. */
+/** The paths that Git knows from the index or any commit. A missing path among them was deleted, not mistyped. */
 export async function deletedAmong(root: string, paths: readonly string[]): Promise<readonly string[]> {
   const specs = paths.filter((path) => !path.startsWith('..')).map((path) => `:(top,literal)${path}`)
   if (specs.length === 0) return []
@@ -89,7 +89,7 @@ export async function deletedAmong(root: string, paths: readonly string[]): Prom
   return paths.filter((path) => known.has(path) || [...known].some((one) => one.startsWith(`${path}/`)))
 }
 
-/** Reads many files with few processes: starting one takes longer than looking at what it says. */
+/** Reads blobs in batches, because starting a process costs more than checking a file. */
 async function* blobs(
   root: string,
   paths: readonly string[],
@@ -109,7 +109,7 @@ async function* blobs(
     const output = await ask(paths.slice(start, end), '--batch=%(objectsize)')
     let at = 0
     for (let i = start; i < end; i++) {
-      // Its size and its content, each with a line break behind it.
+      // Each record is the size and the content, each followed by a newline.
       const size = sizes[i] ?? 0
       at += `${size}\n`.length
       yield [paths[i] ?? '', output.subarray(at, at + size)]
@@ -127,7 +127,7 @@ function rulesAmong(paths: readonly string[]): Pick<RepositoryFiles, 'configs' |
 
 async function lines(root: string, ...args: readonly string[]): Promise<readonly string[]> {
   const result = await git(root, ...args)
-  // `git grep` ends with 1 when it finds nothing.
+  // `git grep` exits with 1 when nothing matches.
   if (!result.ok && args[0] === 'grep' && result.exit === 1) return []
   return outputOf(root, result, args[0])
     .toString()

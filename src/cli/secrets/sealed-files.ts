@@ -11,7 +11,7 @@ import { readIdentities } from './identities.ts'
 import { SopsConfigs } from './sops-config.ts'
 import { readWhole, writeWhole } from './whole-file.ts'
 
-/** Flags that say how files are read and where results go. */
+/** Flags that control how files are read and where output goes. */
 export interface FileFlags {
   readonly inputType?: string
   readonly outputType?: string
@@ -43,13 +43,13 @@ export const WRITE_OPTIONS: readonly OptionRow[] = [
   ['--indent <spaces>', 'spaces per indentation level, overriding `.sops.yaml`'],
 ]
 
-/** One file to work on. */
+/** One file to process. */
 export interface SealedFile {
-  /** As the person named it. */
+  /** The path as the user typed it. */
   readonly shown: string
   /** Absolute; undefined for standard input. */
   readonly path: string | undefined
-  /** Absolute path that rules are looked up by. */
+  /** The absolute path used to find the creation rule. */
   readonly name: string
   readonly format: SopsFormat
   readonly outputFormat: SopsFormat
@@ -57,24 +57,24 @@ export interface SealedFile {
   readonly content: Uint8Array
 }
 
-/** What has become of a file. */
+/** The result of processing a file. */
 export interface FileResult {
   /** The `outcome` field of `--json`. Scripts may compare it, so its values are stable. */
   readonly outcome: string
   /** The same result for the terminal. */
   readonly message: string
-  /** Nothing when there is nothing to write or print. */
+  /** Undefined if there is nothing to write or print. */
   readonly content?: Uint8Array | undefined
   readonly changed: boolean
-  /** The work has written the file itself. */
+  /** The handler has already written the file. */
   readonly written?: true
-  /** Where it is in clear: new files are for their owner alone. */
+  /** The content is plaintext, so a new file gets mode 0600. */
   readonly secret?: boolean
-  /** More to say about it. */
+  /** Additional messages for the user. */
   readonly notes?: readonly string[]
 }
 
-/** What the work on each file may need; read when first asked for. */
+/** The identities and `.sops.yaml` files shared by all files of a command, loaded on first use. */
 export class Keys {
   readonly configs: SopsConfigs
   readonly #environment: Readonly<Record<string, string | undefined>>
@@ -94,9 +94,9 @@ export class Keys {
 type Work = (file: SealedFile, keys: Keys) => Promise<FileResult>
 
 /**
- * Does the same to each of the files, in order; one that fails does not keep the others from being done.
- * @param mode - `print`: results go to standard output unless told otherwise; `replace`: always into the file itself.
- * @returns the exit status, that of `sops` for the first problem.
+ * Runs a handler on each file in order. A failure does not stop the remaining files.
+ * @param mode - `print` writes to standard output unless a flag redirects it; `replace` always writes in place.
+ * @returns The exit code that `sops` uses for the first problem, or 0.
  */
 export async function onFiles<Flags extends FileFlags>(
   call: Call<Flags>,
@@ -161,10 +161,10 @@ export async function onFiles<Flags extends FileFlags>(
   }
 }
 
-/** Each time somebody else was faster, so as many may change one file at once. */
+/** Each retry means another writer won, so this is also the number of concurrent writers supported. */
 const MAX_ROUNDS = 100
 
-/** Does a change of a file again that somebody else has changed since it was read. */
+/** Retries a change if another process modified the file after it was read. */
 async function untilUnchanged(change: () => Promise<void>): Promise<void> {
   for (let round = 1; ; round++)
     try {
@@ -180,12 +180,12 @@ async function untilUnchanged(change: () => Promise<void>): Promise<void> {
     }
 }
 
-/** Where the recovery key is still here and opens the file, its owner need not ask anybody. */
+/** If the recovery key is still in the repository and can decrypt the file, suggests using it. */
 async function withRecovery(error: unknown, file: SealedFile, call: Call<unknown>): Promise<unknown> {
   if (!(error instanceof Problem) || error.code !== 'sops.no-identity') return error
   const { recoveryCommand } = await import('./recovery-key.ts')
   const { keyGroups } = inspectFile(file.content, { file: file.shown, format: file.format })
-  // Of several groups one key opens none.
+  // One key cannot decrypt a file that has several key groups.
   const recipients = keyGroups.length === 1 ? keyGroups.flatMap(({ age }) => age.map((key) => key.recipient)) : []
   const command = await recoveryCommand(call, recipients)
   if (command === undefined) return error
@@ -257,10 +257,10 @@ export function wrongOption(what: string, remedy: string): Problem {
   return new Problem({ code: 'cli.option', what, remedy, retry: 'never' })
 }
 
-/** Files looked at below a folder; repositories of clusters have hundreds. */
+/** Encrypted files found in directories. Cluster repositories have hundreds. */
 const MAX_FILES = 20_000
 
-/** Files by name, and for a folder every sealed one below it, in order of their names. */
+/** Expands each directory to the encrypted files below it, sorted by name. */
 export function withFolders(folder: string, names: readonly string[]): readonly string[] {
   const found: string[] = []
   const visit = (shown: string): void => {
@@ -280,10 +280,10 @@ export function withFolders(folder: string, names: readonly string[]): readonly 
   return found
 }
 
-/** Larger files are not sealed ones that Flux or anybody reads. */
+/** Larger files exceed what Flux and this tool can decrypt. */
 const MAX_LOOKED_AT_BYTES = 8 * 1024 * 1024
 
-/** Whether a file has a sops block, in any of the formats. */
+/** True if the file has SOPS metadata in any format. */
 export function looksSealed(path: string): boolean {
   if (statSync(path).size > MAX_LOOKED_AT_BYTES) return false
   return hasSopsBlock(readFileSync(path, 'latin1'))

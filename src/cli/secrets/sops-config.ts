@@ -4,27 +4,27 @@ import { Problem } from '../../core/problem.ts'
 import { ruleFor, type CreationRule, type SopsConfig } from '../../secrets/sops/creation-rules.ts'
 import { parseCreationRules } from '../../secrets/sops/sops-config.ts'
 
-/** As many folders upward as upstream looks into. */
+/** SOPS searches the same number of parent directories. */
 const MAX_LEVELS = 100
 
-/** A `.sops.yaml` that was read, with its absolute path. */
+/** A parsed `.sops.yaml` with its absolute path. */
 export interface FoundConfig {
   readonly path: string
   readonly config: SopsConfig
 }
 
-/** Finds and reads `.sops.yaml` files, each once. */
+/** Finds, parses and caches `.sops.yaml` files. */
 export class SopsConfigs {
   readonly #given: string | undefined
   readonly #read = new Map<string, FoundConfig>()
   readonly #folders = new Map<string, string | undefined>()
 
-  /** @param given - Absolute path of one to use for every file, instead of looking for it. */
+  /** @param given - Absolute path of a `.sops.yaml` to use for every file, instead of searching. */
   constructor(given?: string) {
     this.#given = given
   }
 
-  /** The nearest one from the folder of a file upward. */
+  /** The nearest `.sops.yaml` in the file's directory or above. */
   for(file: string): FoundConfig | undefined {
     const path = this.#given ?? this.#nearest(dirname(file))
     if (path === undefined) return undefined
@@ -50,7 +50,10 @@ export class SopsConfigs {
     return found
   }
 
-  /** The rule that seals a new file; undefined when nothing says how. @throws Problem `sops.no-rule`, `sops.bad-config` */
+  /**
+   * The creation rule for a file, or undefined without a configuration. @throws Problem `sops.no-rule`,
+   * `sops.bad-config`
+   */
   rule(file: string): CreationRule | undefined {
     const found = this.for(file)
     if (found === undefined) return undefined

@@ -15,7 +15,7 @@ import { randomBytes } from 'node:crypto'
 import { basename, dirname, join } from 'node:path'
 import { Problem } from '../../core/problem.ts'
 
-/** Longer files are refused by the library too; this keeps them out of memory. */
+/** The SOPS library rejects larger files too. Checking here avoids loading them into memory. */
 const MAX_BYTES = 8 * 1024 * 1024
 
 const REMEDY: Readonly<Record<string, string>> = {
@@ -24,8 +24,8 @@ const REMEDY: Readonly<Record<string, string>> = {
 }
 
 /**
- * Reads a file whole.
- * @param shown - Its name as the person gave it.
+ * Reads a file, up to the size limit.
+ * @param shown - The path as the user typed it.
  * @throws Problem `secrets.no-file`, `sops.too-large`
  */
 export function readWhole(path: string, shown: string): Uint8Array {
@@ -55,10 +55,10 @@ export function readWhole(path: string, shown: string): Uint8Array {
 }
 
 /**
- * Replaces a file in one step: a reader, or a machine that loses power, has the old content or the new one. Keeps the
- * mode; writes through a symbolic link to what it points at.
- * @param mode - Of a file that is new.
- * @param read - What the content was made from: what another process has written since is not replaced.
+ * Replaces a file atomically: a reader sees the old or the new content, even after a power loss. Preserves the mode and
+ * follows symbolic links.
+ * @param mode - The mode for a new file.
+ * @param read - The content that was read earlier. The write fails if another process has changed the file since.
  * @throws Problem `secrets.not-written`, `secrets.changed`
  */
 export function writeWhole(path: string, content: Uint8Array, mode = 0o644, read?: Uint8Array): void {
@@ -93,7 +93,10 @@ export function writeWhole(path: string, content: Uint8Array, mode = 0o644, read
   }
 }
 
-/** A lock is held from a look at a file until it is replaced, which takes no millisecond; an older one is from a crash, and so is one from a clock that was ahead. */
+/**
+ * The lock is held only to compare and rename, which takes under a millisecond. A lock dated further than this in the
+ * past, or in the future because of clock skew, was left by a crash.
+ */
 const ABANDONED_MS = 1_000
 
 function replaceRead(temporary: string, target: string, read: Uint8Array): void {

@@ -12,34 +12,37 @@ import { get, type Mapping, type Node } from './tree.ts'
 import { FILLED_IN, holdsSecret } from './unread-secret.ts'
 import { places, type Place } from './walk.ts'
 
-/** What a sealed file is held against. */
+/** The expectations that an encrypted file is checked against. */
 export interface AuditOptions extends FileOptions {
-  /** What commands call the file, where that is not `file`: they are run in another folder. */
+  /** The path to use in suggested commands, if they run in a directory where `file` would not resolve. */
   readonly shown?: string | undefined
-  /** The rule that would seal it today; nothing means that only its form is looked at. */
+  /** The creation rule that applies to the file now. Without one, only the file's structure is checked. */
   readonly rule?: Pick<CreationRule, 'keyGroups' | 'selection' | 'otherKeys'> | undefined
-  /** Who has to be able to open it, e.g. `the cluster home`: one of these recipients has to be among its own. */
+  /**
+   * Who must be able to decrypt the file, such as `the cluster home`. The file needs at least one recipient of each
+   * entry.
+   */
   readonly required?: readonly { readonly recipients: readonly string[]; readonly who: string }[] | undefined
-  /** What matching keys may cost, shared among the files of one audit. */
+  /** The regular expression budget, shared by all files of one audit. */
   readonly effort?: Effort | undefined
-  /** Names of people or machines by recipient, for the words. */
+  /** Display names of people or machines, by recipient. */
   readonly names?: ReadonlyMap<string, string> | undefined
 }
 
-/** What Kubernetes keeps secret in a Secret; manifests have no other values to hide. */
+/** Selects the values of a Kubernetes Secret, the only part of a manifest that needs encryption. */
 export const KUBERNETES_SELECTION: Selection = { rule: 'encrypted_regex', value: '^(data|stringData)$' }
 
-/** Keys named in one sentence; a file in clear has them all. */
+/** Keys listed in one message. An unencrypted file could otherwise list all of them. */
 const KEYS_NAMED = 5
-/** Findings of one kind with a line of their own. */
+/** Plaintext values that are reported individually. */
 const MAX_LEAKS = 20
 
 /**
- * Whether a file is sealed, everywhere and for the right recipients; needs no key and quotes no value.
- * - `sops.not-sealed`: it has no sops block, values that its own rules or `rule` want sealed are in clear, or there are
- *   values and its rules want none sealed.
- * - `sops.recipient-missing`, `sops.recipient-extra`: it is sealed to others than `rule` says.
- * - otherwise what the formats and the sops block are refused for.
+ * Checks that a file is fully encrypted to the right recipients. Needs no identity and never quotes a value.
+ * - `sops.not-sealed`: the file has no SOPS metadata, has plaintext values that its own rule or `rule` selects, or has
+ * values of which its rule selects none.
+ * - `sops.recipient-missing`, `sops.recipient-extra`: its recipients differ from those of `rule`.
+ * - Any problem from parsing the file or its metadata.
  */
 export function auditFile(content: string | Uint8Array, options: AuditOptions): readonly FileProblem[] {
   const { file, format, rule, shown = file } = options
@@ -53,7 +56,8 @@ export function auditFile(content: string | Uint8Array, options: AuditOptions): 
     return [inClear(bytes, options)]
   }
   const text = new TextDecoder().decode(bytes)
-  // A file's own rules are what somebody wrote into it: an encrypted_regex that matches nothing leaves all in clear.
+  // The author controls the file's own rule, and an encrypted_regex that matches nothing leaves everything in
+  // plaintext. So check the creation rule too.
   const selections = [sealed.metadata.selection, ...(format !== 'binary' && rule?.selection ? [rule.selection] : [])]
   const leaks = new Map<string, { readonly path: readonly string[]; readonly selection: Selection | undefined }>()
   let missed: readonly (readonly string[])[] = []
@@ -68,7 +72,7 @@ export function auditFile(content: string | Uint8Array, options: AuditOptions): 
         selection,
       )
   } catch (error) {
-    // Rules that cannot be read, or cost too much.
+    // The rule is invalid or exceeds the work budget.
     if (!(error instanceof Problem)) throw error
     return [at(file, lineOf(new TextDecoder().decode(bytes), ['sops']), error)]
   }
@@ -102,7 +106,7 @@ const PUSHED = 'If the file was ever pushed, rotate the credential first: the ol
 
 const LEAK = { code: 'sops.not-sealed', retry: 'never' } as const
 
-/** A path as `slipway secrets set` takes it. */
+/** Formats a key path as an argument for `slipway secrets set`. */
 function typed(path: readonly string[]): string {
   return path.every((key) => /^[\w-]+$/.test(key))
     ? path.join('.')
@@ -110,9 +114,9 @@ function typed(path: readonly string[]): string {
 }
 
 /**
- * `sops.not-sealed` for a file without a sops block that holds a Kubernetes Secret with values, wherever it is. One that
- * SOPS does not take counts as well, but for templates of charts.
- * @param options - `rule` says whether the file can be sealed under its name.
+ * Reports `sops.not-sealed` for a file without SOPS metadata that contains a Kubernetes Secret with values, at any
+ * path. Files that SOPS cannot parse are checked too, except Helm templates.
+ * @param options - Without `rule`, the remedy suggests renaming the file so that a creation rule matches.
  */
 export function secretInClear(content: string | Uint8Array, options: AuditOptions): FileProblem | undefined {
   const { file, format, rule, shown = file } = options
@@ -143,10 +147,10 @@ export function secretInClear(content: string | Uint8Array, options: AuditOption
   return { ...notSealed(bytes, file, paths), remedy: `${sealing.charAt(0).toUpperCase()}${sealing.slice(1)}` }
 }
 
-/** `db.yaml` → `db.sops.yaml`: as rules usually name what is sealed. */
+/** The conventional name of an encrypted file: `db.yaml` → `db.sops.yaml`. */
 export const sealedName = (file: string): string => file.replace(/(?:\.sops)?(\.\w+)$/, '.sops$1')
 
-/** The Secrets that a manifest is or lists. */
+/** The Secrets in a manifest, including the items of a List. */
 function secretsOf(node: Node): readonly Mapping[] {
   if (node.kind !== 'mapping') return []
   const [kind, items] = [get(node, 'kind'), get(node, 'items')]
@@ -179,7 +183,7 @@ function notSealed(bytes: Uint8Array, file: string, paths: readonly (readonly st
   }
 }
 
-/** Keys whose values sealing would encrypt; none for a file that cannot be read as its format. */
+/** The paths of the values that would be encrypted. Empty if the file cannot be parsed. */
 function secretKeys(
   bytes: Uint8Array<ArrayBuffer>,
   { file, format }: FileOptions,
@@ -190,7 +194,7 @@ function secretKeys(
   return keysIn(() => places(readPlain(bytes, format, { file }), selector(selection, { file }, effort), { file }))
 }
 
-/** Keys of the values that are to be sealed; none where reading them fails. */
+/** The paths of the values selected for encryption. Empty if `read` throws a Problem. */
 function keysIn(read: () => readonly Place[]): readonly (readonly string[])[] {
   try {
     return read()
@@ -260,7 +264,7 @@ function recipientProblems(
   ]
 }
 
-/** What says which key of a kind that is not age it is, by kind. */
+/** The metadata fields that identify a non-age key, by key type. */
 const IDENTIFYING: Readonly<Record<string, readonly string[]>> = {
   pgp: ['fp'],
   kms: ['arn'],
@@ -269,10 +273,10 @@ const IDENTIFYING: Readonly<Record<string, readonly string[]>> = {
   hc_vault: ['vault_address', 'engine_path', 'key_name'],
   hckms: ['key_id'],
 }
-/** Characters of a key that are shown. */
+/** Characters of a key identifier shown in messages. */
 const SHOWN = 80
 
-/** Keys of a file that are not age and that its rule does not name. */
+/** The file's non-age keys that its creation rule does not list. */
 function strangers({ keyGroups }: Metadata, named: readonly OtherKey[]): readonly string[] {
   return keyGroups.flatMap(({ other }) =>
     other.flatMap(({ key: kind, value }) => {
@@ -303,15 +307,15 @@ function at(file: string, line: number, { code, what, where, remedy, retry }: Pr
   }
 }
 
-/** The line in `file:12:3`, 1 when there is none. */
+/** The line number in `file:12:3`, or 1 if there is none. */
 function lineIn(where: string | undefined): number {
   const match = /:(\d{1,9}):\d{1,9}(?::|$)/.exec(where ?? '')
   return match === null ? 1 : Number(match[1])
 }
 
 /**
- * The line where the key of a value stands, found by looking for each key in turn below the one before; 1 when the keys
- * are not written as they are called, as in a file with aliases.
+ * Finds the line of a value by searching for each key of its path below the previous one. Stops at the last key found,
+ * or line 1, when a key does not appear literally, as with aliases.
  */
 function lineOf(text: string, path: readonly string[]): number {
   const lines = text.split('\n')
@@ -332,7 +336,10 @@ function lineOf(text: string, path: readonly string[]): number {
   return line + 1
 }
 
-/** The key that a line begins with, and its column; no expression, since lines may be written to be slow for one. */
+/**
+ * The key at the start of a line, and its column. Avoids regular expressions, because a crafted line could make them
+ * slow.
+ */
 function keyIn(line: string): readonly [column: number, key: string] {
   let column = 0
   while (' -\t{'.includes(line[column] ?? '!')) column++

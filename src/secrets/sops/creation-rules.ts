@@ -3,55 +3,55 @@ import { refusal, type Where } from './refusal.ts'
 import { oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from './selection.ts'
 import { get, type Mapping, type Node } from './tree.ts'
 
-/** What `.sops.yaml` says: for new files, and about how files are laid out. */
+/** A parsed `.sops.yaml`: creation rules and output settings. */
 export interface SopsConfig {
-  /** Undefined when the file has no `creation_rules` at all, which counts as no configuration. */
+  /** Undefined if the file has no `creation_rules`, which is treated as no configuration. */
   readonly rules: readonly CreationRule[] | undefined
-  /** Spaces per level, by format; nothing means upstream's defaults. */
+  /** Spaces per level, by format. Missing entries use the SOPS defaults. */
   readonly indent: { readonly yaml?: number; readonly json?: number; readonly binary?: number }
 }
 
 export interface CreationRule {
-  /** Undefined when the rule holds for every path. */
+  /** Undefined if the rule matches every path. */
   readonly pathRegex: string | undefined
   readonly keyGroups: readonly (readonly string[])[]
   readonly shamirThreshold: number
-  /** Undefined when the rule names none, which means the default of SOPS. */
+  /** Undefined if the rule sets none, in which case the SOPS default applies. */
   readonly selection: Selection | undefined
   readonly macOnlyEncrypted: boolean
-  /** Kinds of keys in the rule that are not age and cannot be sealed to here, e.g. `pgp`. */
+  /** Non-age key types in the rule, such as `pgp`. This library cannot encrypt to them. */
   readonly otherKinds: readonly string[]
-  /** The keys of those kinds. */
+  /** The keys of those types. */
   readonly otherKeys: readonly OtherKey[]
   matches(path: string): boolean
 }
 
-/** A key that is not age, as far as a rule names it. */
+/** A non-age key listed in a creation rule. */
 export interface OtherKey {
-  /** As sealed files call it: `pgp`, `azure_kv`. */
+  /** The type's name in file metadata, such as `pgp` or `azure_kv`. */
   readonly kind: string
-  /** Everything that says which one it is, without spaces. */
+  /** The key's identifying fields, without whitespace. */
   readonly text: string
 }
 
-/** Rules in one file; with one per directory there are a few dozen. */
+/** Even with one rule per directory, a real file has only a few dozen. */
 const MAX_RULES = 1_000
-/** `merge` within `merge`. */
+/** Nesting of `merge` in key groups. */
 const MAX_MERGE_DEPTH = 16
-/** Upstream refuses wider ones too. */
+/** SOPS also rejects wider indentation. */
 const MAX_INDENT = 100
-/** Shamir's shares are numbered by a byte. */
+/** Shamir shares are numbered with one byte. */
 const MAX_THRESHOLD = 255
 
 const OTHER_KINDS = ['pgp', 'kms', 'gcp_kms', 'hckms', 'azure_keyvault', 'hc_vault', 'hc_vault_transit_uri'] as const
 
-/** Kinds that sealed files call by another name than rules. */
+/** Key types whose name in file metadata differs from their name in creation rules. */
 const KIND_IN_FILES: Readonly<Record<string, string>> = { azure_keyvault: 'azure_kv', hc_vault_transit_uri: 'hc_vault' }
 
 /**
- * What a `.sops.yaml` means, from its tree. Fields of SOPS that do not concern new files are passed over, as upstream does
- * with unknown ones.
- * @param tree - Its first document; nothing for an empty file.
+ * Builds the configuration from a parsed `.sops.yaml`. Fields that do not affect new files are ignored, as SOPS ignores
+ * unknown fields.
+ * @param tree - The first YAML document, or undefined for an empty file.
  * @param file - Its path, for errors.
  * @throws Problem `sops.bad-config`, `sops.bad-regex`, `sops.bad-metadata` (two selection rules at once).
  */
@@ -68,7 +68,7 @@ export function creationRules(tree: Mapping | undefined, file: string): SopsConf
   ] as const) {
     const settings = optionalMapping(get(stores, store), `stores.${store}`, where)
     const width = whole(get(settings, 'indent'), `stores.${store}.indent`, -1, MAX_INDENT, where)
-    // 0 for YAML and -1 for JSON are upstream's names for its defaults.
+    // SOPS uses 0 for YAML and -1 for JSON to mean the default.
     if (width === undefined || width === (name === 'yaml' ? 0 : -1)) continue
     if (width < 0) throw bad(`invalid indentation: ${width}`, where)
     indent[name] = width
@@ -131,7 +131,7 @@ function mergedGroup(
   return [...new Set([...merged, ...recipients(get(group, 'age'), 'age', where)])]
 }
 
-/** Recipients as a list, or as one text with commas between them. */
+/** Reads recipients from a list or a comma-separated string. */
 function recipients(node: Node | undefined, name: string, where: Where): readonly string[] {
   const texts =
     node?.kind === 'str' ? [node.value] : (list(node, name, where) ?? []).map((item) => text(item, name, where))
@@ -141,7 +141,7 @@ function recipients(node: Node | undefined, name: string, where: Where): readonl
     .filter((key) => key !== '')
 }
 
-/** What names each key of another kind: one text with commas, a list of texts, or a list of mappings. */
+/** Identifiers of non-age keys, from a comma-separated string, a list of strings or a list of mappings. */
 function keyTexts(node: Node): readonly string[] {
   if (node.kind === 'str')
     return node.value
@@ -187,8 +187,8 @@ function bad(what: string, where: Where, cause?: unknown): Error {
 }
 
 /**
- * The first rule for a file.
- * @param configPath - Where the `.sops.yaml` is; both paths absolute or both relative to the same folder.
+ * The first creation rule that matches a file.
+ * @param configPath - Path of the `.sops.yaml`. Both paths must be absolute, or relative to the same directory.
  * @returns undefined when the configuration has no rules at all.
  * @throws Problem `sops.no-rule` when there are rules but none matches.
  */

@@ -6,14 +6,14 @@ import { combine, split } from './shamir.ts'
 
 /** AES-256. */
 export const DATA_KEY_BYTES = 32
-/** Recipients of one file; each costs an agreement and 400 characters, in every document of the file. */
+/** Recipients per file. Each costs a key agreement, and 400 characters in every document of the file. */
 const MAX_RECIPIENTS = 200
-/** Shamir's x is one byte. */
+/** A Shamir share's x coordinate is one byte. */
 const MAX_GROUPS = 255
 
 /**
- * The data key of a file, by whichever identity is among its recipients.
- * @throws Problem `sops.no-identity` when they do not suffice, naming who could open it.
+ * Decrypts a file's data key with the identities that match its recipients.
+ * @throws Problem `sops.no-identity`, listing the recipients, if the identities are not sufficient.
  */
 export async function openDataKey(
   metadata: Metadata,
@@ -56,8 +56,8 @@ async function openGroup(group: KeyGroup, unwrap: Unwrap): Promise<Uint8Array<Ar
 }
 
 /**
- * Wraps a data key for groups of recipients. One group holds the key itself; several hold shares of it, and
- * `threshold` of them are needed (0 means all).
+ * Encrypts a data key to groups of recipients. A single group gets the key itself. Several groups get Shamir shares, of
+ * which `threshold` are required (0 means all).
  * @throws Problem `sops.no-recipients`, `sops.bad-recipient`, `sops.bad-threshold`
  */
 export async function sealDataKey(

@@ -9,8 +9,8 @@ const utf8 = new TextEncoder()
 const utf8Text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /**
- * Reads `NAME=value` lines as upstream does: nothing is trimmed or unquoted, `\n` in a value means a newline, empty
- * lines are dropped, `#` at the start of a line makes a comment.
+ * Parses `NAME=value` lines as SOPS does: nothing is trimmed or unquoted, `\n` in a value is a newline, empty lines are
+ * dropped, and a leading `#` starts a comment.
  * @throws Problem `sops.dotenv` with the line.
  */
 export function readDotenv(bytes: Uint8Array<ArrayBuffer>, where: Where): Mapping {
@@ -42,7 +42,7 @@ export function readDotenv(bytes: Uint8Array<ArrayBuffer>, where: Where): Mappin
   return mapping(items)
 }
 
-/** @throws Problem `sops.dotenv` for nested values, which the format cannot hold. */
+/** @throws Problem `sops.dotenv` for nested values, which the format cannot represent. */
 export function writeDotenv(document: Mapping, where: Where): Uint8Array<ArrayBuffer> {
   const parts: Uint8Array[] = []
   for (const item of document.entries) {

@@ -5,8 +5,8 @@ import { decryptTree, type OpenOptions } from './sealed-file.ts'
 import { entry, mapping, type Node } from './tree.ts'
 
 /**
- * One value or branch of a sealed file in clear, as `sops decrypt --extract` prints it: text as it is and without a
- * line break at its end, anything else in the output's format.
+ * Decrypts one value or subtree, as `sops decrypt --extract` prints it: a string verbatim with no added newline,
+ * anything else in the output format.
  * @throws Problem as `decryptFile`; `sops.no-value` when there is nothing at the path.
  */
 export async function extractFile(
@@ -31,13 +31,13 @@ function printNode(node: Node, format: SopsFormat, indent: number | undefined, w
       'Use --output-type json.',
     )
   const text = new TextDecoder().decode(writePlain([mapping([entry('x', node)])], format, { indent }, where))
-  // What stands below or behind the key that it was given, one level to the left.
+  // Strip the wrapper key and remove one level of indentation.
   if (format === 'json') return toBytes(unindented(text.slice(text.indexOf('"x": ') + 5, text.lastIndexOf('\n}'))))
   if (text.startsWith('x: ')) return toBytes(text.slice(3))
   return toBytes(unindented(text.slice(text.indexOf('\n') + 1)))
 }
 
-/** Takes the margin of the outermost line away: the first one in YAML, the closing bracket's in JSON. */
+/** Removes the indentation of the outermost line: the first line in YAML, the closing bracket in JSON. */
 function unindented(text: string): string {
   const lines = text.split('\n')
   const outermost = /^[ \t]/.test(lines[0] ?? '') ? lines[0] : lines.at(-1)

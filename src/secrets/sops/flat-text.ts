@@ -2,7 +2,7 @@ import { floatGeneral, floatPlain } from './number.ts'
 import type { Scalar } from './tree.ts'
 import { wholeSeconds } from './time.ts'
 
-/** How upstream prints a scalar where a format knows text only (dotenv, ini). */
+/** Formats a scalar as SOPS does for formats that have only strings (dotenv and ini). */
 export function flatText(scalar: Scalar): string {
   switch (scalar.kind) {
     case 'null':

@@ -1,11 +1,11 @@
 import { refusal, type Where } from './refusal.ts'
 import { entry, mapping, sequence, type Entry, type Mapping, type Node } from './tree.ts'
 
-/** dotenv and ini hold no nesting, so the metadata is written with its path in the key: `age__list_0__map_enc`. */
+/** dotenv and ini have no nesting, so metadata keys encode their path: `age__list_0__map_enc`. */
 const STEP = /__(map|list)_/
-/** The metadata needs six; more is an attempt to exhaust something. */
+/** Real metadata is six levels deep. The bound protects against crafted input. */
 const MAX_STEPS = 16
-/** Lists must be complete from 0, so a position beyond the number of keys cannot be right. */
+/** List indexes are contiguous from 0, so a larger index cannot be valid. */
 const MAX_POSITION = 1_000
 
 export function flatten(tree: Mapping): Entry[] {

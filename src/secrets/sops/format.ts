@@ -12,7 +12,7 @@ import { writeYaml, YAML_INDENT } from './yaml-write.ts'
 
 export type SopsFormat = 'yaml' | 'json' | 'dotenv' | 'ini' | 'binary'
 
-/** By the end of the file name, as upstream has it: case counts, and what is not known is `binary`. */
+/** Detects the format from the file extension as SOPS does: case-sensitively, with `binary` as the fallback. */
 export function formatOf(path: string): SopsFormat {
   if (/\.ya?ml$/.test(path)) return 'yaml'
   if (path.endsWith('.json')) return 'json'
@@ -20,24 +20,24 @@ export function formatOf(path: string): SopsFormat {
   return path.endsWith('.ini') ? 'ini' : 'binary'
 }
 
-/** How wide a level is indented: spaces; JSON has one tab where nothing is said. */
+/** Spaces per indentation level. JSON defaults to one tab. */
 export interface Layout {
   readonly indent?: number | undefined
 }
 
 const METADATA_KEY = 'sops'
 const METADATA_PREFIX = 'sops_'
-/** Where a binary file's content is, inside a JSON envelope. */
+/** The key that holds a binary file's content in its JSON envelope. */
 const BINARY_KEY = 'data'
 
-/** A file's content as bytes; texts are taken as UTF-8. */
+/** File content as bytes. Strings are encoded as UTF-8. */
 export function toBytes(content: string | Uint8Array): Uint8Array<ArrayBuffer> {
   return typeof content === 'string' ? new TextEncoder().encode(content) : new Uint8Array(content)
 }
 
 /**
- * Reads what is to be encrypted.
- * @throws Problem `sops.already-sealed` when it has metadata, `sops.empty` when there is nothing in it.
+ * Parses a plaintext file for encryption.
+ * @throws Problem `sops.already-sealed` if it has SOPS metadata, `sops.empty` if it has no documents.
  */
 export function readPlain(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, where: Where): readonly Mapping[] {
   checkSize(bytes.length, where)
@@ -201,8 +201,8 @@ function write(
 }
 
 /**
- * ini.v1 has texts that it writes and cannot read back, such as a key that starts with `;` or a value with both kinds
- * of quotes. They are refused instead of lost.
+ * Rejects content that ini.v1 writes but cannot read back, such as a key that starts with `;` or a value with both
+ * kinds of quotes. It would otherwise be lost.
  */
 function checkIni(text: string, document: Mapping, where: Where): void {
   const lost = (path: readonly string[]): Error =>

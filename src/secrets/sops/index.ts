@@ -1,8 +1,8 @@
 /**
- * SOPS files with age recipients, as a library: no files, network or clock, only Web Crypto.
+ * A library for SOPS files with age recipients. It uses Web Crypto, and no file system, network or clock.
  *
- * Reads what upstream SOPS 3.7 and later wrote in YAML, JSON, dotenv, ini and binary, and writes what 3.13.3 writes,
- * byte for byte apart from what is random:
+ * It reads YAML, JSON, dotenv, ini and binary files from SOPS 3.7 and later. It writes what SOPS 3.13.3 writes, byte
+ * for byte apart from random data:
  * ```ts
  * const file = 'secrets/db.yaml'
  * const rule = ruleFor(parseCreationRules(text, '.sops.yaml'), '.sops.yaml', file)
@@ -10,21 +10,20 @@
  * const identities = parseIdentities(keys, { file: 'keys.txt' })
  * const clear = await decryptFile(sealed, { file, format: formatOf(file), identities })
  * ```
- * `editFile` keeps the ciphertext of what did not change, `rotateFile` makes a new data key, `updateKeys` changes
- * recipients only; `inspectFile` and `findLeaks` need no key.
+ * `editFile` keeps the ciphertext of unchanged values, `rotateFile` generates a new data key, and `updateKeys` changes
+ * only the recipients. `inspectFile` and `findLeaks` need no identity.
  *
- * Everything that is refused is a Problem with a code `sops.…`, the file and the keys down to the value. No value, key
- * or plaintext is ever in one.
+ * Every error is a Problem with a `sops.…` code, the file and the key path. It never contains a value or a secret key.
  *
- * Recipients: age X25519 and post-quantum hybrid, and ssh-ed25519. Not built, and said so by `sops.not-supported`:
- * ssh-rsa, age plugins and keys of other kinds (pgp, kms, …; they are kept on `editFile`, but cannot be wrapped anew).
+ * Supported recipients are age X25519, age post-quantum hybrid and ssh-ed25519. ssh-rsa, age plugins and non-age keys
+ * (pgp, kms, …) fail with `sops.not-supported`, although `editFile` preserves existing non-age keys.
  *
- * Where upstream would lose something, this does otherwise or refuses: a bare `#` in a list is left out, ini keys that
- * read as comments and text after a JSON object are refused, and what `writeYaml` names. A comment between two levels of
- * indentation may come to stand one level off from where upstream puts it; it is never lost.
+ * The library deviates where SOPS would lose data: it drops a bare `#` in a list, rejects ini keys that parse as
+ * comments and data after a JSON object, and makes the exceptions listed at `writeYaml`. A comment between two
+ * indentation levels may end up one level away from where SOPS puts it, but is never lost.
  *
- * What the format itself does not protect: names of clear keys, comments, the type of a value and everything in the
- * `sops` block. Trust in those comes from the Git commit.
+ * The SOPS format does not protect the names of plaintext keys, comments, value types or the `sops` block. Only the Git
+ * commit vouches for those.
  */
 export { auditFile, KUBERNETES_SELECTION, sealedName, secretInClear, type AuditOptions } from './audit.ts'
 export { ruleFor, type CreationRule, type SopsConfig } from './creation-rules.ts'

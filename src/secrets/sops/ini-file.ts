@@ -3,7 +3,7 @@ import { MAX_NODES } from './limits.ts'
 import { refusal, type Where } from './refusal.ts'
 import { comment, entry, mapping, str, type Comment, type Entry, type Mapping } from './tree.ts'
 
-/** Keys before any section header. */
+/** The section for keys that precede any section header. */
 const DEFAULT_SECTION = 'DEFAULT'
 
 interface Section {
@@ -13,8 +13,8 @@ interface Section {
 }
 
 /**
- * Reads an ini file as upstream's library (gopkg.in/ini.v1) does: sections may repeat, values lose quotes and comments
- * behind them, `\` continues a line. Every value is text.
+ * Parses an ini file as SOPS does with gopkg.in/ini.v1: sections may repeat, quotes and trailing comments are stripped
+ * from values, and `\` continues a line. Every value is a string.
  * @throws Problem `sops.ini` with the line.
  */
 export function readIni(text: string, where: Where): Mapping {
@@ -65,14 +65,14 @@ class IniReader {
         if (name === '') throw this.#bad('a section has no name')
         const after = /[#;]/.exec(content.slice(close + 1))
         if (after !== null) this.#comment += content.slice(close + 1 + after.index)
-        // The section of the leading keys can be opened again by name; others stand beside those of the same name.
+        // A repeated header starts a separate section. It is not merged with earlier ones of the same name.
         const section: Section = { name, comment: this.#takeComment(), keys: new Map() }
         sections.push(section)
         continue
       }
       const [key, rest] = this.#key(content)
       if (key === '') throw this.#bad('a key has no name')
-      // The library would number it, and write a name that it then reads as a comment.
+      // ini.v1 would auto-number this key, and write a name that it then parses as a comment.
       if (key === '-')
         throw this.#bad('the key "-" is not supported: SOPS would replace it with a number that it cannot read back')
       const value = this.#value(rest)
@@ -169,8 +169,8 @@ class IniReader {
 }
 
 /**
- * Prints as upstream does: keys of a section aligned, a blank line after each section, quotes where ini.v1 puts them.
- * @throws Problem `sops.ini` for what the format cannot hold.
+ * Writes an ini file as SOPS does: keys aligned within a section, a blank line between sections, and ini.v1 quoting.
+ * @throws Problem `sops.ini` for content that the format cannot represent.
  */
 export function writeIni(document: Mapping, where: Where): string {
   const sections = document.entries.filter((item): item is Entry => item.kind === 'entry')
@@ -222,7 +222,7 @@ function sectionOf(
   return { remark, keys }
 }
 
-/** Upstream aligns by bytes. */
+/** SOPS aligns keys by their length in bytes. */
 function byteLength(text: string): number {
   return new TextEncoder().encode(text).length
 }

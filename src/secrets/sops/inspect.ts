@@ -3,8 +3,8 @@ import type { Metadata } from './metadata.ts'
 import type { FileOptions } from './sealed-file.ts'
 
 /**
- * What a file says about itself without any key: recipients, rules, dates. Nothing of it is authenticated.
- * @throws Problem as `decryptFile`, as far as it concerns the outer form.
+ * Reads a file's metadata (recipients, rule, timestamp) without an identity. The result is not authenticated.
+ * @throws Problem as `decryptFile` does for a malformed file.
  */
 export function inspectFile(content: string | Uint8Array, options: FileOptions): Metadata {
   return readSealed(toBytes(content), options.format, { file: options.file }).metadata

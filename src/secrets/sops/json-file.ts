@@ -4,14 +4,17 @@ import { refusal, type Where } from './refusal.ts'
 import { entry, mapping, sequence, str, type Entry, type Mapping, type Node } from './tree.ts'
 
 /**
- * Reads JSON with what `JSON.parse` loses: the order and repetition of keys, and integers beyond 2^53.
+ * Parses JSON and preserves what `JSON.parse` loses: key order, duplicate keys and integers beyond 2^53.
  * @throws Problem `sops.json` with line and column; the text itself is never quoted.
  */
 export function readJson(text: string, where: Where): Mapping {
   return new JsonReader(text, where).root()
 }
 
-/** Prints as upstream does: Go's escapes and numbers, `indent` before each level, a final newline. Comments are dropped. */
+/**
+ * Writes JSON as SOPS does: Go's escapes and number format, `indent` per level and a final newline. Comments are
+ * dropped.
+ */
 export function writeJson(document: Mapping, indent: string): string {
   const out: string[] = []
   const write = (node: Node, margin: string): void => {
@@ -59,7 +62,7 @@ function scalar(node: Exclude<Node, Mapping | { kind: 'sequence' }>): string {
       return 'null'
     case 'str':
       return quoted(node.value)
-    // Go replaces what is not UTF-8.
+    // Go replaces invalid UTF-8.
     case 'bytes':
       return quoted(new TextDecoder('utf-8', { ignoreBOM: true }).decode(node.value))
     case 'int':
@@ -110,7 +113,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
   r: '\r',
   t: '\t',
 }
-/** More digits than any number has. */
+/** Longer than any representable number. */
 const MAX_NUMBER_CHARACTERS = 1_100
 
 class JsonReader {
@@ -249,7 +252,7 @@ class JsonReader {
   }
 }
 
-/** A single JSON value, for `sops set`. Errors as {@link readJson}. */
+/** Parses a single JSON value, for `sops set`. Throws as {@link readJson} does. */
 export function readJsonValue(text: string, where: Where): Node {
   const { entries } = new JsonReader(`{"value":${text}\n}`, where).root()
   const [only, more] = entries

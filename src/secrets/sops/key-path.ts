@@ -1,17 +1,17 @@
 import { refusal, type Where } from './refusal.ts'
 import { entry, mapping, sequence, type Entry, type Mapping, type Node } from './tree.ts'
 
-/** Keys of mappings and positions in lists, from the root to a value. */
+/** Mapping keys and list indexes from the root to a value. */
 export type KeyPath = readonly (string | number)[]
 
-/** A path is typed by a person; deeper trees are refused anyway. */
+/** Matches the maximum depth of a tree. */
 const MAX_PARTS = 128
 
-/** One `["key"]`, `['key']` or `[0]` at the start of the rest. */
+/** Matches one leading `["key"]`, `['key']` or `[0]`. */
 const PART = /^\[(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|(\d{1,9}))\]/
 
 /**
- * Reads a path as `sops --extract` takes it, `["stringData"]["tls.key"][0]`, or with dots where no key holds one:
+ * Parses a path in `sops --extract` syntax, `["stringData"]["tls.key"][0]`, or in dotted form if no key contains a dot:
  * `stringData.password`.
  * @throws Problem `sops.bad-path`
  */
@@ -51,8 +51,8 @@ function unescaped(text: string, bad: () => Error): string {
 }
 
 /**
- * The node at a path of the first document, as upstream looks it up.
- * @throws Problem `sops.no-value` naming the part that is not there.
+ * Looks up the node at a path, as SOPS does in the first document.
+ * @throws Problem `sops.no-value`, naming the first missing segment.
  */
 export function nodeAt(document: Mapping | undefined, path: KeyPath, where: Where): Node {
   let at: Node | undefined = document
@@ -73,9 +73,8 @@ function child(node: Node | undefined, part: string | number): Node | undefined 
 }
 
 /**
- * The tree with another value at a path. Mappings on the way that are not there are made; a list takes a new item at
- * its end only.
- * @throws Problem `sops.no-value` when the path goes through a value, or past the end of a list.
+ * Returns a copy of the tree with a value set at a path. Missing mappings are created. A list can grow only at its end.
+ * @throws Problem `sops.no-value` if the path goes through a scalar or past the end of a list.
  */
 export function withNode<N extends Node>(tree: N, path: KeyPath, value: Node, where: Where): N {
   return placed(tree, path, value, where, []) as N
@@ -110,9 +109,10 @@ function placed(node: Node | undefined, path: KeyPath, value: Node, where: Where
 }
 
 /**
- * The tree without what is at a path; comments beside it stay. Positions in a list count its items, not its comments.
+ * Returns a copy of the tree without the node at a path. Adjacent comments stay, and list indexes do not count
+ * comments.
  * @returns `undefined` when there is nothing at the path.
- * @throws Problem `sops.no-value` when the path asks a list for a key, or goes on below a single value.
+ * @throws Problem `sops.no-value` if the path uses a key on a list or continues below a scalar.
  */
 export function withoutNode<N extends Node>(tree: N, path: KeyPath, where: Where): N | undefined {
   return removed(tree, path, where, []) as N | undefined

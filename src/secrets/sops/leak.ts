@@ -8,9 +8,9 @@ import { parseValue } from './value.ts'
 import { places } from './walk.ts'
 
 /**
- * Values that a file's own rules want encrypted and that are in clear, as paths of keys; needs no identity. Such a file
- * cannot be decrypted either. Comments are not looked at: old files have them in clear.
- * @throws Problem as `decryptFile`, as far as it concerns the outer form; `sops.not-sealed` without a sops block.
+ * The paths of plaintext values that the file's own rule selects for encryption. Needs no identity. A file with such
+ * values cannot be decrypted either. Comments are ignored, because old SOPS versions left them in plaintext.
+ * @throws Problem as `decryptFile` does for a malformed file; `sops.not-sealed` if it has no SOPS metadata.
  */
 export function findLeaks(content: string | Uint8Array, options: FileOptions): readonly (readonly string[])[] {
   const where = { file: options.file }
@@ -18,7 +18,7 @@ export function findLeaks(content: string | Uint8Array, options: FileOptions): r
   return leaksIn(documents, metadata.selection, where)
 }
 
-/** Values that a rule wants encrypted and that are in clear; without a rule everything is to be encrypted. */
+/** The paths of plaintext values that a rule selects for encryption. Without a rule, every value is selected. */
 export function leaksIn(
   documents: readonly Mapping[],
   selection: Selection | undefined,

@@ -4,20 +4,20 @@ import { entry, isEmpty, mapping, type Mapping, type Node } from './tree.ts'
 import type { KeyPath } from './key-path.ts'
 import { places, type Place } from './walk.ts'
 
-/** What a rule leaves in clear though somebody means it to be sealed: the format takes it, and nothing else would say so. */
+/** Detects rules that leave intended secrets in plaintext. SOPS accepts such files without a warning. */
 
-/** Rules that leave a value in clear only where its own name or a comment above it asks for that. */
+/** Rules under which a value stays in plaintext only if its key or a comment above it opts out explicitly. */
 const ASKED_FOR: readonly string[] = ['unencrypted_suffix', 'unencrypted_comment_regex']
 
-/** Keys by which a Kubernetes object says what it is. */
+/** Top-level keys of a Kubernetes object that are never secret. */
 const ENVELOPE: readonly string[] = ['apiVersion', 'kind', 'metadata', 'type', 'immutable']
 
-/** Keys named in one sentence. */
+/** Keys listed in one message. */
 const KEYS_NAMED = 5
 
 /**
- * The keys of the values of a file that has some and hides none; empty for every other file.
- * @param found - All places of the file.
+ * The paths of a file's values if it has some and the rule encrypts none of them. Otherwise empty.
+ * @param found - All leaves of the file.
  */
 export function nothingHidden(
   found: readonly Place[],
@@ -32,7 +32,7 @@ export function nothingHidden(
   return values.map(({ path }) => path).filter(([first = '']) => !isObject || !ENVELOPE.includes(first))
 }
 
-/** What is said of such a file. */
+/** The message for a file in which nothing is encrypted. */
 export function hidesNothing(paths: readonly (readonly string[])[], selection: Selection | undefined): string {
   const named = paths.slice(0, KEYS_NAMED).map((path) => path.join('.'))
   const more = paths.length > KEYS_NAMED ? ` and ${paths.length - KEYS_NAMED} more` : ''
@@ -52,8 +52,8 @@ export function needHidden(found: readonly Place[], selection: Selection | undef
 }
 
 /**
- * That a value which was put into a document is encrypted there, or a part of it.
- * @throws Problem `sops.nothing-hidden` with a path where it would be, if one is likely.
+ * Asserts that the rule encrypts at least part of a value that was just set in a document.
+ * @throws Problem `sops.nothing-hidden`, suggesting a likely path that would be encrypted.
  */
 export function needHiddenAt(
   document: Mapping,

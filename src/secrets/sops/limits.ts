@@ -1,15 +1,15 @@
 import { refusal, type Where } from './refusal.ts'
 
-/** Flux reads no more than 5 MiB of a SOPS file; a binary one is a third longer in base64, which leaves room. */
+/** Flux reads at most 5 MiB of a SOPS file. This leaves room for a binary file, which grows by a third in base64. */
 export const MAX_FILE_BYTES = 8 * 1024 * 1024
 
-/** Levels of mappings and lists; Kubernetes objects stay below 20. It keeps every recursion here far from the stack's end. */
+/** Nesting of mappings and lists, bounded to prevent stack overflows. Kubernetes objects stay below 20 levels. */
 export const MAX_DEPTH = 128
 
-/** Values, comments and containers after aliases are expanded: what stops an alias bomb ("billion laughs"). */
+/** Values, comments and containers after alias expansion. This stops alias bombs ("billion laughs"). */
 export const MAX_NODES = 200_000
 
-/** Characters after aliases are expanded, so that a few long strings cannot be multiplied without bound either. */
+/** Characters after alias expansion, so that aliases cannot multiply a few long strings without bound. */
 export const MAX_EXPANDED_CHARACTERS = 32 * 1024 * 1024
 
 /** Documents in one YAML file. */

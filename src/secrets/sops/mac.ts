@@ -3,15 +3,15 @@ import { leafContent } from './value.ts'
 import type { Place } from './walk.ts'
 import type { Leaf } from './tree.ts'
 
-/** What upstream starts the hash with when only encrypted values count, so that the two kinds never agree by chance. */
+/** SOPS seeds the hash with this under `mac_only_encrypted`, so that the two MAC modes never collide. */
 const ONLY_ENCRYPTED_START = Uint8Array.from(
   '8a3fd2ad54ce66527b1034f3d147be0b0b975b3bf44f72c6fdadec8176f27d69'.match(/../g) ?? [],
   (hex) => Number.parseInt(hex, 16),
 )
 
 /**
- * SHA-512 over the plain bytes of the values in document order, in upper-case hexadecimal. `plain[i]` is the clear
- * leaf of `places[i]`. Comments and `null` are not in it, nor keys, nor the boundaries between values.
+ * SHA-512 of the plaintext values in document order, as upper-case hex. `plain[i]` is the decrypted leaf of
+ * `places[i]`. The hash does not cover comments, nulls, keys or the boundaries between values.
  */
 export async function computeMac(
   places: readonly Place[],
@@ -43,7 +43,7 @@ export async function computeMac(
 
 const encoder = new TextEncoder()
 
-/** Texts one after the other: in one go, but where joining could make one character of two halves. */
+/** Encodes strings in one call, unless joining them could combine two lone surrogates into one character. */
 function utf8(texts: readonly string[]): Uint8Array[] {
   const joined = texts.join('')
   return /[\ud800-\udfff]/.test(joined) ? texts.map((text) => encoder.encode(text)) : [encoder.encode(joined)]

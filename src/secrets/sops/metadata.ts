@@ -3,19 +3,22 @@ import { DEFAULT_SELECTION, oneSelection, SELECTION_RULES, type Selection, type 
 import { canonicalTime, wholeSeconds } from './time.ts'
 import { entry, get, mapping, sequence, str, type Entry, type Mapping, type Node } from './tree.ts'
 
-/** The version of SOPS whose layout is written. Upstream reads it as semver and only asks whether it is below 3.3.0. */
+/**
+ * The SOPS version whose output this library matches. SOPS parses the field as semver and only checks whether it is
+ * below 3.3.0.
+ */
 export const SOPS_VERSION = '3.13.3'
 
-/** A data key, or a share of it, wrapped for one recipient. */
+/** A data key, or a share of it, encrypted to one recipient. */
 export interface AgeKey {
   readonly recipient: string
-  /** Armoured age file with its final newline. */
+  /** An armored age file, including its final newline. */
   readonly enc: string
 }
 
 export interface KeyGroup {
   readonly age: readonly AgeKey[]
-  /** Lists of keys of other kinds (pgp, kms, …): kept as they are, never used. */
+  /** Non-age keys (pgp, kms, …). They are preserved but never used. */
   readonly other: readonly Entry[]
 }
 
@@ -25,7 +28,7 @@ export interface Metadata {
   readonly shamirThreshold: number
   /** RFC 3339, whole seconds, with its own offset. */
   readonly lastModified: string
-  /** The sealed MAC. */
+  /** The encrypted MAC. */
   readonly mac: string
   /** Undefined only for the format `binary`, where everything is encrypted. */
   readonly selection: Selection | undefined
@@ -36,8 +39,8 @@ export interface Metadata {
 const OTHER_KINDS = ['azure_kv', 'gcp_kms', 'hc_vault', 'hckms', 'kms', 'pgp']
 
 /**
- * Reads the tree under `sops`, in any order and as loosely as upstream: numbers and booleans may be text, null is
- * empty, unknown fields are ignored.
+ * Parses the `sops` block as leniently as SOPS does: fields in any order, numbers and booleans as strings, null as
+ * empty, and unknown fields ignored.
  * @throws Problem `sops.bad-metadata`
  */
 export function readMetadata(tree: Mapping, where: Where): Metadata {
@@ -52,7 +55,7 @@ export function readMetadata(tree: Mapping, where: Where): Metadata {
   }
   const list = (node: Node | undefined, name: string): readonly Node[] => {
     if (node === undefined || node.kind === 'null') return []
-    // An empty list that was flattened, or a weakly typed one.
+    // Flattening or weak typing turns an empty list into an empty string.
     if (node.kind === 'str' && node.value === '') return []
     if (node.kind !== 'sequence') throw bad(`${name} is not a list`)
     return node.items.filter((item) => item.kind !== 'comment')
@@ -93,7 +96,7 @@ export function readMetadata(tree: Mapping, where: Where): Metadata {
   }
 }
 
-/** The tree under `sops` as upstream writes it since 3.13: fields in alphabetical order, empty ones left out. */
+/** Builds the `sops` block as SOPS 3.13 and later write it: fields in alphabetical order, empty ones omitted. */
 export function writeMetadata(metadata: Metadata): Mapping {
   const groupEntries = ({ age, other }: KeyGroup): Entry[] => [
     entry(
@@ -112,7 +115,7 @@ export function writeMetadata(metadata: Metadata): Mapping {
   else {
     const groups = metadata.keyGroups.map((group) => {
       const entries = groupEntries(group)
-      // Upstream always writes these two inside groups.
+      // SOPS always writes `age` and `hc_vault` inside a key group, even when they are empty.
       if (!entries.some((item) => item.key === 'hc_vault')) entries.push(entry('hc_vault', sequence([])))
       return mapping(entries.sort(byKey))
     })

@@ -1,4 +1,4 @@
-/** Numbers printed as Go's strconv prints them: the reference for the bytes that SOPS encrypts, hashes and writes. */
+/** Number formatting that matches Go's strconv, which determines the bytes that SOPS encrypts, hashes and writes. */
 
 const INT64_MIN = -(2n ** 63n)
 const INT64_MAX = 2n ** 63n - 1n

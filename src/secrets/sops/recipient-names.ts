@@ -1,12 +1,12 @@
-/** Longest line that is looked at: a post-quantum recipient and a name. */
+/** Long enough for a post-quantum recipient and a name. */
 const MAX_LINE_CHARACTERS = 2_500
 const MAX_LINES = 5_000
-/** Names longer than this are remarks. */
+/** A longer comment is not treated as a name. */
 const MAX_NAME_CHARACTERS = 60
 
 /**
- * What people call the recipients in a `.sops.yaml`: an anchor before one, `- &ada age1…`, or a comment behind it,
- * `age1… # ada`. Nothing rests on it but words.
+ * Reads display names for the recipients in a `.sops.yaml`, from an anchor (`- &ada age1…`) or a trailing comment
+ * (`age1… # ada`). They are used only in messages.
  */
 export function recipientNames(text: string): ReadonlyMap<string, string> {
   const names = new Map<string, string>()

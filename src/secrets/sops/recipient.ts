@@ -3,23 +3,23 @@ import { Problem } from '../../core/problem.ts'
 import { refusal, type Where } from './refusal.ts'
 import { SshIdentity, SshRecipient } from './ssh-recipient.ts'
 
-/** Identities in one key file or variable; people carry a handful. */
+/** Identities per key file or variable. Users have only a few. */
 const MAX_IDENTITIES = 100
-/** An armoured share for one recipient has about 400 characters, a post-quantum one 2 200. */
+/** An armored share has about 400 characters, or 2,200 for a post-quantum recipient. */
 const MAX_ARMOR_CHARACTERS = 16_384
 
 /**
- * What opens: a line `AGE-SECRET-KEY-1…`, `AGE-SECRET-KEY-PQ-1…`, or a whole OpenSSH ed25519 private key file. A line
- * `AGE-PLUGIN-…`, which stands for a hardware key, is kept and opens nothing here.
+ * An `AGE-SECRET-KEY-1…` or `AGE-SECRET-KEY-PQ-1…` line, or a whole OpenSSH ed25519 private key file. An `AGE-PLUGIN-…`
+ * line, which refers to a hardware key, is accepted but cannot decrypt here.
  */
 export type Identity = string
 
-/** Whether it takes another program, a plugin of age, to open with an identity. */
+/** True if the identity needs an external age plugin. */
 export const isOfPlugin = (identity: Identity): boolean => /^AGE-PLUGIN-[\w+.-]+$/i.test(identity)
 
 /**
- * Reads an identity file or variable as `age` and SOPS do: one identity per line or word, `#` starts a comment. An
- * OpenSSH private key is one identity and stays whole.
+ * Parses an identity file or variable as age and SOPS do: identities are separated by whitespace, and a leading `#`
+ * starts a comment. An OpenSSH private key is returned whole, as one identity.
  * @throws Problem `sops.bad-identity`; the text is never quoted.
  */
 export function parseIdentities(text: string, where: Where): Identity[] {
@@ -114,7 +114,7 @@ function lazySshIdentity(keyFile: string, invalid: () => Problem): AgeIdentity {
   }
 }
 
-/** Recipients are long; this much tells them apart. */
+/** Abbreviates a recipient for messages. */
 export function brief(recipient: string): string {
   return recipient.length <= 24 ? recipient : `${recipient.slice(0, 16)}…${recipient.slice(-6)}`
 }

@@ -1,14 +1,14 @@
 import { Problem } from '../../core/problem.ts'
 
-/** Where in which file: the name that the caller gave the file, and the keys from the root to the value. */
+/** A location for errors: the caller's name for the file, and the key path within it. */
 export interface Where {
   readonly file: string
   readonly path?: readonly string[]
 }
 
 /**
- * A Problem about a SOPS file. `code` comes without its `sops.` prefix; `what` never quotes a value, since values are
- * secrets or about to be, only keys, types and lengths.
+ * Creates a Problem about a SOPS file. Pass `code` without the `sops.` prefix. `what` may mention keys, types and
+ * lengths, but never a value, because values are secrets.
  */
 export function refusal(code: string, what: string, where: Where, remedy?: string, cause?: unknown): Problem {
   const path = where.path === undefined || where.path.length === 0 ? '' : `: ${where.path.join('.')}`

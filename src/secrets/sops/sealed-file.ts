@@ -22,10 +22,10 @@ import {
 import { places, withLeaves, type Place } from './walk.ts'
 
 export interface FileOptions {
-  /** What the file is called in errors: its path. */
+  /** The file's path, for error messages. */
   readonly file: string
   readonly format: SopsFormat
-  /** Spaces per level, where `.sops.yaml` says so. */
+  /** Spaces per level, if `.sops.yaml` sets it. */
   readonly indent?: number | undefined
   /** Replaces the source of data keys, nonces and key shares, for reproducible tests. Ciphers cannot be replaced. */
   readonly primitives?: { readonly random: RandomSource } | undefined
@@ -35,7 +35,7 @@ export interface OpenOptions extends FileOptions {
   readonly identities: readonly Identity[]
 }
 
-/** Time, handed in. */
+/** The caller supplies the time, because this library reads no clock. */
 export interface WriteOptions {
   /** Becomes `lastmodified`, in whole seconds. */
   readonly now: Date
@@ -44,14 +44,14 @@ export interface WriteOptions {
 export interface RecipientOptions {
   /** Recipients by key group; one group is the usual case. */
   readonly keyGroups: readonly (readonly string[])[]
-  /** How many of several key groups are needed; 0 or nothing means all. */
+  /** How many key groups are required to decrypt. 0 or undefined means all. */
   readonly shamirThreshold?: number | undefined
-  /** Kinds of keys that are wanted beside these and cannot be sealed to, as a creation rule names them: refused. */
+  /** Non-age key types that the creation rule also lists. They are unsupported, so any entry causes an error. */
   readonly otherKinds?: readonly string[] | undefined
 }
 
 export interface HidingOptions {
-  /** Refuses a file that has values of which none would be encrypted; upstream writes it. */
+  /** Reject a file in which no value would be encrypted. SOPS writes such a file without a warning. */
   readonly mustHide?: boolean | undefined
 }
 
@@ -65,9 +65,9 @@ interface Opened {
 /**
  * Decrypts a file and checks its MAC.
  * @param options.outputFormat - Another format to print in; JSON, dotenv and ini take the first document only.
- * @param options.ignoreMac - Skips the check of the whole, never those of the values.
+ * @param options.ignoreMac - Skips the file's MAC. Each value is still authenticated.
  * @throws Problem `sops.not-sealed`, `sops.bad-metadata`, `sops.no-identity`, `sops.auth-failed`, `sops.mac-missing`,
- * `sops.mac-mismatch` and what the formats refuse.
+ * `sops.mac-mismatch`, or a parse error.
  */
 export async function decryptFile(
   content: string | Uint8Array,
@@ -77,17 +77,17 @@ export async function decryptFile(
   return writePlain(documents, options.outputFormat ?? options.format, options, { file: options.file })
 }
 
-/** The clear documents, for callers that need values rather than text. Errors as {@link decryptFile}. */
+/** Decrypts a file to document trees instead of text. Throws as {@link decryptFile} does. */
 export async function decryptTree(content: string | Uint8Array, options: OpenOptions): Promise<readonly Mapping[]> {
   return (await openFile(content, options)).documents
 }
 
 /**
- * Encrypts a clear file with a new data key.
- * @param options.selection - Which values; what upstream does by default when left out.
+ * Encrypts a plaintext file with a new data key.
+ * @param options.selection - Which values to encrypt. Defaults to the SOPS default.
  * @param options.outputFormat - Another format to write; JSON, dotenv and ini take the first document only.
  * @throws Problem `sops.already-sealed`, `sops.empty`, `sops.no-recipients`, `sops.bad-recipient`, `sops.bad-regex`,
- * `sops.nothing-hidden` and what the formats refuse.
+ * `sops.nothing-hidden`, or a parse error.
  */
 export async function encryptFile(
   content: string | Uint8Array,
@@ -124,9 +124,9 @@ export async function encryptFile(
 }
 
 /**
- * Encrypts a changed clear text in place of what a file holds, with its data key, recipients and rules. Values that
- * did not change keep their ciphertext, so that the difference shows what did.
- * @returns The file as it was, and `changed: false`, when the text says the same.
+ * Replaces a file's content with edited plaintext, keeping its data key, recipients and rule. Unchanged values keep
+ * their ciphertext, so a diff shows only what changed.
+ * @returns The original file and `changed: false` if the plaintext is equivalent.
  * @throws Problem as {@link decryptFile} and {@link encryptFile}.
  */
 export async function editFile(
@@ -138,7 +138,7 @@ export async function editFile(
   const opened = await openFile(content, options, { nonces: new ByValue() })
   const edited = readPlain(toBytes(plaintext), options.format, where)
   const print = (trees: readonly Mapping[]): Uint8Array<ArrayBuffer> => writePlain(trees, options.format, {}, where)
-  // What an editor would have been shown, read again: a float 1.0 is printed as 1, which reads as an integer.
+  // Compare with what the editor showed, parsed again: the float 1.0 is printed as 1, which parses as an integer.
   const shown = readPlain(print(opened.documents), options.format, where)
   if (equalBytes(print(edited), print(shown))) return { changed: false, content: toBytes(content) }
   const documents = withOriginals(edited, shown, opened.documents, selector(opened.metadata.selection, where), where)
@@ -148,7 +148,7 @@ export async function editFile(
 
 /**
  * Like {@link editFile}, for a caller that changes the tree rather than the text: `sops set`.
- * @param change - Gets the clear documents and the rule of the file, and returns what is to be kept.
+ * @param change - Receives the decrypted documents and the file's rule, and returns the new documents.
  */
 export async function changeTree(
   content: string | Uint8Array,
@@ -165,9 +165,9 @@ export async function changeTree(
 }
 
 /**
- * Gives a file a new data key and encrypts every value anew, for the same recipients or with some added to the first
- * key group and some removed. Whoever was removed reads nothing that is written from then on.
- * @throws Problem `sops.not-supported` when there are keys of other kinds, which this could not wrap the new key for.
+ * Re-encrypts every value with a new data key. Recipients can be added to the first key group or removed from all
+ * groups. A removed recipient cannot decrypt later versions of the file.
+ * @throws Problem `sops.not-supported` if the file has non-age keys, to which the new data key cannot be encrypted.
  */
 export async function rotateFile(
   content: string | Uint8Array,
@@ -190,9 +190,9 @@ export async function rotateFile(
 }
 
 /**
- * Wraps a file's data key for other recipients and leaves everything else as it is. A recipient that goes may have
- * kept the data key: rotate as well, and change the secrets.
- * @returns `changed: false` with the file as it was when it is sealed to exactly these already, in any order.
+ * Encrypts a file's data key to a new set of recipients and changes nothing else. A removed recipient may have saved
+ * the data key, so also rotate the data key and the secrets.
+ * @returns The original file and `changed: false` if it already has these recipients, in any order.
  */
 export async function updateKeys(
   content: string | Uint8Array,
@@ -232,7 +232,7 @@ export async function updateKeys(
   }
 }
 
-/** Something remembered about a value at its place. Items of a list share their place, so equal ones stay in order, each once. */
+/** A map keyed by a value and its path. List items share a path, so equal items are queued and each is taken once. */
 class ByValue<T> {
   readonly #known = new Map<string, T[]>()
 
@@ -253,17 +253,17 @@ class ByValue<T> {
   }
 }
 
-/** Nonces, in base64, of values that were decrypted, for values that are still the same at the same place. */
+/** The base64 nonces of decrypted values. A nonce is reused only for the same value at the same path. */
 type Nonces = ByValue<string>
 
-/** Remembers nothing: for a file that is not written with the same data key again. */
+/** Records no nonces, for files that will not be written with the same data key again. */
 const FORGETTING: Nonces = new (class extends ByValue<string> {
   override remember(): void {
-    // Names of values cost as much as opening them.
+    // Building the map keys would cost as much as decrypting the values.
   }
 })()
 
-/** The edited documents with the original value wherever the text for it did not change. */
+/** Restores the original typed value wherever its text was not edited. */
 function withOriginals(
   edited: readonly Mapping[],
   shown: readonly Mapping[],
@@ -305,7 +305,7 @@ async function openFile(
   return { documents: withLeaves(documents, clear), metadata, dataKey, nonces }
 }
 
-/** The clear leaf of each place. */
+/** Returns the plaintext leaf for each place. */
 async function openPlaces(found: readonly Place[], key: AesGcm, nonces: Nonces): Promise<readonly Leaf[]> {
   const sealed = found.map(sealedAt)
   const plain = await key.decrypt(sealed.filter((value) => value !== undefined))
@@ -320,12 +320,12 @@ interface PlacedValue extends SealedValue {
   readonly context: string
 }
 
-/** What is encrypted at a place; undefined where it is in clear and may be. */
+/** The ciphertext at a place, or undefined if the leaf is legitimately in plaintext. */
 function sealedAt(place: Place): PlacedValue | undefined {
   const { leaf, path, sealed } = place
   if (!sealed) return undefined
   if (leaf.kind === 'comment') {
-    // Old files have comments in clear among encrypted values; nothing rests on them.
+    // Old files have plaintext comments among encrypted values. Comments are not authenticated anyway.
     try {
       return { ...parseValue(leaf.text, place), context: valueContext(path) }
     } catch {
@@ -448,7 +448,7 @@ async function sealFile(
   return writeSealed(withLeaves(kept, leaves), { ...metadata, mac: text(str(mac)) }, options.format, options, where)
 }
 
-/** A bare `#` in a list cannot be carried: encrypted it is an empty text, which comes back as an item. */
+/** Drops bare `#` comments from lists. They would encrypt to an empty string and come back as list items. */
 function withoutEmptyListComments<N extends Node>(node: N): N {
   if (node.kind === 'mapping') {
     const entries = node.entries.map((item) =>
@@ -467,7 +467,7 @@ function instant(now: Date): string {
   return now.toISOString().replace(/\.\d+Z$/, 'Z')
 }
 
-/** The higher of a file's version and ours, as upstream raises it when it edits. */
+/** The higher of the file's version and ours. SOPS also raises the version on edit. */
 function newer(version: string): string {
   const parts = (text: string): number[] => text.split('.').map((part) => Number.parseInt(part, 10) || 0)
   const [theirs, ours] = [parts(version), parts(SOPS_VERSION)]

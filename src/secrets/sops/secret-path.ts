@@ -5,16 +5,16 @@ import { parseCreationRules } from './sops-config.ts'
 
 /** A `.sops.yaml` with its path. */
 export interface PlacedConfig {
-  /** What people call its recipients, where they wrote it down. */
+  /** Display names of the recipients, where the file gives them. */
   readonly names: ReadonlyMap<string, string>
-  /** Relative to the root of the repository, as the paths that are asked about. */
+  /** Relative to the repository root, like the paths that are looked up. */
   readonly path: string
   readonly config: SopsConfig
-  /** Rules whose path names a place, rather than a kind of file that is everywhere. */
+  /** The rules that mark specific paths as secret, as opposed to catch-all rules. */
   readonly naming: ReadonlySet<CreationRule>
 }
 
-/** Reads a `.sops.yaml` that stands at `path`. Errors as `parseCreationRules`. */
+/** Parses the `.sops.yaml` at `path`. Throws as `parseCreationRules` does. */
 export function placedConfig(path: string, text: string): PlacedConfig {
   const config = parseCreationRules(text, path)
   const naming = (config.rules ?? []).filter(
@@ -23,18 +23,18 @@ export function placedConfig(path: string, text: string): PlacedConfig {
   return { path, config, names: recipientNames(text), naming: new Set(naming) }
 }
 
-/** Every file in this folder of a cluster is a sealed one, whatever `.sops.yaml` says. */
+/** Files in this cluster directory must be encrypted, regardless of `.sops.yaml`. */
 const CLUSTER_SECRETS = /^clusters\/[^/]+\/secrets\//
 
-/** Names that stand beside sealed files and hold nothing secret. */
+/** Files that may sit next to encrypted files and contain no secrets. */
 const COMPANION = /(?:^|\/)(?:\.sops\.yaml|README\.md|\.gitkeep|\.gitignore|\.gitattributes|kustomization\.ya?ml)$/
 
-/** A rule that matches one of these says how to encrypt, not where secrets are. */
+/** A rule that matches one of these is a catch-all: it defines how to encrypt, not where secrets are. */
 const ORDINARY = ['README.md', 'main.yaml', 'src/main.json', 'docs/notes.txt', 'clusters/home/cluster.yaml']
 
 /**
- * Whether a file has to be sealed by where it is: a creation rule with a path of its own matches it, or it is in the
- * `secrets` folder of a cluster. Rules for everything, such as one for every `.yaml`, do not make all files secret.
+ * True if a file must be encrypted because of its path: a path-specific creation rule matches it, or it is in a
+ * cluster's `secrets` directory. Catch-all rules, such as one for every `.yaml` file, do not count.
  */
 export function isSecretPath(path: string, configs: readonly PlacedConfig[]): boolean {
   if (COMPANION.test(path)) return false
@@ -48,7 +48,7 @@ function namedBy({ path: configPath, config, naming }: PlacedConfig, path: strin
   return rule !== undefined && naming.has(rule)
 }
 
-/** The rule for a file, or undefined when there is none: not every file that is looked at has to have one. */
+/** Like `ruleFor`, but returns undefined if no rule matches. */
 export function ruleIfAny({ path: configPath, config }: PlacedConfig, path: string): CreationRule | undefined {
   try {
     return ruleFor(config, configPath, path)
@@ -58,7 +58,7 @@ export function ruleIfAny({ path: configPath, config }: PlacedConfig, path: stri
   }
 }
 
-/** The configuration that counts for a file: the nearest one in its folder or above. */
+/** The configuration that applies to a file: the nearest one in its directory or above. */
 export function nearestConfig(configs: readonly PlacedConfig[], path: string): PlacedConfig | undefined {
   const folder = (config: PlacedConfig): string => config.path.slice(0, config.path.lastIndexOf('/') + 1)
   return configs

@@ -1,7 +1,7 @@
 import { compilePattern, type Effort } from './pattern.ts'
 import { refusal, type Where } from './refusal.ts'
 
-/** The rules that decide what is encrypted, by the name that `.sops.yaml` and the metadata of a file give them. */
+/** The settings that select what is encrypted, as named in `.sops.yaml` and in file metadata. */
 export const SELECTION_RULES = [
   'unencrypted_suffix',
   'encrypted_suffix',
@@ -12,19 +12,19 @@ export const SELECTION_RULES = [
 ] as const
 export type SelectionRule = (typeof SELECTION_RULES)[number]
 
-/** At most one rule per file. A file of the format `binary` has none: everything is encrypted. */
+/** A file has at most one rule. A `binary` file has none and is fully encrypted. */
 export interface Selection {
   readonly rule: SelectionRule
   readonly value: string
 }
 
-/** What a file that names no rule means. */
+/** Applies to a file that sets no rule. */
 export const DEFAULT_SELECTION: Selection = { rule: 'unencrypted_suffix', value: '_unencrypted' }
 
-/** Answers for mapping keys or for comments, whichever the rule is about. */
+/** A compiled rule, which matches either mapping keys or comments. */
 export interface Selector {
   readonly about: 'keys' | 'comments' | 'nothing'
-  /** Whether what matches is encrypted (and the rest clear), or the reverse. */
+  /** True if matches are encrypted and the rest is plaintext; false for the reverse. */
   readonly sealsMatches: boolean
   matches(text: string): boolean
 }
@@ -40,7 +40,7 @@ export function selector(selection: Selection | undefined, where: Where, effort?
 }
 
 /**
- * The one rule among the given fields; empty ones do not count.
+ * Returns the one rule that is set, ignoring empty fields.
  * @throws Problem `sops.bad-metadata` when there are several.
  */
 export function oneSelection(fields: Partial<Record<SelectionRule, string>>, where: Where): Selection | undefined {

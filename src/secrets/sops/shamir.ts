@@ -1,9 +1,9 @@
 /**
- * Shamir's secret sharing byte by byte over GF(2^8) with the polynomial x^8 + x^4 + x^3 + x + 1, as upstream splits a
- * data key among key groups. A share is the secret's length in bytes of y, then one byte of x, counted from 1.
+ * Shamir's secret sharing, bytewise over GF(2^8) with the polynomial x^8 + x^4 + x^3 + x + 1, as SOPS uses it to split
+ * a data key among key groups. A share is one y byte per secret byte, followed by its x coordinate, counted from 1.
  */
 
-/** Any `threshold` of the `parts` shares give the secret back; fewer say nothing about it. */
+/** Any `threshold` of the `parts` shares recover the secret. Fewer reveal nothing about it. */
 export function split(
   secret: Uint8Array,
   parts: number,
@@ -25,7 +25,7 @@ export function split(
   return shares
 }
 
-/** Undefined when the shares cannot belong together: too few, different lengths, the same x twice or an x of 0. */
+/** Returns undefined for invalid shares: too few, different lengths, a duplicate x or an x of 0. */
 export function combine(shares: readonly Uint8Array[]): Uint8Array<ArrayBuffer> | undefined {
   const length = (shares[0]?.length ?? 0) - 1
   const xs = shares.map((share) => share.at(-1) ?? 0)
@@ -39,7 +39,7 @@ export function combine(shares: readonly Uint8Array[]): Uint8Array<ArrayBuffer> 
   )
 }
 
-/** Without tables or branches on the factors, which are secret. */
+/** Uses no lookup tables or branches on the factors, because they are secret. */
 function multiply(a: number, b: number): number {
   let product = 0
   for (let bit = 7; bit >= 0; bit--)

@@ -4,8 +4,8 @@ import { concatBytes, equalBytes, fromBase64, toBase64 } from '../bytes.ts'
 import { readSshKey, sshBlob } from '../ssh-key.ts'
 
 /**
- * age's `ssh-ed25519` stanza: the ed25519 key is taken to Curve25519, the file key is wrapped by ChaCha20-Poly1305
- * under a key that two agreements and HKDF-SHA-256 give.
+ * age's `ssh-ed25519` stanza. The ed25519 key is converted to Curve25519, and the file key is wrapped with
+ * ChaCha20-Poly1305 under a key derived from two key agreements and HKDF-SHA-256.
  * @see https://github.com/FiloSottile/age/blob/main/agessh/agessh.go
  */
 const LABEL = new TextEncoder().encode('age-encryption.org/v1/ssh-ed25519')
@@ -71,7 +71,7 @@ export class SshIdentity implements Identity {
   }
 }
 
-/** Binds the agreement to this very SSH key: a scalar made of its public half alone. */
+/** A scalar derived from the SSH public key alone, which binds the key agreement to that key. */
 async function tweak(blob: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {
   return privateKey(await hkdf(new Uint8Array(), blob, 32))
 }
@@ -91,7 +91,7 @@ async function hkdf(
   )
 }
 
-/** PKCS #8 around a raw X25519 secret, the one form that Web Crypto imports. */
+/** PKCS #8 prefix for a raw X25519 private key, which Web Crypto cannot import in raw form. */
 const PKCS8_X25519 = Uint8Array.from([0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x6e, 4, 0x22, 4, 0x20])
 
 function privateKey(scalar: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {

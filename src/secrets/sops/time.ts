@@ -1,4 +1,4 @@
-/** Timestamps as Go reads and prints them. */
+/** Timestamp parsing and formatting that matches Go. */
 
 const DATE = String.raw`(\d{4})-(\d{1,2})-(\d{1,2})`
 const CLOCK = String.raw`(\d{1,2}):(\d{1,2}):(\d{1,2})(?:[.,](\d+))?`
@@ -6,25 +6,25 @@ const WITH_ZONE = new RegExp(`^${DATE}[Tt]${CLOCK}(Z|[-+]\\d{2}:\\d{2})$`)
 const WITHOUT_ZONE = new RegExp(`^${DATE} ${CLOCK}$`)
 const DATE_ONLY = new RegExp(`^${DATE}$`)
 const RFC3339 = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(?:\.\d+)?(?:Z|[-+]\d{2}:\d{2})$/
-/** The longest form that means anything: nanoseconds and an offset. */
+/** Enough for the longest meaningful form, with nanoseconds and an offset. */
 const MAX_LENGTH = 64
 
 /**
- * A YAML timestamp, as go-yaml 3 recognises one, in RFC 3339 with its own offset and no trailing zeros of the second;
- * undefined when it is none. `2001-12-14 21:59:43.10 -5` is none, as upstream decided.
+ * Converts a timestamp that go-yaml 3 recognizes to RFC 3339, keeping its offset and dropping trailing zeros of the
+ * fraction. Returns undefined for anything else, including `2001-12-14 21:59:43.10 -5`, which go-yaml rejects.
  */
 export function yamlTime(text: string): string | undefined {
   if (text.length > MAX_LENGTH) return undefined
   return canonical(WITH_ZONE.exec(text) ?? WITHOUT_ZONE.exec(text) ?? DATE_ONLY.exec(text))
 }
 
-/** RFC 3339 exactly, in the same canonical form; undefined when it is not. */
+/** Converts strict RFC 3339 to the same canonical form. Returns undefined for anything else. */
 export function canonicalTime(text: string): string | undefined {
   if (text.length > MAX_LENGTH || !RFC3339.test(text)) return undefined
   return canonical(WITH_ZONE.exec(text))
 }
 
-/** Without the fraction of a second: the form of `lastmodified` that the MAC is bound to. */
+/** Drops the fractional seconds. The MAC is bound to `lastmodified` in this form. */
 export function wholeSeconds(canonicalText: string): string {
   return canonicalText.replace(/\.\d+/, '')
 }

@@ -1,21 +1,21 @@
 /**
- * What every format is read into and written from: the common model of SOPS. Mappings are lists of entries, because
- * order counts, JSON may repeat keys, and a JavaScript object would move keys such as `1` or swallow `__proto__`.
+ * The document model shared by all SOPS formats. Mappings are lists of entries because order matters, JSON may repeat
+ * keys, and a JavaScript object would reorder keys such as `1` and swallow `__proto__`.
  */
 
 export type Scalar =
   | { readonly kind: 'null' }
   | { readonly kind: 'str'; readonly value: string }
-  /** Text that is not UTF-8, kept as it is. SOPS writes it with the type `str`. */
+  /** A string that is not valid UTF-8, preserved as is. SOPS gives it the type `str`. */
   | { readonly kind: 'bytes'; readonly value: Uint8Array<ArrayBuffer> }
-  /** Within 64 bits, signed. */
+  /** A signed 64-bit integer. */
   | { readonly kind: 'int'; readonly value: bigint }
   | { readonly kind: 'float'; readonly value: number }
   | { readonly kind: 'bool'; readonly value: boolean }
-  /** RFC 3339 with up to 9 digits of a second, in its own offset: what `canonicalTime` returns. */
+  /** RFC 3339 with up to 9 fractional digits and its original offset, as `canonicalTime` returns it. */
   | { readonly kind: 'time'; readonly value: string }
 
-/** One line of comment without its `#`; `inline` when it stands after the value that follows it here. */
+/** One comment line without its `#`. An `inline` comment precedes its value in the tree but trails it in the file. */
 export interface Comment {
   readonly kind: 'comment'
   readonly text: string
@@ -66,7 +66,7 @@ export function textOrBytes(bytes: Uint8Array<ArrayBuffer>): Scalar {
   }
 }
 
-/** What has no content: it is never encrypted. */
+/** Empty leaves are never encrypted. */
 export function isEmpty(leaf: Leaf): boolean {
   if (leaf.kind === 'comment') return leaf.text === ''
   return leaf.kind === 'str' ? leaf.value === '' : leaf.kind === 'bytes' && leaf.value.length === 0

@@ -1,20 +1,20 @@
 import { yamlDocuments } from '../../core/yaml-documents.ts'
 
-/** A value that something fills in later: Flux from a variable, Helm from its values, Argo CD's plugin from a vault. */
+/** A placeholder that is substituted later: a Flux variable, a Helm value or an Argo CD vault plugin reference. */
 export const FILLED_IN = /^(?:\$\{\w+\}|\{\{[^{}]*\}\}|<[^<>]*>)$/
 
-/** A manifest that is a Secret, told without its syntax. */
+/** Recognizes a Secret manifest without parsing it. */
 const SECRET_LINE = /^kind:[ \t]*["']?Secret\b|"kind"[ \t]*:[ \t]*"Secret"/m
 
-/** What stands below `data` or `stringData`: in lines that are indented, or up to a brace. */
+/** The content of `data` or `stringData`: the indented lines in YAML, or everything up to the closing brace in JSON. */
 const VALUES = /^(?:data|stringData):([^\n]*(?:\n(?:[ \t#][^\n]*)?)*)|"(?:data|stringData)"[ \t]*:([^}]*)/gm
 
-/** A line or part of one that holds no value, or one that is {@link FILLED_IN}; every blank is one space. */
+/** A line or fragment with no value, or only a placeholder. Whitespace must be collapsed to single spaces first. */
 const NO_VALUE = /^[ {]*(?:["']?[\w./-]+["']? ?:)? ?(["']?)(?:\$\{\w+\}|<[^<>]*>)?\1[ }]*(?:#.*)?$/
 
 /**
- * Whether a manifest that SOPS does not take holds a Secret with values. Each document counts alone, by its content where it is
- * YAML all the same, such as a list or one with numbers for keys, and by its lines where it is none.
+ * True if a manifest that SOPS cannot parse contains a Secret with values. Each document is checked on its own:
+ * structurally if it is valid YAML (a top-level list, say, or numeric keys), otherwise line by line.
  */
 export function holdsSecret(text: string): boolean {
   return text
@@ -33,12 +33,12 @@ function contentOf(text: string): { readonly value: unknown } | undefined {
     if (second !== undefined || (document !== undefined && document.errors.length > 0)) return undefined
     return { value: document?.toJS({ maxAliasCount: 0 }) as unknown }
   } catch {
-    // With aliases, for each of which the library would look through all of them; or nested too deep.
+    // The document is nested too deeply, or has aliases, which the library resolves in quadratic time.
     return undefined
   }
 }
 
-/** Whether something is a Secret with values, or lists one. */
+/** True for a Secret with values, or a list that contains one. */
 function isSecret(value: unknown): boolean {
   if (Array.isArray(value)) return value.some(isSecret)
   if (typeof value !== 'object' || value === null) return false

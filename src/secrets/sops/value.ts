@@ -4,16 +4,16 @@ import { refusal, type Where } from './refusal.ts'
 import { canonicalTime } from './time.ts'
 import { comment, textOrBytes, type Leaf } from './tree.ts'
 
-/** AES-256-GCM with a nonce of 32 bytes, which upstream chose; a reader takes whatever length it finds. */
+/** SOPS writes 32-byte AES-GCM nonces. Readers accept other lengths. */
 const NONCE_BYTES = 32
-/** Characters of base64: a tag has 16 bytes. */
+/** A 16-byte tag in base64. */
 const TAG_CHARACTERS = 24
-/** Ciphers take nonces of any length; no writer is known that makes longer ones than 64 bytes, in base64. */
+/** 64 bytes in base64. GCM allows any length, but no known writer uses more. */
 const MAX_NONCE_CHARACTERS = 88
 
 const utf8 = new TextEncoder()
 
-/** What is encrypted and what the MAC is made of, texts as UTF-8. `null` has nothing: it is never visited. */
+/** The content that is encrypted and hashed into the MAC. Strings are encoded as UTF-8. Nulls are never visited. */
 export function leafContent(leaf: Leaf): string | Uint8Array<ArrayBuffer> {
   switch (leaf.kind) {
     case 'null':
@@ -40,7 +40,10 @@ export function leafBytes(leaf: Leaf): Uint8Array<ArrayBuffer> {
   return typeof content === 'string' ? utf8.encode(content) : content
 }
 
-/** What binds a value to its place: the mapping keys from the root, each followed by a colon; list positions are not in it. */
+/**
+ * The additional authenticated data that binds a value to its path: each mapping key followed by a colon. List indexes
+ * are not included.
+ */
 export function valueContext(path: readonly string[]): string {
   return `${path.join(':')}:`
 }
@@ -49,10 +52,10 @@ export interface SealedValue extends Ciphertext {
   readonly type: string
 }
 
-/** As it is written. Parts whose length base64 does not have are looked at again below. */
+/** The canonical form. The base64 lengths are checked separately. */
 const SEALED =
   /^ENC\[AES256_GCM,data:([A-Za-z0-9+/]+={0,2}),iv:([A-Za-z0-9+/]+={0,2}),tag:([A-Za-z0-9+/]+={0,2}),type:([a-z]+)\]$/
-/** Greedy and without an end anchor, as upstream reads it; the parts are then held to strict base64. */
+/** The pattern that SOPS uses: greedy and without an end anchor. Each part must then be strict base64. */
 const SEALED_SOMEHOW = /^ENC\[AES256_GCM,data:(.+),iv:(.+),tag:(.+),type:(.+)\]/
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/
 
@@ -98,8 +101,8 @@ function parseSomehow(text: string, where: Where): SealedValue {
 }
 
 /**
- * The value that was sealed, from its text in clear: what {@link AesGcm.open} made of it.
- * @throws Problem `sops.auth-failed` when key, place or text were changed; `sops.bad-value` for an impossible type.
+ * Converts the result of AES-GCM decryption to a typed leaf.
+ * @throws Problem `sops.auth-failed` if the data key, path or ciphertext changed; `sops.bad-value` for an invalid type.
  */
 export function readOpened(plain: Uint8Array<ArrayBuffer> | undefined, type: string, where: Where): Leaf {
   if (plain === undefined)
@@ -115,7 +118,7 @@ export function readOpened(plain: Uint8Array<ArrayBuffer> | undefined, type: str
   return leaf
 }
 
-/** A sealed value as it stands in a file. */
+/** Formats a ciphertext as an `ENC[…]` string. */
 export function printValue({ data, nonce, tag }: Ciphertext, leaf: Leaf): string {
   const type = leaf.kind === 'bytes' ? 'str' : leaf.kind
   return `ENC[AES256_GCM,data:${data},iv:${nonce},tag:${tag},type:${type}]`
@@ -147,7 +150,7 @@ function readLeaf(plain: Uint8Array<ArrayBuffer>, type: string): Leaf | undefine
   }
 }
 
-/** 64 bits have at most 19 digits; leading zeros are tolerated, as upstream does, but not without bound. */
+/** A 64-bit integer has at most 19 digits. Leading zeros are accepted as in SOPS, up to this bound. */
 const MAX_NUMBER_CHARACTERS = 1_100
 
 function readInt(text: string): Leaf | undefined {
@@ -168,7 +171,7 @@ function readFloat(text: string): Leaf | undefined {
   return Number.isFinite(value) ? { kind: 'float', value } : undefined
 }
 
-/** A type is part of the file, not of the secret; still, only something that reads like one is quoted. */
+/** The type is not secret, but it is untrusted, so it is quoted only if it looks like a type name. */
 function typeName(type: string): string {
   return /^[a-z]{1,20}$/.test(type) ? type : '?'
 }

@@ -13,7 +13,7 @@ import {
   type Node,
 } from './tree.ts'
 
-/** A leaf with its place, which is also where a problem with it is: mapping keys from the root, and whether it is encrypted there. */
+/** A leaf with its key path and whether the rule encrypts it. It also serves as the location for errors. */
 export interface Place extends Where {
   readonly leaf: Leaf
   readonly path: readonly string[]
@@ -24,7 +24,7 @@ export interface Place extends Where {
 /** Every leaf but `null`, in document order. */
 export function places(documents: readonly Mapping[], select: Selector, where: Where): Place[] {
   const found: Place[] = []
-  // `keys`: a key on the way matched. `above`: a comment over an ancestor matched.
+  // `keys`: a key on the path matched. `above`: a comment above an ancestor matched.
   const visit = (
     node: Node,
     path: readonly string[],
@@ -48,12 +48,12 @@ export function places(documents: readonly Mapping[], select: Selector, where: W
     inSequence: boolean,
     depth: number,
   ): void => {
-    // Comments count from the last sibling that is none.
+    // A comment applies until the next sibling that is not a comment.
     let here = false
     for (const item of items) {
       if (item.kind === 'comment') {
         const matches = select.about === 'comments' && select.matches(item.text)
-        // A comment that asks for encryption stays readable itself; one that asks for clear text counts at once.
+        // A comment that turns encryption on stays readable itself. One that turns it off takes effect immediately.
         visit(item, path, keys, above || here || (matches && !select.sealsMatches), inSequence, depth + 1)
         here ||= matches
         continue
@@ -69,7 +69,7 @@ export function places(documents: readonly Mapping[], select: Selector, where: W
   return found
 }
 
-/** The same documents with other leaves: `leaves[i]` takes the place of the i-th leaf that {@link places} lists. */
+/** Returns a copy of the documents in which `leaves[i]` replaces the i-th leaf that {@link places} lists. */
 export function withLeaves(documents: readonly Mapping[], leaves: readonly Leaf[]): Mapping[] {
   let next = 0
   const take = (): Leaf => {

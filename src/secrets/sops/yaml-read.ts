@@ -20,14 +20,14 @@ import { refusal, type Where } from './refusal.ts'
 import { comment, entry, mapping, sequence, type Comment, type Entry, type Mapping, type Node } from './tree.ts'
 import { readScalar } from './yaml-scalar.ts'
 
-/** Upstream puts the brace of an empty mapping with a comment in the first column, which no other reader takes. */
+/** For an empty mapping with a comment, SOPS writes the closing brace in column 1, which other parsers reject. */
 const OUTDENTED_BRACE = /(\n +)(#[^\n]*)\n([}\]])(?=\r?\n|$)/g
 
 /**
- * Reads YAML into one mapping per document, as upstream's go-yaml 3 loads it: aliases expanded, tags resolved and
- * dropped, merge keys kept as a key `<<`, every comment line a sibling of what it stands by.
- * @throws Problem `sops.yaml` with line and column for what is not YAML, or not YAML that SOPS takes: documents that
- * are lists or single values, repeated keys, keys that are not text.
+ * Parses YAML into one mapping per document, as SOPS does with go-yaml 3: aliases are expanded, tags are resolved and
+ * dropped, merge keys stay as the key `<<`, and each comment line becomes a sibling of the node it belongs to.
+ * @throws Problem `sops.yaml` with line and column for invalid YAML and for YAML that SOPS rejects: top-level lists or
+ * scalars, duplicate keys and non-string keys.
  */
 export function readYaml(text: string, where: Where): readonly Mapping[] {
   const source = new Source(
@@ -44,7 +44,7 @@ export function readYaml(text: string, where: Where): readonly Mapping[] {
   })
 }
 
-/** A comment in the text: where, in which column, and whether only blanks stand before it. */
+/** A comment in the source: its offset, its column, and whether it is alone on its line. */
 interface Remark {
   readonly at: number
   readonly column: number
@@ -52,7 +52,7 @@ interface Remark {
   readonly text: string
 }
 
-/** The text with its comments and the offsets of its `---` and of the `-` of its lists. */
+/** The source text with its comments and the offsets of document markers (`---`) and list dashes. */
 class Source {
   readonly text: string
   readonly where: Where
@@ -92,18 +92,18 @@ class Source {
     return at - (this.#lineStarts[this.#line(at)] ?? 0)
   }
 
-  /** Where the line of `at` ends. */
+  /** The end offset of the line that contains `at`. */
   lineEnd(at: number): number {
     const next = this.#lineStarts[this.#line(at) + 1]
     return next === undefined ? this.text.length : next - 1
   }
 
-  /** Where the `-` of an item stands that starts at `at`. */
+  /** The offset of the dash of the list item that starts at `at`. */
   dash(at: number): number {
     return this.dashes[lastBelow(this.dashes, at)] ?? at
   }
 
-  /** How many lines behind the last thing in front of `at` it stands, blank lines counted. */
+  /** The number of lines from the previous non-blank character to `at`. */
   linesBelow(at: number): number {
     let before = at - 1
     while (before >= 0 && ' \t\r\n'.includes(this.text.charAt(before))) before--
@@ -120,7 +120,7 @@ class Source {
   }
 }
 
-/** Index of the last offset below `at`, by halving: looking one by one would take time squared. */
+/** Index of the last offset below `at`. Uses binary search, because a linear scan would make parsing quadratic. */
 function lastBelow(offsets: readonly number[], at: number): number {
   let [low, high] = [0, offsets.length]
   while (high - low > 1) {
@@ -147,7 +147,7 @@ function compose(source: Source): Composed[] {
   const take = (found: Iterable<unknown>): void => {
     for (const document of found as Iterable<Composed>) {
       const error = document.errors[0]
-      // The parser's own message may quote the text, which may be a secret; its code says what is wrong.
+      // The parser's message may quote the source, which may be secret, so report only the error code.
       if (error !== undefined)
         throw source.bad(`invalid YAML (${error.code.toLowerCase().replaceAll('_', ' ')})`, error.pos[0])
       documents.push(document)
@@ -184,7 +184,7 @@ class TreeReader {
     this.#source = source
   }
 
-  /** Undefined for text without a document, such as comments alone. */
+  /** Returns undefined if there is no document, as in a file with only comments. */
   document(document: Composed, end: number): Mapping | undefined {
     const { contents } = document
     this.#anchors = new Map()
@@ -204,7 +204,7 @@ class TreeReader {
       contents.type === 'PLAIN' &&
       readScalar(contents.source ?? '', contents.tag, true, this.#source.where).kind === 'null'
     ) {
-      // A root of null counts as empty.
+      // A null root counts as an empty document.
     } else {
       throw this.#source.bad(
         `a document is ${isCollection(contents) ? 'a list' : 'a scalar'}, but SOPS requires a mapping at the top level`,
@@ -216,7 +216,7 @@ class TreeReader {
     return mapping(items)
   }
 
-  /** The remarks before `at` that are not placed yet. */
+  /** Consumes the unassigned comments before `at`. */
   #take(at: number, only: (remark: Remark) => boolean = () => true): Remark[] {
     const taken: Remark[] = []
     for (;;) {
@@ -246,7 +246,7 @@ class TreeReader {
     return tree
   }
 
-  /** @param end - Where the next thing outside starts. */
+  /** @param end - The offset at which the next node outside this mapping starts. */
   #mapping(map: YAMLMap, end: number, depth: number): (Entry | Comment)[] {
     checkDepth(depth, this.#source.where)
     const items: (Entry | Comment)[] = []
@@ -297,14 +297,14 @@ class TreeReader {
   }
 
   /**
-   * Remarks after the last child that upstream takes for its foot. What it does not take goes to what comes next, or to
-   * the end of the document, however it is indented.
+   * Consumes the comments after the last child that go-yaml treats as its foot comment. The rest belong to the next
+   * node or to the end of the document, whatever their indentation.
    */
   #trailing(container: YAMLMap | YAMLSeq, last: unknown, end: number, column: number): Comment[] {
     if (container.flow === true) return this.#take(container.range?.[1] ?? end).map(asComment)
     const first = this.#source.remarks[this.#next]
     if (first === undefined || first.at >= end) return []
-    // The innermost block has taken its own.
+    // The innermost block has already consumed its foot comment.
     if (isCollection(last) && last.flow !== true) return this.#around(container, last, first, end, column)
     if (isSeq(container) && isNothing(last)) return []
     const isBelow = this.#source.linesBelow(first.at) <= 1
@@ -312,17 +312,21 @@ class TreeReader {
       const at = Math.min(this.#source.remarks[this.#next + count]?.at ?? Infinity, end)
       const isOver = at === Infinity || this.#source.linesBelow(at) > 1
       const isRight = isBelow && first.column >= column
-      // A blank line, or the end: what stands right below a value, and not left of it, is its foot.
+      // Before a blank line or the end, a comment directly below a value and not dedented is its foot comment.
       if (isOver && isRight && !isNothing(last)) return this.#taken(count)
       if (at === Infinity || (isOver && isBelow && !isRight)) return []
-      // Further left than the block, and in another column than the remark: that one belongs to what was.
+      // If the next token is dedented past the block and not aligned with the comment, the comment belongs to the
+      // preceding node.
       const dedented = this.#source.column(at)
       if (dedented < column && dedented !== first.column) return this.#taken(count)
       if (at >= end) return []
     }
   }
 
-  /** Of what the innermost block left, a mapping around it takes what stands in its column, or its last list's. */
+  /**
+   * Of the comments that the innermost block left, an enclosing mapping takes those aligned with it or with its last
+   * list.
+   */
   #around(
     container: YAMLMap | YAMLSeq,
     last: YAMLMap | YAMLSeq,
@@ -347,7 +351,7 @@ class TreeReader {
     return this.#take((last?.at ?? 0) + 1).map(asComment)
   }
 
-  /** A value with the comments that belong before its entry or item. */
+  /** Reads a value and the comments that precede its entry or item. */
   #value(
     node: YamlNode | null,
     key: YamlNode | null,
@@ -359,7 +363,8 @@ class TreeReader {
     const at = start(node) === Infinity ? (key?.range?.[1] ?? until) : start(node)
     if (isCollection(node)) {
       const flow = node.flow === true
-      // Behind `key:` or above `-`: before the entry or item. Behind `-`, or on lines of their own below: inside.
+      // A comment after `key:` or above `-` precedes the entry or item. One after `-`, or on its own line below, goes
+      // inside.
       const isBefore = (remark: Remark): boolean =>
         flow || (inSequence ? remark.ownLine && remark.column <= column : !remark.ownLine)
       const before = this.#take(at, isBefore).map(asComment)
@@ -394,7 +399,7 @@ class TreeReader {
     const value =
       scalar === null ? ({ kind: 'null' } as const) : this.#anchored(scalar, () => this.#scalar(scalar, key))
     if (isNothing(scalar)) {
-      // Behind `key:` without a value: above the key. Behind such a `-`: what comes next takes it.
+      // A comment after an empty `key:` moves above the key. After an empty `-`, it belongs to the next node.
       const behind = inSequence ? [] : this.#inline(at, until).map((one) => comment(one.text))
       return { before: [...before, ...behind], value }
     }
@@ -406,7 +411,7 @@ class TreeReader {
     return { before: [...before, ...inline], value }
   }
 
-  /** The remark on the line where something ended. */
+  /** The trailing comment on the line that contains `end`. */
   #inline(end: number, until: number): Comment[] {
     return this.#take(Math.min(this.#source.lineEnd(end), until), (remark) => !remark.ownLine).map((remark) =>
       comment(remark.text, true),
@@ -416,7 +421,7 @@ class TreeReader {
   #alias(alias: Alias): Node {
     const anchored = this.#anchors.get(alias.source)
     if (anchored === undefined)
-      // Its name is not told: it may be a password that begins with `*`.
+      // Do not quote the alias name: it may be a password that starts with `*`.
       throw this.#source.bad('an alias refers to an undefined anchor', start(alias), 'Quote values that start with *.')
     this.#count(anchored.characters, anchored.nodes)
     return anchored.tree
@@ -452,7 +457,7 @@ function isEmpty(contents: Composed['contents'] | null): contents is null {
   return contents === null || isNothing(contents)
 }
 
-/** A value that is left out. */
+/** True for an omitted value. */
 function isNothing(node: unknown): boolean {
   return node === null || (isScalar(node) && node.type === 'PLAIN' && node.source === '' && node.tag === undefined)
 }

@@ -18,19 +18,19 @@ words('float', { kind: 'float', value: NaN }, '.nan', '.NaN', '.NAN')
 words('float', { kind: 'float', value: Infinity }, '.inf', '.Inf', '.INF', '+.inf', '+.Inf', '+.INF')
 words('float', { kind: 'float', value: -Infinity }, '-.inf', '-.Inf', '-.INF')
 
-/** `false` and `-.inf`. */
+/** The length of the longest keywords, `false` and `-.inf`. */
 const MAX_WORD_CHARACTERS = 5
 
 const FLOAT = /^[-+]?(\.\d+|\d+(\.\d*)?)([eE][-+]?\d+)?$/
-/** Longer digits than any number has are text or an error; without a bound, reading them would be quadratic. */
+/** Longer digit strings are strings or errors. Parsing them without a bound would take quadratic time. */
 const MAX_NUMBER_CHARACTERS = 1_100
 
 type Resolved = { readonly tag: Tag; readonly value: Scalar } | 'uint64'
 
 /**
- * What a plain scalar is, as go-yaml 3 decides: YAML 1.2 and, beside it, `0b1`, old octals (`017`), underscores in
- * numbers and timestamps; `yes`, `no` and base 60 are text.
- * @param asText - Inside `!!int` and the like, timestamps are not looked for.
+ * Resolves a plain scalar as go-yaml 3 does: YAML 1.2, plus `0b1`, legacy octals (`017`), underscores in numbers and
+ * timestamps. `yes`, `no` and base 60 numbers are strings.
+ * @param timestamps - False under a tag such as `!!int`, where timestamps are not recognized.
  */
 function resolve(text: string, timestamps: boolean): Resolved {
   const word = text.length > MAX_WORD_CHARACTERS ? undefined : WORDS.get(text)
@@ -76,12 +76,12 @@ function integer(plain: string): bigint | undefined {
     const value = BigInt(source)
     return sign === '-' ? -value : value
   } catch {
-    return undefined // A digit that the base does not have.
+    return undefined // A digit is invalid in this base.
   }
 }
 
 /**
- * The value of a scalar with its tag, if it has one, and whether it was plain (not quoted, not a block).
+ * Resolves a scalar from its text, its optional tag and whether it was plain (neither quoted nor a block).
  * @throws Problem `sops.yaml` when text and tag disagree; `sops.number` for integers that SOPS cannot hold.
  */
 export function readScalar(text: string, tag: string | undefined, plain: boolean, where: Where): Scalar {
@@ -107,7 +107,7 @@ export function readScalar(text: string, tag: string | undefined, plain: boolean
 const BASE_60 = /^[-+]?\d[\d_]*(?::[0-5]?\d)+(?:\.[\d_]*)?$/
 const OLD_BOOLEANS = new Set('y Y yes Yes YES on On ON n N no No NO off Off OFF'.split(' '))
 
-/** Whether a text, written plain, would be taken for something else by a YAML 1.2 or 1.1 reader. */
+/** True if a YAML 1.1 or 1.2 parser would read this string as another type when it is unquoted. */
 export function readsAsOther(text: string): boolean {
   if (text.length > MAX_WORD_CHARACTERS && !startsNumber(text)) return false
   const resolved = resolve(text, true)

@@ -3,18 +3,18 @@ import { floatGeneral } from './number.ts'
 import { readsAsOther } from './yaml-scalar.ts'
 import type { Comment, Entry, Mapping, Node, Scalar } from './tree.ts'
 
-/** Upstream's default; `stores.yaml.indent` of `.sops.yaml` changes it. */
+/** The SOPS default. `stores.yaml.indent` in `.sops.yaml` overrides it. */
 export const YAML_INDENT = 4
 /** A longer key is written as `? key`, in bytes. */
 const MAX_SIMPLE_KEY_BYTES = 128
 
 /**
- * Prints documents as upstream does, byte for byte: its emitter is go-yaml 3, whose order of writing comments, breaks
- * and spaces is followed step by step. A few texts are written otherwise, because upstream's own output of them cannot
- * be read back, or not by every reader: block scalars with a leading space or break below a list item get the
- * indentation digit that is true; comments in an otherwise empty mapping or list stay inside its braces; texts of
- * several lines with a leading tab, and texts with U+2028 or U+2029 inside, are put in double quotes.
- * @param indent - From 2 to 9, as go-yaml has it; other widths become 2.
+ * Writes YAML byte for byte as SOPS does, by following the go-yaml 3 emitter's order of comments, line breaks and
+ * spaces. It deviates only where some parsers cannot read go-yaml's output back: block scalars in a list item that
+ * start with a space or line break get the correct indentation indicator; comments in an otherwise empty mapping or
+ * list stay inside its brackets; and multi-line strings with a leading tab, and strings that contain U+2028 or U+2029,
+ * are double-quoted.
+ * @param indent - From 2 to 9, as in go-yaml. Other widths become 2.
  */
 export function writeYaml(documents: readonly Mapping[], indent: number): string {
   const writer = new YamlWriter(indent >= 2 && indent <= 9 ? indent : 2)
@@ -29,7 +29,7 @@ interface Text {
   readonly style: Style
   readonly tag: '' | '!!merge' | '!!binary'
 }
-/** Comments around a node, each `#…` lines joined by newlines, or empty. */
+/** The comments around a node. Each is empty, or `#…` lines joined by newlines. */
 interface Around {
   readonly head: string
   readonly line: string
@@ -37,7 +37,7 @@ interface Around {
 }
 const NOTHING: Around = { head: '', line: '', foot: '' }
 
-/** Where the comments of a container's children go: to the container, before each child, and after the last. */
+/** A container's comments, assigned to the container itself and to its children. */
 interface Placed<T> {
   readonly head: string
   readonly children: readonly { readonly child: T; readonly around: Around }[]
@@ -118,7 +118,7 @@ class YamlWriter {
     return this.#out.join('')
   }
 
-  /** What the emitter remembers of an event's comments; an empty one leaves an earlier one waiting. */
+  /** Records an event's comments for later output. An empty comment does not replace a pending one. */
   #note({ head, line, foot }: Around, tail = ''): void {
     if (head !== '') this.#head = head
     if (line !== '') this.#line = line
@@ -126,7 +126,7 @@ class YamlWriter {
     if (tail !== '') this.#tail = tail
   }
 
-  /** @param end - Comments of the container itself that go-yaml passes on with its end, not its start. */
+  /** @param end - The container's own comments that go-yaml emits with its end event. */
   #mapping({ children }: Placed<Entry>, inSequence: boolean, end: Around): void {
     if (children.length === 0) return this.#emptyFlow('{', '}', end)
     const outer = this.#indent
@@ -176,7 +176,7 @@ class YamlWriter {
     this.#indent = outer
   }
 
-  /** One node after its `-` or `:`; the comments of a container come with its end, as go-yaml has it. */
+  /** Writes one node after its `-` or `:`. As in go-yaml, a container's comments are emitted with its end. */
   #start(node: Node, around: Around, before: () => void, inSequence: boolean): void {
     if (node.kind === 'mapping' || node.kind === 'sequence') {
       const end = { ...around, head: '' }
@@ -235,7 +235,7 @@ class YamlWriter {
     if (style === 'plain' && (!facts.plainAllowed || (text.value === '' && isKey))) style = 'single'
     if (style === 'single' && !facts.singleAllowed) style = 'double'
     if (style === 'literal' && (!facts.blockAllowed || isKey)) style = 'double'
-    // Breaks of YAML 1.1 that are none in 1.2: what is written after one would be read differently by either.
+    // U+2028 and U+2029 are line breaks in YAML 1.1 but not in 1.2, so parsers would disagree unless they are escaped.
     if (style !== 'plain' && (style === 'literal' ? /[\u2028\u2029]/ : /[\u2028\u2029][^]/).test(text.value))
       style = 'double'
     if (text.tag !== '') {
@@ -402,7 +402,7 @@ function joinHeads(outer: string, inner: string): string {
   return outer === '' || inner === '' ? outer + inner : `${outer}\n${inner}`
 }
 
-/** How a scalar is asked to be written; the writer may still have to quote it. */
+/** The preferred style of a scalar. The writer may still have to quote it. */
 function textOf(scalar: Scalar): Text {
   const plain = (value: string): Text => ({ kind: 'text', value, style: 'plain', tag: '' })
   switch (scalar.kind) {
@@ -442,7 +442,7 @@ function textOf(scalar: Scalar): Text {
 
 function isSimpleKey({ value, tag }: Text): boolean {
   if (analyse(value).multiline) return false
-  // No character has more than three bytes per unit of its length.
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
   if (value.length * 3 + tag.length <= MAX_SIMPLE_KEY_BYTES) return true
   return new TextEncoder().encode(value).length + tag.length <= MAX_SIMPLE_KEY_BYTES
 }
@@ -455,10 +455,13 @@ interface Facts {
 }
 const ORDINARY: Facts = { multiline: false, plainAllowed: true, singleAllowed: true, blockAllowed: true }
 
-/** Encrypted values and most others: nothing in them that YAML minds. Colons and spaces are minded by what follows. */
+/**
+ * Matches strings with no YAML syntax, including encrypted values. A colon or space is safe depending on what follows
+ * it.
+ */
 const PLAIN = /^[A-Za-z0-9/_+](?:[!"$-9;-~]|:(?=[^ ])| (?=[^ #]))*$/
 
-/** What a text allows, as libyaml's emitter looks at it. */
+/** The styles that can represent a string, following the scalar analysis of libyaml's emitter. */
 function analyse(value: string): Facts {
   if (PLAIN.test(value)) return ORDINARY
   if (value === '') return { ...ORDINARY, blockAllowed: false }
@@ -511,7 +514,7 @@ function isBreak(character: string): boolean {
   )
 }
 
-/** Beyond U+FFFF nothing counts as printable, as in libyaml. */
+/** As in libyaml, no character beyond U+FFFF counts as printable. */
 function isPrintable(character: string): boolean {
   const code = character.codePointAt(0) ?? 0
   if (code === 0x0a) return true

@@ -27,7 +27,7 @@ const RUNS = { numRuns: 300 }
 const bytes = (text: string) => new TextEncoder().encode(text)
 const { identity, recipient } = await newAgeKey()
 
-/** What went wrong beyond a refusal: undefined when something was taken or refused with a Problem. */
+/** Returns an unexpected error, or undefined if `run` succeeded or threw a Problem. */
 function defect(run: () => unknown): unknown {
   try {
     run()
@@ -87,14 +87,14 @@ const piece = fc.constantFrom(
 )
 const soup = fc.array(piece, { maxLength: 40 }).map((parts) => parts.join(''))
 
-describe('whatever is read', () => {
-  test.each(FORMATS)('as %s is taken or refused with a Problem', (format) => {
+describe('arbitrary input is accepted or rejected with a Problem', () => {
+  test.each(FORMATS)('as %s', (format) => {
     fc.assert(
       fc.property(fc.oneof(soup, fc.string({ unit: 'binary', maxLength: 200 })), (text) => {
         expect(defect(() => readSealed(bytes(text), format, where))).toBeUndefined()
         const rereading = defect(() => {
           const printed = writePlain(readPlain(bytes(text), format, where), format, {}, where)
-          // What was printed reads as what it prints again. Comments of ini files lose more spaces each time.
+          // Printing is idempotent, except that ini comments lose spaces on each pass.
           const again = writePlain(readPlain(printed, format, where), format, {}, where)
           if (format !== 'ini' && !equalBytes(again, printed)) throw new Error('printed otherwise the second time')
         })
@@ -104,7 +104,7 @@ describe('whatever is read', () => {
     )
   })
 
-  test('as .sops.yaml or as a pattern likewise', () => {
+  test('as .sops.yaml or a pattern', () => {
     fc.assert(
       fc.property(soup, fc.string(), (text, pattern) => {
         expect(defect(() => parseCreationRules(text, 'x'))).toBeUndefined()
@@ -115,7 +115,7 @@ describe('whatever is read', () => {
     )
   })
 
-  test('as a path to a value, a name of a recipient, an age file or a Bech32 text likewise', async () => {
+  test('as a key path, recipient name, identity or age file', async () => {
     const parts = fc.constantFrom(
       '[',
       ']',
@@ -156,7 +156,7 @@ describe('whatever is read', () => {
     )
   })
 
-  test('patterns of our own syntax agree with the engine of JavaScript where the two mean the same', () => {
+  test('patterns agree with JavaScript regular expressions on their common syntax', () => {
     const atom = fc.constantFrom('a', 'b', '.', '[ab]', '[^a]', '\\d', '\\w', '^', '$', '\\b')
     const syntax = fc.letrec<{ node: string }>((tie) => ({
       node: fc.oneof(
@@ -176,7 +176,7 @@ describe('whatever is read', () => {
   })
 })
 
-describe('what would exhaust something is refused', () => {
+describe('rejects input that would exhaust resources', () => {
   const bomb = `a0: &a0 [x, x, x, x, x, x, x, x, x]\n${Array.from({ length: 9 }, (_, i) => `a${i + 1}: &a${i + 1} [${Array(9).fill(`*a${i}`).join(', ')}]\n`).join('')}`
   test.each<[string, string, SopsFormat]>([
     ['an alias bomb', bomb, 'yaml'],
@@ -192,7 +192,7 @@ describe('what would exhaust something is refused', () => {
   })
 })
 
-describe('a reader of foreign files is done soon', () => {
+describe('handles adversarial input', () => {
   test.each<[string, () => unknown]>([
     [
       'names in lines full of recipients',
@@ -209,14 +209,14 @@ describe('a reader of foreign files is done soon', () => {
     await expect(Promise.resolve().then(read)).resolves.not.toThrow()
   })
 
-  test('rules that multiply are refused', () => {
+  test('rejects rules whose combined cost exceeds the budget', () => {
     const rule = '  - path_regex: ((.?){30}){30}y$\n'
     const config = () => placedConfig('.sops.yaml', `creation_rules:\n${rule.repeat(900)}`)
     expect(() => isSecretPath(`${'deep/'.repeat(200)}x`, [config()])).toThrow(Problem)
   })
 })
 
-describe('what other parsers take for ever over is read or refused', () => {
+describe('parses or rejects input that is pathological for other parsers', () => {
   test.each<[string, string, SopsFormat]>([
     ['one long line of lists', `a: [${'[],'.repeat(60_000)}]`, 'yaml'],
     ['one long line of values', `a: [${'1,'.repeat(90_000)}]`, 'yaml'],
@@ -233,7 +233,7 @@ describe('what other parsers take for ever over is read or refused', () => {
   })
 })
 
-describe('laws', () => {
+describe('round trips', () => {
   const scalar: fc.Arbitrary<Node> = fc.oneof(
     fc.string({ unit: 'binary', maxLength: 30 }).map((value): Node => ({ kind: 'str', value })),
     soup.map((value): Node => ({ kind: 'str', value })),
@@ -261,7 +261,7 @@ describe('laws', () => {
       })),
   })).map
 
-  test.each<SopsFormat>(['yaml', 'json'])('any tree printed as %s reads back as it was', (format) => {
+  test.each<SopsFormat>(['yaml', 'json'])('any tree written as %s parses back unchanged', (format) => {
     fc.assert(
       fc.property(tree, (document) => {
         const printed = writePlain([document], format, {}, where)
@@ -271,7 +271,7 @@ describe('laws', () => {
     )
   })
 
-  test('any YAML tree is opened to what was sealed', async () => {
+  test('any YAML tree decrypts to what was encrypted', async () => {
     await fc.assert(
       fc.asyncProperty(tree, async (document) => {
         const plain = writePlain([document], 'yaml', {}, where)
@@ -283,7 +283,7 @@ describe('laws', () => {
     )
   })
 
-  test('any bytes survive as binary', async () => {
+  test('any bytes round-trip as binary', async () => {
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), async (content) => {
         const options = { file: 'x', format: 'binary' as const, identities: [identity] }
@@ -294,7 +294,7 @@ describe('laws', () => {
     )
   })
 
-  test('any threshold of shares gives a secret back', () => {
+  test('any threshold number of shares recovers the secret', () => {
     const random = (length: number) => crypto.getRandomValues(new Uint8Array(length))
     fc.assert(
       fc.property(

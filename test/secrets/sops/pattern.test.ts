@@ -5,7 +5,7 @@ import { compilePattern, newEffort } from '../../../src/secrets/sops/pattern.ts'
 const where = { file: 'x' }
 const matches = (pattern: string, text: string) => compilePattern(pattern, where)(text)
 
-/** Pattern, texts that match, texts that do not, as Go's `regexp.MatchString` has it. */
+/** A pattern, strings that match and strings that do not, according to Go's `regexp.MatchString`. */
 const cases: [string, string[], string[]][] = [
   ['^(data|stringData)$', ['data', 'stringData'], ['metadata', 'data2', '']],
   ['pass', ['pass', 'xpassx'], ['pas', 'PASS']],
@@ -62,11 +62,11 @@ describe('patterns in RE2 syntax', () => {
     '(((a{100}){100}){100})',
     'a'.repeat(1_001),
     'a{1000}'.repeat(6),
-  ])('%s is refused', (pattern) => {
+  ])('rejects %s', (pattern) => {
     expect(() => compilePattern(pattern, where)).toThrow(Problem)
   })
 
-  test('what makes other engines take for ever is answered', () => {
+  test('handles patterns that cause catastrophic backtracking in other engines', () => {
     const long = 'a'.repeat(20_000)
     expect(matches('^(a+)+$', `${long}!`)).toBe(false)
     expect(matches('(a|aa)*c', long)).toBe(false)

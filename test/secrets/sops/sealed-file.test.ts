@@ -40,14 +40,14 @@ const made: [string, SopsFormat][] = [
   ['blob.bin', 'binary'],
 ]
 
-describe.each(made)('%s, made by sops 3.13.3', (name, format) => {
+describe.each(made)('%s, written by sops 3.13.3', (name, format) => {
   const options = { file: name, format, identities: keys, now: NOW }
 
-  test('is opened to what sops prints', async () => {
+  test('decrypts to what sops prints', async () => {
     expect(text(await decryptFile(read(`${name}.enc`), options))).toBe(text(read(`${name}.plain`)))
   })
 
-  test('its input is sealed to the same text apart from what is random', async () => {
+  test('encrypts its input to the same text apart from random data', async () => {
     const theirs = read(`${name}.enc`)
     const { keyGroups, selection, macOnlyEncrypted, lastModified } = inspectFile(theirs, options)
     const recipients = keyGroups.map((group) => group.age.map((key) => key.recipient))
@@ -68,13 +68,13 @@ describe.each(made)('%s, made by sops 3.13.3', (name, format) => {
     expect(text(await decryptFile(ours, options))).toBe(text(read(`${name}.plain`)))
   })
 
-  test('an edit to what it says leaves it alone', async () => {
+  test('is unchanged by an edit with the same content', async () => {
     const same = await editFile(read(`${name}.enc`), read(`${name}.plain`), options)
     expect(same.changed).toBe(false)
     expect(text(same.content)).toBe(text(read(`${name}.enc`)))
   })
 
-  test('rotating changes every encrypted value and no clear one', async () => {
+  test('rotation changes every encrypted value and no plaintext value', async () => {
     const before = read(`${name}.enc`)
     const after = await rotateFile(before, options)
     const values = (content: Uint8Array): string[] => text(content).match(/ENC\[[^\]]*\]/g) ?? []
@@ -84,7 +84,7 @@ describe.each(made)('%s, made by sops 3.13.3', (name, format) => {
     expect(inspectFile(after, options).lastModified).toBe('2026-02-03T04:05:06Z')
   })
 
-  test('without an identity it says who could open it', async () => {
+  test('lists its recipients when no identity matches', async () => {
     const { identity } = await newAgeKey()
     const problem = await decryptFile(read(`${name}.enc`), { ...options, identities: [identity] }).catch(
       (e: unknown) => e,
@@ -94,13 +94,13 @@ describe.each(made)('%s, made by sops 3.13.3', (name, format) => {
     expect((problem as Problem).what).not.toContain(identity)
   })
 
-  test('every changed encrypted value is refused', async () => {
+  test('is rejected if any encrypted value is modified', async () => {
     const whole = text(read(`${name}.enc`))
     const starts = [...whole.matchAll(/ENC\[AES256_GCM,data:/g)].map((match) => match.index + match[0].length)
     const codes = new Set<string>()
     for (const at of starts) {
       const flipped = whole.slice(0, at) + (whole[at] === 'A' ? 'B' : 'A') + whole.slice(at + 1)
-      // Comments are tolerated in clear, and only the first document's block counts.
+      // Plaintext comments are tolerated, and only the first document's metadata is used.
       const line = whole.slice(whole.lastIndexOf('\n', at) + 1, at)
       if (/[#;] ?ENC/.test(line) || (line.includes('mac:') && whole.lastIndexOf('\n---', at) > 0)) continue
       codes.add(await code(decryptFile(Buffer.from(flipped, 'latin1'), options)))
@@ -109,7 +109,7 @@ describe.each(made)('%s, made by sops 3.13.3', (name, format) => {
   })
 })
 
-describe('a diff shows what changed', () => {
+describe('edits produce minimal diffs', () => {
   const lines = (content: Uint8Array) => text(content).split('\n')
   const edit = async (from: RegExp | string, to: string) => {
     const options = { file: 'a.yaml', format: 'yaml' as const, identities: keys, now: NOW }
@@ -120,17 +120,17 @@ describe('a diff shows what changed', () => {
     return lines(content).filter((line) => !lines(before).includes(line))
   }
 
-  test('one changed value: its line, the date and the MAC', async () => {
+  test('changing one value changes its line, the timestamp and the MAC', async () => {
     const changed = await edit('text: hällo', 'text: other')
     expect(changed.map((line) => line.trim().split(':')[0])).toEqual(['text', 'lastmodified', 'mac'])
   })
 
-  test('an added item of a list moves nothing else', async () => {
+  test('adding a list item leaves the other items unchanged', async () => {
     const changed = await edit('- a\n', '- a\n    - a\n')
     expect(changed).toHaveLength(3)
   })
 
-  test('a version of long ago is raised, a newer one is kept', async () => {
+  test('an older version is raised and a newer one is preserved', async () => {
     const options = { file: 'a.yaml', format: 'yaml' as const, identities: keys, now: NOW }
     for (const [was, becomes] of [
       ['3.7.3', SOPS_VERSION],
@@ -146,7 +146,7 @@ describe('a diff shows what changed', () => {
 describe('recipients', () => {
   const options = { file: 'a.yaml', format: 'yaml' as const, now: NOW }
 
-  test('who was removed reads nothing that is written later', async () => {
+  test('a removed recipient cannot decrypt later versions', async () => {
     const [alice, bob] = [await newAgeKey(), await newAgeKey()]
     const sealed = await encryptFile('a: 1\n', { ...options, keyGroups: [[alice.recipient, bob.recipient]] })
     const rotated = await rotateFile(sealed, { ...options, identities: [alice.identity], remove: [bob.recipient] })
@@ -156,7 +156,7 @@ describe('recipients', () => {
     expect(text(await decryptFile(later.content, { ...options, identities: [alice.identity] }))).toBe('a: 2\n')
   })
 
-  test('updating changes recipients only, and nothing when they are the same in another order', async () => {
+  test('updateKeys changes only the recipients and ignores their order', async () => {
     const [alice, bob] = [await newAgeKey(), await newAgeKey()]
     const identities = [alice.identity]
     const sealed = await encryptFile('a: 1\n', { ...options, keyGroups: [[alice.recipient]] })
@@ -173,7 +173,7 @@ describe('recipients', () => {
     expect(text(again.content)).toBe(text(added.content))
   })
 
-  test('two of three key groups open a file, one does not', async () => {
+  test('two of three key groups can decrypt a file, but one cannot', async () => {
     const people = await Promise.all([newAgeKey(), newAgeKey(), newAgeKey()])
     const keyGroups = people.map((one) => [one.recipient])
     const sealed = await encryptFile('a: 1\n', { ...options, keyGroups, shamirThreshold: 2 })
@@ -184,7 +184,7 @@ describe('recipients', () => {
     }
   })
 
-  test('an SSH key opens what was sealed to it', async () => {
+  test('an SSH key decrypts a file encrypted to it', async () => {
     const key = await newSshKey('someone@example.org')
     const sealed = await encryptFile('a: 1\n', { ...options, keyGroups: [[key.publicKey]] })
     const identities = parseIdentities(key.privateKey, { file: 'id_ed25519' })
@@ -199,11 +199,11 @@ describe('recipients', () => {
     [[['age1nonsense']], 'sops.bad-recipient'],
     [[['ssh-rsa AAAAB3NzaC1yc2E=']], 'sops.not-supported'],
     [[['age1yubikey1qw508d6q']], 'sops.not-supported'],
-  ])('recipients %j are refused: %s', async (keyGroups, expected) => {
+  ])('rejects the recipients %j: %s', async (keyGroups, expected) => {
     expect(await code(encryptFile('a: 1\n', { ...options, keyGroups }))).toBe(expected)
   })
 
-  test('a creation rule that wants other kinds of keys as well is refused, not half followed', async () => {
+  test('rejects a creation rule that also lists non-age keys', async () => {
     const { recipient } = await newAgeKey()
     const config = parseCreationRules(`creation_rules:\n  - age: ${recipient}\n    pgp: ABCDEF\n`, '.sops.yaml')
     const rule = ruleFor(config, '.sops.yaml', 'a.yaml')
@@ -211,7 +211,7 @@ describe('recipients', () => {
     expect(await code(encryptFile('a: 1\n', { ...options, keyGroups: [], ...rule }))).toBe('sops.not-supported')
   })
 
-  test('keys of other kinds stay on an edit, and stop a rotation', async () => {
+  test('non-age keys survive an edit and block rotation', async () => {
     const pgp = '    pgp:\n        - created_at: "2020-01-01T00:00:00Z"\n          enc: x\n          fp: ABC\n'
     const sealed = text(read('scalars.yaml.enc')).replace(
       /(\s+)unencrypted_suffix/,
@@ -224,7 +224,7 @@ describe('recipients', () => {
   })
 })
 
-describe('what is refused', () => {
+describe('invalid input', () => {
   const options = { file: 'a.yaml', format: 'yaml' as const, identities: keys, now: NOW }
   const recipient = inspectFile(read('scalars.yaml.enc'), options).keyGroups[0]?.age[0]?.recipient ?? ''
   const seal = (content: string, format: SopsFormat = 'yaml') =>
@@ -278,7 +278,7 @@ describe('what is refused', () => {
     expect(JSON.stringify(problem)).not.toContain('ENC[')
   })
 
-  test('an encrypted comment in a list under a rule about comments', async () => {
+  test('rejects an encrypted list comment under a comment rule', async () => {
     const selection = { rule: 'unencrypted_comment_regex', value: 'public' } as const
     const write = (content: string) => code(encryptFile(content, { ...options, keyGroups: [[recipient]], selection }))
     expect(await write('a:\n  # secret\n  - 1\n')).toBe('sops.not-supported')
@@ -290,12 +290,12 @@ describe('leaks are found without a key', () => {
   const options = { file: 'a.yaml', format: 'yaml' as const }
   const sealed = read('secret.yaml.enc').toString()
 
-  test('a whole file has none', () => {
+  test('an intact file has none', () => {
     expect(findLeaks(sealed, options)).toEqual([])
     for (const [name, format] of made) expect(findLeaks(read(`${name}.enc`), { file: name, format })).toEqual([])
   })
 
-  test('a value pasted in clear is named by its keys', () => {
+  test('reports a pasted plaintext value by its path', () => {
     const leaking = sealed.replace('stringData:\n', 'stringData:\n    token: hunter2\n    port: 80\n    empty: ""\n')
     expect(findLeaks(leaking, options)).toEqual([
       ['stringData', 'token'],
@@ -303,13 +303,13 @@ describe('leaks are found without a key', () => {
     ])
   })
 
-  test('a file that was never sealed is refused', () => {
+  test('rejects a file that was never encrypted', () => {
     expect(() => findLeaks('a: 1\n', options)).toThrow(Problem)
   })
 })
 
-describe('what randomness and time decide', () => {
-  test('is handed in', async () => {
+describe('randomness and time', () => {
+  test('can be supplied by the caller', async () => {
     let next = 0
     const random = (length: number) => Uint8Array.from({ length }, () => next++ & 0xff)
     const primitives = { random }

@@ -15,7 +15,7 @@ test.each([
   '\tpassword: hunter2',
   '  password: hunter2\n password: hunter2',
   '  password: hunter2\nstringData: {}',
-])('a Secret that is no YAML is found, and what is told holds nothing of its value: %j', (line) => {
+])('finds a Secret in invalid YAML without quoting its value: %j', (line) => {
   const found = secretInClear(`${SECRET}${line}\n`, { file: 'db.yaml', format: 'yaml' })
   expect(found?.code).toBe('sops.not-sealed')
   expect(JSON.stringify(found)).not.toContain('hunter2')

@@ -4,7 +4,7 @@ import { encryptFile } from '../../../src/secrets/sops/index.ts'
 
 const { recipient } = await newAgeKey()
 
-/** What is written of a file of which nothing is encrypted, without the metadata. */
+/** The output for a file in which nothing is encrypted, without the metadata. */
 async function sealed(given: string): Promise<string> {
   const content = await encryptFile(given, {
     file: 'x.yaml',
@@ -17,12 +17,12 @@ async function sealed(given: string): Promise<string> {
   return text.slice(0, text.indexOf('\nsops:') + 1)
 }
 
-/** Expected is what sops 3.13.3 prints for the same file with `encrypt --encrypted-regex '^$'`. */
-describe('comments stay where upstream puts them', () => {
+/** The expected output is what sops 3.13.3 prints with `encrypt --encrypted-regex '^$'`. */
+describe('places comments as sops does', () => {
   test.each([
     ['k:\n  -\n    a: 1\n  -\n    # c\n    - b\n', 'k:\n    - a: 1\n    # c\n    - - b\n'],
     ['k:\n  -\n    - a\n  -\n    # c\n    b: 1\n', 'k:\n    - - a\n    # c\n    - b: 1\n'],
-  ])('behind the dash of the next item, after an item of several lines: %j', async (given, expected) => {
+  ])('after the dash of an item that follows a multi-line item: %j', async (given, expected) => {
     expect(await sealed(given)).toBe(expected)
   })
 
@@ -31,7 +31,7 @@ describe('comments stay where upstream puts them', () => {
     ['k:\n  - a: # c\n    b: 1\n', 'k:\n    # c\n    - a: null\n      b: 1\n'],
     ['k:\n  - # c\n    # d\n  - a\n', 'k:\n    - null\n    # c\n    # d\n    - a\n'],
     ['k:\n  - # c\n', 'k:\n    - null\n# c\n'],
-  ])('behind a key or dash without a value: %j', async (given, expected) => {
+  ])('after a key or dash without a value: %j', async (given, expected) => {
     expect(await sealed(given)).toBe(expected)
   })
 
@@ -40,14 +40,14 @@ describe('comments stay where upstream puts them', () => {
     ['k:\n  - a:\n      b: 1\n  # c\nl: 1\n', 'k:\n    - a:\n        b: 1\n        # c\nl: 1\n'],
     ['k:\n  - a: 1\n  # c\n# d\nl: 1\n', 'k:\n    - a: 1\n      # c\n# d\nl: 1\n'],
     ['k:\n  - - a\n  # c\nl: 1\n', 'k:\n    - - a\n      # c\nl: 1\n'],
-  ])('below a list of mappings, further left than they: %j', async (given, expected) => {
+  ])('dedented below a list of mappings: %j', async (given, expected) => {
     expect(await sealed(given)).toBe(expected)
   })
 
   test.each([
     ['a:\n        b: 1\n    # c\nd: 1\n', 'a:\n    b: 1\n    # c\nd: 1\n'],
     ['k:\n- a:\n      b: null\n  # c\n- {}\n', 'k:\n    - a:\n        b: null\n        # c\n    - {}\n'],
-  ])('below a block, between its column and that around it: %j', async (given, expected) => {
+  ])('below a block, between its column and the column of its parent: %j', async (given, expected) => {
     expect(await sealed(given)).toBe(expected)
   })
 
@@ -56,7 +56,7 @@ describe('comments stay where upstream puts them', () => {
     ['k:\n- a: 1\n# c\n', 'k:\n    - a: 1\n# c\n'],
     ['k:\n  - a: 1\n  # c\n\nl: 1\n', 'k:\n    - a: 1\n# c\nl: 1\n'],
     ['k:\n- a\n\n# c\n', 'k:\n    - a\n# c\n'],
-  ])('below a list of mappings, at the end or above a blank line: %j', async (given, expected) => {
+  ])('below a list of mappings, at the end or before a blank line: %j', async (given, expected) => {
     expect(await sealed(given)).toBe(expected)
   })
 
@@ -79,7 +79,7 @@ describe('comments stay where upstream puts them', () => {
       'a:\n    b:\n        - c\n        # x\n    # y\n    # z\nd: 1\n',
     ],
     ['a:\n  b:\n    c: 1\n\n  # x\n', 'a:\n    b:\n        c: 1\n# x\n'],
-  ])('below several blocks that end, each in the column of its own: %j', async (given, expected) => {
+  ])('below several closing blocks, each aligned with its block: %j', async (given, expected) => {
     expect(await sealed(given)).toBe(expected)
   })
 })
