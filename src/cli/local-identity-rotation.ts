@@ -5,7 +5,7 @@ import type { Lan } from '../../runner/lan/lan.ts'
 import { rotateIdentity } from '../../runner/rotation/rotate-identity.ts'
 import { VERIFY_WITHIN_MS } from '../app/record-rotation.ts'
 import { Problem } from '../core/problem.ts'
-import { writeWhole } from './secrets/whole-file.ts'
+import { writeWhole } from './secrets/file-io.ts'
 
 /** What an age identity is replaced with from a person's machine. */
 export interface LocalIdentityRotation {

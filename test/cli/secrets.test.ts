@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
-import { newEditFolder, removeAbandoned } from '../../src/cli/secrets/edit-folder.ts'
+import { newEditFolder, removeAbandoned } from '../../src/cli/secrets/edit-directory.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { inspectFile } from '../../src/secrets/sops/index.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'

@@ -21,8 +21,8 @@ import { installHook } from '../secrets/commit-hook.ts'
 import { codeQuality, workflowCommand } from '../secrets/ci-report.ts'
 import { readIdentities } from '../secrets/identities.ts'
 import { deletedAmong, filesOnDisk, stagedFiles, type RepositoryFiles } from '../secrets/repository-files.ts'
-import { hasSopsBlock, workFolderOf } from '../secrets/sealed-files.ts'
-import { writeWhole } from '../secrets/whole-file.ts'
+import { hasSopsBlock, workFolderOf } from '../secrets/process-files.ts'
+import { writeWhole } from '../secrets/file-io.ts'
 
 interface CheckFlags {
   readonly staged?: true

@@ -1,9 +1,9 @@
 import { extractFile } from '../../secrets/sops/extract.ts'
 import { parseKeyPath } from '../../secrets/sops/key-path.ts'
-import { decryptFile } from '../../secrets/sops/sealed-file.ts'
+import { decryptFile } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/sealed-files.ts'
+import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
 
 interface DecryptFlags extends FileFlags {
   readonly extract?: string

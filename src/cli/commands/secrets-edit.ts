@@ -1,14 +1,14 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import { Problem } from '../../core/problem.ts'
-import { decryptFile, editFile, encryptFile } from '../../secrets/sops/sealed-file.ts'
+import { decryptFile, editFile, encryptFile } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { problemText } from '../failure.ts'
 import { editText } from '../secrets/edit-text.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
 import { sealingOf, type RecipientFlags } from '../secrets/recipients.ts'
-import { onFiles, READ_OPTIONS, workFolderOf, type FileFlags, type SealedFile } from '../secrets/sealed-files.ts'
-import { readWhole, writeWhole } from '../secrets/whole-file.ts'
+import { onFiles, READ_OPTIONS, workFolderOf, type FileFlags, type SealedFile } from '../secrets/process-files.ts'
+import { readWhole, writeWhole } from '../secrets/file-io.ts'
 
 interface EditFlags extends FileFlags, RecipientFlags {
   readonly allowDisk?: true

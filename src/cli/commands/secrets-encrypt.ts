@@ -1,8 +1,8 @@
-import { encryptFile } from '../../secrets/sops/sealed-file.ts'
+import { encryptFile } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
 import { RECIPIENT_OPTIONS, sealingOf, type RecipientFlags } from '../secrets/recipients.ts'
-import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/sealed-files.ts'
+import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
 
 export const secretsEncrypt: CommandSpec<FileFlags & RecipientFlags> = {
   arguments: 'plaintext files; `-` reads standard input',

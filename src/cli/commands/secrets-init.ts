@@ -7,8 +7,8 @@ import { parseIdentities, placedConfig } from '../../secrets/sops/index.ts'
 import type { CommandSpec } from '../command.ts'
 import { identityFile, isExposed } from '../secrets/identities.ts'
 import { recoveryCommand } from '../secrets/recovery-key.ts'
-import { wrongOption, workFolderOf } from '../secrets/sealed-files.ts'
-import { writeWhole } from '../secrets/whole-file.ts'
+import { wrongOption, workFolderOf } from '../secrets/process-files.ts'
+import { writeWhole } from '../secrets/file-io.ts'
 
 interface InitFlags {
   readonly postQuantum?: true

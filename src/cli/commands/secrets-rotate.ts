@@ -1,4 +1,4 @@
-import { rotateFile } from '../../secrets/sops/sealed-file.ts'
+import { rotateFile } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
 import { commaList } from '../secrets/recipients.ts'
@@ -9,7 +9,7 @@ import {
   workFolderOf,
   WRITE_OPTIONS,
   type FileFlags,
-} from '../secrets/sealed-files.ts'
+} from '../secrets/process-files.ts'
 
 interface RotateFlags extends FileFlags {
   readonly addAge?: string

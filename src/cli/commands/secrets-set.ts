@@ -1,11 +1,11 @@
-import { readJsonValue } from '../../secrets/sops/json-file.ts'
+import { readJsonValue } from '../../secrets/sops/formats/json.ts'
 import { parseKeyPath, withNode } from '../../secrets/sops/key-path.ts'
-import { needHiddenAt } from '../../secrets/sops/left-clear.ts'
-import { changeTree } from '../../secrets/sops/sealed-file.ts'
+import { needHiddenAt } from '../../secrets/sops/selection-check.ts'
+import { changeTree } from '../../secrets/sops/encrypted-file.ts'
 import type { Node } from '../../secrets/sops/tree.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, wrongOption, type FileFlags } from '../secrets/sealed-files.ts'
+import { onFiles, READ_OPTIONS, wrongOption, type FileFlags } from '../secrets/process-files.ts'
 
 interface SetFlags extends FileFlags {
   readonly asJson?: true

@@ -1,9 +1,9 @@
 import { parseKeyPath, withoutNode } from '../../secrets/sops/key-path.ts'
-import { refusal } from '../../secrets/sops/refusal.ts'
-import { changeTree } from '../../secrets/sops/sealed-file.ts'
+import { refusal } from '../../secrets/sops/error.ts'
+import { changeTree } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, type FileFlags } from '../secrets/sealed-files.ts'
+import { onFiles, READ_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
 
 interface UnsetFlags extends FileFlags {
   readonly idempotent?: true

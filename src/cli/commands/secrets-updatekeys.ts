@@ -1,9 +1,9 @@
 import { brief } from '../../secrets/sops/recipient.ts'
-import { updateKeys } from '../../secrets/sops/sealed-file.ts'
+import { updateKeys } from '../../secrets/sops/encrypted-file.ts'
 import { Problem } from '../../core/problem.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, withFolders, workFolderOf, type FileFlags } from '../secrets/sealed-files.ts'
+import { onFiles, READ_OPTIONS, withFolders, workFolderOf, type FileFlags } from '../secrets/process-files.ts'
 
 export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }> = {
   arguments: '<file...>',

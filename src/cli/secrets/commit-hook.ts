@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path'
 import { Problem } from '../../core/problem.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import { launcherPath } from '../installation.ts'
-import { writeWhole } from './whole-file.ts'
+import { writeWhole } from './file-io.ts'
 
 const MARK = '# Written by slipway secrets check --install-hook.'
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Problem } from '../../core/problem.ts'
 import type { SopsFormat } from '../../secrets/sops/index.ts'
 import type { Terminal } from '../terminal.ts'
-import { newEditFolder } from './edit-folder.ts'
+import { newEditFolder } from './edit-directory.ts'
 
 /** A temporary plaintext file for the user's editor. */
 export interface EditSession {

@@ -15,14 +15,14 @@ import {
 } from '../../core/sealed-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { ageRecipient } from '../../secrets/age.ts'
-import { encryptFile } from '../../secrets/sops/sealed-file.ts'
+import { encryptFile } from '../../secrets/sops/encrypted-file.ts'
 import { openWorkspace, readClusters } from '../clusters.ts'
 import { typed } from '../call.ts'
 import type { Call } from '../command.ts'
 import type { NewFlags } from '../commands/secrets-new.ts'
 import { commaList, sealingOf } from './recipients.ts'
-import { Keys, workFolderOf, wrongOption } from './sealed-files.ts'
-import { writeWhole } from './whole-file.ts'
+import { Keys, workFolderOf, wrongOption } from './process-files.ts'
+import { writeWhole } from './file-io.ts'
 
 /** Random bytes in a generated value. */
 const GENERATED_BYTES = 32

@@ -1,7 +1,7 @@
 import { Problem } from '../../core/problem.ts'
-import type { RecipientOptions } from '../../secrets/sops/sealed-file.ts'
+import type { RecipientOptions } from '../../secrets/sops/encrypted-file.ts'
 import { oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from '../../secrets/sops/selection.ts'
-import type { Keys, SealedFile } from './sealed-files.ts'
+import type { Keys, SealedFile } from './process-files.ts'
 
 /** Flags that choose the recipients and the values to encrypt. Each overrides the creation rule. */
 export interface RecipientFlags {

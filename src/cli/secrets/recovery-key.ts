@@ -5,7 +5,7 @@ import { ageRecipient } from '../../secrets/age.ts'
 import { parseIdentities } from '../../secrets/sops/recipient.ts'
 import { typed } from '../call.ts'
 import type { Call } from '../command.ts'
-import { workFolderOf } from './sealed-files.ts'
+import { workFolderOf } from './process-files.ts'
 
 /** Where `slipway init` stores the private recovery key until the user moves it somewhere safe. Git ignores it. */
 export const RECOVERY_FILE = '.slipway/recovery.agekey'

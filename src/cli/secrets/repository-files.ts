@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { clusterOfFile } from '../../core/layout.ts'
 import { git, gitFed, type GitResult } from '../../forge/local/git.ts'
 import { openFolder, pathsOnDisk } from '../../forge/local/working-copy.ts'
-import { readWhole } from './whole-file.ts'
+import { readWhole } from './file-io.ts'
 import { Problem } from '../../core/problem.ts'
 
 /** The files of a repository, from the working tree or the index. */

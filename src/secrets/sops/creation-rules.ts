@@ -1,5 +1,5 @@
 import { compilePattern, newEffort, type Effort } from './pattern.ts'
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 import { oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from './selection.ts'
 import { get, type Mapping, type Node } from './tree.ts'
 

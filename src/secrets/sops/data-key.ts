@@ -1,7 +1,7 @@
 import type { AgeKey, KeyGroup, Metadata } from './metadata.ts'
 import type { RandomSource } from '../bytes.ts'
 import { isOfPlugin, unwrapper, wrapFor, type Identity, type Unwrap } from './recipient.ts'
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 import { combine, split } from './shamir.ts'
 
 /** AES-256. */

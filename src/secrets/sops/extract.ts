@@ -1,7 +1,7 @@
-import { toBytes, writePlain, type SopsFormat } from './format.ts'
+import { toBytes, writePlain, type SopsFormat } from './formats/index.ts'
 import { nodeAt, type KeyPath } from './key-path.ts'
-import { refusal, type Where } from './refusal.ts'
-import { decryptTree, type OpenOptions } from './sealed-file.ts'
+import { refusal, type Where } from './error.ts'
+import { decryptTree, type OpenOptions } from './encrypted-file.ts'
 import { entry, mapping, type Node } from './tree.ts'
 
 /**

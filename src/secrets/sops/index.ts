@@ -28,9 +28,9 @@
 export { auditFile, KUBERNETES_SELECTION, sealedName, secretInClear, type AuditOptions } from './audit.ts'
 export { ruleFor, type CreationRule, type SopsConfig } from './creation-rules.ts'
 export { extractFile } from './extract.ts'
-export { formatOf, type SopsFormat } from './format.ts'
+export { formatOf, type SopsFormat } from './formats/index.ts'
 export { inspectFile } from './inspect.ts'
-export { readJsonValue } from './json-file.ts'
+export { readJsonValue } from './formats/json.ts'
 export { nodeAt, parseKeyPath, withNode, withoutNode, type KeyPath } from './key-path.ts'
 export { findLeaks } from './leak.ts'
 export { SOPS_VERSION, type AgeKey, type KeyGroup, type Metadata } from './metadata.ts'
@@ -48,7 +48,7 @@ export {
   type OpenOptions,
   type RecipientOptions,
   type WriteOptions,
-} from './sealed-file.ts'
+} from './encrypted-file.ts'
 export { isSecretPath, nearestConfig, placedConfig, ruleIfAny, type PlacedConfig } from './secret-path.ts'
 export { DEFAULT_SELECTION, oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from './selection.ts'
 export { parseCreationRules } from './sops-config.ts'

@@ -1,6 +1,6 @@
-import { readSealed, toBytes } from './format.ts'
+import { readSealed, toBytes } from './formats/index.ts'
 import type { Metadata } from './metadata.ts'
-import type { FileOptions } from './sealed-file.ts'
+import type { FileOptions } from './encrypted-file.ts'
 
 /**
  * Reads a file's metadata (recipients, rule, timestamp) without an identity. The result is not authenticated.

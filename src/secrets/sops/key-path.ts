@@ -1,4 +1,4 @@
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 import { entry, mapping, sequence, type Entry, type Mapping, type Node } from './tree.ts'
 
 /** Mapping keys and list indexes from the root to a value. */

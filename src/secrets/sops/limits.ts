@@ -1,4 +1,4 @@
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 
 /** Flux reads at most 5 MiB of a SOPS file. This leaves room for a binary file, which grows by a third in base64. */
 export const MAX_FILE_BYTES = 8 * 1024 * 1024

@@ -1,6 +1,6 @@
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 import { DEFAULT_SELECTION, oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from './selection.ts'
-import { canonicalTime, wholeSeconds } from './time.ts'
+import { canonicalTime, wholeSeconds } from './formats/time.ts'
 import { entry, get, mapping, sequence, str, type Entry, type Mapping, type Node } from './tree.ts'
 
 /**

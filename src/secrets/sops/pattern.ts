@@ -1,5 +1,5 @@
 import { RE2JS, RE2JSException, RE2JSSyntaxException } from 're2js'
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 
 /** The longest patterns in real use list about a dozen keys. */
 const MAX_PATTERN_CHARACTERS = 1_000

@@ -1,6 +1,6 @@
 import { armor, Decrypter, Encrypter, type Identity as AgeIdentity } from 'age-encryption'
 import { Problem } from '../../core/problem.ts'
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 import { SshIdentity, SshRecipient } from './ssh-recipient.ts'
 
 /** Identities per key file or variable. Users have only a few. */

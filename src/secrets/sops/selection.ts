@@ -1,5 +1,5 @@
 import { compilePattern, type Effort } from './pattern.ts'
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 
 /** The settings that select what is encrypted, as named in `.sops.yaml` and in file metadata. */
 export const SELECTION_RULES = [

@@ -1,8 +1,8 @@
 import { Problem } from '../../core/problem.ts'
 import { creationRules, type SopsConfig } from './creation-rules.ts'
 import { checkSize } from './limits.ts'
-import { refusal } from './refusal.ts'
-import { readYaml } from './yaml-read.ts'
+import { refusal } from './error.ts'
+import { readYaml } from './formats/yaml-read.ts'
 
 /**
  * Reads a `.sops.yaml`.

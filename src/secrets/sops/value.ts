@@ -1,7 +1,7 @@
 import type { Ciphertext } from './aes-gcm.ts'
-import { floatPlain, isInt64 } from './number.ts'
-import { refusal, type Where } from './refusal.ts'
-import { canonicalTime } from './time.ts'
+import { floatPlain, isInt64 } from './formats/number.ts'
+import { refusal, type Where } from './error.ts'
+import { canonicalTime } from './formats/time.ts'
 import { comment, textOrBytes, type Leaf } from './tree.ts'
 
 /** SOPS writes 32-byte AES-GCM nonces. Readers accept other lengths. */

@@ -1,5 +1,5 @@
 import { checkDepth } from './limits.ts'
-import type { Where } from './refusal.ts'
+import type { Where } from './error.ts'
 import type { Selector } from './selection.ts'
 import {
   comment,

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { Problem } from '../../../src/core/problem.ts'
 import { equalBytes } from '../../../src/secrets/bytes.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import { readPlain, readSealed, writePlain, type SopsFormat } from '../../../src/secrets/sops/format.ts'
+import { readPlain, readSealed, writePlain, type SopsFormat } from '../../../src/secrets/sops/formats/index.ts'
 import {
   auditFile,
   decryptFile,

@@ -1,8 +1,8 @@
 import { isInt64 } from './number.ts'
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from '../error.ts'
 import { yamlTime } from './time.ts'
-import { str, textOrBytes, type Scalar } from './tree.ts'
-import { fromBase64 } from '../bytes.ts'
+import { str, textOrBytes, type Scalar } from '../tree.ts'
+import { fromBase64 } from '../../bytes.ts'
 
 /** The tag of the YAML core schema that a plain scalar resolves to. */
 type Tag = 'null' | 'bool' | 'int' | 'float' | 'timestamp' | 'str' | 'merge'

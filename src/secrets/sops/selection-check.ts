@@ -1,4 +1,4 @@
-import { refusal, type Where } from './refusal.ts'
+import { refusal, type Where } from './error.ts'
 import { selector, type Selection, type Selector } from './selection.ts'
 import { entry, isEmpty, mapping, type Mapping, type Node } from './tree.ts'
 import type { KeyPath } from './key-path.ts'

@@ -1,8 +1,8 @@
-import { concatBytes } from '../bytes.ts'
+import { concatBytes } from '../../bytes.ts'
 import { flatText } from './flat-text.ts'
-import { MAX_NODES } from './limits.ts'
-import { refusal, type Where } from './refusal.ts'
-import { comment, entry, mapping, textOrBytes, type Comment, type Entry, type Mapping } from './tree.ts'
+import { MAX_NODES } from '../limits.ts'
+import { refusal, type Where } from '../error.ts'
+import { comment, entry, mapping, textOrBytes, type Comment, type Entry, type Mapping } from '../tree.ts'
 
 const NEWLINE = 10
 const utf8 = new TextEncoder()

@@ -1,7 +1,7 @@
-import { toBase64 } from '../bytes.ts'
+import { toBase64 } from '../../bytes.ts'
 import { floatGeneral } from './number.ts'
 import { readsAsOther } from './yaml-scalar.ts'
-import type { Comment, Entry, Mapping, Node, Scalar } from './tree.ts'
+import type { Comment, Entry, Mapping, Node, Scalar } from '../tree.ts'
 
 /** The SOPS default. `stores.yaml.indent` in `.sops.yaml` overrides it. */
 export const YAML_INDENT = 4

@@ -1,5 +1,5 @@
-import { refusal, type Where } from './refusal.ts'
-import { entry, mapping, sequence, type Entry, type Mapping, type Node } from './tree.ts'
+import { refusal, type Where } from '../error.ts'
+import { entry, mapping, sequence, type Entry, type Mapping, type Node } from '../tree.ts'
 
 /** dotenv and ini have no nesting, so metadata keys encode their path: `age__list_0__map_enc`. */
 const STEP = /__(map|list)_/

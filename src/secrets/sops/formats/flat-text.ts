@@ -1,5 +1,5 @@
 import { floatGeneral, floatPlain } from './number.ts'
-import type { Scalar } from './tree.ts'
+import type { Scalar } from '../tree.ts'
 import { wholeSeconds } from './time.ts'
 
 /** Formats a scalar as SOPS does for formats that have only strings (dotenv and ini). */

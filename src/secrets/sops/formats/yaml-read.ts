@@ -15,9 +15,9 @@ import {
   type YAMLMap,
   type YAMLSeq,
 } from 'yaml'
-import { checkDepth, MAX_DOCUMENTS, MAX_EXPANDED_CHARACTERS, MAX_NODES } from './limits.ts'
-import { refusal, type Where } from './refusal.ts'
-import { comment, entry, mapping, sequence, type Comment, type Entry, type Mapping, type Node } from './tree.ts'
+import { checkDepth, MAX_DOCUMENTS, MAX_EXPANDED_CHARACTERS, MAX_NODES } from '../limits.ts'
+import { refusal, type Where } from '../error.ts'
+import { comment, entry, mapping, sequence, type Comment, type Entry, type Mapping, type Node } from '../tree.ts'
 import { readScalar } from './yaml-scalar.ts'
 
 /** For an empty mapping with a comment, SOPS writes the closing brace in column 1, which other parsers reject. */

@@ -1,7 +1,7 @@
 import { flatText } from './flat-text.ts'
-import { MAX_NODES } from './limits.ts'
-import { refusal, type Where } from './refusal.ts'
-import { comment, entry, mapping, str, type Comment, type Entry, type Mapping } from './tree.ts'
+import { MAX_NODES } from '../limits.ts'
+import { refusal, type Where } from '../error.ts'
+import { comment, entry, mapping, str, type Comment, type Entry, type Mapping } from '../tree.ts'
 
 /** The section for keys that precede any section header. */
 const DEFAULT_SECTION = 'DEFAULT'

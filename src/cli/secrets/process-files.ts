@@ -1,15 +1,15 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Problem, type ProblemFields } from '../../core/problem.ts'
-import { formatOf, type SopsFormat } from '../../secrets/sops/format.ts'
+import { formatOf, type SopsFormat } from '../../secrets/sops/formats/index.ts'
 import { inspectFile } from '../../secrets/sops/inspect.ts'
 import type { Identity } from '../../secrets/sops/recipient.ts'
 import type { Call } from '../command.ts'
-import { removeAbandoned } from './edit-folder.ts'
+import { removeAbandoned } from './edit-directory.ts'
 import { exitStatus } from './exit-status.ts'
 import { readIdentities } from './identities.ts'
 import { SopsConfigs } from './sops-config.ts'
-import { readWhole, writeWhole } from './whole-file.ts'
+import { readWhole, writeWhole } from './file-io.ts'
 
 /** Flags that control how files are read and where output goes. */
 export interface FileFlags {

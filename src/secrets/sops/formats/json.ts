@@ -1,7 +1,7 @@
-import { checkDepth, MAX_NODES } from './limits.ts'
+import { checkDepth, MAX_NODES } from '../limits.ts'
 import { floatJson, isInt64 } from './number.ts'
-import { refusal, type Where } from './refusal.ts'
-import { entry, mapping, sequence, str, type Entry, type Mapping, type Node } from './tree.ts'
+import { refusal, type Where } from '../error.ts'
+import { entry, mapping, sequence, str, type Entry, type Mapping, type Node } from '../tree.ts'
 
 /**
  * Parses JSON and preserves what `JSON.parse` loses: key order, duplicate keys and integers beyond 2^53.
