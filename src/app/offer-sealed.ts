@@ -6,9 +6,9 @@ import {
   formatOf,
   inspectFile,
   nearestConfig,
-  placedConfig,
-  type PlacedConfig,
-  ruleIfAny,
+  parseConfigFile,
+  type ConfigFile,
+  findRule,
 } from '../secrets/sops/index.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
@@ -72,10 +72,10 @@ export async function offerCredential(
     body: `A new value for the credential of \`${component}\`, made and sealed on your network. Once this is merged and applied, what reads it is restarted; the old value is worth nothing then.`,
     check(before) {
       if (config === undefined) throw wrong('.sops.yaml', 'is not there')
-      const placed = placedConfig('.sops.yaml', config)
+      const placed = parseConfigFile('.sops.yaml', config)
       for (const [path, text] of Object.entries(files)) {
         if (!declared.includes(path) || !before.has(path)) throw wrong(path, `holds no credential of ${component}`)
-        const [first] = auditFile(text, { file: path, format: formatOf(path), rule: ruleIfAny(placed, path) })
+        const [first] = auditFile(text, { file: path, format: formatOf(path), rule: findRule(placed, path) })
         if (first !== undefined) throw wrong(path, first.what)
       }
     },
@@ -148,15 +148,15 @@ function check(sealed: Sealed, before: ReadonlyMap<string, string>): void {
     const config = nearestConfig(configs, path)
     const [first] = auditFile(text, {
       ...options,
-      rule: config === undefined ? undefined : ruleIfAny(config, path),
+      rule: config === undefined ? undefined : findRule(config, path),
       required: [{ recipients: [fresh], who: `the cluster ${sealed.cluster}` }],
     })
     if (first !== undefined) throw wrong(path, first.what)
   }
 }
 
-function configAt(path: string, text: string): PlacedConfig {
-  return placedConfig(path, text)
+function configAt(path: string, text: string): ConfigFile {
+  return parseConfigFile(path, text)
 }
 
 function sorted(groups: readonly (readonly string[])[]): string {

@@ -8,12 +8,12 @@ import {
   inspectFile,
   isSecretPath,
   nearestConfig,
-  newEffort,
-  placedConfig,
-  ruleIfAny,
-  sealedName,
-  secretInClear,
-  type PlacedConfig,
+  newWorkBudget,
+  parseConfigFile,
+  findRule,
+  encryptedFileName,
+  findPlaintextSecret,
+  type ConfigFile,
 } from '../secrets/sops/index.ts'
 import type { Pull, RepoInfo } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
@@ -92,7 +92,7 @@ async function reviewChange(
       column: 1,
     })
   const required = pull.fork ? new Map<string, readonly string[]>() : await clusterRecipients(app, info, secret)
-  const effort = newEffort(MAX_STEPS)
+  const effort = newWorkBudget(MAX_STEPS)
   const partly: string[] = []
   for (const file of secret.slice(0, MAX_FILES)) {
     const content = await textOf(app, info, pull.head, file, problems)
@@ -106,7 +106,7 @@ async function reviewChange(
         file,
         format: formatOf(file),
         effort,
-        rule: config === undefined ? undefined : ruleIfAny(config, file),
+        rule: config === undefined ? undefined : findRule(config, file),
         names: config?.names,
         required: recipients === undefined ? [] : [{ recipients, who: `the cluster ${cluster}` }],
       })
@@ -145,7 +145,7 @@ async function plainSecrets(
   info: RepoInfo,
   commit: string,
   changed: readonly string[],
-  config: PlacedConfig | undefined,
+  config: ConfigFile | undefined,
 ): Promise<Pick<SecretsReview, 'problems' | 'renames' | 'unread'>> {
   const manifests = changed.filter((path) => MANIFEST.test(path))
   const problems: FileProblem[] = []
@@ -157,11 +157,11 @@ async function plainSecrets(
       unread += 1
       continue
     }
-    const rule = config === undefined ? undefined : ruleIfAny(config, file)
-    const leak = secretInClear(content, { file, format: formatOf(file), rule })
+    const rule = config === undefined ? undefined : findRule(config, file)
+    const leak = findPlaintextSecret(content, { file, format: formatOf(file), rule })
     if (leak === undefined) continue
     problems.push(leak)
-    if (rule === undefined) renames[file] = sealedName(file)
+    if (rule === undefined) renames[file] = encryptedFileName(file)
   }
   return { problems, renames, unread }
 }
@@ -172,7 +172,7 @@ async function configAt(
   info: RepoInfo,
   commit: string,
   problems?: FileProblem[],
-): Promise<PlacedConfig | undefined> {
+): Promise<ConfigFile | undefined> {
   let text: string | undefined
   try {
     text = (await forgeOf(app, info).readFiles(info, commit, [CONFIG])).get(CONFIG)
@@ -181,7 +181,7 @@ async function configAt(
   }
   if (text === undefined) return undefined
   try {
-    return placedConfig(CONFIG, text)
+    return parseConfigFile(CONFIG, text)
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     problems?.push({ ...error.toJSON(), file: CONFIG, line: 1, column: 1 })
@@ -236,14 +236,14 @@ async function clusterRecipients(
 }
 
 function comings(
-  before: PlacedConfig | undefined,
-  after: PlacedConfig | undefined,
+  before: ConfigFile | undefined,
+  after: ConfigFile | undefined,
 ): { readonly added: readonly string[]; readonly removed: readonly string[] } {
-  const age = (config: PlacedConfig | undefined): readonly string[] =>
+  const age = (config: ConfigFile | undefined): readonly string[] =>
     config?.config.rules?.flatMap((rule) => rule.keyGroups.flat()) ?? []
-  const other = (config: PlacedConfig | undefined): readonly string[] =>
+  const other = (config: ConfigFile | undefined): readonly string[] =>
     config?.config.rules?.flatMap((rule) => rule.otherKeys.map(({ kind, text }) => `${kind} ${text}`)) ?? []
-  const all = (config: PlacedConfig | undefined): ReadonlySet<string> => new Set([...age(config), ...other(config)])
+  const all = (config: ConfigFile | undefined): ReadonlySet<string> => new Set([...age(config), ...other(config)])
   const [was, will] = [all(before), all(after)]
   const others = new Set([...other(before), ...other(after)])
   const named = (recipient: string): string => {

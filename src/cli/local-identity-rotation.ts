@@ -5,7 +5,7 @@ import type { Lan } from '../../runner/lan/lan.ts'
 import { rotateIdentity } from '../../runner/rotation/rotate-identity.ts'
 import { VERIFY_WITHIN_MS } from '../app/record-rotation.ts'
 import { Problem } from '../core/problem.ts'
-import { writeWhole } from './secrets/file-io.ts'
+import { writeFileAtomic } from './secrets/file-io.ts'
 
 /** What an age identity is replaced with from a person's machine. */
 export interface LocalIdentityRotation {
@@ -88,5 +88,5 @@ function takeIn(
       remedy: 'Bring this checkout to the default branch, with nothing uncommitted, then run the same command again.',
       retry: 'later',
     })
-  writeWhole(file, Buffer.from(change.text))
+  writeFileAtomic(file, Buffer.from(change.text))
 }

@@ -38,10 +38,10 @@ export async function seal(plaintext: string, recipients: readonly string[]): Pr
 }
 
 /** Decrypts an ASCII-armored age file. */
-export async function unseal(sealed: string, identity: string): Promise<string> {
+export async function unseal(ciphertext: string, identity: string): Promise<string> {
   const decrypter = new Decrypter()
   decrypter.addIdentity(identity)
-  return decrypter.decrypt(armor.decode(sealed), 'text')
+  return decrypter.decrypt(armor.decode(ciphertext), 'text')
 }
 
 /**
@@ -62,12 +62,12 @@ export async function sealStream(
  * @throws Error if no identity matches or the file was modified.
  */
 export async function unsealStream(
-  sealed: AsyncIterable<Uint8Array>,
+  ciphertext: AsyncIterable<Uint8Array>,
   identities: readonly string[],
 ): Promise<AsyncIterable<Uint8Array>> {
   const decrypter = new Decrypter()
   for (const identity of identities) decrypter.addIdentity(identity)
-  return decrypter.decrypt(streamOf(sealed))
+  return decrypter.decrypt(streamOf(ciphertext))
 }
 
 function streamOf(bytes: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {

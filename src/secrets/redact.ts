@@ -39,11 +39,11 @@ export function redact(text: string): string {
 /**
  * Characters that {@link redactStart} scans. A secret cut off at this limit lies far beyond the part that is returned.
  */
-const LOOKED_AT = 16_384
+const MAX_SCANNED_CHARACTERS = 16_384
 
 /** The redacted start of command output, which may be megabytes long. Keep `characters` at or below 4,000. */
 export function redactStart(text: string, characters: number): string {
-  return redact(text.slice(0, LOOKED_AT)).slice(0, characters)
+  return redact(text.slice(0, MAX_SCANNED_CHARACTERS)).slice(0, characters)
 }
 
 /**

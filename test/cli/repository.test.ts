@@ -18,7 +18,7 @@ import { readRunnerConfig } from '../../runner/config.ts'
 import { noFacts } from '../../src/core/facts.ts'
 import type { Plan } from '../../src/core/plan.ts'
 import { parsePolicy } from '../../src/core/policy.ts'
-import { placedConfig } from '../../src/secrets/sops/index.ts'
+import { parseConfigFile } from '../../src/secrets/sops/index.ts'
 import { slipway, temporaryRepository } from './console.ts'
 
 const ORIGIN = 'git@github.com:ada/homelab.git'
@@ -174,7 +174,7 @@ describe('init', () => {
     expect(text).toContain('address: 10.4.0.14/24\n')
     const recipient = /age1[a-z0-9]+/.exec(readFileSync(join(folder, CLUSTER), 'utf8'))![0]
     expect(text).toContain(`backup: { etcd: { recipients: [${recipient}] } }`)
-    const { config } = placedConfig('.sops.yaml', readFileSync(join(folder, '.sops.yaml'), 'utf8'))
+    const { config } = parseConfigFile('.sops.yaml', readFileSync(join(folder, '.sops.yaml'), 'utf8'))
     expect(config.rules?.map(({ pathRegex, keyGroups }) => [pathRegex, keyGroups])).toEqual(
       ['home', 'lab'].map((name) => [String.raw`^clusters/${name}/.*\.sops\.ya?ml$`, [[recipient]]]),
     )

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
-import { newEditFolder, removeAbandoned } from '../../src/cli/secrets/edit-directory.ts'
+import { createEditDirectory, removeAbandoned } from '../../src/cli/secrets/edit-directory.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { inspectFile } from '../../src/secrets/sops/index.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
@@ -520,7 +520,7 @@ describe('changing encrypted files', () => {
     'what a killed edit left behind goes with the next start; what runs stays',
     () => {
       const env = { XDG_RUNTIME_DIR: '/dev/shm' }
-      const ours = newEditFolder(env, undefined)
+      const ours = createEditDirectory(env, undefined)
       const dead = `/dev/shm/slipway-edit-${process.pid}-1-test`
       mkdirSync(dead, { recursive: true })
       writeFileSync(join(dead, 'x'), CANARY)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
-import { placedConfig } from '../../src/secrets/sops/index.ts'
+import { parseConfigFile } from '../../src/secrets/sops/index.ts'
 import { STARTER, starterCluster } from '../../templates/starters/cluster.ts'
 import { starterIgnore, starterSops } from '../../templates/starters/repository.ts'
 
@@ -49,7 +49,7 @@ describe('the starter cluster', () => {
 describe('.sops.yaml', () => {
   test('encrypts the data of manifests to all recipients', () => {
     const others = ['q', 'z'].map((letter) => `age1${letter.repeat(58)}`)
-    const { config } = placedConfig('.sops.yaml', starterSops('home', others))
+    const { config } = parseConfigFile('.sops.yaml', starterSops('home', others))
     expect(config.rules).toHaveLength(1)
     const [rule] = config.rules ?? []
     expect(rule?.matches('clusters/home/apps/db.sops.yaml')).toBe(true)

@@ -30,7 +30,7 @@ import { schemaFiles } from '../../core/spec/json-schema.ts'
 import { parseClusterSpec } from '../../core/spec/parse.ts'
 import { placeOnDisk } from '../../forge/local/working-copy.ts'
 import { newAgeKey } from '../../secrets/age.ts'
-import { placedConfig, ruleIfAny } from '../../secrets/sops/index.ts'
+import { parseConfigFile, findRule } from '../../secrets/sops/index.ts'
 import { type ClusterAt, clustersIn, NO_ORIGIN, openWorkspace, readClusters } from '../clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { knownHostKey } from '../known-host-key.ts'
@@ -313,7 +313,7 @@ async function recoveryOf(
 function sopsFor(name: string, recipients: readonly string[], before: string | undefined): string | undefined {
   const hasRule = (text: string): boolean => {
     try {
-      return ruleIfAny(placedConfig('.sops.yaml', text), `clusters/${name}/apps/secret.sops.yaml`) !== undefined
+      return findRule(parseConfigFile('.sops.yaml', text), `clusters/${name}/apps/secret.sops.yaml`) !== undefined
     } catch (error) {
       if (error instanceof Problem) return false
       throw error

@@ -9,11 +9,11 @@ import {
   formatOf,
   isSecretPath,
   nearestConfig,
-  placedConfig,
-  ruleIfAny,
-  secretInClear,
+  parseConfigFile,
+  findRule,
+  findPlaintextSecret,
   type Identity,
-  type PlacedConfig,
+  type ConfigFile,
 } from '../../secrets/sops/index.ts'
 import type { CommandSpec } from '../command.ts'
 import { problemText } from '../failure.ts'
@@ -21,8 +21,8 @@ import { installHook } from '../secrets/commit-hook.ts'
 import { codeQuality, workflowCommand } from '../secrets/ci-report.ts'
 import { readIdentities } from '../secrets/identities.ts'
 import { deletedAmong, filesOnDisk, stagedFiles, type RepositoryFiles } from '../secrets/repository-files.ts'
-import { hasSopsBlock, workFolderOf } from '../secrets/process-files.ts'
-import { writeWhole } from '../secrets/file-io.ts'
+import { hasSopsBlock, workingDirectory } from '../secrets/process-files.ts'
+import { writeFileAtomic } from '../secrets/file-io.ts'
 
 interface CheckFlags {
   readonly staged?: true
@@ -45,7 +45,7 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
   output: '{ files: number, opened: number, problems: FileProblem[] }',
   exits: { 0: 'no problems found', 1: 'problems found' },
   async run({ options, names, terminal, globals, say, json, note }) {
-    const folder = workFolderOf({ globals, terminal })
+    const folder = workingDirectory({ globals, terminal })
     if (options.installHook === true) {
       const path = await installHook(folder)
       say(`✔ ${path}: runs slipway secrets check --staged before every commit\n`)
@@ -70,23 +70,23 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
       })
     const files = { ...all, paths: all.paths.filter(below(all.root, folder, names)) }
     const identities = options.ci === true ? [] : readIdentities(terminal.environment)
-    const { checked, opened, problems, unopened } = await checkFiles(files, identities, folder)
-    for (const { file, what, remedy = '' } of unopened)
+    const { checked, opened, problems, warnings } = await checkFiles(files, identities, folder)
+    for (const { file, what, remedy = '' } of warnings)
       note(`! ${file}: ${what}\n  → ${remedy} Ignore this if another tool decrypts it in the cluster.\n`)
     for (const problem of problems) {
       if (options.ci === true && !globals.json) terminal.out(workflowCommand(problem))
       else if (!globals.json) note(problemText({ ...problem, where: `${problem.file}:${problem.line}` }))
     }
     if (options.codeQuality !== undefined)
-      writeWhole(resolve(folder, options.codeQuality), Buffer.from(codeQuality(problems)))
-    const opening =
+      writeFileAtomic(resolve(folder, options.codeQuality), Buffer.from(codeQuality(problems)))
+    const integrity =
       opened === checked
         ? 'integrity verified'
         : opened === 0
           ? 'integrity not verified without an identity'
           : `integrity of ${opened} verified`
     if (problems.length === 0)
-      say(`✔ ${checked} ${checked === 1 ? 'file is' : 'files are'} correctly encrypted, ${opening}\n`)
+      say(`✔ ${checked} ${checked === 1 ? 'file is' : 'files are'} correctly encrypted, ${integrity}\n`)
     else
       note(
         `✖ ${problems.length} ${problems.length === 1 ? 'problem' : 'problems'}; ${checked} ${checked === 1 ? 'file' : 'files'} checked\n`,
@@ -107,33 +107,33 @@ interface Checked {
    * Encrypted files of clusters without SOPS decryption. These are only warnings, because the user's own operator may
    * decrypt them.
    */
-  readonly unopened: readonly FileProblem[]
+  readonly warnings: readonly FileProblem[]
 }
 
 async function checkFiles(files: RepositoryFiles, identities: readonly Identity[], folder: string): Promise<Checked> {
   const problems: FileProblem[] = []
-  const unopened: FileProblem[] = []
-  const configs: PlacedConfig[] = []
+  const warnings: FileProblem[] = []
+  const configs: ConfigFile[] = []
   for await (const [path, content] of files.read(files.configs)) {
     try {
-      configs.push(placedConfig(path, Buffer.from(content).toString('utf8')))
+      configs.push(parseConfigFile(path, Buffer.from(content).toString('utf8')))
     } catch (error) {
       if (!(error instanceof Problem)) throw error
       problems.push({ ...error.toJSON(), file: path, line: 1, column: 1 })
     }
   }
   let [checked, opened] = [0, 0]
-  const looked = files.paths.filter(
+  const candidates = files.paths.filter(
     (path) => !files.configs.includes(path) && (files.marked.has(path) || isSecretPath(path, configs)),
   )
-  const clusters = looked.length === 0 ? [] : await clustersOf(files)
-  for await (const [path, content] of files.read(looked)) {
+  const clusters = candidates.length === 0 ? [] : await clustersOf(files)
+  for await (const [path, content] of files.read(candidates)) {
     const config = nearestConfig(configs, path)
-    const rule = config === undefined ? undefined : ruleIfAny(config, path)
+    const rule = config === undefined ? undefined : findRule(config, path)
     const shown = relative(folder, resolve(files.root, path))
     // Docs and tests may quote an encrypted value without being encrypted files.
-    if (!isSecretPath(path, configs) && !isSealedFile(content, path)) {
-      const leak = secretInClear(content, { file: path, shown, format: formatOf(path), rule })
+    if (!isSecretPath(path, configs) && !isEncryptedFile(content, path)) {
+      const leak = findPlaintextSecret(content, { file: path, shown, format: formatOf(path), rule })
       if (leak !== undefined) problems.push(leak)
       if (leak !== undefined) checked += 1
       continue
@@ -142,15 +142,15 @@ async function checkFiles(files: RepositoryFiles, identities: readonly Identity[
     const found = auditFile(content, { file: path, shown, format: formatOf(path), rule, names: config?.names })
     problems.push(...found)
     if (hasSopsBlock(Buffer.from(content).toString('latin1')))
-      unopened.push(...clusters.flatMap((spec) => neverOpened(spec, path) ?? []))
+      warnings.push(...clusters.flatMap((spec) => neverOpened(spec, path) ?? []))
     if (found.length === 0 && identities.length > 0) {
-      const wrong = await openingProblem(path, content, identities)
+      const wrong = await decryptionProblem(path, content, identities)
       if (wrong === undefined) opened += 1
       else if (wrong !== 'no key') problems.push(wrong)
     }
     if (problems.length > MAX_PROBLEMS) break
   }
-  return { checked, opened, problems, unopened }
+  return { checked, opened, problems, warnings }
 }
 
 /** The valid cluster specs. `slipway validate` reports the invalid ones. */
@@ -166,7 +166,7 @@ async function clustersOf(files: RepositoryFiles): Promise<readonly ClusterSpec[
   return specs
 }
 
-function isSealedFile(content: Uint8Array, path: string): boolean {
+function isEncryptedFile(content: Uint8Array, path: string): boolean {
   return (
     hasSopsBlock(Buffer.from(content).toString('latin1')) &&
     auditFile(content, { file: path, format: formatOf(path) }).every(
@@ -175,7 +175,7 @@ function isSealedFile(content: Uint8Array, path: string): boolean {
   )
 }
 
-async function openingProblem(
+async function decryptionProblem(
   file: string,
   content: Uint8Array,
   identities: readonly Identity[],
@@ -192,9 +192,9 @@ async function openingProblem(
 
 /** Returns a filter for repository paths that are among the given files or inside the given directories. */
 function below(root: string, folder: string, names: readonly string[]): (path: string) => boolean {
-  const wanted = names.map((name) => resolve(folder, name))
+  const requested = names.map((name) => resolve(folder, name))
   return (path) => {
     const absolute = resolve(root, path)
-    return wanted.length === 0 || wanted.some((one) => absolute === one || absolute.startsWith(one + sep))
+    return requested.length === 0 || requested.some((one) => absolute === one || absolute.startsWith(one + sep))
   }
 }

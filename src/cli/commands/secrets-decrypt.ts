@@ -3,7 +3,7 @@ import { parseKeyPath } from '../../secrets/sops/key-path.ts'
 import { decryptFile } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
+import { processFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
 
 interface DecryptFlags extends FileFlags {
   readonly extract?: string
@@ -24,7 +24,7 @@ export const secretsDecrypt: CommandSpec<DecryptFlags> = {
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   run: (call) =>
-    onFiles(call, 'print', async (file, keys) => {
+    processFiles(call, 'print', async (file, keys) => {
       const { options } = call
       const given = {
         file: file.shown,

@@ -6,9 +6,15 @@ import type { CommandSpec } from '../command.ts'
 import { problemText } from '../failure.ts'
 import { editText } from '../secrets/edit-text.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { sealingOf, type RecipientFlags } from '../secrets/recipients.ts'
-import { onFiles, READ_OPTIONS, workFolderOf, type FileFlags, type SealedFile } from '../secrets/process-files.ts'
-import { readWhole, writeWhole } from '../secrets/file-io.ts'
+import { encryptionSettings, type RecipientFlags } from '../secrets/recipients.ts'
+import {
+  processFiles,
+  READ_OPTIONS,
+  workingDirectory,
+  type FileFlags,
+  type InputFile,
+} from '../secrets/process-files.ts'
+import { readFileLimited, writeFileAtomic } from '../secrets/file-io.ts'
 
 interface EditFlags extends FileFlags, RecipientFlags {
   readonly allowDisk?: true
@@ -27,18 +33,18 @@ export const secretsEdit: CommandSpec<EditFlags> = {
   exits: { ...SOPS_EXITS, 200: 'the file was not changed' },
   run: (call) => {
     const name = call.names[0] ?? ''
-    const isNew = !existsSync(resolve(workFolderOf(call), name))
-    return isNew ? sealNew(call, name) : editSealed(call)
+    const isNew = !existsSync(resolve(workingDirectory(call), name))
+    return isNew ? createEncrypted(call, name) : editEncrypted(call)
   },
 }
 
 type EditCall = Parameters<typeof secretsEdit.run>[0]
 
-function editSealed(call: EditCall): Promise<number> {
-  return onFiles(call, 'replace', async (file, keys) => {
+function editEncrypted(call: EditCall): Promise<number> {
+  return processFiles(call, 'replace', async (file, keys) => {
     const given = { file: file.shown, format: file.format, indent: file.indent, identities: keys.identities }
-    const clear = await decryptFile(file.content, given)
-    const content = await edited(call, file, clear, async (text, present) => {
+    const plaintext = await decryptFile(file.content, given)
+    const content = await editUntilSaved(call, file, plaintext, async (text, present) => {
       const result = await editFile(present, text, { ...given, now: new Date(), mustHide: true })
       return result.changed ? result.content : undefined
     })
@@ -48,22 +54,22 @@ function editSealed(call: EditCall): Promise<number> {
 }
 
 /** Creates a new file and encrypts it according to its creation rule. */
-async function sealNew(call: EditCall, name: string): Promise<number> {
-  return onFiles(
+async function createEncrypted(call: EditCall, name: string): Promise<number> {
+  return processFiles(
     { ...call, names: [name] },
     'replace',
     async (file, keys) => {
-      const sealing = sealingOf(call.options, call.terminal.environment, file, keys)
+      const settings = encryptionSettings(call.options, call.terminal.environment, file, keys)
       // Create the directory first, so that a failure does not cost the user their input.
       if (file.path !== undefined) mkdirSync(dirname(file.path), { recursive: true })
-      const content = await edited(call, file, new Uint8Array(), (text) =>
+      const content = await editUntilSaved(call, file, new Uint8Array(), (text) =>
         encryptFile(text, {
           file: name,
           format: file.format,
           indent: file.indent,
           now: new Date(),
           mustHide: true,
-          ...sealing,
+          ...settings,
         }),
       )
       if (content === undefined) throw unchanged(name)
@@ -74,33 +80,33 @@ async function sealNew(call: EditCall, name: string): Promise<number> {
 }
 
 /** How often the user may reopen the editor after encrypting or writing failed. */
-const MAX_TRIES = 20
+const MAX_ATTEMPTS = 20
 
 /**
  * Reopens the editor until the text is encrypted and written, and only then deletes the plaintext. Returns undefined if
  * nothing changed.
- * @param seal - Receives the plaintext and the current content of the encrypted file.
+ * @param encrypt - Receives the plaintext and the current content of the encrypted file.
  */
-async function edited(
+async function editUntilSaved(
   { options, terminal, note }: EditCall,
-  { path, shown, format, content }: SealedFile,
-  clear: Uint8Array,
-  seal: (text: Uint8Array, present: Uint8Array) => Promise<Uint8Array | undefined>,
+  { path, shown, format, content }: InputFile,
+  plaintext: Uint8Array,
+  encrypt: (text: Uint8Array, present: Uint8Array) => Promise<Uint8Array | undefined>,
 ): Promise<Uint8Array | undefined> {
-  const session = editText(terminal, basename(shown), format, clear, options.allowDisk === true)
+  const session = editText(terminal, basename(shown), format, plaintext, options.allowDisk === true)
   let present = content
   try {
     for (let tries = 1; ; tries++) {
       const text = await session.edit()
-      if (Buffer.compare(text, clear) === 0) return undefined
+      if (Buffer.compare(text, plaintext) === 0) return undefined
       try {
-        const sealed = await seal(text, present)
-        if (sealed !== undefined && path !== undefined) writeWhole(path, sealed, undefined, present)
-        return sealed
+        const encrypted = await encrypt(text, present)
+        if (encrypted !== undefined && path !== undefined) writeFileAtomic(path, encrypted, undefined, present)
+        return encrypted
       } catch (error) {
-        if (!(error instanceof Problem) || !terminal.interactive || tries === MAX_TRIES) throw error
+        if (!(error instanceof Problem) || !terminal.interactive || tries === MAX_ATTEMPTS) throw error
         // The user is told about the conflict below, so the next save may overwrite the new content.
-        if (error.code === 'secrets.changed' && path !== undefined) present = readWhole(path, shown)
+        if (error.code === 'secrets.changed' && path !== undefined) present = readFileLimited(path, shown)
         note(problemText(error))
         // If the user declines, disable the automatic retry, which would restart the edit with different text.
         if (/^n/i.test((await terminal.ask('Edit it again? [Y/n] ')).trim()))

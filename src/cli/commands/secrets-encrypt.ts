@@ -1,17 +1,17 @@
 import { encryptFile } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { RECIPIENT_OPTIONS, sealingOf, type RecipientFlags } from '../secrets/recipients.ts'
-import { onFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
+import { RECIPIENT_OPTIONS, encryptionSettings, type RecipientFlags } from '../secrets/recipients.ts'
+import { processFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
 
 export const secretsEncrypt: CommandSpec<FileFlags & RecipientFlags> = {
-  arguments: 'plaintext files; `-` reads standard input',
-  argumentText: 'files in clear; `-` is standard input',
+  arguments: '<file...>',
+  argumentText: 'plaintext files; `-` reads standard input',
   options: [...WRITE_OPTIONS, ...READ_OPTIONS, ...RECIPIENT_OPTIONS],
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: { ...SOPS_EXITS, 61: '`.sops.yaml` not found', 111: 'no recipients', 203: 'the file is already encrypted' },
   run: (call) =>
-    onFiles(call, 'print', async (file, keys) => ({
+    processFiles(call, 'print', async (file, keys) => ({
       outcome: 'sealed',
       message: 'encrypted',
       changed: true,
@@ -22,7 +22,7 @@ export const secretsEncrypt: CommandSpec<FileFlags & RecipientFlags> = {
         indent: file.indent,
         now: new Date(),
         mustHide: true,
-        ...sealingOf(call.options, call.terminal.environment, file, keys),
+        ...encryptionSettings(call.options, call.terminal.environment, file, keys),
       }),
     })),
 }

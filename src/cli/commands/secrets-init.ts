@@ -3,12 +3,12 @@ import { dirname, join } from 'node:path'
 import { Problem } from '../../core/problem.ts'
 import { openFolder } from '../../forge/local/working-copy.ts'
 import { ageRecipient, newAgeKey, newHybridAgeKey } from '../../secrets/age.ts'
-import { parseIdentities, placedConfig } from '../../secrets/sops/index.ts'
+import { parseIdentities, parseConfigFile } from '../../secrets/sops/index.ts'
 import type { CommandSpec } from '../command.ts'
 import { identityFile, isExposed } from '../secrets/identities.ts'
 import { recoveryCommand } from '../secrets/recovery-key.ts'
-import { wrongOption, workFolderOf } from '../secrets/process-files.ts'
-import { writeWhole } from '../secrets/file-io.ts'
+import { optionError, workingDirectory } from '../secrets/process-files.ts'
+import { writeFileAtomic } from '../secrets/file-io.ts'
 
 interface InitFlags {
   readonly postQuantum?: true
@@ -33,15 +33,15 @@ export const secretsInit: CommandSpec<InitFlags> = {
     const named = environment['SOPS_AGE_KEY_FILE'] ?? ''
     const file = named === '' ? identityFile(environment) : named
     if (file === undefined)
-      throw wrongOption('cannot store an identity: there is no home directory', 'Set HOME or SOPS_AGE_KEY_FILE.')
+      throw optionError('cannot store an identity: there is no home directory', 'Set HOME or SOPS_AGE_KEY_FILE.')
     const recovery = options.recovery
     if (recovery !== undefined && !/^age1[02-9ac-hj-np-z]{20,}$/.test(recovery))
       // Do not quote the value: users sometimes pass the secret identity by mistake.
-      throw wrongOption(
+      throw optionError(
         'the value of --recovery is not an age recipient',
         'Pass the public key, which starts with age1.',
       )
-    const { recipient, made } = await identityIn(file, options.postQuantum === true)
+    const { recipient, made } = await ensureIdentity(file, options.postQuantum === true)
     if (isExposed(file)) {
       chmodSync(file, 0o600)
       note(
@@ -50,26 +50,27 @@ export const secretsInit: CommandSpec<InitFlags> = {
     }
     say(`${made ? '+' : '·'} ${file}${made ? '' : ' (unchanged)'}\n  your recipient: ${recipient}\n`)
 
-    const copy = await openFolder(workFolderOf({ globals, terminal }))
+    const copy = await openFolder(workingDirectory({ globals, terminal }))
     const path = join(copy.root, '.sops.yaml')
     const who = options.name ?? environment['USER'] ?? environment['LOGNAME'] ?? 'me'
     if (!/^[\w.@ -]{1,40}$/.test(who))
-      throw wrongOption(
+      throw optionError(
         'the name is not valid for a comment in .sops.yaml',
         'Pass --name with up to 40 letters, digits, spaces or the characters _.@-',
       )
     const present = existsSync(path)
-    if (!present) writeWhole(path, Buffer.from(newConfig(who, recipient, recovery)))
+    if (!present) writeFileAtomic(path, Buffer.from(newConfig(who, recipient, recovery)))
     const text = readFileSync(path, 'utf8')
-    const { config } = placedConfig('.sops.yaml', text)
+    const { config } = parseConfigFile('.sops.yaml', text)
     const recipients = config.rules?.flatMap((rule) => rule.keyGroups.flat()) ?? []
     const isRecipient = (one: string): boolean => recipients.includes(one)
     const isNamed = isRecipient(recipient)
     say(`${present ? '·' : '+'} ${path}${present ? ' (unchanged)' : ''}\n`)
     if (copy.underGit) ignoreIdentities(join(copy.root, '.gitignore'))
-    if (!isNamed) say(joining(adding(text, recipient, who), await recoveryCommand(call, recipients)))
-    if (recovery !== undefined && !isRecipient(recovery)) say(recovering(adding(text, recovery, 'recovery')))
-    if (made) say(backup(file))
+    if (!isNamed) say(joinInstructions(addInstructions(text, recipient, who), await recoveryCommand(call, recipients)))
+    if (recovery !== undefined && !isRecipient(recovery))
+      say(recoveryInstructions(addInstructions(text, recovery, 'recovery')))
+    if (made) say(backupReminder(file))
     if (!present && recovery === undefined)
       say(
         '\n! Only you can decrypt the files in this repository. Add a recovery recipient and store its identity offline.\n',
@@ -80,7 +81,7 @@ export const secretsInit: CommandSpec<InitFlags> = {
 }
 
 /** Returns the user's recipient, generating an identity if the file has none. */
-async function identityIn(
+async function ensureIdentity(
   file: string,
   hybrid: boolean,
 ): Promise<{ readonly recipient: string; readonly made: boolean }> {
@@ -101,7 +102,7 @@ async function identityIn(
   const pair = hybrid ? await newHybridAgeKey() : await newAgeKey()
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
   const text = `# public key: ${pair.recipient}\n${pair.identity}\n`
-  // A file without an identity may hold a person's remarks.
+  // Append, because a file without an identity may still contain the user's comments.
   if (existsSync(file)) appendFileSync(file, text)
   else writeFileSync(file, text, { flag: 'wx', mode: 0o600 })
   chmodSync(file, 0o600)
@@ -143,14 +144,14 @@ function ignoreIdentities(path: string): void {
 /**
  * Instructions for adding a recipient in the style that `.sops.yaml` already uses: a list or a comma-separated string.
  */
-function adding(config: string, recipient: string, who: string): string {
+function addInstructions(config: string, recipient: string, who: string): string {
   return /^ *(?:- )?age: *[^ #\n]/m.test(config)
     ? `Add this to the end of each age: in .sops.yaml:   ,${recipient}`
     : `Add this to the rules in .sops.yaml:   - ${recipient} # ${who}`
 }
 
 /** @param recovery - The command to run if the recovery key is available. */
-function joining(add: string, recovery: string | undefined): string {
+function joinInstructions(add: string, recovery: string | undefined): string {
   return [
     '',
     'You are not a recipient yet. On a branch:',
@@ -162,7 +163,7 @@ function joining(add: string, recovery: string | undefined): string {
   ].join('\n')
 }
 
-function recovering(add: string): string {
+function recoveryInstructions(add: string): string {
   return [
     '',
     'The recovery recipient cannot decrypt anything yet:',
@@ -172,7 +173,7 @@ function recovering(add: string): string {
   ].join('\n')
 }
 
-function backup(file: string): string {
+function backupReminder(file: string): string {
   return [
     '',
     `Back up ${file} now. It cannot be recreated, and without it you cannot decrypt your files.`,

@@ -3,10 +3,10 @@ import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
 import { commaList } from '../secrets/recipients.ts'
 import {
-  onFiles,
+  processFiles,
   READ_OPTIONS,
-  withFolders,
-  workFolderOf,
+  expandDirectories,
+  workingDirectory,
   WRITE_OPTIONS,
   type FileFlags,
 } from '../secrets/process-files.ts'
@@ -30,18 +30,22 @@ export const secretsRotate: CommandSpec<RotateFlags> = {
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   run: (call) =>
-    onFiles({ ...call, names: withFolders(workFolderOf(call), call.names) }, 'print', async (file, keys) => ({
-      outcome: 'has a new data key',
-      message: 'data key rotated',
-      changed: true,
-      content: await rotateFile(file.content, {
-        file: file.shown,
-        format: file.format,
-        indent: file.indent,
-        identities: keys.identities,
-        now: new Date(),
-        add: commaList(call.options.addAge),
-        remove: commaList(call.options.rmAge),
+    processFiles(
+      { ...call, names: expandDirectories(workingDirectory(call), call.names) },
+      'print',
+      async (file, keys) => ({
+        outcome: 'has a new data key',
+        message: 'data key rotated',
+        changed: true,
+        content: await rotateFile(file.content, {
+          file: file.shown,
+          format: file.format,
+          indent: file.indent,
+          identities: keys.identities,
+          now: new Date(),
+          add: commaList(call.options.addAge),
+          remove: commaList(call.options.rmAge),
+        }),
       }),
-    })),
+    ),
 }

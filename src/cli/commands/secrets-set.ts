@@ -1,11 +1,11 @@
 import { readJsonValue } from '../../secrets/sops/formats/json.ts'
 import { parseKeyPath, withNode } from '../../secrets/sops/key-path.ts'
-import { needHiddenAt } from '../../secrets/sops/selection-check.ts'
+import { assertEncryptedAt } from '../../secrets/sops/selection-check.ts'
 import { changeTree } from '../../secrets/sops/encrypted-file.ts'
 import type { Node } from '../../secrets/sops/tree.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, wrongOption, type FileFlags } from '../secrets/process-files.ts'
+import { processFiles, READ_OPTIONS, optionError, type FileFlags } from '../secrets/process-files.ts'
 
 interface SetFlags extends FileFlags {
   readonly asJson?: true
@@ -32,20 +32,20 @@ export const secretsSet: CommandSpec<SetFlags> = {
     const [file = '', pathText = ''] = call.names
     const path = parseKeyPath(pathText, { file })
     const value = await valueOf(call)
-    return onFiles({ ...call, names: [file] }, 'replace', async (sealed, keys) => {
+    return processFiles({ ...call, names: [file] }, 'replace', async (encrypted, keys) => {
       const where = { file }
       const { changed, content } = await changeTree(
-        sealed.content,
+        encrypted.content,
         ([first, ...rest], selection) => {
           if (first === undefined) return []
           const tree = withNode(first, path, value, where)
-          needHiddenAt(tree, path, value, selection, where)
+          assertEncryptedAt(tree, path, value, selection, where)
           return [tree, ...rest]
         },
         {
           file,
-          format: sealed.format,
-          indent: sealed.indent,
+          format: encrypted.format,
+          indent: encrypted.indent,
           identities: keys.identities,
           now: new Date(),
         },
@@ -64,7 +64,7 @@ async function valueOf({ options, terminal }: Parameters<typeof secretsSet.run>[
   if (options.generate !== undefined) {
     const length = Number(options.generate)
     if (!Number.isInteger(length) || length < MIN_GENERATED || length > MAX_GENERATED)
-      throw wrongOption(
+      throw optionError(
         `invalid --generate value "${options.generate}"`,
         `Use ${MIN_GENERATED} to ${MAX_GENERATED} bytes; 32 suits most purposes.`,
       )
@@ -75,6 +75,6 @@ async function valueOf({ options, terminal }: Parameters<typeof secretsSet.run>[
     : new TextDecoder('utf-8', { fatal: false, ignoreBOM: true })
         .decode(await terminal.inputBytes())
         .replace(/\r?\n$/, '')
-  if (text === '') throw wrongOption('the value is empty', 'Type it at the prompt, or pipe it to standard input.')
+  if (text === '') throw optionError('the value is empty', 'Type it at the prompt, or pipe it to standard input.')
   return options.asJson === true ? readJsonValue(text, { file: 'the value' }) : { kind: 'str', value: text }
 }

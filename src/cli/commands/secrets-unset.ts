@@ -1,9 +1,9 @@
 import { parseKeyPath, withoutNode } from '../../secrets/sops/key-path.ts'
-import { refusal } from '../../secrets/sops/error.ts'
+import { sopsError } from '../../secrets/sops/error.ts'
 import { changeTree } from '../../secrets/sops/encrypted-file.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
+import { processFiles, READ_OPTIONS, type FileFlags } from '../secrets/process-files.ts'
 
 interface UnsetFlags extends FileFlags {
   readonly idempotent?: true
@@ -24,14 +24,14 @@ export const secretsUnset: CommandSpec<UnsetFlags> = {
     const [file = '', pathText = ''] = call.names
     const where = { file }
     const path = parseKeyPath(pathText, where)
-    return onFiles({ ...call, names: [file] }, 'replace', async (sealed, keys) => {
+    return processFiles({ ...call, names: [file] }, 'replace', async (encrypted, keys) => {
       const { changed, content } = await changeTree(
-        sealed.content,
+        encrypted.content,
         ([first, ...rest]) => {
           const without = first && withoutNode(first, path, where)
           if (without !== undefined) return [without, ...rest]
           if (call.options.idempotent === true) return first === undefined ? [] : [first, ...rest]
-          throw refusal(
+          throw sopsError(
             'no-value',
             'there is no value at this path',
             { ...where, path: path.map(String) },
@@ -40,8 +40,8 @@ export const secretsUnset: CommandSpec<UnsetFlags> = {
         },
         {
           file,
-          format: sealed.format,
-          indent: sealed.indent,
+          format: encrypted.format,
+          indent: encrypted.indent,
           identities: keys.identities,
           now: new Date(),
         },

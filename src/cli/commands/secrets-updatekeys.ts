@@ -1,9 +1,15 @@
-import { brief } from '../../secrets/sops/recipient.ts'
+import { abbreviateRecipient } from '../../secrets/sops/recipient.ts'
 import { updateKeys } from '../../secrets/sops/encrypted-file.ts'
 import { Problem } from '../../core/problem.ts'
 import type { CommandSpec } from '../command.ts'
 import { SOPS_EXITS } from '../secrets/exit-status.ts'
-import { onFiles, READ_OPTIONS, withFolders, workFolderOf, type FileFlags } from '../secrets/process-files.ts'
+import {
+  processFiles,
+  READ_OPTIONS,
+  expandDirectories,
+  workingDirectory,
+  type FileFlags,
+} from '../secrets/process-files.ts'
 
 export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }> = {
   arguments: '<file...>',
@@ -15,38 +21,45 @@ export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }>
   exits: { ...SOPS_EXITS, 61: '`.sops.yaml` not found', 111: 'no creation rule matches the file' },
   async run(call) {
     const { options, terminal } = call
-    return onFiles({ ...call, names: withFolders(workFolderOf(call), call.names) }, 'replace', async (file, keys) => {
-      const rule = keys.configs.rule(file.name)
-      if (rule === undefined)
-        throw new Problem({
-          code: 'sops.no-config',
-          what: 'no .sops.yaml with creation rules applies to the file',
-          where: file.shown,
-          remedy: 'Run slipway secrets init to create one.',
-          retry: 'never',
+    return processFiles(
+      { ...call, names: expandDirectories(workingDirectory(call), call.names) },
+      'replace',
+      async (file, keys) => {
+        const rule = keys.configs.rule(file.name)
+        if (rule === undefined)
+          throw new Problem({
+            code: 'sops.no-config',
+            what: 'no .sops.yaml with creation rules applies to the file',
+            where: file.shown,
+            remedy: 'Run slipway secrets init to create one.',
+            retry: 'never',
+          })
+        const { changed, content, added, removed } = await updateKeys(file.content, {
+          file: file.shown,
+          format: file.format,
+          indent: file.indent,
+          identities: keys.identities,
+          keyGroups: rule.keyGroups,
+          shamirThreshold: rule.shamirThreshold,
+          otherKinds: rule.otherKinds,
         })
-      const { changed, content, added, removed } = await updateKeys(file.content, {
-        file: file.shown,
-        format: file.format,
-        indent: file.indent,
-        identities: keys.identities,
-        keyGroups: rule.keyGroups,
-        shamirThreshold: rule.shamirThreshold,
-        otherKinds: rule.otherKinds,
-      })
-      if (!changed) return { outcome: 'has these recipients already', message: 'unchanged', content, changed }
-      const what = [...added.map((one) => `+ ${brief(one)}`), ...removed.map((one) => `- ${brief(one)}`)].join(', ')
-      const asked =
-        options.yes === true ||
-        !terminal.interactive ||
-        /^y(?:es)?$/i.test((await terminal.ask(`${file.shown}: ${what}\nWrite it? [y/N] `)).trim())
-      if (!asked) return { outcome: 'left as it was', message: 'skipped', content, changed: false }
-      return {
-        outcome: `sealed anew: ${what === '' ? 'other groups of keys' : what}`,
-        message: `recipients updated: ${what === '' ? 'key groups changed' : what}`,
-        content,
-        changed,
-      }
-    })
+        if (!changed) return { outcome: 'has these recipients already', message: 'unchanged', content, changed }
+        const what = [
+          ...added.map((one) => `+ ${abbreviateRecipient(one)}`),
+          ...removed.map((one) => `- ${abbreviateRecipient(one)}`),
+        ].join(', ')
+        const confirmed =
+          options.yes === true ||
+          !terminal.interactive ||
+          /^y(?:es)?$/i.test((await terminal.ask(`${file.shown}: ${what}\nWrite it? [y/N] `)).trim())
+        if (!confirmed) return { outcome: 'left as it was', message: 'skipped', content, changed: false }
+        return {
+          outcome: `sealed anew: ${what === '' ? 'other groups of keys' : what}`,
+          message: `recipients updated: ${what === '' ? 'key groups changed' : what}`,
+          content,
+          changed,
+        }
+      },
+    )
   },
 }

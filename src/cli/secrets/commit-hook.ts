@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path'
 import { Problem } from '../../core/problem.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import { launcherPath } from '../installation.ts'
-import { writeWhole } from './file-io.ts'
+import { writeFileAtomic } from './file-io.ts'
 
 const MARK = '# Written by slipway secrets check --install-hook.'
 
@@ -38,7 +38,7 @@ export async function installHook(folder: string): Promise<string> {
       retry: 'never',
     })
   mkdirSync(dirname(path), { recursive: true })
-  writeWhole(path, Buffer.from(`#!/bin/sh\n${MARK}\nexec ${command()}\n`), 0o755)
+  writeFileAtomic(path, Buffer.from(`#!/bin/sh\n${MARK}\nexec ${command()}\n`), 0o755)
   chmodSync(path, 0o755)
   return path
 }

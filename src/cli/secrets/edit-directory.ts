@@ -14,9 +14,9 @@ function candidates(env: Environment): readonly string[] {
   return [...(runtime.startsWith('/') ? [runtime] : []), '/dev/shm']
 }
 
-function isInMemory(folder: string): boolean {
+function isInMemory(directory: string): boolean {
   try {
-    return IN_MEMORY.includes(statfsSync(folder).type)
+    return IN_MEMORY.includes(statfsSync(directory).type)
   } catch {
     return false
   }
@@ -27,18 +27,18 @@ function isInMemory(folder: string): boolean {
  * @param disk - The fallback directory if no in-memory file system is available.
  * @throws Problem `secrets.no-memory`
  */
-export function newEditFolder(env: Environment, disk: string | undefined): string {
+export function createEditDirectory(env: Environment, disk: string | undefined): string {
   for (const base of candidates(env)) {
     if (!isInMemory(base)) continue
     try {
-      return made(base)
+      return createIn(base)
     } catch {
       // Full or not writable; try the next one.
     }
   }
   if (disk !== undefined) {
     sweep([disk])
-    return made(disk)
+    return createIn(disk)
   }
   throw new Problem({
     code: 'secrets.no-memory',
@@ -49,10 +49,10 @@ export function newEditFolder(env: Environment, disk: string | undefined): strin
 }
 
 /** The name identifies the owning process, so that a later run can detect an abandoned directory. */
-function made(base: string): string {
-  const folder = mkdtempSync(join(base, `${PREFIX}${process.pid}-${startOf(process.pid) ?? 0}-`))
-  chmodSync(folder, 0o700)
-  return folder
+function createIn(base: string): string {
+  const directory = mkdtempSync(join(base, `${PREFIX}${process.pid}-${processStartTime(process.pid) ?? 0}-`))
+  chmodSync(directory, 0o700)
+  return directory
 }
 
 /**
@@ -84,7 +84,7 @@ function sweep(bases: readonly string[]): void {
 
 /** Process IDs are reused, so the start time is compared too. */
 function isRunning(pid: number, start: number): boolean {
-  const now = startOf(pid)
+  const now = processStartTime(pid)
   if (now !== undefined) return start === 0 || now === start
   if (existsSync('/proc/self/stat')) return false
   try {
@@ -99,7 +99,7 @@ function isRunning(pid: number, start: number): boolean {
  * A process's start time in ticks since boot (field 22). The name in field 2 may contain anything, but ends at the last
  * `)`.
  */
-function startOf(pid: number): number | undefined {
+function processStartTime(pid: number): number | undefined {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'latin1')
     return Number(text.slice(text.lastIndexOf(')') + 2).split(' ')[19])

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Problem } from '../../core/problem.ts'
 import type { SopsFormat } from '../../secrets/sops/index.ts'
 import type { Terminal } from '../terminal.ts'
-import { newEditFolder } from './edit-directory.ts'
+import { createEditDirectory } from './edit-directory.ts'
 
 /** A temporary plaintext file for the user's editor. */
 export interface EditSession {
@@ -17,7 +17,7 @@ export interface EditSession {
 
 /** The size limit of an encrypted file. The editor could save anything. */
 const MAX_BYTES = 8 * 1024 * 1024
-const ENDINGS: Readonly<Record<SopsFormat, string>> = {
+const EXTENSIONS: Readonly<Record<SopsFormat, string>> = {
   yaml: '.yaml',
   json: '.json',
   dotenv: '.env',
@@ -33,18 +33,18 @@ export function editText(
   terminal: Terminal,
   name: string,
   format: SopsFormat,
-  clear: Uint8Array,
+  plaintext: Uint8Array,
   allowDisk: boolean,
 ): EditSession {
-  const folder = newEditFolder(terminal.environment, allowDisk ? tmpdir() : undefined)
-  const file = join(folder, name.endsWith(ENDINGS[format]) ? name : `${name}${ENDINGS[format]}`)
+  const folder = createEditDirectory(terminal.environment, allowDisk ? tmpdir() : undefined)
+  const file = join(folder, name.endsWith(EXTENSIONS[format]) ? name : `${name}${EXTENSIONS[format]}`)
   const end = (): void => rmSync(folder, { recursive: true, force: true })
   const onSignal = (signal: NodeJS.Signals): void => {
     end()
     process.kill(process.pid, signal)
   }
   try {
-    write(file, clear)
+    write(file, plaintext)
   } catch (error) {
     end()
     throw error

@@ -28,7 +28,7 @@ const REMEDY: Readonly<Record<string, string>> = {
  * @param shown - The path as the user typed it.
  * @throws Problem `secrets.no-file`, `sops.too-large`
  */
-export function readWhole(path: string, shown: string): Uint8Array {
+export function readFileLimited(path: string, shown: string): Uint8Array {
   try {
     if (statSync(path).size > MAX_BYTES)
       throw new Problem({
@@ -61,8 +61,8 @@ export function readWhole(path: string, shown: string): Uint8Array {
  * @param read - The content that was read earlier. The write fails if another process has changed the file since.
  * @throws Problem `secrets.not-written`, `secrets.changed`
  */
-export function writeWhole(path: string, content: Uint8Array, mode = 0o644, read?: Uint8Array): void {
-  const target = realOr(path)
+export function writeFileAtomic(path: string, content: Uint8Array, mode = 0o644, read?: Uint8Array): void {
+  const target = resolveSymlinks(path)
   const before = statSync(target, { throwIfNoEntry: false })
   const temporary = join(dirname(target), `.${basename(target)}.${randomBytes(6).toString('hex')}.tmp`)
   try {
@@ -76,7 +76,7 @@ export function writeWhole(path: string, content: Uint8Array, mode = 0o644, read
       closeSync(file)
     }
     if (read === undefined) renameSync(temporary, target)
-    else replaceRead(temporary, target, read)
+    else replaceIfUnchanged(temporary, target, read)
   } catch (cause) {
     rmSync(temporary, { force: true })
     if (cause instanceof Problem) throw cause
@@ -97,28 +97,28 @@ export function writeWhole(path: string, content: Uint8Array, mode = 0o644, read
  * The lock is held only to compare and rename, which takes under a millisecond. A lock dated further than this in the
  * past, or in the future because of clock skew, was left by a crash.
  */
-const ABANDONED_MS = 1_000
+const STALE_LOCK_MS = 1_000
 
-function replaceRead(temporary: string, target: string, read: Uint8Array): void {
+function replaceIfUnchanged(temporary: string, target: string, read: Uint8Array): void {
   const lock = join(dirname(target), `.${basename(target)}.lock`)
   const left = statSync(lock, { throwIfNoEntry: false })
-  if (left !== undefined && Math.abs(Date.now() - left.mtimeMs) > ABANDONED_MS) rmSync(lock, { force: true })
+  if (left !== undefined && Math.abs(Date.now() - left.mtimeMs) > STALE_LOCK_MS) rmSync(lock, { force: true })
   try {
     closeSync(openSync(lock, 'wx', 0o600))
   } catch (error) {
     throw codeOf(error) === 'EEXIST'
-      ? changedSince(target, `another process is writing the file and holds ${lock}`)
+      ? conflictError(target, `another process is writing the file and holds ${lock}`)
       : error
   }
   try {
-    if (existsSync(target) && Buffer.compare(readFileSync(target), read) !== 0) throw changedSince(target)
+    if (existsSync(target) && Buffer.compare(readFileSync(target), read) !== 0) throw conflictError(target)
     renameSync(temporary, target)
   } finally {
     rmSync(lock, { force: true })
   }
 }
 
-function changedSince(path: string, what = 'the file was modified by another process'): Problem {
+function conflictError(path: string, what = 'the file was modified by another process'): Problem {
   return new Problem({
     code: 'secrets.changed',
     what,
@@ -128,7 +128,7 @@ function changedSince(path: string, what = 'the file was modified by another pro
   })
 }
 
-function realOr(path: string): string {
+function resolveSymlinks(path: string): string {
   try {
     return realpathSync(path)
   } catch {

@@ -29,18 +29,19 @@ export function identityFile(env: Environment, platform: string = process.platfo
 export function readIdentities(env: Environment): readonly Identity[] {
   const found: Identity[] = []
   const ssh = env['SOPS_AGE_SSH_PRIVATE_KEY_FILE'] ?? ''
-  if (ssh !== '') found.push(...parseIdentities(readNamed(ssh, 'SOPS_AGE_SSH_PRIVATE_KEY_FILE'), { file: ssh }))
+  if (ssh !== '')
+    found.push(...parseIdentities(readConfiguredFile(ssh, 'SOPS_AGE_SSH_PRIVATE_KEY_FILE'), { file: ssh }))
   else if ((env['HOME'] ?? '') !== '') {
-    const text = readIfThere(join(env['HOME'] ?? '', '.ssh', 'id_ed25519'))
+    const text = readIfExists(join(env['HOME'] ?? '', '.ssh', 'id_ed25519'))
     // Skip a key with a passphrase, which cannot be used here.
     if (text?.includes('OPENSSH PRIVATE KEY') === true && !hasPassphrase(text)) found.push(text)
   }
   const given = env['SOPS_AGE_KEY'] ?? ''
   if (given !== '') found.push(...parseIdentities(given, { file: 'SOPS_AGE_KEY' }))
   const named = env['SOPS_AGE_KEY_FILE'] ?? ''
-  if (named !== '') found.push(...parseIdentities(readNamed(named, 'SOPS_AGE_KEY_FILE'), { file: named }))
+  if (named !== '') found.push(...parseIdentities(readConfiguredFile(named, 'SOPS_AGE_KEY_FILE'), { file: named }))
   const usual = identityFile(env)
-  const text = usual === undefined ? undefined : readIfThere(usual)
+  const text = usual === undefined ? undefined : readIfExists(usual)
   if (usual !== undefined && text !== undefined) found.push(...parseIdentities(text, { file: usual }))
   return [...new Set(found)]
 }
@@ -51,8 +52,8 @@ export function isExposed(path: string): boolean {
   return found !== undefined && process.platform !== 'win32' && (found.mode & 0o077) !== 0
 }
 
-function readNamed(path: string, variable: string): string {
-  const text = readIfThere(path)
+function readConfiguredFile(path: string, variable: string): string {
+  const text = readIfExists(path)
   if (text !== undefined) return text
   throw new Problem({
     code: 'sops.bad-identity',
@@ -63,7 +64,7 @@ function readNamed(path: string, variable: string): string {
   })
 }
 
-function readIfThere(path: string): string | undefined {
+function readIfExists(path: string): string | undefined {
   try {
     const text = readFileSync(path)
     return text.length > MAX_KEY_FILE_BYTES ? undefined : text.toString('utf8')

@@ -20,9 +20,9 @@ import { openWorkspace, readClusters } from '../clusters.ts'
 import { typed } from '../call.ts'
 import type { Call } from '../command.ts'
 import type { NewFlags } from '../commands/secrets-new.ts'
-import { commaList, sealingOf } from './recipients.ts'
-import { Keys, workFolderOf, wrongOption } from './process-files.ts'
-import { writeWhole } from './file-io.ts'
+import { commaList, encryptionSettings } from './recipients.ts'
+import { Keys, workingDirectory, optionError } from './process-files.ts'
+import { writeFileAtomic } from './file-io.ts'
 
 /** Random bytes in a generated value. */
 const GENERATED_BYTES = 32
@@ -39,60 +39,60 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   }
   if (!spec.gitops.secrets.sops) throw new Problem(opensNone(spec))
   const root = workspace.copy.root
-  const wanted = wantedCredentials(spec, call, (path) => existsSync(join(root, path)))
-  const given = terminal.interactive ? undefined : await pipedValues(wanted, terminal)
+  const requested = requestedCredentials(spec, call, (path) => existsSync(join(root, path)))
+  const given = terminal.interactive ? undefined : await pipedValues(requested, terminal)
   const keys = new Keys(terminal.environment, options.sopsConfig && resolve(terminal.folder, options.sopsConfig))
   // Encrypt all files before writing any, so that a failure writes nothing.
-  const sealed = new Map<string, Uint8Array>()
+  const encrypted = new Map<string, Uint8Array>()
   const recipients = new Set<string>()
-  for (const credential of wanted) {
+  for (const credential of requested) {
     const file = sealedSecretFile(spec, credential)
     const values: Record<string, string> = {}
     for (const key of credential.keys) values[key.name] = await valueOf(key, credential, given, terminal)
-    const sealing = sealingOf({}, terminal.environment, { name: join(root, file), shown: file }, keys)
-    for (const recipient of sealing.keyGroups.flat()) recipients.add(recipient)
-    const clear = manifest([secretManifest(spec, credential, values)])
-    const content = await encryptFile(clear, {
+    const settings = encryptionSettings({}, terminal.environment, { name: join(root, file), shown: file }, keys)
+    for (const recipient of settings.keyGroups.flat()) recipients.add(recipient)
+    const plaintext = manifest([secretManifest(spec, credential, values)])
+    const content = await encryptFile(plaintext, {
       file,
       format: 'yaml',
       now: new Date(),
       mustHide: true,
-      ...sealing,
-      selection: sealing.selection ?? secretSelection(spec),
+      ...settings,
+      selection: settings.selection ?? secretSelection(spec),
     })
-    sealed.set(file, content)
+    encrypted.set(file, content)
   }
   const list = `${spec.gitops.apps}/kustomization.yaml`
   const listed = existsSync(join(root, list))
     ? withResources(
         join(root, list),
-        [...sealed.keys()].map((file) => relative(spec.gitops.apps, file)),
+        [...encrypted.keys()].map((file) => relative(spec.gitops.apps, file)),
       )
     : undefined
-  for (const [file, content] of sealed) {
+  for (const [file, content] of encrypted) {
     mkdirSync(dirname(join(root, file)), { recursive: true })
-    writeWhole(join(root, file), content)
+    writeFileAtomic(join(root, file), content)
     say(`+ ${file}\n`)
   }
   if (listed !== undefined) {
-    writeWhole(join(root, list), listed)
+    writeFileAtomic(join(root, list), listed)
     say(`~ ${list}\n`)
   }
-  if (sealed.size === 0)
+  if (encrypted.size === 0)
     say(`No component of ${spec.name} is missing a credential. To create your own Secret, pass a name and --ask KEY.\n`)
-  else if (await areAllPeople(recipients, spec, keys)) {
-    const apps = typed(relative(workFolderOf(call), join(root, spec.gitops.apps)) || '.')
+  else if (await hasOnlyPersonalKeys(recipients, spec, keys)) {
+    const apps = typed(relative(workingDirectory(call), join(root, spec.gitops.apps)) || '.')
     say(
       `\n! ${spec.name} cannot decrypt this yet: .sops.yaml lists only personal and backup keys. The cluster's recipient is printed at the end of its run, so build a new cluster without this Secret first.\n` +
         `\nNext: add that recipient to .sops.yaml, run ${slipway} secrets updatekeys ${apps}, then commit, open a pull request and merge it\n`,
     )
   } else say('\nNext: commit them, open a pull request and merge it\n')
-  json({ files: [...sealed.keys()] })
+  json({ files: [...encrypted.keys()] })
   return 0
 }
 
 /** True if no recipient can be the cluster's, because each is one of the user's identities or a backup recipient. */
-async function areAllPeople(
+async function hasOnlyPersonalKeys(
   recipients: ReadonlySet<string>,
   { backup }: ClusterSpec,
   { identities }: Keys,
@@ -102,38 +102,38 @@ async function areAllPeople(
   return [...recipients].every((recipient) => people.includes(recipient))
 }
 
-function wantedCredentials(
+function requestedCredentials(
   spec: ClusterSpec,
   { names, options }: Call<NewFlags>,
-  isThere: (path: string) => boolean,
+  exists: (path: string) => boolean,
 ): readonly PlacedCredential[] {
   const [, secret] = names
   if (secret === undefined) {
     if (options.ask !== undefined || options.generate !== undefined)
-      throw wrongOption('--ask and --generate require a Secret name', 'Pass the name after the cluster name.')
+      throw optionError('--ask and --generate require a Secret name', 'Pass the name after the cluster name.')
     const components = componentsOf(spec)
     const present = missingCredentials(spec, components, new Set())
       .map((credential) => sealedSecretFile(spec, credential))
-      .filter(isThere)
+      .filter(exists)
     return missingCredentials(spec, components, new Set(present))
   }
   const namespace = options.namespace ?? 'default'
   for (const name of [secret, namespace])
     if (!/^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$/.test(name))
-      throw wrongOption(`"${name}" is not a valid Kubernetes name`, 'Use lower-case letters, digits, dots and hyphens.')
+      throw optionError(`"${name}" is not a valid Kubernetes name`, 'Use lower-case letters, digits, dots and hyphens.')
   const keys = [
     ...commaList(options.ask).map((name): CredentialKey => ({ name, text: '', from: 'asked' })),
     ...commaList(options.generate).map((name): CredentialKey => ({ name, text: '', from: 'generated' })),
   ]
   const wrong = keys.find(({ name }) => !/^[-._a-zA-Z0-9]{1,253}$/.test(name))
   if (wrong !== undefined)
-    throw wrongOption(
+    throw optionError(
       `"${wrong.name}" is not a valid Secret key`,
       'Use letters, digits, dots, hyphens and underscores.',
     )
-  if (keys.length === 0) throw wrongOption('the Secret has no keys', 'Pass --ask, --generate or both.')
+  if (keys.length === 0) throw optionError('the Secret has no keys', 'Pass --ask, --generate or both.')
   const file = sealedSecretFile(spec, { secret, namespace })
-  if (isThere(file))
+  if (exists(file))
     throw new Problem({
       code: 'secrets.there-already',
       what: 'the Secret already exists',
@@ -159,24 +159,24 @@ async function valueOf(
       ? await terminal.askSecret(`${secret}: ${name}${text === '' ? '' : `, ${text}`} (not shown): `)
       : (given[name] ?? '')
   if (value === '')
-    throw wrongOption(`no value was provided for ${name} of ${secret}`, 'Provide a value for every requested key.')
+    throw optionError(`no value was provided for ${name} of ${secret}`, 'Provide a value for every requested key.')
   return value
 }
 
 /** Reads the requested values from standard input in a non-interactive session. */
 async function pipedValues(
-  wanted: readonly PlacedCredential[],
+  requested: readonly PlacedCredential[],
   terminal: Call<NewFlags>['terminal'],
 ): Promise<Readonly<Record<string, string>>> {
-  if (!wanted.some(({ keys }) => keys.some(({ from }) => from === 'asked'))) return {}
+  if (!requested.some(({ keys }) => keys.some(({ from }) => from === 'asked'))) return {}
   const form = 'Pipe in a JSON object with a string for each key, such as { "password": "…" }.'
   let data: unknown
   try {
     data = JSON.parse(await terminal.input())
   } catch {
-    throw wrongOption('standard input is not valid JSON', form)
+    throw optionError('standard input is not valid JSON', form)
   }
-  if (typeof data !== 'object' || data === null) throw wrongOption('standard input is not a JSON object', form)
+  if (typeof data !== 'object' || data === null) throw optionError('standard input is not a JSON object', form)
   return Object.fromEntries(
     Object.entries(data).filter((pair): pair is [string, string] => typeof pair[1] === 'string'),
   )

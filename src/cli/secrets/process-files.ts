@@ -2,14 +2,14 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Problem, type ProblemFields } from '../../core/problem.ts'
 import { formatOf, type SopsFormat } from '../../secrets/sops/formats/index.ts'
-import { inspectFile } from '../../secrets/sops/inspect.ts'
+import { inspectFile } from '../../secrets/sops/encrypted-file.ts'
 import type { Identity } from '../../secrets/sops/recipient.ts'
 import type { Call } from '../command.ts'
 import { removeAbandoned } from './edit-directory.ts'
 import { exitStatus } from './exit-status.ts'
 import { readIdentities } from './identities.ts'
 import { SopsConfigs } from './sops-config.ts'
-import { readWhole, writeWhole } from './file-io.ts'
+import { readFileLimited, writeFileAtomic } from './file-io.ts'
 
 /** Flags that control how files are read and where output goes. */
 export interface FileFlags {
@@ -44,7 +44,7 @@ export const WRITE_OPTIONS: readonly OptionRow[] = [
 ]
 
 /** One file to process. */
-export interface SealedFile {
+export interface InputFile {
   /** The path as the user typed it. */
   readonly shown: string
   /** Absolute; undefined for standard input. */
@@ -91,38 +91,38 @@ export class Keys {
   }
 }
 
-type Work = (file: SealedFile, keys: Keys) => Promise<FileResult>
+type Work = (file: InputFile, keys: Keys) => Promise<FileResult>
 
 /**
  * Runs a handler on each file in order. A failure does not stop the remaining files.
  * @param mode - `print` writes to standard output unless a flag redirects it; `replace` always writes in place.
  * @returns The exit code that `sops` uses for the first problem, or 0.
  */
-export async function onFiles<Flags extends FileFlags>(
+export async function processFiles<Flags extends FileFlags>(
   call: Call<Flags>,
   mode: 'print' | 'replace',
   work: Work,
   presence: 'must be there' | 'may be new' = 'must be there',
 ): Promise<number> {
   const { options, names, globals, terminal, note } = call
-  const folder = workFolderOf(call)
+  const folder = workingDirectory(call)
   removeAbandoned(terminal.environment)
   const config = options.sopsConfig === undefined ? undefined : resolve(folder, options.sopsConfig)
   const keys = new Keys(terminal.environment, config)
   const inPlace = mode === 'replace' || options.inPlace === true
   if (names.length > 1 && options.output !== undefined)
-    throw wrongOption('--output accepts only one input file', 'Use --in-place, or pass a single file.')
+    throw optionError('--output accepts only one input file', 'Use --in-place, or pass a single file.')
   if (inPlace && options.output !== undefined)
-    throw wrongOption('--in-place and --output are mutually exclusive', 'Keep one of them.')
+    throw optionError('--in-place and --output are mutually exclusive', 'Keep one of them.')
   const problems: ProblemFields[] = []
   const done: { file: string; outcome: string; text?: string }[] = []
   let printed = 0
   for (const shown of names) {
     try {
-      await untilUnchanged(async () => {
+      await retryOnConflict(async () => {
         const file = await open(call, folder, shown, keys, presence === 'may be new')
         const result = await work(file, keys).catch(async (error: unknown) => {
-          throw await withRecovery(error, file, call)
+          throw await withRecoveryHint(error, file, call)
         })
         const text = put(file, result)
         for (const more of result.notes ?? []) note(more)
@@ -140,7 +140,7 @@ export async function onFiles<Flags extends FileFlags>(
   const [first] = problems
   return first === undefined ? 0 : exitStatus(first.code)
 
-  function put(file: SealedFile, { message, content, changed, secret, written }: FileResult): string | undefined {
+  function put(file: InputFile, { message, content, changed, secret, written }: FileResult): string | undefined {
     if (content === undefined) {
       if (message !== '') call.say(`  ${file.shown}: ${message}\n`)
       return undefined
@@ -148,8 +148,8 @@ export async function onFiles<Flags extends FileFlags>(
     const target = options.output === undefined ? undefined : resolve(folder, options.output)
     if (target !== undefined || (inPlace && file.path !== undefined)) {
       const mode = secret === true ? 0o600 : 0o644
-      if (target !== undefined) writeWhole(target, content, mode)
-      else if (changed && written !== true) writeWhole(file.path ?? '', content, mode, file.content)
+      if (target !== undefined) writeFileAtomic(target, content, mode)
+      else if (changed && written !== true) writeFileAtomic(file.path ?? '', content, mode, file.content)
       call.say(`${changed ? '✔' : '·'} ${file.shown}: ${message}\n`)
       return undefined
     }
@@ -162,10 +162,10 @@ export async function onFiles<Flags extends FileFlags>(
 }
 
 /** Each retry means another writer won, so this is also the number of concurrent writers supported. */
-const MAX_ROUNDS = 100
+const MAX_ATTEMPTS = 100
 
 /** Retries a change if another process modified the file after it was read. */
-async function untilUnchanged(change: () => Promise<void>): Promise<void> {
+async function retryOnConflict(change: () => Promise<void>): Promise<void> {
   for (let round = 1; ; round++)
     try {
       return await change()
@@ -174,14 +174,14 @@ async function untilUnchanged(change: () => Promise<void>): Promise<void> {
         !(error instanceof Problem) ||
         error.code !== 'secrets.changed' ||
         error.retry !== 'now' ||
-        round === MAX_ROUNDS
+        round === MAX_ATTEMPTS
       )
         throw error
     }
 }
 
 /** If the recovery key is still in the repository and can decrypt the file, suggests using it. */
-async function withRecovery(error: unknown, file: SealedFile, call: Call<unknown>): Promise<unknown> {
+async function withRecoveryHint(error: unknown, file: InputFile, call: Call<unknown>): Promise<unknown> {
   if (!(error instanceof Problem) || error.code !== 'sops.no-identity') return error
   const { recoveryCommand } = await import('./recovery-key.ts')
   const { keyGroups } = inspectFile(file.content, { file: file.shown, format: file.format })
@@ -199,21 +199,21 @@ async function open<Flags extends FileFlags>(
   shown: string,
   keys: Keys,
   mayBeNew: boolean,
-): Promise<SealedFile> {
+): Promise<InputFile> {
   const piped = shown === '-' || shown === '/dev/stdin'
   const path = piped ? undefined : resolve(folder, shown)
   const name = options.filenameOverride === undefined ? path : resolve(folder, options.filenameOverride)
   if (name === undefined && options.inputType === undefined)
-    throw wrongOption('cannot detect the format of standard input', 'Pass --filename-override or --input-type.')
-  const format = formatNamed(options.inputType) ?? formatOf(name ?? '')
-  const outputFormat = formatNamed(options.outputType) ?? format
+    throw optionError('cannot detect the format of standard input', 'Pass --filename-override or --input-type.')
+  const format = parseFormat(options.inputType) ?? formatOf(name ?? '')
+  const outputFormat = parseFormat(options.outputType) ?? format
   return {
     shown,
     path,
     name: name ?? join(folder, '-'),
     format,
     outputFormat,
-    indent: indentOf(options.indent) ?? indentFromConfig(keys, name, outputFormat),
+    indent: parseIndent(options.indent) ?? indentFromConfig(keys, name, outputFormat),
     content: await contentOf(path, shown, terminal, mayBeNew),
   }
 }
@@ -225,10 +225,10 @@ function contentOf(
   mayBeNew: boolean,
 ): Promise<Uint8Array> | Uint8Array {
   if (path === undefined) return terminal.inputBytes()
-  return mayBeNew && !existsSync(path) ? new Uint8Array() : readWhole(path, shown)
+  return mayBeNew && !existsSync(path) ? new Uint8Array() : readFileLimited(path, shown)
 }
 
-export function workFolderOf({ globals, terminal }: Pick<Call<unknown>, 'globals' | 'terminal'>): string {
+export function workingDirectory({ globals, terminal }: Pick<Call<unknown>, 'globals' | 'terminal'>): string {
   return globals.C === undefined ? terminal.folder : resolve(terminal.folder, globals.C)
 }
 
@@ -239,21 +239,21 @@ function indentFromConfig(keys: Keys, name: string | undefined, format: SopsForm
 
 const FORMATS: readonly SopsFormat[] = ['yaml', 'json', 'dotenv', 'ini', 'binary']
 
-function formatNamed(text: string | undefined): SopsFormat | undefined {
+function parseFormat(text: string | undefined): SopsFormat | undefined {
   if (text === undefined) return undefined
   const format = FORMATS.find((one) => one === text)
-  if (format === undefined) throw wrongOption(`unknown format "${text}"`, `Use ${FORMATS.join(', ')}.`)
+  if (format === undefined) throw optionError(`unknown format "${text}"`, `Use ${FORMATS.join(', ')}.`)
   return format
 }
 
-function indentOf(text: string | undefined): number | undefined {
+function parseIndent(text: string | undefined): number | undefined {
   if (text === undefined) return undefined
   if (!/^\d{1,2}$/.test(text))
-    throw wrongOption(`invalid --indent value "${text}"`, 'Use a number of spaces, such as 2 or 4.')
+    throw optionError(`invalid --indent value "${text}"`, 'Use a number of spaces, such as 2 or 4.')
   return Number(text)
 }
 
-export function wrongOption(what: string, remedy: string): Problem {
+export function optionError(what: string, remedy: string): Problem {
   return new Problem({ code: 'cli.option', what, remedy, retry: 'never' })
 }
 
@@ -261,7 +261,7 @@ export function wrongOption(what: string, remedy: string): Problem {
 const MAX_FILES = 20_000
 
 /** Expands each directory to the encrypted files below it, sorted by name. */
-export function withFolders(folder: string, names: readonly string[]): readonly string[] {
+export function expandDirectories(folder: string, names: readonly string[]): readonly string[] {
   const found: string[] = []
   const visit = (shown: string): void => {
     for (const item of readdirSync(resolve(folder, shown), { withFileTypes: true }).sort((a, b) =>
@@ -269,9 +269,9 @@ export function withFolders(folder: string, names: readonly string[]): readonly 
     )) {
       const path = join(shown, item.name)
       if (item.isDirectory() && item.name !== '.git' && item.name !== 'node_modules') visit(path)
-      else if (item.isFile() && looksSealed(resolve(folder, path))) found.push(path)
+      else if (item.isFile() && looksEncrypted(resolve(folder, path))) found.push(path)
       if (found.length > MAX_FILES)
-        throw wrongOption(`found more than ${MAX_FILES} encrypted files`, 'Pass a subdirectory.')
+        throw optionError(`found more than ${MAX_FILES} encrypted files`, 'Pass a subdirectory.')
     }
   }
   for (const name of names)
@@ -281,11 +281,11 @@ export function withFolders(folder: string, names: readonly string[]): readonly 
 }
 
 /** Larger files exceed what Flux and this tool can decrypt. */
-const MAX_LOOKED_AT_BYTES = 8 * 1024 * 1024
+const MAX_SCANNED_BYTES = 8 * 1024 * 1024
 
 /** True if the file has SOPS metadata in any format. */
-export function looksSealed(path: string): boolean {
-  if (statSync(path).size > MAX_LOOKED_AT_BYTES) return false
+export function looksEncrypted(path: string): boolean {
+  if (statSync(path).size > MAX_SCANNED_BYTES) return false
   return hasSopsBlock(readFileSync(path, 'latin1'))
 }
 

@@ -1,7 +1,7 @@
 import { Problem } from '../../core/problem.ts'
 import type { RecipientOptions } from '../../secrets/sops/encrypted-file.ts'
 import { oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from '../../secrets/sops/selection.ts'
-import type { Keys, SealedFile } from './process-files.ts'
+import type { Keys, InputFile } from './process-files.ts'
 
 /** Flags that choose the recipients and the values to encrypt. Each overrides the creation rule. */
 export interface RecipientFlags {
@@ -29,7 +29,7 @@ export const RECIPIENT_OPTIONS: readonly (readonly [flags: string, text: string]
 ]
 
 /** The settings for encrypting a new file. */
-export interface Sealing extends RecipientOptions {
+export interface EncryptionSettings extends RecipientOptions {
   readonly selection: Selection | undefined
   readonly macOnlyEncrypted: boolean
 }
@@ -38,12 +38,12 @@ export interface Sealing extends RecipientOptions {
  * Resolves the settings from flags, falling back to the creation rule.
  * @throws Problem `sops.no-recipients`, `sops.no-rule`, `sops.bad-config`
  */
-export function sealingOf(
+export function encryptionSettings(
   flags: RecipientFlags,
   environment: Readonly<Record<string, string | undefined>>,
-  file: Pick<SealedFile, 'name' | 'shown'>,
+  file: Pick<InputFile, 'name' | 'shown'>,
   keys: Keys,
-): Sealing {
+): EncryptionSettings {
   const given = commaList(flags.age ?? environment['SOPS_AGE_RECIPIENTS'])
   const rule = given.length > 0 ? ruleOrNone(file, keys) : keys.configs.rule(file.name)
   if (given.length === 0 && rule === undefined)
@@ -65,7 +65,7 @@ export function sealingOf(
 }
 
 /** With explicit recipients a rule is optional, but a matching one still selects what is encrypted. */
-function ruleOrNone(file: Pick<SealedFile, 'name'>, keys: Keys): ReturnType<Keys['configs']['rule']> {
+function ruleOrNone(file: Pick<InputFile, 'name'>, keys: Keys): ReturnType<Keys['configs']['rule']> {
   try {
     return keys.configs.rule(file.name)
   } catch (error) {

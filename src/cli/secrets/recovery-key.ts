@@ -5,7 +5,7 @@ import { ageRecipient } from '../../secrets/age.ts'
 import { parseIdentities } from '../../secrets/sops/recipient.ts'
 import { typed } from '../call.ts'
 import type { Call } from '../command.ts'
-import { workFolderOf } from './process-files.ts'
+import { workingDirectory } from './process-files.ts'
 
 /** Where `slipway init` stores the private recovery key until the user moves it somewhere safe. Git ignores it. */
 export const RECOVERY_FILE = '.slipway/recovery.agekey'
@@ -19,7 +19,7 @@ export async function recoveryCommand(
   call: Pick<Call<unknown>, 'globals' | 'terminal' | 'slipway'>,
   recipients: readonly string[],
 ): Promise<string | undefined> {
-  const folder = workFolderOf(call)
+  const folder = workingDirectory(call)
   const { root } = await openFolder(folder)
   const file = join(root, RECOVERY_FILE)
   if (!(await recipientsIn(file)).some((one) => recipients.includes(one))) return undefined

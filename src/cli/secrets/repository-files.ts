@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { clusterOfFile } from '../../core/layout.ts'
 import { git, gitFed, type GitResult } from '../../forge/local/git.ts'
 import { openFolder, pathsOnDisk } from '../../forge/local/working-copy.ts'
-import { readWhole } from './file-io.ts'
+import { readFileLimited } from './file-io.ts'
 import { Problem } from '../../core/problem.ts'
 
 /** The files of a repository, from the working tree or the index. */
@@ -30,7 +30,7 @@ const MARKS = 'ENC\\[AES256_GCM,|kind["\']?[ \t]*:[ \t]*["\']?Secret'
 export async function filesOnDisk(folder: string): Promise<RepositoryFiles> {
   const { root, underGit } = await openFolder(folder)
   const read: RepositoryFiles['read'] = async function* (paths) {
-    for (const path of paths) yield [path, readWhole(join(root, path), path)]
+    for (const path of paths) yield [path, readFileLimited(join(root, path), path)]
   }
   if (!underGit) {
     const paths = pathsOnDisk(root, '')
@@ -72,7 +72,7 @@ export async function stagedFiles(folder: string): Promise<RepositoryFiles> {
     paths,
     marked: new Set(paths.filter((path) => marked.has(path))),
     ...rulesAmong([...ids.keys()]),
-    read: (wanted) => blobs(root, wanted, ids),
+    read: (requested) => blobs(root, requested, ids),
   }
 }
 

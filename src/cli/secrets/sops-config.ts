@@ -1,8 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { Problem } from '../../core/problem.ts'
-import { ruleFor, type CreationRule, type SopsConfig } from '../../secrets/sops/creation-rules.ts'
-import { parseCreationRules } from '../../secrets/sops/sops-config.ts'
+import { parseCreationRules, ruleFor, type CreationRule, type SopsConfig } from '../../secrets/sops/creation-rules.ts'
 
 /** SOPS searches the same number of parent directories. */
 const MAX_LEVELS = 100

@@ -1,15 +1,15 @@
 import { Problem, type FileProblem } from '../../core/problem.ts'
 import type { CreationRule, OtherKey } from './creation-rules.ts'
-import { readPlain, readSealed, toBytes } from './formats/index.ts'
+import { readPlain, readEncrypted, toBytes } from './formats/index.ts'
 import { leaksIn } from './leak.ts'
-import { hidesNothing, nothingHidden } from './selection-check.ts'
+import { nothingEncryptedMessage, pathsIfNothingEncrypted } from './selection-check.ts'
 import type { Metadata } from './metadata.ts'
-import type { Effort } from './pattern.ts'
-import { brief } from './recipient.ts'
+import type { WorkBudget } from './pattern.ts'
+import { abbreviateRecipient } from './recipient.ts'
 import type { FileOptions } from './encrypted-file.ts'
 import { DEFAULT_SELECTION, selector, type Selection } from './selection.ts'
 import { get, type Mapping, type Node } from './tree.ts'
-import { FILLED_IN, holdsSecret } from './unparsed-secret.ts'
+import { PLACEHOLDER, containsSecret } from './unparsed-secret.ts'
 import { places, type Place } from './walk.ts'
 
 /** The expectations that an encrypted file is checked against. */
@@ -24,7 +24,7 @@ export interface AuditOptions extends FileOptions {
    */
   readonly required?: readonly { readonly recipients: readonly string[]; readonly who: string }[] | undefined
   /** The regular expression budget, shared by all files of one audit. */
-  readonly effort?: Effort | undefined
+  readonly effort?: WorkBudget | undefined
   /** Display names of people or machines, by recipient. */
   readonly names?: ReadonlyMap<string, string> | undefined
 }
@@ -33,7 +33,7 @@ export interface AuditOptions extends FileOptions {
 export const KUBERNETES_SELECTION: Selection = { rule: 'encrypted_regex', value: '^(data|stringData)$' }
 
 /** Keys listed in one message. An unencrypted file could otherwise list all of them. */
-const KEYS_NAMED = 5
+const MAX_LISTED_KEYS = 5
 /** Plaintext values that are reported individually. */
 const MAX_LEAKS = 20
 
@@ -47,28 +47,28 @@ const MAX_LEAKS = 20
 export function auditFile(content: string | Uint8Array, options: AuditOptions): readonly FileProblem[] {
   const { file, format, rule, shown = file } = options
   const bytes = toBytes(content)
-  let sealed: { readonly documents: readonly Mapping[]; readonly metadata: Metadata }
+  let parsed: { readonly documents: readonly Mapping[]; readonly metadata: Metadata }
   try {
-    sealed = readSealed(bytes, format, { file })
+    parsed = readEncrypted(bytes, format, { file })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     if (error.code !== 'sops.not-sealed') return [at(file, lineIn(error.where), error)]
-    return [inClear(bytes, options)]
+    return [unencryptedFileProblem(bytes, options)]
   }
   const text = new TextDecoder().decode(bytes)
   // The author controls the file's own rule, and an encrypted_regex that matches nothing leaves everything in
   // plaintext. So check the creation rule too.
-  const selections = [sealed.metadata.selection, ...(format !== 'binary' && rule?.selection ? [rule.selection] : [])]
+  const selections = [parsed.metadata.selection, ...(format !== 'binary' && rule?.selection ? [rule.selection] : [])]
   const leaks = new Map<string, { readonly path: readonly string[]; readonly selection: Selection | undefined }>()
   let missed: readonly (readonly string[])[] = []
   try {
     for (const selection of selections)
-      for (const path of leaksIn(sealed.documents, selection, { file }, options.effort))
+      for (const path of leaksIn(parsed.documents, selection, { file }, options.effort))
         if (!leaks.has(JSON.stringify(path))) leaks.set(JSON.stringify(path), { path, selection })
-    const { selection } = sealed.metadata
+    const { selection } = parsed.metadata
     if (leaks.size === 0)
-      missed = nothingHidden(
-        places(sealed.documents, selector(selection, { file }, options.effort), { file }),
+      missed = pathsIfNothingEncrypted(
+        places(parsed.documents, selector(selection, { file }, options.effort), { file }),
         selection,
       )
   } catch (error) {
@@ -82,32 +82,32 @@ export function auditFile(content: string | Uint8Array, options: AuditOptions): 
       what: `${path.join('.')} is not encrypted`,
       where: `${file}: ${path.join('.')}`,
       remedy:
-        selection === sealed.metadata.selection
-          ? `Restore the file from Git, or remove the key if it is new, then run: slipway secrets set ${shown} ${typed(path)}. ${PUSHED}`
-          : `Re-encrypt the file with its rule from .sops.yaml: slipway secrets decrypt -i ${shown}, then slipway secrets encrypt -i ${shown}. ${PUSHED}`,
+        selection === parsed.metadata.selection
+          ? `Restore the file from Git, or remove the key if it is new, then run: slipway secrets set ${shown} ${formatKeyPath(path)}. ${ROTATE_IF_PUSHED}`
+          : `Re-encrypt the file with its rule from .sops.yaml: slipway secrets decrypt -i ${shown}, then slipway secrets encrypt -i ${shown}. ${ROTATE_IF_PUSHED}`,
       file,
       line: lineOf(text, path),
       column: 1,
     })),
     ...missed.slice(0, 1).map((path): FileProblem => ({
       ...LEAK,
-      what: hidesNothing(missed, sealed.metadata.selection),
+      what: nothingEncryptedMessage(missed, parsed.metadata.selection),
       where: file,
-      remedy: `Move the secret values under a key that the rule encrypts: slipway secrets edit ${shown}. ${PUSHED}`,
+      remedy: `Move the secret values under a key that the rule encrypts: slipway secrets edit ${shown}. ${ROTATE_IF_PUSHED}`,
       file,
       line: lineOf(text, path),
       column: 1,
     })),
-    ...recipientProblems(sealed.metadata, text, options),
+    ...recipientProblems(parsed.metadata, text, options),
   ]
 }
 
-const PUSHED = 'If the file was ever pushed, rotate the credential first: the old one stays in Git history.'
+const ROTATE_IF_PUSHED = 'If the file was ever pushed, rotate the credential first: the old one stays in Git history.'
 
 const LEAK = { code: 'sops.not-sealed', retry: 'never' } as const
 
 /** Formats a key path as an argument for `slipway secrets set`. */
-function typed(path: readonly string[]): string {
+function formatKeyPath(path: readonly string[]): string {
   return path.every((key) => /^[\w-]+$/.test(key))
     ? path.join('.')
     : `'${path.map((key) => `[${JSON.stringify(key)}]`).join('')}'`
@@ -118,37 +118,40 @@ function typed(path: readonly string[]): string {
  * path. Files that SOPS cannot parse are checked too, except Helm templates.
  * @param options - Without `rule`, the remedy suggests renaming the file so that a creation rule matches.
  */
-export function secretInClear(content: string | Uint8Array, options: AuditOptions): FileProblem | undefined {
+export function findPlaintextSecret(content: string | Uint8Array, options: AuditOptions): FileProblem | undefined {
   const { file, format, rule, shown = file } = options
   if (format !== 'yaml' && format !== 'json') return undefined
   const bytes = toBytes(content)
-  const name = rule === undefined ? sealedName(shown) : shown
-  const sealing = `${name === shown ? 'encrypt it' : `rename it to ${name} and encrypt it`}: slipway secrets encrypt -i ${name}. ${PUSHED}`
+  const name = rule === undefined ? encryptedFileName(shown) : shown
+  const howToEncrypt = `${name === shown ? 'encrypt it' : `rename it to ${name} and encrypt it`}: slipway secrets encrypt -i ${name}. ${ROTATE_IF_PUSHED}`
   let documents: readonly Mapping[]
   try {
     documents = readPlain(bytes, format, { file })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     const text = new TextDecoder().decode(bytes)
-    if (error.code === 'sops.already-sealed' || text.includes('{{') || !holdsSecret(text)) return undefined
+    if (error.code === 'sops.already-sealed' || text.includes('{{') || !containsSecret(text)) return undefined
     return {
       ...at(file, lineIn(error.where), error),
       code: LEAK.code,
       what: `the file looks like an unencrypted Secret and cannot be parsed: ${error.what}`,
-      remedy: `Fix the syntax, then ${sealing}`,
+      remedy: `Fix the syntax, then ${howToEncrypt}`,
     }
   }
   const paths = keysIn(() =>
     places(documents.flatMap(secretsOf), selector(KUBERNETES_SELECTION, { file }), { file }).filter(
-      ({ leaf }) => leaf.kind !== 'str' || (leaf.value !== '' && !FILLED_IN.test(leaf.value)),
+      ({ leaf }) => leaf.kind !== 'str' || (leaf.value !== '' && !PLACEHOLDER.test(leaf.value)),
     ),
   )
   if (paths.length === 0) return undefined
-  return { ...notSealed(bytes, file, paths), remedy: `${sealing.charAt(0).toUpperCase()}${sealing.slice(1)}` }
+  return {
+    ...notEncryptedProblem(bytes, file, paths),
+    remedy: `${howToEncrypt.charAt(0).toUpperCase()}${howToEncrypt.slice(1)}`,
+  }
 }
 
 /** The conventional name of an encrypted file: `db.yaml` → `db.sops.yaml`. */
-export const sealedName = (file: string): string => file.replace(/(?:\.sops)?(\.\w+)$/, '.sops$1')
+export const encryptedFileName = (file: string): string => file.replace(/(?:\.sops)?(\.\w+)$/, '.sops$1')
 
 /** The Secrets in a manifest, including the items of a List. */
 function secretsOf(node: Node): readonly Mapping[] {
@@ -158,20 +161,20 @@ function secretsOf(node: Node): readonly Mapping[] {
   return items?.kind === 'sequence' ? items.items.flatMap(secretsOf) : []
 }
 
-function inClear(
+function unencryptedFileProblem(
   bytes: Uint8Array<ArrayBuffer>,
   { file, format, rule, effort, shown = file }: AuditOptions,
 ): FileProblem {
   const selection = rule === undefined ? KUBERNETES_SELECTION : (rule.selection ?? DEFAULT_SELECTION)
   return {
-    ...notSealed(bytes, file, secretKeys(bytes, { file, format }, selection, effort)),
-    remedy: `Encrypt it: slipway secrets encrypt -i ${shown}. ${PUSHED}`,
+    ...notEncryptedProblem(bytes, file, secretKeys(bytes, { file, format }, selection, effort)),
+    remedy: `Encrypt it: slipway secrets encrypt -i ${shown}. ${ROTATE_IF_PUSHED}`,
   }
 }
 
-function notSealed(bytes: Uint8Array, file: string, paths: readonly (readonly string[])[]): FileProblem {
-  const named = paths.slice(0, KEYS_NAMED).map((path) => path.join('.'))
-  const more = paths.length > KEYS_NAMED ? ` and ${paths.length - KEYS_NAMED} more` : ''
+function notEncryptedProblem(bytes: Uint8Array, file: string, paths: readonly (readonly string[])[]): FileProblem {
+  const named = paths.slice(0, MAX_LISTED_KEYS).map((path) => path.join('.'))
+  const more = paths.length > MAX_LISTED_KEYS ? ` and ${paths.length - MAX_LISTED_KEYS} more` : ''
   const first = paths[0]
   return {
     ...LEAK,
@@ -188,7 +191,7 @@ function secretKeys(
   bytes: Uint8Array<ArrayBuffer>,
   { file, format }: FileOptions,
   selection: Selection,
-  effort: Effort | undefined,
+  effort: WorkBudget | undefined,
 ): readonly (readonly string[])[] {
   if (format === 'binary') return []
   return keysIn(() => places(readPlain(bytes, format, { file }), selector(selection, { file }, effort), { file }))
@@ -198,7 +201,7 @@ function secretKeys(
 function keysIn(read: () => readonly Place[]): readonly (readonly string[])[] {
   try {
     return read()
-      .filter(({ leaf, sealed }) => sealed && leaf.kind !== 'comment')
+      .filter(({ leaf, encrypted }) => encrypted && leaf.kind !== 'comment')
       .map(({ path }) => path)
   } catch (error) {
     if (error instanceof Problem) return []
@@ -215,7 +218,7 @@ function recipientProblems(
   const should = new Set(rule?.keyGroups.flat() ?? has)
   const named = (recipient: string): string => {
     const name = names?.get(recipient) ?? required.find(({ recipients }) => recipients.includes(recipient))?.who
-    return name === undefined ? brief(recipient) : `${name} (${brief(recipient)})`
+    return name === undefined ? abbreviateRecipient(recipient) : `${name} (${abbreviateRecipient(recipient)})`
   }
   const line = lineOf(text, ['sops'])
   const problem = (code: string, what: string, remedy: string): FileProblem => ({
@@ -229,7 +232,7 @@ function recipientProblems(
     column: 1,
   })
   const missing = [...should].filter((recipient) => !has.has(recipient))
-  const shut = required.filter(({ recipients }) => !recipients.some((one) => has.has(one) || should.has(one)))
+  const lockedOut = required.filter(({ recipients }) => !recipients.some((one) => has.has(one) || should.has(one)))
   return [
     ...missing.map((recipient) =>
       problem(
@@ -238,10 +241,10 @@ function recipientProblems(
         `Ask an existing recipient to run: slipway secrets updatekeys ${shown}`,
       ),
     ),
-    ...shut.map(({ recipients, who }) =>
+    ...lockedOut.map(({ recipients, who }) =>
       problem(
         'sops.recipient-missing',
-        `${who} cannot decrypt the file: it is not encrypted to ${recipients.map(brief).join(' or ')}`,
+        `${who} cannot decrypt the file: it is not encrypted to ${recipients.map(abbreviateRecipient).join(' or ')}`,
         `Add the recipient to the rule in .sops.yaml, then run: slipway secrets updatekeys ${shown}`,
       ),
     ),
@@ -254,7 +257,7 @@ function recipientProblems(
           `Add the recipient to .sops.yaml, or remove it with slipway secrets updatekeys ${shown} and slipway secrets rotate -i ${shown}, then rotate the secrets it could read.`,
         ),
       ),
-    ...(rule === undefined ? [] : strangers(metadata, rule.otherKeys)).map((key) =>
+    ...(rule === undefined ? [] : unlistedKeys(metadata, rule.otherKeys)).map((key) =>
       problem(
         'sops.recipient-extra',
         `the key ${key} can decrypt the file but is not listed in .sops.yaml`,
@@ -265,7 +268,7 @@ function recipientProblems(
 }
 
 /** The metadata fields that identify a non-age key, by key type. */
-const IDENTIFYING: Readonly<Record<string, readonly string[]>> = {
+const IDENTIFYING_FIELDS: Readonly<Record<string, readonly string[]>> = {
   pgp: ['fp'],
   kms: ['arn'],
   gcp_kms: ['resource_id'],
@@ -274,21 +277,21 @@ const IDENTIFYING: Readonly<Record<string, readonly string[]>> = {
   hckms: ['key_id'],
 }
 /** Characters of a key identifier shown in messages. */
-const SHOWN = 80
+const MAX_KEY_ID_CHARACTERS = 80
 
 /** The file's non-age keys that its creation rule does not list. */
-function strangers({ keyGroups }: Metadata, named: readonly OtherKey[]): readonly string[] {
+function unlistedKeys({ keyGroups }: Metadata, named: readonly OtherKey[]): readonly string[] {
   return keyGroups.flatMap(({ other }) =>
     other.flatMap(({ key: kind, value }) => {
       const keys = value.kind === 'sequence' ? value.items : []
       return keys.flatMap((node) => {
         const item = node.kind === 'mapping' ? node : undefined
-        const parts = (IDENTIFYING[kind] ?? []).flatMap((name) => {
+        const parts = (IDENTIFYING_FIELDS[kind] ?? []).flatMap((name) => {
           const part = get(item, name)
           return part?.kind === 'str' ? [part.value.replaceAll(/\s/g, '')] : []
         })
         const isNamed = named.some((one) => one.kind === kind && parts.every((part) => one.text.includes(part)))
-        return isNamed && parts.length > 0 ? [] : [`${kind} ${parts.join(' ').slice(0, SHOWN)}`.trim()]
+        return isNamed && parts.length > 0 ? [] : [`${kind} ${parts.join(' ').slice(0, MAX_KEY_ID_CHARACTERS)}`.trim()]
       })
     }),
   )

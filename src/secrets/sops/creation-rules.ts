@@ -1,5 +1,8 @@
-import { compilePattern, newEffort, type Effort } from './pattern.ts'
-import { refusal, type Where } from './error.ts'
+import { Problem } from '../../core/problem.ts'
+import { readYaml } from './formats/yaml-read.ts'
+import { checkSize } from './limits.ts'
+import { compilePattern, newWorkBudget, type WorkBudget } from './pattern.ts'
+import { sopsError, type Where } from './error.ts'
 import { oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from './selection.ts'
 import { get, type Mapping, type Node } from './tree.ts'
 
@@ -49,13 +52,21 @@ const OTHER_KINDS = ['pgp', 'kms', 'gcp_kms', 'hckms', 'azure_keyvault', 'hc_vau
 const KIND_IN_FILES: Readonly<Record<string, string>> = { azure_keyvault: 'azure_kv', hc_vault_transit_uri: 'hc_vault' }
 
 /**
- * Builds the configuration from a parsed `.sops.yaml`. Fields that do not affect new files are ignored, as SOPS ignores
- * unknown fields.
- * @param tree - The first YAML document, or undefined for an empty file.
+ * Parses a `.sops.yaml`. Fields that do not affect new files are ignored, as SOPS ignores unknown fields.
  * @param file - Its path, for errors.
  * @throws Problem `sops.bad-config`, `sops.bad-regex`, `sops.bad-metadata` (two selection rules at once).
  */
-export function creationRules(tree: Mapping | undefined, file: string): SopsConfig {
+export function parseCreationRules(text: string, file: string): SopsConfig {
+  checkSize(text.length, { file })
+  try {
+    return readConfig(readYaml(text, { file })[0], file)
+  } catch (error) {
+    if (!(error instanceof Problem) || error.code !== 'sops.yaml') throw error
+    throw bad(error.what, { file: error.where ?? file }, error)
+  }
+}
+
+function readConfig(tree: Mapping | undefined, file: string): SopsConfig {
   const where = { file }
   const rules = list(get(tree, 'creation_rules'), 'creation_rules', where)
   if ((rules?.length ?? 0) > MAX_RULES) throw bad(`creation_rules has more than ${MAX_RULES} rules`, where)
@@ -67,17 +78,17 @@ export function creationRules(tree: Mapping | undefined, file: string): SopsConf
     ['binary', 'json_binary'],
   ] as const) {
     const settings = optionalMapping(get(stores, store), `stores.${store}`, where)
-    const width = whole(get(settings, 'indent'), `stores.${store}.indent`, -1, MAX_INDENT, where)
+    const width = integer(get(settings, 'indent'), `stores.${store}.indent`, -1, MAX_INDENT, where)
     // SOPS uses 0 for YAML and -1 for JSON to mean the default.
     if (width === undefined || width === (name === 'yaml' ? 0 : -1)) continue
     if (width < 0) throw bad(`invalid indentation: ${width}`, where)
     indent[name] = width
   }
-  const effort = newEffort()
+  const effort = newWorkBudget()
   return { rules: rules?.map((rule, i) => readRule(rule, { file: `${file}: creation_rules[${i}]` }, effort)), indent }
 }
 
-function readRule(node: Node, where: Where, effort: Effort): CreationRule {
+function readRule(node: Node, where: Where, effort: WorkBudget): CreationRule {
   const rule = optionalMapping(node, 'the rule', where)
   const others = new Set<string>()
   const otherKeys: OtherKey[] = []
@@ -107,7 +118,7 @@ function readRule(node: Node, where: Where, effort: Effort): CreationRule {
   return {
     pathRegex: pathRegex === '' ? undefined : pathRegex,
     keyGroups,
-    shamirThreshold: whole(get(rule, 'shamir_threshold'), 'shamir_threshold', 0, MAX_THRESHOLD, where) ?? 0,
+    shamirThreshold: integer(get(rule, 'shamir_threshold'), 'shamir_threshold', 0, MAX_THRESHOLD, where) ?? 0,
     selection,
     macOnlyEncrypted: macOnly?.kind === 'bool' && macOnly.value,
     otherKinds: [...others],
@@ -175,7 +186,7 @@ function optionalMapping(node: Node | undefined, name: string, where: Where): Ma
   return node
 }
 
-function whole(node: Node | undefined, name: string, least: number, most: number, where: Where): number | undefined {
+function integer(node: Node | undefined, name: string, least: number, most: number, where: Where): number | undefined {
   if (node === undefined || node.kind === 'null') return undefined
   if (node.kind !== 'int' || node.value < least || node.value > most)
     throw bad(`${name} must be an integer from ${least} to ${most}`, where)
@@ -183,7 +194,7 @@ function whole(node: Node | undefined, name: string, least: number, most: number
 }
 
 function bad(what: string, where: Where, cause?: unknown): Error {
-  return refusal('bad-config', what, where, 'See https://getsops.io/docs/ for the .sops.yaml format.', cause)
+  return sopsError('bad-config', what, where, 'See https://getsops.io/docs/ for the .sops.yaml format.', cause)
 }
 
 /**
@@ -198,7 +209,7 @@ export function ruleFor(config: SopsConfig, configPath: string, path: string): C
   const relative = path.startsWith(folder) ? path.slice(folder.length) : path
   const rule = config.rules.find((one) => one.matches(relative))
   if (rule !== undefined) return rule
-  throw refusal(
+  throw sopsError(
     'no-rule',
     `no creation rule matches "${relative}"`,
     { file: configPath },

@@ -1,7 +1,7 @@
 import type { AgeKey, KeyGroup, Metadata } from './metadata.ts'
 import type { RandomSource } from '../bytes.ts'
-import { isOfPlugin, unwrapper, wrapFor, type Identity, type Unwrap } from './recipient.ts'
-import { refusal, type Where } from './error.ts'
+import { isPluginIdentity, unwrapper, wrapKey, type Identity, type Unwrap } from './recipient.ts'
+import { sopsError, type Where } from './error.ts'
 import { combine, split } from './shamir.ts'
 
 /** AES-256. */
@@ -15,7 +15,7 @@ const MAX_GROUPS = 255
  * Decrypts a file's data key with the identities that match its recipients.
  * @throws Problem `sops.no-identity`, listing the recipients, if the identities are not sufficient.
  */
-export async function openDataKey(
+export async function decryptDataKey(
   metadata: Metadata,
   identities: readonly Identity[],
   where: Where,
@@ -24,7 +24,7 @@ export async function openDataKey(
   const parts: Uint8Array<ArrayBuffer>[] = []
   const needed = metadata.keyGroups.length > 1 ? metadata.shamirThreshold || metadata.keyGroups.length : 1
   for (const group of metadata.keyGroups) {
-    const part = await openGroup(group, unwrap)
+    const part = await decryptGroup(group, unwrap)
     if (part !== undefined) parts.push(part)
     if (parts.length >= needed) break
   }
@@ -32,22 +32,22 @@ export async function openDataKey(
     const recipients = metadata.keyGroups.map(
       (group) => group.age.map((key) => key.recipient).join(', ') || 'no age recipient',
     )
-    throw refusal(
+    throw sopsError(
       'no-identity',
       needed === 1
         ? `no available identity can decrypt the file; its recipients are ${recipients.join('; ')}`
         : `only ${parts.length} of the ${needed} required key groups can be decrypted; the groups are ${recipients.join('; ')}`,
       where,
-      `Use the identity of one of these recipients, or ask one of them to add yours.${identities.some(isOfPlugin) ? ' AGE-PLUGIN- identities work only with sops itself.' : ''}`,
+      `Use the identity of one of these recipients, or ask one of them to add yours.${identities.some(isPluginIdentity) ? ' AGE-PLUGIN- identities work only with sops itself.' : ''}`,
     )
   }
   const dataKey = metadata.keyGroups.length > 1 ? combine(parts) : parts[0]
   if (dataKey?.length !== DATA_KEY_BYTES)
-    throw refusal('bad-metadata', 'the decrypted data key is not 32 bytes long', where, 'Restore the file from Git.')
+    throw sopsError('bad-metadata', 'the decrypted data key is not 32 bytes long', where, 'Restore the file from Git.')
   return dataKey
 }
 
-async function openGroup(group: KeyGroup, unwrap: Unwrap): Promise<Uint8Array<ArrayBuffer> | undefined> {
+async function decryptGroup(group: KeyGroup, unwrap: Unwrap): Promise<Uint8Array<ArrayBuffer> | undefined> {
   for (const { enc } of group.age.slice(0, MAX_RECIPIENTS)) {
     const part = await unwrap(enc)
     if (part !== undefined) return part
@@ -60,7 +60,7 @@ async function openGroup(group: KeyGroup, unwrap: Unwrap): Promise<Uint8Array<Ar
  * which `threshold` are required (0 means all).
  * @throws Problem `sops.no-recipients`, `sops.bad-recipient`, `sops.bad-threshold`
  */
-export async function sealDataKey(
+export async function encryptDataKey(
   dataKey: Uint8Array<ArrayBuffer>,
   groups: readonly (readonly string[])[],
   threshold: number,
@@ -69,17 +69,17 @@ export async function sealDataKey(
 ): Promise<{ readonly keyGroups: KeyGroup[]; readonly shamirThreshold: number }> {
   const unique = groups.map((group) => [...new Set(group)])
   if (unique.length === 0 || unique.some((group) => group.length === 0))
-    throw refusal(
+    throw sopsError(
       'no-recipients',
       unique.length === 0 ? 'there are no recipients' : 'a key group has no recipients',
       where,
       'Specify at least one age recipient.',
     )
   if (unique.length > MAX_GROUPS || unique.flat().length > MAX_RECIPIENTS)
-    throw refusal('too-large', `there are more than ${MAX_RECIPIENTS} recipients`, where)
+    throw sopsError('too-large', `there are more than ${MAX_RECIPIENTS} recipients`, where)
   const needed = unique.length === 1 ? threshold : threshold || unique.length
   if (unique.length > 1 && (needed < 2 || needed > unique.length))
-    throw refusal(
+    throw sopsError(
       'bad-threshold',
       `shamir_threshold is ${needed}, but there are ${unique.length} key groups`,
       where,
@@ -89,7 +89,7 @@ export async function sealDataKey(
   const keyGroups: KeyGroup[] = []
   for (const [i, group] of unique.entries()) {
     const age: AgeKey[] = []
-    for (const recipient of group) age.push({ recipient, enc: await wrapFor(recipient, parts[i] ?? dataKey, where) })
+    for (const recipient of group) age.push({ recipient, enc: await wrapKey(recipient, parts[i] ?? dataKey, where) })
     keyGroups.push({ age, other: [] })
   }
   return { keyGroups, shamirThreshold: needed }

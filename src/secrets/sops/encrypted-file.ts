@@ -1,12 +1,12 @@
 import { equalBytes, fromBase64, randomBytes, toBase64, type RandomSource } from '../bytes.ts'
 import { aesGcm, type AesGcm } from './aes-gcm.ts'
-import { DATA_KEY_BYTES, openDataKey, sealDataKey } from './data-key.ts'
-import { readPlain, readSealed, toBytes, writePlain, writeSealed, type SopsFormat } from './formats/index.ts'
-import { needHidden } from './selection-check.ts'
+import { DATA_KEY_BYTES, decryptDataKey, encryptDataKey } from './data-key.ts'
+import { readPlain, readEncrypted, toBytes, writePlain, writeEncrypted, type SopsFormat } from './formats/index.ts'
+import { assertSomethingEncrypted } from './selection-check.ts'
 import { computeMac } from './mac.ts'
 import { SOPS_VERSION, type Metadata } from './metadata.ts'
 import type { Identity } from './recipient.ts'
-import { refusal, type Where } from './error.ts'
+import { sopsError, type Where } from './error.ts'
 import { DEFAULT_SELECTION, selector, type Selection, type Selector } from './selection.ts'
 import { comment, entry, isEmpty, str, type Leaf, type Mapping, type Node } from './tree.ts'
 import {
@@ -15,9 +15,9 @@ import {
   newNonce,
   parseValue,
   printValue,
-  readOpened,
+  parseDecrypted,
   valueContext,
-  type SealedValue,
+  type EncryptedValue,
 } from './value.ts'
 import { places, withLeaves, type Place } from './walk.ts'
 
@@ -31,7 +31,7 @@ export interface FileOptions {
   readonly primitives?: { readonly random: RandomSource } | undefined
 }
 
-export interface OpenOptions extends FileOptions {
+export interface DecryptOptions extends FileOptions {
   readonly identities: readonly Identity[]
 }
 
@@ -50,12 +50,12 @@ export interface RecipientOptions {
   readonly otherKinds?: readonly string[] | undefined
 }
 
-export interface HidingOptions {
+export interface SelectionCheckOptions {
   /** Reject a file in which no value would be encrypted. SOPS writes such a file without a warning. */
   readonly mustHide?: boolean | undefined
 }
 
-interface Opened {
+interface DecryptedFile {
   readonly documents: Mapping[]
   readonly metadata: Metadata
   readonly dataKey: Uint8Array<ArrayBuffer>
@@ -71,15 +71,26 @@ interface Opened {
  */
 export async function decryptFile(
   content: string | Uint8Array,
-  options: OpenOptions & { readonly outputFormat?: SopsFormat | undefined; readonly ignoreMac?: boolean | undefined },
+  options: DecryptOptions & {
+    readonly outputFormat?: SopsFormat | undefined
+    readonly ignoreMac?: boolean | undefined
+  },
 ): Promise<Uint8Array<ArrayBuffer>> {
-  const { documents } = await openFile(content, options, { ignoreMac: options.ignoreMac === true })
+  const { documents } = await decryptDocuments(content, options, { ignoreMac: options.ignoreMac === true })
   return writePlain(documents, options.outputFormat ?? options.format, options, { file: options.file })
 }
 
+/**
+ * Reads a file's metadata (recipients, rule, timestamp) without an identity. The result is not authenticated.
+ * @throws Problem as `decryptFile` does for a malformed file.
+ */
+export function inspectFile(content: string | Uint8Array, options: FileOptions): Metadata {
+  return readEncrypted(toBytes(content), options.format, { file: options.file }).metadata
+}
+
 /** Decrypts a file to document trees instead of text. Throws as {@link decryptFile} does. */
-export async function decryptTree(content: string | Uint8Array, options: OpenOptions): Promise<readonly Mapping[]> {
-  return (await openFile(content, options)).documents
+export async function decryptTree(content: string | Uint8Array, options: DecryptOptions): Promise<readonly Mapping[]> {
+  return (await decryptDocuments(content, options)).documents
 }
 
 /**
@@ -94,7 +105,7 @@ export async function encryptFile(
   options: FileOptions &
     WriteOptions &
     RecipientOptions &
-    HidingOptions & {
+    SelectionCheckOptions & {
       readonly selection?: Selection | undefined
       readonly macOnlyEncrypted?: boolean | undefined
       readonly outputFormat?: SopsFormat | undefined
@@ -103,24 +114,27 @@ export async function encryptFile(
   const where = { file: options.file }
   const format = options.outputFormat ?? options.format
   if (format === 'binary' && options.format !== 'binary')
-    throw refusal(
+    throw sopsError(
       'not-supported',
       `a ${options.format} file cannot be encrypted to binary output`,
       where,
       'Use --input-type binary.',
     )
   const documents = readPlain(toBytes(content), options.format, where)
-  ageAlone(options, where)
+  assertRuleHasOnlyAgeKeys(options, where)
   const dataKey = randomOf(options)(DATA_KEY_BYTES)
   const metadata: Metadata = {
-    ...(await sealDataKey(dataKey, options.keyGroups, options.shamirThreshold ?? 0, randomOf(options), where)),
+    ...(await encryptDataKey(dataKey, options.keyGroups, options.shamirThreshold ?? 0, randomOf(options), where)),
     lastModified: instant(options.now),
     mac: '',
     selection: format === 'binary' ? undefined : (options.selection ?? DEFAULT_SELECTION),
     macOnlyEncrypted: options.macOnlyEncrypted ?? false,
     version: SOPS_VERSION,
   }
-  return sealFile({ documents: [...documents], metadata, dataKey, nonces: new ByValue() }, { ...options, format })
+  return encryptDocuments(
+    { documents: [...documents], metadata, dataKey, nonces: new ValueMap() },
+    { ...options, format },
+  )
 }
 
 /**
@@ -132,18 +146,28 @@ export async function encryptFile(
 export async function editFile(
   content: string | Uint8Array,
   plaintext: string | Uint8Array,
-  options: OpenOptions & WriteOptions & HidingOptions,
+  options: DecryptOptions & WriteOptions & SelectionCheckOptions,
 ): Promise<{ readonly changed: boolean; readonly content: Uint8Array<ArrayBuffer> }> {
   const where = { file: options.file }
-  const opened = await openFile(content, options, { nonces: new ByValue() })
+  const decrypted = await decryptDocuments(content, options, { nonces: new ValueMap() })
   const edited = readPlain(toBytes(plaintext), options.format, where)
   const print = (trees: readonly Mapping[]): Uint8Array<ArrayBuffer> => writePlain(trees, options.format, {}, where)
   // Compare with what the editor showed, parsed again: the float 1.0 is printed as 1, which parses as an integer.
-  const shown = readPlain(print(opened.documents), options.format, where)
+  const shown = readPlain(print(decrypted.documents), options.format, where)
   if (equalBytes(print(edited), print(shown))) return { changed: false, content: toBytes(content) }
-  const documents = withOriginals(edited, shown, opened.documents, selector(opened.metadata.selection, where), where)
-  const metadata = { ...opened.metadata, lastModified: instant(options.now), version: newer(opened.metadata.version) }
-  return { changed: true, content: await sealFile({ ...opened, documents, metadata }, options) }
+  const documents = withOriginals(
+    edited,
+    shown,
+    decrypted.documents,
+    selector(decrypted.metadata.selection, where),
+    where,
+  )
+  const metadata = {
+    ...decrypted.metadata,
+    lastModified: instant(options.now),
+    version: newer(decrypted.metadata.version),
+  }
+  return { changed: true, content: await encryptDocuments({ ...decrypted, documents, metadata }, options) }
 }
 
 /**
@@ -153,15 +177,19 @@ export async function editFile(
 export async function changeTree(
   content: string | Uint8Array,
   change: (documents: readonly Mapping[], selection: Selection | undefined) => readonly Mapping[],
-  options: OpenOptions & WriteOptions,
+  options: DecryptOptions & WriteOptions,
 ): Promise<{ readonly changed: boolean; readonly content: Uint8Array<ArrayBuffer> }> {
   const where = { file: options.file }
-  const opened = await openFile(content, options, { nonces: new ByValue() })
-  const documents = [...change(opened.documents, opened.metadata.selection)]
+  const decrypted = await decryptDocuments(content, options, { nonces: new ValueMap() })
+  const documents = [...change(decrypted.documents, decrypted.metadata.selection)]
   const print = (trees: readonly Mapping[]): Uint8Array<ArrayBuffer> => writePlain(trees, options.format, {}, where)
-  if (equalBytes(print(documents), print(opened.documents))) return { changed: false, content: toBytes(content) }
-  const metadata = { ...opened.metadata, lastModified: instant(options.now), version: newer(opened.metadata.version) }
-  return { changed: true, content: await sealFile({ ...opened, documents, metadata }, options) }
+  if (equalBytes(print(documents), print(decrypted.documents))) return { changed: false, content: toBytes(content) }
+  const metadata = {
+    ...decrypted.metadata,
+    lastModified: instant(options.now),
+    version: newer(decrypted.metadata.version),
+  }
+  return { changed: true, content: await encryptDocuments({ ...decrypted, documents, metadata }, options) }
 }
 
 /**
@@ -171,22 +199,22 @@ export async function changeTree(
  */
 export async function rotateFile(
   content: string | Uint8Array,
-  options: OpenOptions &
+  options: DecryptOptions &
     WriteOptions & { readonly add?: readonly string[] | undefined; readonly remove?: readonly string[] | undefined },
 ): Promise<Uint8Array<ArrayBuffer>> {
   const where = { file: options.file }
-  const opened = await openFile(content, options)
-  ageOnly(opened.metadata, where)
+  const decrypted = await decryptDocuments(content, options)
+  assertFileHasOnlyAgeKeys(decrypted.metadata, where)
   const removed = new Set(options.remove ?? [])
-  const groups = opened.metadata.keyGroups.map((group, i) =>
+  const groups = decrypted.metadata.keyGroups.map((group, i) =>
     [...group.age.map((key) => key.recipient), ...(i === 0 ? (options.add ?? []) : [])].filter(
       (recipient) => !removed.has(recipient),
     ),
   )
   const dataKey = randomOf(options)(DATA_KEY_BYTES)
-  const sealed = await sealDataKey(dataKey, groups, opened.metadata.shamirThreshold, randomOf(options), where)
-  const metadata = { ...opened.metadata, ...sealed, lastModified: instant(options.now) }
-  return sealFile({ ...opened, metadata, dataKey, nonces: new ByValue() }, options)
+  const encrypted = await encryptDataKey(dataKey, groups, decrypted.metadata.shamirThreshold, randomOf(options), where)
+  const metadata = { ...decrypted.metadata, ...encrypted, lastModified: instant(options.now) }
+  return encryptDocuments({ ...decrypted, metadata, dataKey, nonces: new ValueMap() }, options)
 }
 
 /**
@@ -196,7 +224,7 @@ export async function rotateFile(
  */
 export async function updateKeys(
   content: string | Uint8Array,
-  options: OpenOptions & RecipientOptions,
+  options: DecryptOptions & RecipientOptions,
 ): Promise<{
   readonly changed: boolean
   readonly content: Uint8Array<ArrayBuffer>
@@ -204,9 +232,9 @@ export async function updateKeys(
   readonly removed: readonly string[]
 }> {
   const where = { file: options.file }
-  const { documents, metadata } = readSealed(toBytes(content), options.format, where)
-  ageOnly(metadata, where)
-  ageAlone(options, where)
+  const { documents, metadata } = readEncrypted(toBytes(content), options.format, where)
+  assertFileHasOnlyAgeKeys(metadata, where)
+  assertRuleHasOnlyAgeKeys(options, where)
   const before = metadata.keyGroups.map((group) => group.age.map((key) => key.recipient))
   const shamirThreshold = options.shamirThreshold || Math.min(metadata.shamirThreshold, options.keyGroups.length)
   const [was, will] = [new Set(before.flat()), new Set(options.keyGroups.flat())]
@@ -216,8 +244,8 @@ export async function updateKeys(
     JSON.stringify(groups.map((group) => [...new Set(group)].sort()))
   if (same(before) === same(options.keyGroups) && (shamirThreshold === metadata.shamirThreshold || before.length === 1))
     return { changed: false, content: toBytes(content), added, removed }
-  const dataKey = await openDataKey(metadata, options.identities, where)
-  const sealed = await sealDataKey(
+  const dataKey = await decryptDataKey(metadata, options.identities, where)
+  const encrypted = await encryptDataKey(
     dataKey,
     options.keyGroups,
     options.keyGroups.length === 1 ? 0 : shamirThreshold,
@@ -226,14 +254,14 @@ export async function updateKeys(
   )
   return {
     changed: true,
-    content: writeSealed(documents, { ...metadata, ...sealed }, options.format, options, where),
+    content: writeEncrypted(documents, { ...metadata, ...encrypted }, options.format, options, where),
     added,
     removed,
   }
 }
 
 /** A map keyed by a value and its path. List items share a path, so equal items are queued and each is taken once. */
-class ByValue<T> {
+class ValueMap<T> {
   readonly #known = new Map<string, T[]>()
 
   static #name(leaf: Leaf, context: string): string {
@@ -242,22 +270,22 @@ class ByValue<T> {
   }
 
   remember(leaf: Leaf, context: string, what: T): void {
-    const name = ByValue.#name(leaf, context)
+    const name = ValueMap.#name(leaf, context)
     const known = this.#known.get(name)
     if (known === undefined) this.#known.set(name, [what])
     else known.push(what)
   }
 
   take(leaf: Leaf, context: string): T | undefined {
-    return this.#known.size === 0 ? undefined : this.#known.get(ByValue.#name(leaf, context))?.shift()
+    return this.#known.size === 0 ? undefined : this.#known.get(ValueMap.#name(leaf, context))?.shift()
   }
 }
 
 /** The base64 nonces of decrypted values. A nonce is reused only for the same value at the same path. */
-type Nonces = ByValue<string>
+type Nonces = ValueMap<string>
 
 /** Records no nonces, for files that will not be written with the same data key again. */
-const FORGETTING: Nonces = new (class extends ByValue<string> {
+const NO_NONCE_CACHE: Nonces = new (class extends ValueMap<string> {
   override remember(): void {
     // Building the map keys would cost as much as decrypting the values.
   }
@@ -273,7 +301,7 @@ function withOriginals(
 ): Mapping[] {
   const [before, after] = [places(originals, select, where), places(shown, select, where)]
   if (before.length !== after.length) return [...edited]
-  const known = new ByValue<Leaf>()
+  const known = new ValueMap<Leaf>()
   for (const [i, { leaf, path }] of after.entries()) {
     const original = before[i]?.leaf
     if (original !== undefined && original.kind !== 'comment' && leaf.kind !== 'comment')
@@ -289,41 +317,41 @@ function randomOf({ primitives }: FileOptions): RandomSource {
   return primitives?.random ?? randomBytes
 }
 
-async function openFile(
+async function decryptDocuments(
   content: string | Uint8Array,
-  options: OpenOptions,
-  { ignoreMac = false, nonces = FORGETTING }: { readonly ignoreMac?: boolean; readonly nonces?: Nonces } = {},
-): Promise<Opened> {
+  options: DecryptOptions,
+  { ignoreMac = false, nonces = NO_NONCE_CACHE }: { readonly ignoreMac?: boolean; readonly nonces?: Nonces } = {},
+): Promise<DecryptedFile> {
   const where = { file: options.file }
-  const { documents, metadata } = readSealed(toBytes(content), options.format, where)
+  const { documents, metadata } = readEncrypted(toBytes(content), options.format, where)
   const select = selector(metadata.selection, where)
   const found = places(documents, select, where)
-  const dataKey = await openDataKey(metadata, options.identities, where)
+  const dataKey = await decryptDataKey(metadata, options.identities, where)
   const key = await aesGcm(dataKey)
-  const clear = await openPlaces(found, key, nonces)
-  if (!ignoreMac) await verifyMac(found, clear, metadata, key, nonces, where)
-  return { documents: withLeaves(documents, clear), metadata, dataKey, nonces }
+  const plaintext = await decryptPlaces(found, key, nonces)
+  if (!ignoreMac) await verifyMac(found, plaintext, metadata, key, nonces, where)
+  return { documents: withLeaves(documents, plaintext), metadata, dataKey, nonces }
 }
 
 /** Returns the plaintext leaf for each place. */
-async function openPlaces(found: readonly Place[], key: AesGcm, nonces: Nonces): Promise<readonly Leaf[]> {
-  const sealed = found.map(sealedAt)
-  const plain = await key.decrypt(sealed.filter((value) => value !== undefined))
+async function decryptPlaces(found: readonly Place[], key: AesGcm, nonces: Nonces): Promise<readonly Leaf[]> {
+  const encrypted = found.map(ciphertextAt)
+  const plain = await key.decrypt(encrypted.filter((value) => value !== undefined))
   let next = 0
   return found.map((place, i) => {
-    const value = sealed[i]
-    return value === undefined ? place.leaf : openedAt(place, value, plain[next++], nonces)
+    const value = encrypted[i]
+    return value === undefined ? place.leaf : plaintextAt(place, value, plain[next++], nonces)
   })
 }
 
-interface PlacedValue extends SealedValue {
+interface BoundValue extends EncryptedValue {
   readonly context: string
 }
 
 /** The ciphertext at a place, or undefined if the leaf is legitimately in plaintext. */
-function sealedAt(place: Place): PlacedValue | undefined {
-  const { leaf, path, sealed } = place
-  if (!sealed) return undefined
+function ciphertextAt(place: Place): BoundValue | undefined {
+  const { leaf, path, encrypted } = place
+  if (!encrypted) return undefined
   if (leaf.kind === 'comment') {
     // Old files have plaintext comments among encrypted values. Comments are not authenticated anyway.
     try {
@@ -333,7 +361,7 @@ function sealedAt(place: Place): PlacedValue | undefined {
     }
   }
   if (leaf.kind !== 'str')
-    throw refusal(
+    throw sopsError(
       'not-sealed',
       `expected an encrypted value but found a plaintext ${leaf.kind}`,
       place,
@@ -342,39 +370,48 @@ function sealedAt(place: Place): PlacedValue | undefined {
   return leaf.value === '' ? undefined : { ...parseValue(leaf.value, place), context: valueContext(path) }
 }
 
-function openedAt(
+function plaintextAt(
   place: Place,
-  { type, context, nonce }: PlacedValue,
+  { type, context, nonce }: BoundValue,
   plain: Uint8Array<ArrayBuffer> | undefined,
   nonces: Nonces,
 ): Leaf {
   const { leaf, inSequence } = place
   if (leaf.kind === 'comment') {
     try {
-      const clear = readOpened(plain, type, place)
-      nonces.remember(clear, context, nonce)
-      return clear.kind === 'comment' ? clear : clear.kind === 'str' ? comment(clear.value, leaf.inline) : leaf
+      const plaintext = parseDecrypted(plain, type, place)
+      nonces.remember(plaintext, context, nonce)
+      return plaintext.kind === 'comment'
+        ? plaintext
+        : plaintext.kind === 'str'
+          ? comment(plaintext.value, leaf.inline)
+          : leaf
     } catch {
       return leaf
     }
   }
-  const clear = readOpened(plain, type, place)
-  if (clear.kind === 'comment' && !inSequence)
-    throw refusal('bad-value', 'an encrypted mapping value has the type "comment"', place, 'Restore the file from Git.')
-  nonces.remember(clear, context, nonce)
-  return clear
+  const plaintext = parseDecrypted(plain, type, place)
+  if (plaintext.kind === 'comment' && !inSequence)
+    throw sopsError(
+      'bad-value',
+      'an encrypted mapping value has the type "comment"',
+      place,
+      'Restore the file from Git.',
+    )
+  nonces.remember(plaintext, context, nonce)
+  return plaintext
 }
 
 async function verifyMac(
   found: readonly Place[],
-  clear: readonly Leaf[],
+  plaintext: readonly Leaf[],
   metadata: Metadata,
   key: AesGcm,
   nonces: Nonces,
   where: Where,
 ): Promise<void> {
   if (metadata.mac === '')
-    throw refusal(
+    throw sopsError(
       'mac-missing',
       'the file has no MAC, so its integrity cannot be verified',
       where,
@@ -382,62 +419,62 @@ async function verifyMac(
     )
   const here = { file: `${where.file}: sops.mac` }
   const context = metadata.lastModified
-  const sealed = parseValue(metadata.mac, here)
-  const [plain] = await key.decrypt([{ ...sealed, context }])
-  const stored = readOpened(plain, sealed.type, here)
-  const computed = str(await computeMac(found, clear, metadata.macOnlyEncrypted))
+  const encrypted = parseValue(metadata.mac, here)
+  const [plain] = await key.decrypt([{ ...encrypted, context }])
+  const stored = parseDecrypted(plain, encrypted.type, here)
+  const computed = str(await computeMac(found, plaintext, metadata.macOnlyEncrypted))
   if (stored.kind !== 'str' || !equalBytes(leafBytes(stored), leafBytes(computed)))
-    throw refusal(
+    throw sopsError(
       'mac-mismatch',
       'MAC mismatch: a value was changed, added, removed or moved after encryption',
       where,
       'Restore the file from Git, and find out who changed it.',
     )
-  nonces.remember(stored, context, sealed.nonce)
+  nonces.remember(stored, context, encrypted.nonce)
 }
 
-async function sealFile(
-  { documents, metadata, dataKey, nonces }: Opened,
-  options: FileOptions & WriteOptions & HidingOptions,
+async function encryptDocuments(
+  { documents, metadata, dataKey, nonces }: DecryptedFile,
+  options: FileOptions & WriteOptions & SelectionCheckOptions,
 ): Promise<Uint8Array<ArrayBuffer>> {
   const where = { file: options.file }
   const select = selector(metadata.selection, where)
   const kept = documents.map((document) => withoutEmptyListComments(document))
   const found = places(kept, select, where)
-  if (options.mustHide === true) needHidden(found, metadata.selection, where)
+  if (options.mustHide === true) assertSomethingEncrypted(found, metadata.selection, where)
   const key = await aesGcm(dataKey)
   const mac = await computeMac(
     found,
     found.map((place) => place.leaf),
     metadata.macOnlyEncrypted,
   )
-  const isSealed = ({ leaf, sealed }: Place): boolean => sealed && !isEmpty(leaf)
-  const clear = (leaf: Leaf, context: string) => {
+  const isEncrypted = ({ leaf, encrypted }: Place): boolean => encrypted && !isEmpty(leaf)
+  const plaintext = (leaf: Leaf, context: string) => {
     const known = nonces.take(leaf, context)
     const nonce = known === undefined ? newNonce(randomOf(options)) : fromBase64(known)
     return { plain: leafContent(leaf), nonce, context }
   }
-  const texts = found.filter(isSealed).map(({ leaf, path }) => clear(leaf, valueContext(path)))
-  const sealed = await key.encrypt([...texts, clear(str(mac), metadata.lastModified)])
+  const texts = found.filter(isEncrypted).map(({ leaf, path }) => plaintext(leaf, valueContext(path)))
+  const encrypted = await key.encrypt([...texts, plaintext(str(mac), metadata.lastModified)])
   let next = 0
   const text = (leaf: Leaf): string => {
-    const value = sealed[next++]
+    const value = encrypted[next++]
     if (value === undefined) throw new RangeError('fewer ciphertexts than values')
     return printValue(value, leaf)
   }
   const leaves = found.map((place) => {
     const { leaf, inSequence } = place
-    if (!isSealed(place)) return leaf
+    if (!isEncrypted(place)) return leaf
     if (leaf.kind === 'comment' && inSequence && select.about === 'comments')
-      throw refusal(
+      throw sopsError(
         'not-supported',
         'a comment inside a list cannot be encrypted under a comment rule, because SOPS could not decrypt the result',
         place,
         'Move the comment out of the list.',
       )
     const printed = text(leaf)
-    if (leaf.kind === 'comment' && select.about === 'comments' && !select.sealsMatches && select.matches(printed))
-      throw refusal(
+    if (leaf.kind === 'comment' && select.about === 'comments' && !select.encryptsMatches && select.matches(printed))
+      throw sopsError(
         'bad-regex',
         'unencrypted_comment_regex matches the ciphertext of a comment',
         place,
@@ -445,7 +482,7 @@ async function sealFile(
       )
     return leaf.kind === 'comment' && !inSequence ? comment(printed, leaf.inline) : str(printed)
   })
-  return writeSealed(withLeaves(kept, leaves), { ...metadata, mac: text(str(mac)) }, options.format, options, where)
+  return writeEncrypted(withLeaves(kept, leaves), { ...metadata, mac: text(str(mac)) }, options.format, options, where)
 }
 
 /** Drops bare `#` comments from lists. They would encrypt to an empty string and come back as list items. */
@@ -476,10 +513,10 @@ function newer(version: string): string {
   return version
 }
 
-function ageOnly(metadata: Metadata, where: Where): void {
+function assertFileHasOnlyAgeKeys(metadata: Metadata, where: Where): void {
   const other = metadata.keyGroups.flatMap((group) => group.other)[0]
   if (other !== undefined)
-    throw refusal(
+    throw sopsError(
       'not-supported',
       `the file also has ${other.key} keys, and encrypting a data key to them is not supported`,
       where,
@@ -487,10 +524,10 @@ function ageOnly(metadata: Metadata, where: Where): void {
     )
 }
 
-function ageAlone({ otherKinds }: RecipientOptions, where: Where): void {
+function assertRuleHasOnlyAgeKeys({ otherKinds }: RecipientOptions, where: Where): void {
   const other = otherKinds?.[0]
   if (other !== undefined)
-    throw refusal(
+    throw sopsError(
       'not-supported',
       `the creation rule also lists ${other} keys, and encrypting a data key to them is not supported`,
       where,

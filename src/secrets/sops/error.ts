@@ -10,7 +10,7 @@ export interface Where {
  * Creates a Problem about a SOPS file. Pass `code` without the `sops.` prefix. `what` may mention keys, types and
  * lengths, but never a value, because values are secrets.
  */
-export function refusal(code: string, what: string, where: Where, remedy?: string, cause?: unknown): Problem {
+export function sopsError(code: string, what: string, where: Where, remedy?: string, cause?: unknown): Problem {
   const path = where.path === undefined || where.path.length === 0 ? '' : `: ${where.path.join('.')}`
   return new Problem(
     {

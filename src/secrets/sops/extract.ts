@@ -1,7 +1,7 @@
 import { toBytes, writePlain, type SopsFormat } from './formats/index.ts'
 import { nodeAt, type KeyPath } from './key-path.ts'
-import { refusal, type Where } from './error.ts'
-import { decryptTree, type OpenOptions } from './encrypted-file.ts'
+import { sopsError, type Where } from './error.ts'
+import { decryptTree, type DecryptOptions } from './encrypted-file.ts'
 import { entry, mapping, type Node } from './tree.ts'
 
 /**
@@ -12,7 +12,7 @@ import { entry, mapping, type Node } from './tree.ts'
 export async function extractFile(
   content: string | Uint8Array,
   path: KeyPath,
-  options: OpenOptions & { readonly outputFormat?: SopsFormat | undefined },
+  options: DecryptOptions & { readonly outputFormat?: SopsFormat | undefined },
 ): Promise<Uint8Array<ArrayBuffer>> {
   const where = { file: options.file }
   const [first] = await decryptTree(content, options)
@@ -24,7 +24,7 @@ function printNode(node: Node, format: SopsFormat, indent: number | undefined, w
   if (node.kind === 'str') return toBytes(node.value)
   if (node.kind === 'bytes') return node.value
   if (format !== 'yaml' && format !== 'json')
-    throw refusal(
+    throw sopsError(
       'not-supported',
       `a single ${node.kind} cannot be written as ${format}`,
       where,

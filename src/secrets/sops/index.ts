@@ -6,9 +6,9 @@
  * ```ts
  * const file = 'secrets/db.yaml'
  * const rule = ruleFor(parseCreationRules(text, '.sops.yaml'), '.sops.yaml', file)
- * const sealed = await encryptFile(plain, { file, format: formatOf(file), ...rule, now: new Date() })
+ * const encrypted = await encryptFile(plain, { file, format: formatOf(file), ...rule, now: new Date() })
  * const identities = parseIdentities(keys, { file: 'keys.txt' })
- * const clear = await decryptFile(sealed, { file, format: formatOf(file), identities })
+ * const clear = await decryptFile(encrypted, { file, format: formatOf(file), identities })
  * ```
  * `editFile` keeps the ciphertext of unchanged values, `rotateFile` generates a new data key, and `updateKeys` changes
  * only the recipients. `inspectFile` and `findLeaks` need no identity.
@@ -25,31 +25,49 @@
  * The SOPS format does not protect the names of plaintext keys, comments, value types or the `sops` block. Only the Git
  * commit vouches for those.
  */
-export { auditFile, KUBERNETES_SELECTION, sealedName, secretInClear, type AuditOptions } from './audit.ts'
-export { ruleFor, type CreationRule, type SopsConfig } from './creation-rules.ts'
+export { auditFile, KUBERNETES_SELECTION, encryptedFileName, findPlaintextSecret, type AuditOptions } from './audit.ts'
+export { parseCreationRules, ruleFor, type CreationRule, type SopsConfig } from './creation-rules.ts'
 export { extractFile } from './extract.ts'
 export { formatOf, type SopsFormat } from './formats/index.ts'
-export { inspectFile } from './inspect.ts'
 export { readJsonValue } from './formats/json.ts'
 export { nodeAt, parseKeyPath, withNode, withoutNode, type KeyPath } from './key-path.ts'
 export { findLeaks } from './leak.ts'
 export { SOPS_VERSION, type AgeKey, type KeyGroup, type Metadata } from './metadata.ts'
-export { newEffort, type Effort } from './pattern.ts'
-export { brief, parseIdentities, type Identity } from './recipient.ts'
+export { newWorkBudget, type WorkBudget } from './pattern.ts'
+export { abbreviateRecipient, parseIdentities, type Identity } from './recipient.ts'
 export {
   changeTree,
   decryptFile,
   decryptTree,
   editFile,
   encryptFile,
+  inspectFile,
   rotateFile,
   updateKeys,
   type FileOptions,
-  type OpenOptions,
+  type DecryptOptions,
   type RecipientOptions,
   type WriteOptions,
 } from './encrypted-file.ts'
-export { isSecretPath, nearestConfig, placedConfig, ruleIfAny, type PlacedConfig } from './secret-path.ts'
+export { isSecretPath, nearestConfig, parseConfigFile, findRule, type ConfigFile } from './secret-path.ts'
 export { DEFAULT_SELECTION, oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from './selection.ts'
-export { parseCreationRules } from './sops-config.ts'
 export type { Comment, Entry, Leaf, Mapping, Node, Scalar, Sequence } from './tree.ts'
+
+/** @deprecated Use `encryptedFileName`. */
+export { encryptedFileName as sealedName } from './audit.ts'
+/** @deprecated Use `findPlaintextSecret`. */
+export { findPlaintextSecret as secretInClear } from './audit.ts'
+/** @deprecated Use `newWorkBudget`. */
+export { newWorkBudget as newEffort } from './pattern.ts'
+/** @deprecated Use `WorkBudget`. */
+export type { WorkBudget as Effort } from './pattern.ts'
+/** @deprecated Use `parseConfigFile`. */
+export { parseConfigFile as placedConfig } from './secret-path.ts'
+/** @deprecated Use `ConfigFile`. */
+export type { ConfigFile as PlacedConfig } from './secret-path.ts'
+/** @deprecated Use `findRule`. */
+export { findRule as ruleIfAny } from './secret-path.ts'
+/** @deprecated Use `DecryptOptions`. */
+export type { DecryptOptions as OpenOptions } from './encrypted-file.ts'
+/** @deprecated Use `abbreviateRecipient`. */
+export { abbreviateRecipient as brief } from './recipient.ts'

@@ -1,4 +1,4 @@
-import { refusal, type Where } from './error.ts'
+import { sopsError, type Where } from './error.ts'
 import { entry, mapping, sequence, type Entry, type Mapping, type Node } from './tree.ts'
 
 /** Mapping keys and list indexes from the root to a value. */
@@ -17,7 +17,7 @@ const PART = /^\[(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|(\d{1,9}))\]/
  */
 export function parseKeyPath(text: string, where: Where): KeyPath {
   const bad = (): Error =>
-    refusal(
+    sopsError(
       'bad-path',
       'invalid key path',
       where,
@@ -59,9 +59,12 @@ export function nodeAt(document: Mapping | undefined, path: KeyPath, where: Wher
   for (const [i, part] of path.entries()) {
     at = child(at, part)
     if (at === undefined)
-      throw refusal('no-value', 'there is no value at this path', { ...where, path: path.slice(0, i + 1).map(String) })
+      throw sopsError('no-value', 'there is no value at this path', {
+        ...where,
+        path: path.slice(0, i + 1).map(String),
+      })
   }
-  if (at === undefined) throw refusal('no-value', 'the file is empty', where)
+  if (at === undefined) throw sopsError('no-value', 'the file is empty', where)
   return at
 }
 
@@ -95,7 +98,7 @@ function placed(node: Node | undefined, path: KeyPath, value: Node, where: Where
       ),
     )
   }
-  const missing = (what: string): Error => refusal('no-value', what, { ...where, path: here })
+  const missing = (what: string): Error => sopsError('no-value', what, { ...where, path: here })
   if (node.kind !== 'sequence') throw missing('the path continues below a scalar value')
   if (typeof part !== 'number') throw missing('a list needs a numeric index, not a key')
   const items = [...node.items]
@@ -132,7 +135,7 @@ function removed(node: Node, path: KeyPath, where: Where, above: readonly string
   if (node.kind !== 'sequence' || typeof part !== 'number') {
     const what =
       node.kind === 'sequence' ? 'a list needs a numeric index, not a key' : 'the path continues below a scalar value'
-    throw refusal('no-value', what, { ...where, path: here })
+    throw sopsError('no-value', what, { ...where, path: here })
   }
   const at = node.items.flatMap((item, i) => (item.kind === 'comment' ? [] : [i]))[part]
   const found = at === undefined ? undefined : node.items[at]

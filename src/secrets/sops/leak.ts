@@ -1,6 +1,6 @@
-import { readSealed, toBytes } from './formats/index.ts'
+import { readEncrypted, toBytes } from './formats/index.ts'
 import type { FileOptions } from './encrypted-file.ts'
-import type { Effort } from './pattern.ts'
+import type { WorkBudget } from './pattern.ts'
 import type { Where } from './error.ts'
 import { selector, type Selection } from './selection.ts'
 import type { Mapping } from './tree.ts'
@@ -14,7 +14,7 @@ import { places } from './walk.ts'
  */
 export function findLeaks(content: string | Uint8Array, options: FileOptions): readonly (readonly string[])[] {
   const where = { file: options.file }
-  const { documents, metadata } = readSealed(toBytes(content), options.format, where)
+  const { documents, metadata } = readEncrypted(toBytes(content), options.format, where)
   return leaksIn(documents, metadata.selection, where)
 }
 
@@ -23,9 +23,9 @@ export function leaksIn(
   documents: readonly Mapping[],
   selection: Selection | undefined,
   where: Where,
-  effort?: Effort,
+  effort?: WorkBudget,
 ): readonly (readonly string[])[] {
-  const isSealed = (text: string): boolean => {
+  const isEncrypted = (text: string): boolean => {
     try {
       parseValue(text, where)
       return true
@@ -34,7 +34,7 @@ export function leaksIn(
     }
   }
   return places(documents, selector(selection, where, effort), where)
-    .filter(({ leaf, sealed }) => sealed && leaf.kind !== 'comment')
-    .filter(({ leaf }) => leaf.kind !== 'str' || (leaf.value !== '' && !isSealed(leaf.value)))
+    .filter(({ leaf, encrypted }) => encrypted && leaf.kind !== 'comment')
+    .filter(({ leaf }) => leaf.kind !== 'str' || (leaf.value !== '' && !isEncrypted(leaf.value)))
     .map(({ path }) => path)
 }

@@ -1,4 +1,4 @@
-import { refusal, type Where } from './error.ts'
+import { sopsError, type Where } from './error.ts'
 
 /** Flux reads at most 5 MiB of a SOPS file. This leaves room for a binary file, which grows by a third in base64. */
 export const MAX_FILE_BYTES = 8 * 1024 * 1024
@@ -18,11 +18,16 @@ export const MAX_DOCUMENTS = 1_000
 /** @throws Problem `sops.too-large` */
 export function checkSize(bytes: number, where: Where): void {
   if (bytes > MAX_FILE_BYTES)
-    throw refusal('too-large', `the file has ${bytes} bytes; the limit is ${MAX_FILE_BYTES}`, where, 'Split the file.')
+    throw sopsError(
+      'too-large',
+      `the file has ${bytes} bytes; the limit is ${MAX_FILE_BYTES}`,
+      where,
+      'Split the file.',
+    )
 }
 
 /** @throws Problem `sops.too-large` */
 export function checkDepth(depth: number, where: Where): void {
   if (depth > MAX_DEPTH)
-    throw refusal('too-large', `values are nested more than ${MAX_DEPTH} levels deep`, where, 'Flatten the file.')
+    throw sopsError('too-large', `values are nested more than ${MAX_DEPTH} levels deep`, where, 'Flatten the file.')
 }

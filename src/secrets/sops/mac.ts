@@ -26,7 +26,7 @@ export async function computeMac(
   }
   for (let i = 0; i < plain.length; i++) {
     const leaf = plain[i]
-    if (leaf === undefined || leaf.kind === 'comment' || (onlyEncrypted && places[i]?.sealed !== true)) continue
+    if (leaf === undefined || leaf.kind === 'comment' || (onlyEncrypted && places[i]?.encrypted !== true)) continue
     const content = leafContent(leaf)
     if (typeof content === 'string') texts.push(content)
     else {

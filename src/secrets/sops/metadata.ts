@@ -1,4 +1,4 @@
-import { refusal, type Where } from './error.ts'
+import { sopsError, type Where } from './error.ts'
 import { DEFAULT_SELECTION, oneSelection, SELECTION_RULES, type Selection, type SelectionRule } from './selection.ts'
 import { canonicalTime, wholeSeconds } from './formats/time.ts'
 import { entry, get, mapping, sequence, str, type Entry, type Mapping, type Node } from './tree.ts'
@@ -45,7 +45,7 @@ const OTHER_KINDS = ['azure_kv', 'gcp_kms', 'hc_vault', 'hckms', 'kms', 'pgp']
  */
 export function readMetadata(tree: Mapping, where: Where): Metadata {
   const bad = (what: string): Error =>
-    refusal('bad-metadata', `invalid SOPS metadata: ${what}`, where, 'Restore the file from Git.')
+    sopsError('bad-metadata', `invalid SOPS metadata: ${what}`, where, 'Restore the file from Git.')
   const text = (node: Node | undefined, name: string): string => {
     if (node === undefined || node.kind === 'null') return ''
     if (node.kind === 'str' || node.kind === 'time') return node.value

@@ -1,5 +1,5 @@
 import { RE2JS, RE2JSException, RE2JSSyntaxException } from 're2js'
-import { refusal, type Where } from './error.ts'
+import { sopsError, type Where } from './error.ts'
 
 /** The longest patterns in real use list about a dozen keys. */
 const MAX_PATTERN_CHARACTERS = 1_000
@@ -20,11 +20,11 @@ const UNICODE_CLASS_STEPS = 40_000
  * The work that regular expressions may still do. Each search is linear, but the author of a pull request controls the
  * number of rules, their size and the number of paths, and the product needs a bound too.
  */
-export interface Effort {
+export interface WorkBudget {
   stepsLeft: number
 }
 
-export function newEffort(steps = DEFAULT_BUDGET_STEPS): Effort {
+export function newWorkBudget(steps = DEFAULT_BUDGET_STEPS): WorkBudget {
   return { stepsLeft: steps }
 }
 
@@ -33,7 +33,11 @@ export function newEffort(steps = DEFAULT_BUDGET_STEPS): Effort {
  * @throws Problem `sops.bad-regex`; `sops.too-large` when compiling or searching exceeds the budget.
  * @see https://github.com/google/re2/wiki/Syntax
  */
-export function compilePattern(pattern: string, where: Where, effort: Effort = newEffort()): (text: string) => boolean {
+export function compilePattern(
+  pattern: string,
+  where: Where,
+  effort: WorkBudget = newWorkBudget(),
+): (text: string) => boolean {
   if (pattern.length > MAX_PATTERN_CHARACTERS)
     throw invalidPattern(pattern, `it is longer than ${MAX_PATTERN_CHARACTERS} characters`, where)
   charge(effort, parseSteps(pattern), where)
@@ -63,10 +67,10 @@ function parseSteps(pattern: string): number {
   return pattern.length * COMPILE_STEPS + wideFolds * FOLD_STEPS + count(/\\[pP]/g) * UNICODE_CLASS_STEPS
 }
 
-function charge(effort: Effort, steps: number, where: Where): void {
+function charge(effort: WorkBudget, steps: number, where: Where): void {
   effort.stepsLeft -= steps
   if (effort.stepsLeft < 0)
-    throw refusal(
+    throw sopsError(
       'too-large',
       'matching these regular expressions would take too long',
       where,
@@ -76,7 +80,7 @@ function charge(effort: Effort, steps: number, where: Where): void {
 
 function invalidPattern(pattern: string, reason: string, where: Where): Error {
   const shown = pattern.length > 80 ? `${pattern.slice(0, 80)}…` : pattern
-  return refusal(
+  return sopsError(
     'bad-regex',
     `invalid regular expression "${shown}": ${reason}`,
     where,

@@ -1,6 +1,6 @@
 import { armor, Decrypter, Encrypter, type Identity as AgeIdentity } from 'age-encryption'
 import { Problem } from '../../core/problem.ts'
-import { refusal, type Where } from './error.ts'
+import { sopsError, type Where } from './error.ts'
 import { SshIdentity, SshRecipient } from './ssh-recipient.ts'
 
 /** Identities per key file or variable. Users have only a few. */
@@ -15,7 +15,7 @@ const MAX_ARMOR_CHARACTERS = 16_384
 export type Identity = string
 
 /** True if the identity needs an external age plugin. */
-export const isOfPlugin = (identity: Identity): boolean => /^AGE-PLUGIN-[\w+.-]+$/i.test(identity)
+export const isPluginIdentity = (identity: Identity): boolean => /^AGE-PLUGIN-[\w+.-]+$/i.test(identity)
 
 /**
  * Parses an identity file or variable as age and SOPS do: identities are separated by whitespace, and a leading `#`
@@ -30,10 +30,10 @@ export function parseIdentities(text: string, where: Where): Identity[] {
     .flatMap((line) => line.split(/\s+/))
     .filter((word) => word !== '')
   if (words.length > MAX_IDENTITIES)
-    throw refusal('bad-identity', `there are more than ${MAX_IDENTITIES} identities`, where)
+    throw sopsError('bad-identity', `there are more than ${MAX_IDENTITIES} identities`, where)
   for (const [i, word] of words.entries())
-    if (!/^AGE-SECRET-KEY-(PQ-)?1[0-9A-Z]+$/i.test(word) && !isOfPlugin(word))
-      throw refusal(
+    if (!/^AGE-SECRET-KEY-(PQ-)?1[0-9A-Z]+$/i.test(word) && !isPluginIdentity(word))
+      throw sopsError(
         'bad-identity',
         `identity ${i + 1} is not an age secret key`,
         where,
@@ -46,7 +46,7 @@ export function parseIdentities(text: string, where: Where): Identity[] {
  * Encrypts a data key, or a share of it, to one recipient as an armored age file.
  * @throws Problem `sops.bad-recipient`; `sops.not-supported` for ssh-rsa and plugin recipients.
  */
-export async function wrapFor(recipient: string, secret: Uint8Array<ArrayBuffer>, where: Where): Promise<string> {
+export async function wrapKey(recipient: string, secret: Uint8Array<ArrayBuffer>, where: Where): Promise<string> {
   const encrypter = new Encrypter()
   try {
     // Bech32 may be written in either case, but age-encryption accepts only lower-case recipients.
@@ -59,8 +59,8 @@ export async function wrapFor(recipient: string, secret: Uint8Array<ArrayBuffer>
     const shown = recipient.length > 100 ? `${recipient.slice(0, 100)}…` : recipient
     const remedy = 'Use an age recipient (age1…) or an SSH public key (ssh-ed25519 AAAA…).'
     throw /^(ssh-rsa |age1[a-z0-9-]+1)/.test(recipient)
-      ? refusal('not-supported', `encrypting to "${shown}" is not supported`, where, remedy, cause)
-      : refusal('bad-recipient', `"${shown}" is not an age recipient`, where, remedy, cause)
+      ? sopsError('not-supported', `encrypting to "${shown}" is not supported`, where, remedy, cause)
+      : sopsError('bad-recipient', `"${shown}" is not an age recipient`, where, remedy, cause)
   }
 }
 
@@ -68,16 +68,16 @@ export async function wrapFor(recipient: string, secret: Uint8Array<ArrayBuffer>
 export type Unwrap = (armored: string) => Promise<Uint8Array<ArrayBuffer> | undefined>
 
 /**
- * Prepares identities for decrypting what {@link wrapFor} wrote.
+ * Prepares identities for decrypting what {@link wrapKey} wrote.
  * @throws Problem `sops.bad-identity`
  */
 export function unwrapper(identities: readonly Identity[], where: Where): Unwrap {
   const decrypter = new Decrypter()
   for (const [i, identity] of identities.entries()) {
-    if (isOfPlugin(identity)) continue
+    if (isPluginIdentity(identity)) continue
     // The library's error may quote the key, so it is not attached as the cause.
     const invalid = (): Problem =>
-      refusal(
+      sopsError(
         'bad-identity',
         `identity ${i + 1} is corrupt or of an unsupported type`,
         where,
@@ -115,6 +115,6 @@ function lazySshIdentity(keyFile: string, invalid: () => Problem): AgeIdentity {
 }
 
 /** Abbreviates a recipient for messages. */
-export function brief(recipient: string): string {
+export function abbreviateRecipient(recipient: string): string {
   return recipient.length <= 24 ? recipient : `${recipient.slice(0, 16)}…${recipient.slice(-6)}`
 }

@@ -1,10 +1,9 @@
 import { Problem } from '../../core/problem.ts'
-import { ruleFor, type CreationRule, type SopsConfig } from './creation-rules.ts'
+import { parseCreationRules, ruleFor, type CreationRule, type SopsConfig } from './creation-rules.ts'
 import { recipientNames } from './recipient-names.ts'
-import { parseCreationRules } from './sops-config.ts'
 
 /** A `.sops.yaml` with its path. */
-export interface PlacedConfig {
+export interface ConfigFile {
   /** Display names of the recipients, where the file gives them. */
   readonly names: ReadonlyMap<string, string>
   /** Relative to the repository root, like the paths that are looked up. */
@@ -15,7 +14,7 @@ export interface PlacedConfig {
 }
 
 /** Parses the `.sops.yaml` at `path`. Throws as `parseCreationRules` does. */
-export function placedConfig(path: string, text: string): PlacedConfig {
+export function parseConfigFile(path: string, text: string): ConfigFile {
   const config = parseCreationRules(text, path)
   const naming = (config.rules ?? []).filter(
     (rule) => rule.pathRegex !== undefined && !ORDINARY.some((ordinary) => rule.matches(ordinary)),
@@ -36,20 +35,20 @@ const ORDINARY = ['README.md', 'main.yaml', 'src/main.json', 'docs/notes.txt', '
  * True if a file must be encrypted because of its path: a path-specific creation rule matches it, or it is in a
  * cluster's `secrets` directory. Catch-all rules, such as one for every `.yaml` file, do not count.
  */
-export function isSecretPath(path: string, configs: readonly PlacedConfig[]): boolean {
+export function isSecretPath(path: string, configs: readonly ConfigFile[]): boolean {
   if (COMPANION.test(path)) return false
   const nearest = nearestConfig(configs, path)
   return CLUSTER_SECRETS.test(path) || (nearest !== undefined && namedBy(nearest, path))
 }
 
-function namedBy({ path: configPath, config, naming }: PlacedConfig, path: string): boolean {
+function namedBy({ path: configPath, config, naming }: ConfigFile, path: string): boolean {
   const folder = configPath.slice(0, configPath.lastIndexOf('/') + 1)
   const rule = config.rules?.find((one) => one.matches(path.slice(folder.length)))
   return rule !== undefined && naming.has(rule)
 }
 
 /** Like `ruleFor`, but returns undefined if no rule matches. */
-export function ruleIfAny({ path: configPath, config }: PlacedConfig, path: string): CreationRule | undefined {
+export function findRule({ path: configPath, config }: ConfigFile, path: string): CreationRule | undefined {
   try {
     return ruleFor(config, configPath, path)
   } catch (error) {
@@ -59,11 +58,11 @@ export function ruleIfAny({ path: configPath, config }: PlacedConfig, path: stri
 }
 
 /** The configuration that applies to a file: the nearest one in its directory or above. */
-export function nearestConfig(configs: readonly PlacedConfig[], path: string): PlacedConfig | undefined {
-  const folder = (config: PlacedConfig): string => config.path.slice(0, config.path.lastIndexOf('/') + 1)
+export function nearestConfig(configs: readonly ConfigFile[], path: string): ConfigFile | undefined {
+  const folder = (config: ConfigFile): string => config.path.slice(0, config.path.lastIndexOf('/') + 1)
   return configs
     .filter((config) => path.startsWith(folder(config)))
-    .reduce<PlacedConfig | undefined>(
+    .reduce<ConfigFile | undefined>(
       (best, config) => (best === undefined || folder(config).length > folder(best).length ? config : best),
       undefined,
     )

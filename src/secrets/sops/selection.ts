@@ -1,5 +1,5 @@
-import { compilePattern, type Effort } from './pattern.ts'
-import { refusal, type Where } from './error.ts'
+import { compilePattern, type WorkBudget } from './pattern.ts'
+import { sopsError, type Where } from './error.ts'
 
 /** The settings that select what is encrypted, as named in `.sops.yaml` and in file metadata. */
 export const SELECTION_RULES = [
@@ -25,18 +25,18 @@ export const DEFAULT_SELECTION: Selection = { rule: 'unencrypted_suffix', value:
 export interface Selector {
   readonly about: 'keys' | 'comments' | 'nothing'
   /** True if matches are encrypted and the rest is plaintext; false for the reverse. */
-  readonly sealsMatches: boolean
+  readonly encryptsMatches: boolean
   matches(text: string): boolean
 }
 
 /** @throws Problem `sops.bad-regex` */
-export function selector(selection: Selection | undefined, where: Where, effort?: Effort): Selector {
-  if (selection === undefined) return { about: 'nothing', sealsMatches: false, matches: () => false }
+export function selector(selection: Selection | undefined, where: Where, effort?: WorkBudget): Selector {
+  if (selection === undefined) return { about: 'nothing', encryptsMatches: false, matches: () => false }
   const { rule, value } = selection
-  const sealsMatches = rule.startsWith('encrypted_')
-  if (rule.endsWith('_suffix')) return { about: 'keys', sealsMatches, matches: (key) => key.endsWith(value) }
+  const encryptsMatches = rule.startsWith('encrypted_')
+  if (rule.endsWith('_suffix')) return { about: 'keys', encryptsMatches, matches: (key) => key.endsWith(value) }
   const pattern = compilePattern(value, where, effort)
-  return { about: rule.endsWith('_comment_regex') ? 'comments' : 'keys', sealsMatches, matches: pattern }
+  return { about: rule.endsWith('_comment_regex') ? 'comments' : 'keys', encryptsMatches, matches: pattern }
 }
 
 /**
@@ -46,7 +46,7 @@ export function selector(selection: Selection | undefined, where: Where, effort?
 export function oneSelection(fields: Partial<Record<SelectionRule, string>>, where: Where): Selection | undefined {
   const given = SELECTION_RULES.filter((rule) => (fields[rule] ?? '') !== '')
   if (given.length > 1)
-    throw refusal('bad-metadata', `${given.join(' and ')} are mutually exclusive`, where, 'Keep one of them.')
+    throw sopsError('bad-metadata', `${given.join(' and ')} are mutually exclusive`, where, 'Keep one of them.')
   const rule = given[0]
   return rule === undefined ? undefined : { rule, value: fields[rule] ?? '' }
 }

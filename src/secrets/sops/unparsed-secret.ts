@@ -1,7 +1,7 @@
 import { yamlDocuments } from '../../core/yaml-documents.ts'
 
 /** A placeholder that is substituted later: a Flux variable, a Helm value or an Argo CD vault plugin reference. */
-export const FILLED_IN = /^(?:\$\{\w+\}|\{\{[^{}]*\}\}|<[^<>]*>)$/
+export const PLACEHOLDER = /^(?:\$\{\w+\}|\{\{[^{}]*\}\}|<[^<>]*>)$/
 
 /** Recognizes a Secret manifest without parsing it. */
 const SECRET_LINE = /^kind:[ \t]*["']?Secret\b|"kind"[ \t]*:[ \t]*"Secret"/m
@@ -16,7 +16,7 @@ const NO_VALUE = /^[ {]*(?:["']?[\w./-]+["']? ?:)? ?(["']?)(?:\$\{\w+\}|<[^<>]*>
  * True if a manifest that SOPS cannot parse contains a Secret with values. Each document is checked on its own:
  * structurally if it is valid YAML (a top-level list, say, or numeric keys), otherwise line by line.
  */
-export function holdsSecret(text: string): boolean {
+export function containsSecret(text: string): boolean {
   return text
     .replaceAll('\r\n', '\n')
     .split(/^---(?=\s|$)/m)
@@ -45,7 +45,7 @@ function isSecret(value: unknown): boolean {
   const { kind, data, stringData, items } = value as Readonly<Record<string, unknown>>
   if (kind !== 'Secret') return Array.isArray(items) && isSecret(items)
   return [data, stringData].some((values) =>
-    Object.values(values ?? {}).some((one) => one !== null && one !== '' && !FILLED_IN.test(String(one))),
+    Object.values(values ?? {}).some((one) => one !== null && one !== '' && !PLACEHOLDER.test(String(one))),
   )
 }
 

@@ -1,6 +1,6 @@
 import type { Ciphertext } from './aes-gcm.ts'
 import { floatPlain, isInt64 } from './formats/number.ts'
-import { refusal, type Where } from './error.ts'
+import { sopsError, type Where } from './error.ts'
 import { canonicalTime } from './formats/time.ts'
 import { comment, textOrBytes, type Leaf } from './tree.ts'
 
@@ -48,41 +48,41 @@ export function valueContext(path: readonly string[]): string {
   return `${path.join(':')}:`
 }
 
-export interface SealedValue extends Ciphertext {
+export interface EncryptedValue extends Ciphertext {
   readonly type: string
 }
 
 /** The canonical form. The base64 lengths are checked separately. */
-const SEALED =
+const CANONICAL_VALUE =
   /^ENC\[AES256_GCM,data:([A-Za-z0-9+/]+={0,2}),iv:([A-Za-z0-9+/]+={0,2}),tag:([A-Za-z0-9+/]+={0,2}),type:([a-z]+)\]$/
 /** The pattern that SOPS uses: greedy and without an end anchor. Each part must then be strict base64. */
-const SEALED_SOMEHOW = /^ENC\[AES256_GCM,data:(.+),iv:(.+),tag:(.+),type:(.+)\]/
+const LENIENT_VALUE = /^ENC\[AES256_GCM,data:(.+),iv:(.+),tag:(.+),type:(.+)\]/
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/
 
 /** @throws Problem `sops.not-sealed`, `sops.bad-encoding` */
-export function parseValue(text: string, where: Where): SealedValue {
-  const match = SEALED.exec(text)
+export function parseValue(text: string, where: Where): EncryptedValue {
+  const match = CANONICAL_VALUE.exec(text)
   const data = match?.[1] ?? ''
   const nonce = match?.[2] ?? ''
   const tag = match?.[3] ?? ''
   const type = match?.[4] ?? ''
-  const isWhole = match !== null && data.length % 4 === 0 && nonce.length % 4 === 0 && tag.length % 4 === 0
-  const sealed = isWhole ? { data, nonce, tag, type } : parseSomehow(text, where)
-  const { length } = sealed.tag
-  if (length !== TAG_CHARACTERS || !sealed.tag.endsWith('==') || sealed.nonce.length > MAX_NONCE_CHARACTERS)
-    throw refusal(
+  const isCanonical = match !== null && data.length % 4 === 0 && nonce.length % 4 === 0 && tag.length % 4 === 0
+  const encrypted = isCanonical ? { data, nonce, tag, type } : parseLeniently(text, where)
+  const { length } = encrypted.tag
+  if (length !== TAG_CHARACTERS || !encrypted.tag.endsWith('==') || encrypted.nonce.length > MAX_NONCE_CHARACTERS)
+    throw sopsError(
       'bad-encoding',
       'an encrypted value has a tag or nonce of the wrong length',
       where,
       'Restore the file from Git.',
     )
-  return sealed
+  return encrypted
 }
 
-function parseSomehow(text: string, where: Where): SealedValue {
-  const match = text.startsWith('ENC[AES256_GCM,') ? SEALED_SOMEHOW.exec(text) : null
+function parseLeniently(text: string, where: Where): EncryptedValue {
+  const match = text.startsWith('ENC[AES256_GCM,') ? LENIENT_VALUE.exec(text) : null
   if (match === null)
-    throw refusal(
+    throw sopsError(
       'not-sealed',
       'expected an encrypted value but found plaintext',
       where,
@@ -91,7 +91,7 @@ function parseSomehow(text: string, where: Where): SealedValue {
   const [, data = '', nonce = '', tag = '', type = ''] = match
   for (const [name, base64] of Object.entries({ data, iv: nonce, tag }))
     if (base64.length % 4 !== 0 || !BASE64.test(base64))
-      throw refusal(
+      throw sopsError(
         'bad-encoding',
         `the ${name} of an encrypted value is not base64`,
         where,
@@ -104,9 +104,9 @@ function parseSomehow(text: string, where: Where): SealedValue {
  * Converts the result of AES-GCM decryption to a typed leaf.
  * @throws Problem `sops.auth-failed` if the data key, path or ciphertext changed; `sops.bad-value` for an invalid type.
  */
-export function readOpened(plain: Uint8Array<ArrayBuffer> | undefined, type: string, where: Where): Leaf {
+export function parseDecrypted(plain: Uint8Array<ArrayBuffer> | undefined, type: string, where: Where): Leaf {
   if (plain === undefined)
-    throw refusal(
+    throw sopsError(
       'auth-failed',
       'an encrypted value failed authentication: it was changed, moved or renamed after encryption, or belongs to another file',
       where,
@@ -114,7 +114,7 @@ export function readOpened(plain: Uint8Array<ArrayBuffer> | undefined, type: str
     )
   const leaf = readLeaf(plain, type)
   if (leaf === undefined)
-    throw refusal('bad-value', `a decrypted value does not match its declared type "${typeName(type)}"`, where)
+    throw sopsError('bad-value', `a decrypted value does not match its declared type "${typeName(type)}"`, where)
   return leaf
 }
 

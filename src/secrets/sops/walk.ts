@@ -17,7 +17,7 @@ import {
 export interface Place extends Where {
   readonly leaf: Leaf
   readonly path: readonly string[]
-  readonly sealed: boolean
+  readonly encrypted: boolean
   readonly inSequence: boolean
 }
 
@@ -38,7 +38,7 @@ export function places(documents: readonly Mapping[], select: Selector, where: W
     if (node.kind === 'mapping') return inOrder(node.entries, path, keys, above, false, depth)
     if (node.kind === 'sequence') return inOrder(node.items, path, keys, above, true, depth)
     const matched = select.about === 'comments' ? above : keys
-    found.push({ file: where.file, leaf: node, path, sealed: matched === select.sealsMatches, inSequence })
+    found.push({ file: where.file, leaf: node, path, encrypted: matched === select.encryptsMatches, inSequence })
   }
   const inOrder = (
     items: readonly (Node | Entry)[],
@@ -54,7 +54,7 @@ export function places(documents: readonly Mapping[], select: Selector, where: W
       if (item.kind === 'comment') {
         const matches = select.about === 'comments' && select.matches(item.text)
         // A comment that turns encryption on stays readable itself. One that turns it off takes effect immediately.
-        visit(item, path, keys, above || here || (matches && !select.sealsMatches), inSequence, depth + 1)
+        visit(item, path, keys, above || here || (matches && !select.encryptsMatches), inSequence, depth + 1)
         here ||= matches
         continue
       }

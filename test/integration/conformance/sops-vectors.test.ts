@@ -16,7 +16,7 @@ import {
 } from '../../../src/secrets/sops/index.ts'
 import { unwrapper } from '../../../src/secrets/sops/recipient.ts'
 import { aesGcm } from '../../../src/secrets/sops/aes-gcm.ts'
-import { parseValue, readOpened } from '../../../src/secrets/sops/value.ts'
+import { parseValue, parseDecrypted } from '../../../src/secrets/sops/value.ts'
 import { upstream } from '../upstream.ts'
 
 interface Vector {
@@ -39,7 +39,7 @@ const identities = (vector: Vector) =>
   (vector.identities ?? []).flatMap((name) => parseIdentities(read(name).toString(), { file: name }))
 const options = (vector: Vector) => ({ file: vector.file, format: vector.format, identities: identities(vector) })
 /** gen-indent2 was written under `stores.yaml.indent: 2`. */
-const indentOf = (vector: Vector) => (vector.id === 'gen-indent2' ? 2 : undefined)
+const parseIndent = (vector: Vector) => (vector.id === 'gen-indent2' ? 2 : undefined)
 const good = vectors.filter(({ expect: outcome }) => outcome === 'ok' || outcome === 'accepted')
 const bytes = (buffer: Uint8Array) => Buffer.from(buffer).toString('latin1')
 
@@ -74,7 +74,7 @@ describe('files of upstream and others', () => {
     async (vector) => {
       const sealed = read(vector.file)
       const { lastModified } = inspectFile(sealed, options(vector))
-      const edit = { ...options(vector), indent: indentOf(vector), now: new Date(lastModified) }
+      const edit = { ...options(vector), indent: parseIndent(vector), now: new Date(lastModified) }
       const changed = addition(vector.format, read(vector.input ?? ''))
       const edited = bytes((await editFile(sealed, changed, edit)).content)
       const rest = (text: string) =>
@@ -92,7 +92,7 @@ describe('files of upstream and others', () => {
     '$id: an edit to its own input changes nothing',
     async (vector) => {
       const sealed = read(vector.file)
-      const edit = { ...options(vector), indent: indentOf(vector), now: new Date(0) }
+      const edit = { ...options(vector), indent: parseIndent(vector), now: new Date(0) }
       const same = await editFile(sealed, await decryptFile(sealed, edit), edit)
       expect(same.changed).toBe(false)
       expect(bytes(same.content)).toBe(bytes(sealed))
@@ -226,7 +226,7 @@ describe("upstream's unit tests", () => {
     const sealed = parseValue(encrypted, where)
     const key = await aesGcm(Uint8Array.from(Buffer.from(keyAscii)))
     const [plain] = await key.decrypt([{ ...sealed, context: aad }])
-    return readOpened(plain, sealed.type, where)
+    return parseDecrypted(plain, sealed.type, where)
   }
 
   test.each((primitives.value ?? []).filter((one) => one.plain !== undefined))('a value at "$aad"', async (value) => {

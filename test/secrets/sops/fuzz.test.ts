@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { Problem } from '../../../src/core/problem.ts'
 import { equalBytes } from '../../../src/secrets/bytes.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import { readPlain, readSealed, writePlain, type SopsFormat } from '../../../src/secrets/sops/formats/index.ts'
+import { readPlain, readEncrypted, writePlain, type SopsFormat } from '../../../src/secrets/sops/formats/index.ts'
 import {
   auditFile,
   decryptFile,
@@ -13,10 +13,10 @@ import {
   parseCreationRules,
   parseIdentities,
   parseKeyPath,
-  placedConfig,
+  parseConfigFile,
 } from '../../../src/secrets/sops/index.ts'
 import { recipientNames } from '../../../src/secrets/sops/recipient-names.ts'
-import { unwrapper, wrapFor } from '../../../src/secrets/sops/recipient.ts'
+import { unwrapper, wrapKey } from '../../../src/secrets/sops/recipient.ts'
 import { compilePattern } from '../../../src/secrets/sops/pattern.ts'
 import { combine, split } from '../../../src/secrets/sops/shamir.ts'
 import type { Entry, Mapping, Node } from '../../../src/secrets/sops/tree.ts'
@@ -91,7 +91,7 @@ describe('arbitrary input is accepted or rejected with a Problem', () => {
   test.each(FORMATS)('as %s', (format) => {
     fc.assert(
       fc.property(fc.oneof(soup, fc.string({ unit: 'binary', maxLength: 200 })), (text) => {
-        expect(defect(() => readSealed(bytes(text), format, where))).toBeUndefined()
+        expect(defect(() => readEncrypted(bytes(text), format, where))).toBeUndefined()
         const rereading = defect(() => {
           const printed = writePlain(readPlain(bytes(text), format, where), format, {}, where)
           // Printing is idempotent, except that ini comments lose spaces on each pass.
@@ -202,7 +202,7 @@ describe('handles adversarial input', () => {
     ['a path of many parts', () => defect(() => parseKeyPath('["a"]'.repeat(100_000), where))],
     [
       'a long Bech32 text',
-      () => expect(wrapFor(`age1${'q'.repeat(1_000_000)}`, new Uint8Array(32), where)).rejects.toThrow(Problem),
+      () => expect(wrapKey(`age1${'q'.repeat(1_000_000)}`, new Uint8Array(32), where)).rejects.toThrow(Problem),
     ],
     ['a long armoured file', () => unwrapper([identity], where)(`${'A'.repeat(64)}\n`.repeat(100_000))],
   ])('%s', async (_what, read) => {
@@ -211,7 +211,7 @@ describe('handles adversarial input', () => {
 
   test('rejects rules whose combined cost exceeds the budget', () => {
     const rule = '  - path_regex: ((.?){30}){30}y$\n'
-    const config = () => placedConfig('.sops.yaml', `creation_rules:\n${rule.repeat(900)}`)
+    const config = () => parseConfigFile('.sops.yaml', `creation_rules:\n${rule.repeat(900)}`)
     expect(() => isSecretPath(`${'deep/'.repeat(200)}x`, [config()])).toThrow(Problem)
   })
 })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { Problem } from '../../../src/core/problem.ts'
-import { compilePattern, newEffort } from '../../../src/secrets/sops/pattern.ts'
+import { compilePattern, newWorkBudget } from '../../../src/secrets/sops/pattern.ts'
 
 const where = { file: 'x' }
 const matches = (pattern: string, text: string) => compilePattern(pattern, where)(text)
@@ -75,7 +75,7 @@ describe('patterns in RE2 syntax', () => {
 
   test('charges pattern size times input length', () => {
     const cost = (pattern: string, length: number): number => {
-      const effort = newEffort()
+      const effort = newWorkBudget()
       const search = compilePattern(pattern, where, effort)
       const before = effort.stepsLeft
       search('x'.repeat(length))
@@ -87,12 +87,14 @@ describe('patterns in RE2 syntax', () => {
 
   test('rejects a search or a compilation that exceeds the budget', () => {
     const tooLarge = expect.objectContaining({ code: 'sops.too-large' })
-    expect(() => compilePattern('a{100}', where, newEffort(10_000))('a'.repeat(10_000))).toThrow(tooLarge)
-    expect(() => compilePattern(`(?i)${'[B-\\x{1E942}]'.repeat(70)}`, where, newEffort(1_000_000))).toThrow(tooLarge)
+    expect(() => compilePattern('a{100}', where, newWorkBudget(10_000))('a'.repeat(10_000))).toThrow(tooLarge)
+    expect(() => compilePattern(`(?i)${'[B-\\x{1E942}]'.repeat(70)}`, where, newWorkBudget(1_000_000))).toThrow(
+      tooLarge,
+    )
   })
 
   test('the default budget covers 5,000 paths and 10 typical rules', () => {
-    const effort = newEffort()
+    const effort = newWorkBudget()
     const rules = Array.from({ length: 10 }, (_, i) =>
       compilePattern(`^clusters/c${i}/.*\\.sops\\.ya?ml$`, where, effort),
     )

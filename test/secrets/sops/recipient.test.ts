@@ -1,13 +1,13 @@
 import { armor } from 'age-encryption'
 import { expect, test } from 'vitest'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import { unwrapper, wrapFor } from '../../../src/secrets/sops/recipient.ts'
+import { unwrapper, wrapKey } from '../../../src/secrets/sops/recipient.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 
 const where = { file: 'x' }
 const dataKey = crypto.getRandomValues(new Uint8Array(32))
 const { identity, recipient } = await newAgeKey()
-const wrapped = await wrapFor(recipient, dataKey, where)
+const wrapped = await wrapKey(recipient, dataKey, where)
 const BROKEN_SSH_KEY = '-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----\n'
 
 test('only the matching identity unwraps a data key', async () => {
@@ -18,7 +18,7 @@ test('only the matching identity unwraps a data key', async () => {
 })
 
 test('accepts keys in either case', async () => {
-  const armored = await wrapFor(recipient.toUpperCase(), dataKey, where)
+  const armored = await wrapKey(recipient.toUpperCase(), dataKey, where)
   expect(await unwrapper([identity.toLowerCase()], where)(armored)).toEqual(dataKey)
 })
 
@@ -36,12 +36,12 @@ test('reports a mistyped identity without quoting it', () => {
 
 test('reports a mistyped recipient', async () => {
   const mistyped = recipient.slice(0, -1) + (recipient.endsWith('q') ? 'p' : 'q')
-  await expect(wrapFor(mistyped, dataKey, where)).rejects.toMatchObject({ code: 'sops.bad-recipient' })
+  await expect(wrapKey(mistyped, dataKey, where)).rejects.toMatchObject({ code: 'sops.bad-recipient' })
 })
 
 test('an unusable SSH key fails only for files with an SSH recipient', async () => {
   const unwrap = unwrapper([BROKEN_SSH_KEY, identity], where)
   expect(await unwrap(wrapped)).toEqual(dataKey)
-  const forSsh = await wrapFor((await newSshKey('')).publicKey, dataKey, where)
+  const forSsh = await wrapKey((await newSshKey('')).publicKey, dataKey, where)
   await expect(unwrap(forSsh)).rejects.toMatchObject({ code: 'sops.bad-identity' })
 })

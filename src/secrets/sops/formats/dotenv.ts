@@ -1,7 +1,7 @@
 import { concatBytes } from '../../bytes.ts'
 import { flatText } from './flat-text.ts'
 import { MAX_NODES } from '../limits.ts'
-import { refusal, type Where } from '../error.ts'
+import { sopsError, type Where } from '../error.ts'
 import { comment, entry, mapping, textOrBytes, type Comment, type Entry, type Mapping } from '../tree.ts'
 
 const NEWLINE = 10
@@ -23,8 +23,8 @@ export function readDotenv(bytes: Uint8Array<ArrayBuffer>, where: Where): Mappin
     from = to + 1
     if (content.length === 0) continue
     const bad = (what: string): Error =>
-      refusal('dotenv', what, { file: `${where.file}:${line + 1}` }, 'Write NAME=value, one per line.')
-    if (items.length >= MAX_NODES) throw refusal('too-large', `there are more than ${MAX_NODES} lines`, where)
+      sopsError('dotenv', what, { file: `${where.file}:${line + 1}` }, 'Write NAME=value, one per line.')
+    if (items.length >= MAX_NODES) throw sopsError('too-large', `there are more than ${MAX_NODES} lines`, where)
     const equals = content.indexOf(0x3d)
     const isComment = content[0] === 0x23
     if (!isComment && equals < 0) throw bad('a line has no "="')
@@ -52,7 +52,7 @@ export function writeDotenv(document: Mapping, where: Where): Uint8Array<ArrayBu
     }
     const { key, value } = item
     if (value.kind === 'mapping' || value.kind === 'sequence' || value.kind === 'comment')
-      throw refusal(
+      throw sopsError(
         'dotenv',
         'a dotenv file cannot contain nested values',
         { ...where, path: [key] },

@@ -1,4 +1,4 @@
-import { refusal, type Where } from '../error.ts'
+import { sopsError, type Where } from '../error.ts'
 import { entry, mapping, sequence, type Entry, type Mapping, type Node } from '../tree.ts'
 
 /** dotenv and ini have no nesting, so metadata keys encode their path: `age__list_0__map_enc`. */
@@ -27,7 +27,7 @@ type Branch = Map<string | number, Branch | Node>
 /** @throws Problem `sops.bad-metadata` */
 export function unflatten(entries: readonly Entry[], where: Where): Mapping {
   const bad = (key: string): Error =>
-    refusal(
+    sopsError(
       'bad-metadata',
       `the metadata key "${key.slice(0, 80)}" is malformed or conflicts with another key`,
       where,

@@ -5,7 +5,7 @@ import { readIni, writeIni } from './ini.ts'
 import { readJson, writeJson } from './json.ts'
 import { checkSize, MAX_DEPTH } from '../limits.ts'
 import { readMetadata, writeMetadata, type Metadata } from '../metadata.ts'
-import { refusal, type Where } from '../error.ts'
+import { sopsError, type Where } from '../error.ts'
 import { entry, get, mapping, str, textOrBytes, type Entry, type Mapping } from '../tree.ts'
 import { readYaml } from './yaml-read.ts'
 import { writeYaml, YAML_INDENT } from './yaml-write.ts'
@@ -43,9 +43,9 @@ export function readPlain(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, wh
   checkSize(bytes.length, where)
   if (format === 'binary') return [mapping([entry(BINARY_KEY, textOrBytes(bytes))])]
   const documents = read(bytes, format, where)
-  if (documents.length === 0) throw refusal('empty', 'there is nothing to encrypt in the file', where)
+  if (documents.length === 0) throw sopsError('empty', 'there is nothing to encrypt in the file', where)
   if (documents.some((document) => document.entries.some((item) => item.kind === 'entry' && isMetadata(item, format))))
-    throw refusal(
+    throw sopsError(
       'already-sealed',
       'the file has SOPS metadata: it is already encrypted, or uses a key that SOPS reserves',
       where,
@@ -55,7 +55,7 @@ export function readPlain(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, wh
 }
 
 /** @throws Problem `sops.not-sealed` when it has no metadata. */
-export function readSealed(
+export function readEncrypted(
   bytes: Uint8Array<ArrayBuffer>,
   format: SopsFormat,
   where: Where,
@@ -67,13 +67,13 @@ export function readSealed(
   )
   const first = found[0]
   if (first === undefined)
-    throw refusal(
+    throw sopsError(
       'not-sealed',
       'the file is not encrypted: it has no SOPS metadata',
       where,
       'Encrypt it. If it was published in plaintext, rotate the secrets in it.',
     )
-  const bad = (what: string): Error => refusal('bad-metadata', what, where, 'Restore the file from Git.')
+  const bad = (what: string): Error => sopsError('bad-metadata', what, where, 'Restore the file from Git.')
   let tree: Mapping
   if (format === 'dotenv')
     tree = unflatten(
@@ -113,7 +113,7 @@ export function writePlain(
   const data = get(documents[0], BINARY_KEY)
   if (data?.kind === 'bytes') return data.value
   if (data?.kind === 'str') return toBytes(data.value)
-  throw refusal(
+  throw sopsError(
     'not-supported',
     'the file cannot be written as binary: it has no "data" string',
     where,
@@ -121,7 +121,7 @@ export function writePlain(
   )
 }
 
-export function writeSealed(
+export function writeEncrypted(
   documents: readonly Mapping[],
   metadata: Metadata,
   format: SopsFormat,
@@ -140,7 +140,7 @@ export function writeSealed(
   for (const document of documents)
     for (const item of document.entries)
       if (item.kind === 'entry' && isMetadata(item, format))
-        throw refusal(
+        throw sopsError(
           'reserved-key',
           'this key is reserved for SOPS metadata',
           { ...where, path: [item.key] },
@@ -168,7 +168,7 @@ function read(bytes: Uint8Array<ArrayBuffer>, format: SopsFormat, where: Where):
 function toText(bytes: Uint8Array<ArrayBuffer>, where: Where): string {
   const text = textOrBytes(bytes)
   if (text.kind === 'str') return text.value
-  throw refusal('bad-encoding', 'the file is not valid UTF-8', where, 'Convert it, or encrypt it as binary.')
+  throw sopsError('bad-encoding', 'the file is not valid UTF-8', where, 'Convert it, or encrypt it as binary.')
 }
 
 function write(
@@ -192,7 +192,7 @@ function write(
     case 'json':
     case 'binary': {
       if (indent !== undefined && (indent < 0 || indent > MAX_DEPTH))
-        throw refusal('bad-indent', `invalid indentation: ${indent} spaces`, where)
+        throw sopsError('bad-indent', `invalid indentation: ${indent} spaces`, where)
       return toBytes(writeJson(first, indent === undefined ? '\t' : ' '.repeat(indent)))
     }
     default:
@@ -206,7 +206,7 @@ function write(
  */
 function checkIni(text: string, document: Mapping, where: Where): void {
   const lost = (path: readonly string[]): Error =>
-    refusal('ini', 'the ini format cannot represent this key or value', { ...where, path }, 'Use YAML or JSON.')
+    sopsError('ini', 'the ini format cannot represent this key or value', { ...where, path }, 'Use YAML or JSON.')
   const sections = (from: Mapping): Entry[] => from.entries.filter((item): item is Entry => item.kind === 'entry')
   const isFilled = (section: Entry): boolean =>
     section.key !== 'DEFAULT' || (section.value.kind === 'mapping' && sections(section.value).length > 0)

@@ -1,6 +1,6 @@
 import { flatText } from './flat-text.ts'
 import { MAX_NODES } from '../limits.ts'
-import { refusal, type Where } from '../error.ts'
+import { sopsError, type Where } from '../error.ts'
 import { comment, entry, mapping, str, type Comment, type Entry, type Mapping } from '../tree.ts'
 
 /** The section for keys that precede any section header. */
@@ -20,8 +20,8 @@ interface Section {
 export function readIni(text: string, where: Where): Mapping {
   const sections = new IniReader(text.startsWith('\ufeff') ? text.slice(1) : text, where).read()
   return mapping(
-    sections.map(({ name, comment: remark, keys }) => {
-      const items: (Entry | Comment)[] = remark === '' ? [] : [comment(stripped(remark))]
+    sections.map(({ name, comment: commentText, keys }) => {
+      const items: (Entry | Comment)[] = commentText === '' ? [] : [comment(stripped(commentText))]
       for (const [key, { value, comment: about }] of keys) {
         items.push(entry(key, str(value)))
         if (about !== '') items.push(comment(stripped(about)))
@@ -31,9 +31,9 @@ export function readIni(text: string, where: Where): Mapping {
   )
 }
 
-function stripped(remark: string): string {
-  if (remark.startsWith(';')) return remark.replace(/^[; ]+/, '')
-  return remark.startsWith('#') ? remark.replace(/^[# ]+/, '') : remark
+function stripped(commentText: string): string {
+  if (commentText.startsWith(';')) return commentText.replace(/^[; ]+/, '')
+  return commentText.startsWith('#') ? commentText.replace(/^[# ]+/, '') : commentText
 }
 
 class IniReader {
@@ -76,14 +76,14 @@ class IniReader {
       if (key === '-')
         throw this.#bad('the key "-" is not supported: SOPS would replace it with a number that it cannot read back')
       const value = this.#value(rest)
-      if (++this.#keys > MAX_NODES) throw refusal('too-large', `there are more than ${MAX_NODES} keys`, this.#where)
+      if (++this.#keys > MAX_NODES) throw sopsError('too-large', `there are more than ${MAX_NODES} keys`, this.#where)
       sections.at(-1)?.keys.set(key, { value, comment: this.#takeComment() })
     }
     return sections
   }
 
   #bad(what: string): Error {
-    return refusal('ini', what, { file: `${this.#where.file}:${this.#at}` })
+    return sopsError('ini', what, { file: `${this.#where.file}:${this.#at}` })
   }
 
   #takeComment(): string {
@@ -123,10 +123,10 @@ class IniReader {
     }
     let line = start.trim()
     if (line.endsWith('\\')) return this.#continued(line.slice(0, -1))
-    const remark = line.search(/[#;]/)
-    if (remark >= 0) {
-      this.#comment += line.slice(remark)
-      line = line.slice(0, remark).trim()
+    const commentText = line.search(/[#;]/)
+    if (commentText >= 0) {
+      this.#comment += line.slice(commentText)
+      line = line.slice(0, commentText).trim()
     }
     for (const mark of ["'", '"'])
       if (line.length >= 2 && line.startsWith(mark) && line.indexOf(mark, 1) === line.length - 1)
@@ -151,8 +151,8 @@ class IniReader {
         continue
       }
       parts.push(next.slice(0, close))
-      const remark = /[#;].*/s.exec(next.slice(close))
-      if (remark !== null) this.#comment += remark[0].trim()
+      const commentText = /[#;].*/s.exec(next.slice(close))
+      if (commentText !== null) this.#comment += commentText[0].trim()
       return parts.join('')
     }
   }
@@ -178,9 +178,9 @@ export function writeIni(document: Mapping, where: Where): string {
   for (const [i, section] of sections.entries()) {
     const { key: name, value } = section
     if (value.kind !== 'mapping')
-      throw refusal('ini', 'every top-level value in an ini file must be a section', { ...where, path: [name] })
-    const { remark, keys } = sectionOf(value, name, where)
-    if (remark !== '') out += commentLines(remark)
+      throw sopsError('ini', 'every top-level value in an ini file must be a section', { ...where, path: [name] })
+    const { commentText, keys } = sectionOf(value, name, where)
+    if (commentText !== '') out += commentLines(commentText)
     if (i > 0 || name.toUpperCase() !== DEFAULT_SECTION) out += `[${name}]\n`
     else if (keys.size === 0) continue
     const width = [...keys.keys()].reduce((most, key) => Math.max(most, byteLength(quotedKey(key))), 0)
@@ -197,29 +197,29 @@ function sectionOf(
   section: Mapping,
   name: string,
   where: Where,
-): { remark: string; keys: Map<string, { value: string; comment: string }> } {
+): { commentText: string; keys: Map<string, { value: string; comment: string }> } {
   const keys = new Map<string, { value: string; comment: string }>()
-  let remark = ''
+  let commentText = ''
   let last: { value: string; comment: string } | undefined
   for (const [i, item] of section.entries.entries()) {
     if (item.kind === 'comment') {
-      if (i === 0) remark = item.text
+      if (i === 0) commentText = item.text
       else if (last !== undefined) last.comment = item.text
       continue
     }
     const { key, value } = item
     if (value.kind === 'mapping' || value.kind === 'sequence' || value.kind === 'comment')
-      throw refusal(
+      throw sopsError(
         'ini',
         'an ini section cannot contain nested values',
         { ...where, path: [name, key] },
         'Use YAML or JSON.',
       )
-    if (key === '') throw refusal('ini', 'a key has no name', { ...where, path: [name] })
+    if (key === '') throw sopsError('ini', 'a key has no name', { ...where, path: [name] })
     last = { value: flatText(value), comment: keys.get(key)?.comment ?? '' }
     keys.set(key, last)
   }
-  return { remark, keys }
+  return { commentText, keys }
 }
 
 /** SOPS aligns keys by their length in bytes. */
@@ -227,8 +227,8 @@ function byteLength(text: string): number {
   return new TextEncoder().encode(text).length
 }
 
-function commentLines(remark: string): string {
-  return remark
+function commentLines(commentText: string): string {
+  return commentText
     .split('\n')
     .map((line) => (/^[#;]/.test(line) ? `${line.slice(0, 1)} ${line.slice(1).trim()}\n` : `; ${line.trim()}\n`))
     .join('')

@@ -1,6 +1,6 @@
 import { checkDepth, MAX_NODES } from '../limits.ts'
 import { floatJson, isInt64 } from './number.ts'
-import { refusal, type Where } from '../error.ts'
+import { sopsError, type Where } from '../error.ts'
 import { entry, mapping, sequence, str, type Entry, type Mapping, type Node } from '../tree.ts'
 
 /**
@@ -140,7 +140,7 @@ class JsonReader {
   #bad(what: string): Error {
     const lines = this.#text.slice(0, this.#at).split('\n')
     const place = `${lines.length}:${(lines.at(-1)?.length ?? 0) + 1}`
-    return refusal('json', what, { file: `${this.#where.file}:${place}` })
+    return sopsError('json', what, { file: `${this.#where.file}:${place}` })
   }
 
   #blank(): void {
@@ -156,7 +156,7 @@ class JsonReader {
 
   #value(depth: number): Node {
     checkDepth(depth, this.#where)
-    if (++this.#nodes > MAX_NODES) throw refusal('too-large', `there are more than ${MAX_NODES} values`, this.#where)
+    if (++this.#nodes > MAX_NODES) throw sopsError('too-large', `there are more than ${MAX_NODES} values`, this.#where)
     this.#blank()
     switch (this.#text[this.#at] ?? '') {
       case '{':
@@ -256,6 +256,6 @@ class JsonReader {
 export function readJsonValue(text: string, where: Where): Node {
   const { entries } = new JsonReader(`{"value":${text}\n}`, where).root()
   const [only, more] = entries
-  if (only?.kind !== 'entry' || more !== undefined) throw refusal('json', 'expected exactly one JSON value', where)
+  if (only?.kind !== 'entry' || more !== undefined) throw sopsError('json', 'expected exactly one JSON value', where)
   return only.value
 }

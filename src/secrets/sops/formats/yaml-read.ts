@@ -16,7 +16,7 @@ import {
   type YAMLSeq,
 } from 'yaml'
 import { checkDepth, MAX_DOCUMENTS, MAX_EXPANDED_CHARACTERS, MAX_NODES } from '../limits.ts'
-import { refusal, type Where } from '../error.ts'
+import { sopsError, type Where } from '../error.ts'
 import { comment, entry, mapping, sequence, type Comment, type Entry, type Mapping, type Node } from '../tree.ts'
 import { readScalar } from './yaml-scalar.ts'
 
@@ -45,7 +45,7 @@ export function readYaml(text: string, where: Where): readonly Mapping[] {
 }
 
 /** A comment in the source: its offset, its column, and whether it is alone on its line. */
-interface Remark {
+interface SourceComment {
   readonly at: number
   readonly column: number
   readonly ownLine: boolean
@@ -56,7 +56,7 @@ interface Remark {
 class Source {
   readonly text: string
   readonly where: Where
-  readonly remarks: Remark[] = []
+  readonly comments: SourceComment[] = []
   readonly starts: number[] = []
   readonly dashes: number[] = []
   readonly lexemes: string[] = []
@@ -82,7 +82,7 @@ class Source {
       else if (lexeme.startsWith('#')) {
         const column = this.column(at)
         const ownLine = text.slice(at - column, at).trim() === ''
-        this.remarks.push({ at, column, ownLine, text: lexeme.slice(1).replace(/\r$/, '') })
+        this.comments.push({ at, column, ownLine, text: lexeme.slice(1).replace(/\r$/, '') })
       }
       at += lexeme.length
     }
@@ -116,7 +116,7 @@ class Source {
 
   bad(what: string, at: number, remedy?: string): Error {
     const file = `${this.where.file}:${this.#line(at) + 1}:${this.column(at) + 1}`
-    return refusal('yaml', what, { file }, remedy)
+    return sopsError('yaml', what, { file }, remedy)
   }
 }
 
@@ -152,7 +152,7 @@ function compose(source: Source): Composed[] {
         throw source.bad(`invalid YAML (${error.code.toLowerCase().replaceAll('_', ' ')})`, error.pos[0])
       documents.push(document)
       if (documents.length > MAX_DOCUMENTS)
-        throw refusal('too-large', `there are more than ${MAX_DOCUMENTS} documents`, source.where)
+        throw sopsError('too-large', `there are more than ${MAX_DOCUMENTS} documents`, source.where)
     }
   }
   try {
@@ -161,7 +161,7 @@ function compose(source: Source): Composed[] {
     take(composer.end(false, source.text.length))
   } catch (error) {
     if (error instanceof RangeError)
-      throw refusal('too-large', 'values are nested too deeply', source.where, 'Flatten the file.', error)
+      throw sopsError('too-large', 'values are nested too deeply', source.where, 'Flatten the file.', error)
     throw error
   }
   return documents
@@ -217,14 +217,14 @@ class TreeReader {
   }
 
   /** Consumes the unassigned comments before `at`. */
-  #take(at: number, only: (remark: Remark) => boolean = () => true): Remark[] {
-    const taken: Remark[] = []
+  #take(at: number, only: (sourceComment: SourceComment) => boolean = () => true): SourceComment[] {
+    const taken: SourceComment[] = []
     for (;;) {
-      const remark = this.#source.remarks[this.#next]
-      if (remark === undefined || remark.at >= at || !only(remark)) return taken
+      const sourceComment = this.#source.comments[this.#next]
+      if (sourceComment === undefined || sourceComment.at >= at || !only(sourceComment)) return taken
       this.#next++
-      taken.push(remark)
-      this.#count(remark.text.length)
+      taken.push(sourceComment)
+      this.#count(sourceComment.text.length)
     }
   }
 
@@ -232,9 +232,13 @@ class TreeReader {
     this.#nodes += nodes
     this.#characters += characters
     if (this.#nodes > MAX_NODES)
-      throw refusal('too-large', `the file has more than ${MAX_NODES} values after alias expansion`, this.#source.where)
+      throw sopsError(
+        'too-large',
+        `the file has more than ${MAX_NODES} values after alias expansion`,
+        this.#source.where,
+      )
     if (this.#characters > MAX_EXPANDED_CHARACTERS)
-      throw refusal('too-large', 'the values are too long after alias expansion', this.#source.where)
+      throw sopsError('too-large', 'the values are too long after alias expansion', this.#source.where)
   }
 
   #anchored<T extends Node>(node: YamlNode, read: () => T): T {
@@ -302,18 +306,18 @@ class TreeReader {
    */
   #trailing(container: YAMLMap | YAMLSeq, last: unknown, end: number, column: number): Comment[] {
     if (container.flow === true) return this.#take(container.range?.[1] ?? end).map(asComment)
-    const first = this.#source.remarks[this.#next]
+    const first = this.#source.comments[this.#next]
     if (first === undefined || first.at >= end) return []
     // The innermost block has already consumed its foot comment.
     if (isCollection(last) && last.flow !== true) return this.#around(container, last, first, end, column)
-    if (isSeq(container) && isNothing(last)) return []
+    if (isSeq(container) && isOmitted(last)) return []
     const isBelow = this.#source.linesBelow(first.at) <= 1
     for (let count = 1; ; count++) {
-      const at = Math.min(this.#source.remarks[this.#next + count]?.at ?? Infinity, end)
+      const at = Math.min(this.#source.comments[this.#next + count]?.at ?? Infinity, end)
       const isOver = at === Infinity || this.#source.linesBelow(at) > 1
       const isRight = isBelow && first.column >= column
       // Before a blank line or the end, a comment directly below a value and not dedented is its foot comment.
-      if (isOver && isRight && !isNothing(last)) return this.#taken(count)
+      if (isOver && isRight && !isOmitted(last)) return this.#taken(count)
       if (at === Infinity || (isOver && isBelow && !isRight)) return []
       // If the next token is dedented past the block and not aligned with the comment, the comment belongs to the
       // preceding node.
@@ -330,7 +334,7 @@ class TreeReader {
   #around(
     container: YAMLMap | YAMLSeq,
     last: YAMLMap | YAMLSeq,
-    first: Remark,
+    first: SourceComment,
     end: number,
     column: number,
   ): Comment[] {
@@ -338,7 +342,7 @@ class TreeReader {
     if (!isMap(container) || !columns.includes(first.column)) return []
     const isBelow = this.#source.linesBelow(first.at) <= 1
     for (let count = 1; ; count++) {
-      const next = this.#source.remarks[this.#next + count]
+      const next = this.#source.comments[this.#next + count]
       const at = Math.min(next?.at ?? Infinity, end)
       if (at === Infinity && !isBelow) return []
       const isSame = at < end && next?.column === first.column && this.#source.linesBelow(at) <= 1
@@ -347,7 +351,7 @@ class TreeReader {
   }
 
   #taken(count: number): Comment[] {
-    const last = this.#source.remarks[this.#next + count - 1]
+    const last = this.#source.comments[this.#next + count - 1]
     return this.#take((last?.at ?? 0) + 1).map(asComment)
   }
 
@@ -365,8 +369,8 @@ class TreeReader {
       const flow = node.flow === true
       // A comment after `key:` or above `-` precedes the entry or item. One after `-`, or on its own line below, goes
       // inside.
-      const isBefore = (remark: Remark): boolean =>
-        flow || (inSequence ? remark.ownLine && remark.column <= column : !remark.ownLine)
+      const isBefore = (sourceComment: SourceComment): boolean =>
+        flow || (inSequence ? sourceComment.ownLine && sourceComment.column <= column : !sourceComment.ownLine)
       const before = this.#take(at, isBefore).map(asComment)
       const inner: (Entry | Node)[] = this.#take(at).map(asComment)
       const value = this.#anchored(node, () => {
@@ -398,7 +402,7 @@ class TreeReader {
     const scalar = node
     const value =
       scalar === null ? ({ kind: 'null' } as const) : this.#anchored(scalar, () => this.#scalar(scalar, key))
-    if (isNothing(scalar)) {
+    if (isOmitted(scalar)) {
       // A comment after an empty `key:` moves above the key. After an empty `-`, it belongs to the next node.
       const behind = inSequence ? [] : this.#inline(at, until).map((one) => comment(one.text))
       return { before: [...before, ...behind], value }
@@ -406,15 +410,15 @@ class TreeReader {
     const valueEnd = scalar?.range?.[1] ?? at
     const isBlock = scalar?.type === 'BLOCK_LITERAL' || scalar?.type === 'BLOCK_FOLDED'
     const inline = isBlock
-      ? this.#take(this.#source.lineEnd(at)).map((remark) => comment(remark.text, true))
+      ? this.#take(this.#source.lineEnd(at)).map((sourceComment) => comment(sourceComment.text, true))
       : this.#inline(valueEnd, until)
     return { before: [...before, ...inline], value }
   }
 
   /** The trailing comment on the line that contains `end`. */
   #inline(end: number, until: number): Comment[] {
-    return this.#take(Math.min(this.#source.lineEnd(end), until), (remark) => !remark.ownLine).map((remark) =>
-      comment(remark.text, true),
+    return this.#take(Math.min(this.#source.lineEnd(end), until), (sourceComment) => !sourceComment.ownLine).map(
+      (sourceComment) => comment(sourceComment.text, true),
     )
   }
 
@@ -449,16 +453,16 @@ class TreeReader {
   }
 }
 
-function asComment(remark: Remark): Comment {
-  return comment(remark.text)
+function asComment(sourceComment: SourceComment): Comment {
+  return comment(sourceComment.text)
 }
 
 function isEmpty(contents: Composed['contents'] | null): contents is null {
-  return contents === null || isNothing(contents)
+  return contents === null || isOmitted(contents)
 }
 
 /** True for an omitted value. */
-function isNothing(node: unknown): boolean {
+function isOmitted(node: unknown): boolean {
   return node === null || (isScalar(node) && node.type === 'PLAIN' && node.source === '' && node.tag === undefined)
 }
 

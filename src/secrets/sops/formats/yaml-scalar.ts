@@ -1,5 +1,5 @@
 import { isInt64 } from './number.ts'
-import { refusal, type Where } from '../error.ts'
+import { sopsError, type Where } from '../error.ts'
 import { yamlTime } from './time.ts'
 import { str, textOrBytes, type Scalar } from '../tree.ts'
 import { fromBase64 } from '../../bytes.ts'
@@ -90,18 +90,18 @@ export function readScalar(text: string, tag: string | undefined, plain: boolean
     try {
       return textOrBytes(fromBase64(text.replace(/[\s]/g, '')))
     } catch {
-      throw refusal('yaml', 'a !!binary value is not base64', where)
+      throw sopsError('yaml', 'a !!binary value is not base64', where)
     }
   }
   if (short === '!!str' || (short === undefined && !plain)) return str(text)
   if (short !== undefined && !['!!bool', '!!int', '!!float', '!!null', '!!timestamp'].includes(short)) return str(text)
   const resolved = resolve(text, short === undefined || short === '!!timestamp')
   if (resolved === 'uint64')
-    throw refusal('number', 'an integer does not fit in a signed 64-bit value', where, 'Put it in quotes.')
+    throw sopsError('number', 'an integer does not fit in a signed 64-bit value', where, 'Put it in quotes.')
   if (short === undefined || short === `!!${resolved.tag}`) return resolved.value
   if (short === '!!float' && resolved.value.kind === 'int')
     return { kind: 'float', value: Number(resolved.value.value) }
-  throw refusal('yaml', `a value is tagged ${short} but is not valid for that tag`, where)
+  throw sopsError('yaml', `a value is tagged ${short} but is not valid for that tag`, where)
 }
 
 const BASE_60 = /^[-+]?\d[\d_]*(?::[0-5]?\d)+(?:\.[\d_]*)?$/

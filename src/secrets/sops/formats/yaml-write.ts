@@ -44,7 +44,7 @@ interface Placed<T> {
 }
 
 function placeComments<T extends { kind: string }>(items: readonly (T | Comment)[]): Placed<T> {
-  if (haveNoComment(items)) return { head: '', children: items.map((child) => ({ child, around: NOTHING })) }
+  if (hasNoComments(items)) return { head: '', children: items.map((child) => ({ child, around: NOTHING })) }
   const children: { child: T; around: { head: string; line: string; foot: string } }[] = []
   let above: string[] = []
   let inline: string[] = []
@@ -71,7 +71,7 @@ function isComment(item: { kind: string }): item is Comment {
   return item.kind === 'comment'
 }
 
-function haveNoComment<T extends { kind: string }>(items: readonly (T | Comment)[]): items is readonly T[] {
+function hasNoComments<T extends { kind: string }>(items: readonly (T | Comment)[]): items is readonly T[] {
   return !items.some(isComment)
 }
 
@@ -209,9 +209,9 @@ class YamlWriter {
     this.#note(end)
     this.#indicator(open, true, true, false)
     this.#indent = this.#indent < 0 ? this.#best : this.#nextStop()
-    const remarked = this.#head !== ''
+    const hasComment = this.#head !== ''
     this.#headComment()
-    if (remarked) this.#writeIndent()
+    if (hasComment) this.#writeIndent()
     this.#indent = outer
     this.#indicator(close, false, false, false)
     this.#lineComment()
