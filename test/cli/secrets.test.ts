@@ -764,14 +764,14 @@ describe('slipway secrets check', () => {
     // The working tree is now encrypted, but the staged content is not.
     await ada.run(['encrypt', '-i', 'a.sops.yaml'])
     expect(await ada.run(['check', '--staged'])).toMatchObject({ status: 1 })
-    expect(() => ada.git('commit', '-m', 'x')).toThrow('in clear')
+    expect(() => ada.git('commit', '-m', 'x')).toThrow('sops.not-sealed')
     ada.git('add', '.')
     expect(await ada.run(['check', '--staged'])).toMatchObject({ status: 0 })
     ada.git('commit', '-m', 'x')
     // No rule matches this file.
     ada.write('apps/db.yaml', SECRET)
     ada.git('add', '.')
-    expect(() => ada.git('commit', '-m', 'y')).toThrow('in clear')
+    expect(() => ada.git('commit', '-m', 'y')).toThrow('sops.not-sealed')
   })
 
   test('--staged does not start a process per file', async () => {
