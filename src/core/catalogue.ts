@@ -190,6 +190,9 @@ export const CHARTS = {
   traefik: { repository: 'https://traefik.github.io/charts', version: '41.3.0' },
 } as const satisfies Readonly<Record<string, Chart>>
 
+/** The newest Kubernetes minor that `kubeVersion` in Rancher's chart allows, by Rancher minor. */
+export const RANCHER_NEWEST_KUBERNETES: Readonly<Record<string, string>> = { '2.15': '1.36' }
+
 export type ChartName = keyof typeof CHARTS
 
 /**

@@ -46,8 +46,9 @@ export interface Plan {
 }
 
 /** Covers the resolved versions, not how the file wrote them. */
-export function digestSpec({ floatingVersions: _, ...spec }: ClusterSpec): string {
-  return digest(spec)
+export function digestSpec(spec: ClusterSpec): string {
+  const { floatingVersions: _, ...resolved } = spec
+  return digest(resolved)
 }
 
 /** Puts the parts of a plan together and seals them with their digest. */

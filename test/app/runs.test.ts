@@ -195,28 +195,31 @@ describe('a job', () => {
     expect((await closet.poll({ clusters: ['home'] })).body.job).toBeDefined()
   })
 
-  test('that was planned while the API was silent is planned anew when a runner finds it answering', async () => {
-    const h = await harness()
-    const runner = await enrolled(h)
-    await runner.facts({ ...emptyFacts('home'), apiSilent: true })
-    await merged(h)
-    const { order, fence } = await runner.take()
-    const problem = { code: 'runner.planned-silent', what: 'the API answers', retry: 'later' } as const
-    const refusal = numbered([
-      { kind: 'refused', problem },
-      { kind: 'finished', outcome: 'stopped', notes: [] },
-    ])
-    await runner.events(order.id, fence, refusal)
-    await h.drain()
-    // Without what that runner saw it would be the same plan again.
-    expect(await jobOf(h)).toMatchObject({ state: 'stopped', problem })
-    await runner.facts(emptyFacts('home'))
-    await h.drain()
-    const next = await runner.take()
-    expect(next.order).toMatchObject({ commit: order.commit, pull: order.pull })
-    expect(next.order.id).not.toBe(order.id)
-    expect(next.order.planDigest).not.toBe(order.planDigest)
-  })
+  test.each(['runner.planned-silent', 'runner.versions-changed'])(
+    'that is refused with %s is planned again once there are new facts',
+    async (code) => {
+      const h = await harness()
+      const runner = await enrolled(h)
+      await runner.facts({ ...emptyFacts('home'), apiSilent: true })
+      await merged(h)
+      const { order, fence } = await runner.take()
+      const problem = { code, what: 'the facts were outdated', retry: 'later' } as const
+      const refusal = numbered([
+        { kind: 'refused', problem },
+        { kind: 'finished', outcome: 'stopped', notes: [] },
+      ])
+      await runner.events(order.id, fence, refusal)
+      await h.drain()
+      // Without what that runner saw it would be the same plan again.
+      expect(await jobOf(h)).toMatchObject({ state: 'stopped', problem })
+      await runner.facts(emptyFacts('home'))
+      await h.drain()
+      const next = await runner.take()
+      expect(next.order).toMatchObject({ commit: order.commit, pull: order.pull })
+      expect(next.order.id).not.toBe(order.id)
+      expect(next.order.planDigest).not.toBe(order.planDigest)
+    },
+  )
 
   test('learns that it was cancelled', async () => {
     const h = await harness()

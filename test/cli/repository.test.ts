@@ -480,6 +480,15 @@ describe('render', () => {
     expect(existsSync(apps)).toBe(false)
   })
 
+  test('keeps the CNI version of the bundle when the file stops naming one', async () => {
+    using repository = await started()
+    const { folder } = repository
+    change(folder, CLUSTER, 'kind: flannel', 'kind: flannel, version: 0.28.11')
+    expect(await slipway(folder, ['render'])).toMatchObject({ status: 0 })
+    change(folder, CLUSTER, ', version: 0.28.11', '')
+    expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 0 })
+  })
+
   test('prints without writing', async () => {
     using repository = await started()
     const { out, status } = await slipway(repository.folder, ['render', '--stdout'])

@@ -210,6 +210,15 @@ test.each([
   expect(problems.map((problem) => problem.what)).toEqual([expect.stringContaining(what)])
 })
 
+test('Rancher 2.15 is refused on a Kubernetes that its chart excludes', () => {
+  const codes = (rancher: string) =>
+    parse(withComponents([POOL, SELF_SIGNED, 'traefik: {}', rancher], ['version: 1.36', 'version: 1.37'])).problems.map(
+      ({ code }) => code,
+    )
+  expect(codes('rancher: { host: rancher.example.org }')).toEqual(['compat.rancher'])
+  expect(codes('rancher: { host: rancher.example.org, version: 2.16.0 }')).toEqual([])
+})
+
 test("MetalLB and kube-proxy's IPVS answer for the same addresses", () => {
   const { problems } = parse(withComponents([POOL], ['version: 1.36', 'version: 1.36\n    proxyMode: ipvs']))
   expect(problems).toMatchObject([{ code: 'compat.components', remedy: expect.stringContaining('nftables') }])

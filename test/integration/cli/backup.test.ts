@@ -20,6 +20,7 @@ const CLUSTERS = [
 
 /** From a repository, a sealed file and a key that a person kept: machine, keystore and cluster are lost. */
 describe.each(CLUSTERS)('a cluster of %s whose only control plane and runner are lost', (name, kubernetes) => {
+  const patch = name === 'kubeadm' ? '1.36.2' : '1.36.2+k3s1'
   let forge: SimForge
   let world: SimWorld
   let repository: ReturnType<typeof temporaryRepository>
@@ -37,7 +38,10 @@ describe.each(CLUSTERS)('a cluster of %s whose only control plane and runner are
     const { folder } = repository
     mkdirSync(join(folder, 'clusters/home'), { recursive: true })
     writeFileSync(join(folder, 'known_hosts'), forge.knownHosts)
-    writeFileSync(join(folder, 'clusters/home/cluster.yaml'), cluster(recovery.recipient, kubernetes))
+    writeFileSync(
+      join(folder, 'clusters/home/cluster.yaml'),
+      cluster(recovery.recipient, kubernetes.replace('1.36', patch)),
+    )
     writeFileSync(join(folder, 'proxmox-token'), world.proxmox.authorization.replace(/^PVEAPIToken=/, ''), {
       mode: 0o600,
     })
@@ -58,6 +62,8 @@ describe.each(CLUSTERS)('a cluster of %s whose only control plane and runner are
       },
     })
     if (status !== 0) throw new Error(out + err)
+    // From here on the file names only the minor, and the cluster must stay on its patch.
+    writeFileSync(join(folder, 'clusters/home/cluster.yaml'), cluster(recovery.recipient, kubernetes))
     await put('photos', 'kept')
   })
   afterAll(async () => {
@@ -172,6 +178,7 @@ describe.each(CLUSTERS)('a cluster of %s whose only control plane and runner are
     expect({ ...after }).toMatchObject({ status: 0 })
     const state = await run(['status'])
     expect(state.out).toMatch(/w-1 +worker +Ready/)
+    expect(state.out).toContain(`home: Kubernetes ${patch}`)
     // What was kept went with the old runner.
     expect(state.out).toContain('no backup yet')
     const plan = await run(['plan'])

@@ -1,8 +1,13 @@
 import { expect, test } from 'vitest'
 import { type Acceptance, acceptJob, openOrder } from '../../../runner/accept/accept-job.ts'
+import { deriveText } from '../../../src/app/derive-cluster.ts'
+import type { FactsDocument } from '../../../src/app/documents.ts'
+import { noFacts } from '../../../src/core/facts.ts'
 import { PLANNER } from '../../../src/core/plan.ts'
+import type { RepoInfo } from '../../../src/seams/forge.ts'
 import { jobText, newSigningKey, signerFrom, type Signer } from '../../../src/secrets/signing.ts'
 import { home } from '../../core/spec/home.ts'
+import { applied } from '../../core/plan-spec.ts'
 
 const sha = (digit: string): string => digit.repeat(40)
 /** The default branch, oldest first, and a commit that is not on it. */
@@ -23,7 +28,7 @@ const ORDER = {
 async function refusal(
   texts: Readonly<Record<string, string>>,
   begun: string | undefined,
-  { commit = MERGED, now = 0 } = {},
+  { commit = MERGED, now = 0, facts = noFacts('home'), planDigest = ORDER.planDigest } = {},
 ): Promise<string> {
   const history = [BEFORE, MERGED, TIP]
   const offer = { repository: '77', fullName: 'jane/homelab', sshUrl: 'ssh://git@git.example.org/jane/homelab.git' }
@@ -35,9 +40,15 @@ async function refusal(
       isAncestor: async (a: string, b: string) => history.includes(a) && history.indexOf(a) <= history.indexOf(b),
       readFile: async (at: string) => texts[at],
     }),
+    config: {
+      repositories: [offer.fullName],
+      clusters: ['*'],
+      allow: { hosts: ['10.4.0.0/24'], destroys: 0, backupRecipients: [] },
+    },
+    archive: { byHash: () => facts },
     now,
   } as unknown as Acceptance
-  return acceptJob({ ...ORDER, commit }, 1, parts).then(
+  return acceptJob({ ...ORDER, commit, planDigest, factsHash: 'f'.repeat(64) }, 1, parts).then(
     () => 'accepted',
     ({ code }: { readonly code: string }) => code,
   )
@@ -49,6 +60,20 @@ test('a change that the default branch has taken back is not performed; one that
   expect(await refusal({ [MERGED]: fewer }, BEFORE)).toBe('runner.changed-since')
   expect(await refusal({ [MERGED]: fewer, [TIP]: fewer }, BEFORE)).toBe('runner.digest')
   expect(await refusal({ [MERGED]: fewer, [TIP]: home() }, MERGED)).toBe('runner.digest')
+})
+
+test('the runner resolves a bare version from the same facts as the app', async () => {
+  const git = {
+    sshUrl: 'ssh://git@git.example.org/jane/homelab.git',
+    branch: 'main',
+    knownHosts: ['git.example.org ssh-ed25519 AAAA'],
+  }
+  const derive = (text: string, facts?: FactsDocument) =>
+    deriveText({ git } as unknown as RepoInfo, text, 'home', facts).plan!
+  const facts = applied(derive(home(['version: 1.36', 'version: 1.36.1'])), noFacts('home'))
+  const plan = derive(home(), { facts } as FactsDocument)
+  expect(plan.steps).toEqual([])
+  expect(await refusal(UNCHANGED, BEFORE, { facts, planDigest: plan.digest })).toBe('accepted')
 })
 
 test('a job is not performed once it has expired', async () => {
