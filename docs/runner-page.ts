@@ -18,6 +18,7 @@ allow:
   nodes: [pve1]
   storages: [local, local-lvm]
   bridges: [vmbr0]
+  pools: [slipway]
   hosts: [10.4.0.0/24]
   steps: all`
 

@@ -86,6 +86,7 @@ describe('slipway apply on one’s own machine', () => {
         nodes: ['pve1'],
         storages: ['local', 'local-lvm'],
         bridges: ['vmbr0'],
+        pools: ['slipway'],
         hosts: ['10.4.0.0/24'],
         steps: 'all',
         ...allow,
