@@ -19,11 +19,6 @@ export class StandardOutput {
     }
     if (rest.length > 0) process.stdout.write(rest)
   }
-
-  /** Waits until everything is written, so that the process may end. */
-  async written(): Promise<void> {
-    if (this.#streamed) await new Promise<void>((resolve) => void process.stdout.write('', () => resolve()))
-  }
 }
 
 /** A reader that has seen enough, as `head` has, wants nothing more; a run that was told to it goes on. */

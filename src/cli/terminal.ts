@@ -18,8 +18,6 @@ export interface Terminal {
   /** Content of a file, on standard output as it is. */
   readonly outBytes: (content: Uint8Array) => void
   readonly err: (text: string) => void
-  /** Waits until everything that went to standard output is written. */
-  written(): Promise<void>
   /** A person sits in front of it: lines may be redrawn and questions asked. */
   readonly interactive: boolean
   readonly colour: boolean
@@ -66,7 +64,6 @@ export function processTerminal(): Terminal {
     out: (text) => output.write(text),
     outBytes: (content) => output.write(content),
     err: (text) => void process.stderr.write(text),
-    written: () => output.written(),
     get interactive() {
       return process.stdout.isTTY && process.stdin.isTTY && env['TERM'] !== 'dumb'
     },

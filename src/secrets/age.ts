@@ -1,11 +1,4 @@
-import {
-  Decrypter,
-  Encrypter,
-  armor,
-  generateHybridIdentity,
-  generateIdentity,
-  identityToRecipient,
-} from 'age-encryption'
+import { Decrypter, Encrypter, generateHybridIdentity, generateIdentity, identityToRecipient } from 'age-encryption'
 
 /** An age key pair. The recipient encrypts and the identity decrypts. */
 export interface AgeKeyPair {
@@ -28,20 +21,6 @@ export async function newHybridAgeKey(): Promise<AgeKeyPair> {
 
 export function ageRecipient(identity: string): Promise<string> {
   return identityToRecipient(identity)
-}
-
-/** Encrypts text to recipients as an ASCII-armored age file. */
-export async function seal(plaintext: string, recipients: readonly string[]): Promise<string> {
-  const encrypter = new Encrypter()
-  for (const recipient of recipients) encrypter.addRecipient(recipient)
-  return armor.encode(await encrypter.encrypt(plaintext))
-}
-
-/** Decrypts an ASCII-armored age file. */
-export async function unseal(ciphertext: string, identity: string): Promise<string> {
-  const decrypter = new Decrypter()
-  decrypter.addIdentity(identity)
-  return decrypter.decrypt(armor.decode(ciphertext), 'text')
 }
 
 /**

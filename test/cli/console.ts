@@ -38,7 +38,6 @@ export async function slipway(folder: string, argv: readonly string[], options: 
     err: (text) => {
       err += text
     },
-    written: async () => {},
     interactive: answers !== undefined,
     colour: false,
     columns: 100,

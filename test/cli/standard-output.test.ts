@@ -16,9 +16,7 @@ ${before}
 const output = new StandardOutput()
 output.write('a'.repeat(${LENGTH}))
 output.write(new Uint8Array(${LENGTH}).fill(98))
-output.write('ü')
-await output.written()
-process.exit()`
+output.write('ü')`
   const out = execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
     encoding: 'utf8',
     maxBuffer: 3 * LENGTH,
@@ -29,8 +27,7 @@ process.exit()`
 test('a reader that has seen enough stops nobody', () => {
   const program = `import { StandardOutput } from ${JSON.stringify(MODULE)}
 const output = new StandardOutput()
-for (let times = 0; times < 50; times++) output.write('a'.repeat(99_999))
-await output.written()`
+for (let times = 0; times < 50; times++) output.write('a'.repeat(99_999))`
   const script = '"$0" --input-type=module --eval "$1" | head -c 1; exit "${PIPESTATUS[0]}"'
   expect(execFileSync('bash', ['-c', script, process.execPath, program], { encoding: 'utf8' })).toBe('a')
 })

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { newAgeKey, seal, unseal } from '../../src/secrets/age.ts'
+import { newAgeKey } from '../../src/secrets/age.ts'
+import { seal, unseal } from './age-text.ts'
 import { redact, redactStart, redactValue, redactor } from '../../src/secrets/redact.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 

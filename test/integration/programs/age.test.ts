@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { newAgeKey, seal, unseal } from '../../../src/secrets/age.ts'
+import { newAgeKey } from '../../../src/secrets/age.ts'
+import { seal, unseal } from '../../secrets/age-text.ts'
 import { program } from './program.ts'
 
 const age = program('age')
