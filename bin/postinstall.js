@@ -2,14 +2,14 @@
 // node_modules/.bin/node, where it would replace the user's Node in all of that project's scripts. The launcher does not
 // need the link, so remove it unless the project declares that runtime itself, as a checkout does.
 const { realpathSync, unlinkSync } = require('node:fs')
-const { join } = require('node:path')
+const path = require('node:path')
 
 try {
   const name = `node-${process.platform}-${process.arch}`
   const runtime = require.resolve(`${name}/bin/node`)
-  const project = join(runtime, '../../../..')
-  const link = join(project, 'node_modules/.bin/node')
-  const { dependencies, devDependencies, optionalDependencies } = require(join(project, 'package.json'))
+  const project = path.join(runtime, '../../../..')
+  const link = path.join(project, 'node_modules/.bin/node')
+  const { dependencies, devDependencies, optionalDependencies } = require(path.join(project, 'package.json'))
   const declared = { ...dependencies, ...devDependencies, ...optionalDependencies }
   if (!(name in declared) && realpathSync(link) === runtime) unlinkSync(link)
 } catch (error) {

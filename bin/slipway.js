@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // The launcher. It must parse on old versions of Node, so it is plain CommonJS.
 const { existsSync, lstatSync, mkdirSync } = require('node:fs')
-const { join } = require('node:path')
+const path = require('node:path')
 
 const REQUIRED_NODE = 24
 const BUNDLE = '../dist/main.js'
@@ -18,7 +18,7 @@ async function run() {
   }
   enableCompileCache()
   // A checkout always runs its sources, never a dist/ that may be stale. The package has no sources.
-  const isCheckout = existsSync(join(__dirname, '../src/cli/main.ts'))
+  const isCheckout = existsSync(path.join(__dirname, '../src/cli/main.ts'))
   const { main } = await (isCheckout ? import('../src/cli/main.ts') : import(BUNDLE))
   process.exitCode = await main(process.argv.slice(2))
 }
@@ -63,14 +63,14 @@ function findRuntime() {
 /** Node executes what is in the cache, so it is used only if no other user can write to it. */
 function enableCompileCache() {
   const { XDG_CACHE_HOME, HOME } = process.env
-  const caches = XDG_CACHE_HOME || (HOME && join(HOME, '.cache'))
+  const caches = XDG_CACHE_HOME || (HOME && path.join(HOME, '.cache'))
   if (!caches) return
-  const directory = join(caches, 'slipway')
+  const directory = path.join(caches, 'slipway')
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 })
     const stats = lstatSync(directory)
     if (stats.isDirectory() && stats.uid === process.getuid() && (stats.mode & 0o022) === 0)
-      require('node:module').enableCompileCache(join(directory, 'compiled'))
+      require('node:module').enableCompileCache(path.join(directory, 'compiled'))
   } catch {
     // The home directory is read-only: start without a cache.
   }
