@@ -43,10 +43,10 @@ const parseIndent = (vector: Vector) => (vector.id === 'gen-indent2' ? 2 : undef
 const good = vectors.filter(({ expect: outcome }) => outcome === 'ok' || outcome === 'accepted')
 const bytes = (buffer: Uint8Array) => Buffer.from(buffer).toString('latin1')
 
-describe('files of upstream and others', () => {
+describe('files written by sops and other implementations', () => {
   test('there are vectors', () => expect(vectors.length).toBeGreaterThan(45))
 
-  test.each(good)('$id is opened to the plaintext that upstream prints', async (vector) => {
+  test.each(good)('$id decrypts to the plaintext that sops prints', async (vector) => {
     expect(bytes(await decryptFile(read(vector.file), options(vector)))).toBe(bytes(read(vector.plain ?? '')))
   })
 
@@ -58,7 +58,7 @@ describe('files of upstream and others', () => {
     'metadata-not-found': ['sops.not-sealed'],
     'bad-encoding': ['sops.bad-encoding'],
   }
-  test.each(vectors.filter((vector) => !good.includes(vector)))('$id is refused: $expect', async (vector) => {
+  test.each(vectors.filter((vector) => !good.includes(vector)))('$id is rejected: $expect', async (vector) => {
     const problem = await decryptFile(read(vector.file), options(vector)).catch((error: unknown) => error)
     expect(problem).toBeInstanceOf(Problem)
     const [kind = ''] = vector.expect.split(' ')
@@ -122,7 +122,7 @@ describe('emission', () => {
   test.each(documents.filter((one) => one.afterEncryptDecrypt !== undefined))('$in', async (one) => {
     expect(await throughYaml(one.in)).toBe(one.afterEncryptDecrypt)
   })
-  test.each(documents.filter((one) => one.afterEncryptDecrypt === undefined))('refused: $in', async (one) => {
+  test.each(documents.filter((one) => one.afterEncryptDecrypt === undefined))('rejects $in', async (one) => {
     await expect(throughYaml(one.in)).rejects.toBeInstanceOf(Problem)
   })
 
@@ -153,7 +153,7 @@ describe('.sops.yaml', () => {
   const find = ({ config, configPath, path }: (typeof cases)[number]) =>
     ruleFor(parseCreationRules(config, configPath), configPath, path)
 
-  test.each(cases.filter((one) => one.error !== undefined))('refused, $why: $path', (one) => {
+  test.each(cases.filter((one) => one.error !== undefined))('rejects, $why: $path', (one) => {
     expect(() => find(one)).toThrow(Problem)
   })
   test.each(cases.filter((one) => one.error === undefined))('$why: $path', (one) => {
@@ -187,7 +187,7 @@ describe('sequences', () => {
 })
 
 describe('rotation', () => {
-  test('rotate with one recipient more says what upstream says but for what is random', async () => {
+  test('rotating with an added recipient matches sops apart from random data', async () => {
     const before = read('sequences/seq-rotate-before.enc.yaml')
     const after = read('sequences/seq-rotate-after-add-bob.enc.yaml')
     const file = { file: 'x', format: 'yaml' as const }
@@ -229,13 +229,19 @@ describe("upstream's unit tests", () => {
     return parseDecrypted(plain, sealed.type, where)
   }
 
-  test.each((primitives.value ?? []).filter((one) => one.plain !== undefined))('a value at "$aad"', async (value) => {
-    expect(await open(value)).toEqual({ kind: 'str', value: value.plain })
-  })
-  test.each((primitives.value ?? []).filter((one) => one.plain === undefined))('no value at "$aad"', async (value) => {
-    await expect(open(value)).rejects.toMatchObject({ code: 'sops.auth-failed' })
-  })
-  test.each(primitives.age ?? [])('an age file %#', async ({ identity, sshIdentity, armored, plain }) => {
+  test.each((primitives.value ?? []).filter((one) => one.plain !== undefined))(
+    'decrypts the value at "$aad"',
+    async (value) => {
+      expect(await open(value)).toEqual({ kind: 'str', value: value.plain })
+    },
+  )
+  test.each((primitives.value ?? []).filter((one) => one.plain === undefined))(
+    'rejects the value at "$aad"',
+    async (value) => {
+      await expect(open(value)).rejects.toMatchObject({ code: 'sops.auth-failed' })
+    },
+  )
+  test.each(primitives.age ?? [])('decrypts age file %#', async ({ identity, sshIdentity, armored, plain }) => {
     const opened = await unwrapper([identity ?? sshIdentity ?? ''], where)(armored)
     expect(bytes(opened ?? new Uint8Array())).toBe(plain)
   })

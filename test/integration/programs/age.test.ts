@@ -22,13 +22,13 @@ describe('the age binary', () => {
     return join(folder, name)
   }
 
-  test('opens what we sealed', async () => {
+  test('decrypts what Slipway encrypted', async () => {
     const { identity, recipient } = await newAgeKey()
     const sealed = await seal(SECRET, [recipient])
     expect(run(age, ['--decrypt', '--identity', file('ours', `${identity}\n`)], sealed)).toBe(SECRET)
   })
 
-  test('seals what we open', async () => {
+  test('encrypts what Slipway can decrypt', async () => {
     const { identity, recipient } = await newAgeKey()
     const sealed = run(age, ['--encrypt', '--armor', '--recipient', recipient], SECRET)
     expect(await unseal(sealed, identity)).toBe(SECRET)

@@ -43,7 +43,7 @@ const withInstalledJsonNumbers = (file: string): string =>
 /** The largest integer of these tests; a float holds only those up to 2^53 exactly. */
 const LARGE_INTEGER = IS_3_13_1 ? '9007199254740992' : '9007199254740993'
 
-/** What the program prints, or undefined when it refuses. */
+/** The output of sops, or undefined if it fails. */
 function run(
   args: readonly string[],
   content: string | Uint8Array,
@@ -127,7 +127,7 @@ function written({ isList, items }: Block, indent: string): string {
 
 describe('the sops binary', () => {
   test.each(files)(
-    '%s %j: both seal to the same text, and open what the other sealed to the same plaintext',
+    '%s %j: both encrypt to the same text, and each decrypts the output of the other',
     async (format, content) => {
       const theirs = theySeal(content, format)
       const ours = await encryptFile(content, options(format))
@@ -139,7 +139,7 @@ describe('the sops binary', () => {
     },
   )
 
-  test('what we edited, rotated and sealed to others is whole to it', async () => {
+  test('verifies files after edit, rotate and updatekeys', async () => {
     const yaml = options('yaml')
     const theirs = theySeal(YAML[0]!, 'yaml')!
     const { content: edited } = await editFile(theirs, `${theyOpen(theirs, 'yaml')!.toString()}added: 1\n`, yaml)
@@ -165,7 +165,7 @@ describe('the sops binary', () => {
     expect(text(await decryptFile(theySeal(lines.join(''), 'yaml')!, yaml))).toBe(plain)
   })
 
-  test('groups of keys, SSH keys, and only encrypted values in the MAC', async () => {
+  test('interoperates on key groups, SSH keys and mac_only_encrypted', async () => {
     const [other, ssh] = [await newAgeKey(), await newSshKey('x')]
     writeFileSync(join(folder, 'ssh'), ssh.privateKey, { mode: 0o600 })
     const keyGroups = [[recipient], [other.recipient], [ssh.publicKey]]
@@ -191,7 +191,7 @@ describe('the sops binary', () => {
     expect(text(opened)).toBe('b: 2\n')
   })
 
-  test('slipway secrets decrypt --extract prints what it prints', async () => {
+  test('slipway secrets decrypt --extract prints the same output', async () => {
     const sealed = theySeal('a: 1\nb:\n- x\n- y: 2\nc: text\nd: true\ne: 1.5\nf: {}\ng: null\nh: {i: [j]}\n', 'yaml')!
     for (const key of 'abcdefgh')
       for (const output of ['yaml', 'json'] as const) {
@@ -227,7 +227,7 @@ describe('the sops binary', () => {
     ['ini', '[s]\na=1\nb=2\n', '["s"]["a"]'],
   ]
 
-  test.each(UNSET)('slipway secrets unset leaves of %s %j without %s what it leaves', async (format, plain, path) => {
+  test.each(UNSET)('slipway secrets unset gives the same result for %s %j at %s', async (format, plain, path) => {
     const sealed = theySeal(plain, format)!
     const file = join(folder, 'unset')
     const theirs = (...flags: readonly string[]) => {
