@@ -87,7 +87,7 @@ describe('sealing the repository anew', () => {
 
   test.each([
     ['longer than a file may be', (text: string) => `${text}#${' '.repeat(MAX_FILE_BYTES)}\n`, /longer than 1024 KiB/],
-    ['sealed and damaged', (text: string) => text.replace(/lastmodified: .*/, 'mac: twice'), /is there twice|damaged/],
+    ['sealed and damaged', (text: string) => text.replace(/lastmodified: .*/, 'mac: twice'), /duplicate key|invalid SOPS metadata/],
   ])('ends nothing while a file is %s: the cluster may need its old identity for it', async (_, spoil, why) => {
     const { old, fresh, mirror, lan, files, keys } = await site()
     const before = await keys.ageKey()
