@@ -57,6 +57,7 @@ export async function listAll<T>(store: Store, prefix: string): Promise<readonly
  * Visits every document under a prefix. A visit that reads an invalid document, which the store has logged, ends there
  * and does not stop the others.
  */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- T names the kind of document, as in `listAll`.
 export async function forEachDocument<T>(
   store: Store,
   prefix: string,

@@ -61,7 +61,7 @@ export function sealPlan(parts: Omit<Plan, 'planner' | 'digest'> & { readonly sp
       planner: PLANNER,
       cluster: plan.cluster,
       spec: specDigest,
-      steps: plan.steps.map(({ summary: _, step, ...planned }) => ({ ...planned, step: withoutText(step) })),
+      steps: plan.steps.map((planned) => ({ ...planned, summary: undefined, step: withoutText(planned.step) })),
       destroys: plan.destroys.map(({ kind, name, fingerprint }) => ({ kind, name, fingerprint })),
     }),
   }

@@ -9,7 +9,7 @@ const running = applied(planOf(spec), noFacts('home'))
 const stray = { connection: 'lab', node: 'pve1', vmid: 413, name: 'w-3', disks: [{ volume: 'a', sizeGiB: 40 }] }
 const removal = planOf(spec, { ...running, strays: [stray] })
 
-const digestOf = ({ planner: _, digest: __, ...parts }: Plan): string => sealPlan({ ...parts, specDigest: '' }).digest
+const digestOf = (plan: Plan): string => sealPlan({ ...plan, specDigest: '' }).digest
 
 function reworded(plan: Plan): Plan {
   const text = 'other words'
@@ -40,6 +40,6 @@ test('the digest covers the disks that are destroyed', () => {
 })
 
 test('a review that was stored without fingerprints covers no destruction', () => {
-  const stored = { ...removal, destroys: removal.destroys.map(({ fingerprint: _, ...rest }) => rest) }
+  const stored = { ...removal, destroys: removal.destroys.map(({ kind, name, detail }) => ({ kind, name, detail })) }
   expect(addedRisk(stored, removal)).toHaveLength(1)
 })

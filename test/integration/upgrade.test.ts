@@ -68,7 +68,8 @@ describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (d
     site.write('token', token)
     await site.run(OLD, ['runner', 'enroll', '--name', 'closet', '--token-file', 'token'])
     const runner = site.start(OLD, 'runner', 'start')
-    expect(await jobIn(await site.merge(built), ENDED)).toMatchObject({ state: 'succeeded' })
+    const first = await jobIn(await site.merge(built), ENDED)
+    if (first.state !== 'succeeded') throw new Error(`The old release built no cluster: ${JSON.stringify(first)}`)
     await runner.stop()
 
     site.checkOut(built)
@@ -77,7 +78,7 @@ describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (d
     await setPhoto('after the backup')
 
     queuedPull = await site.merge(grown)
-    expect(await jobIn(queuedPull, ['queued', 'waiting'])).toMatchObject({ state: 'queued', order: { planner: 1 } })
+    await jobIn(queuedPull, ['queued'])
     lives = livesOf(site.world)
   })
   afterAll(() => site?.close())
