@@ -2,13 +2,13 @@ import { accessSync, constants } from 'node:fs'
 import type { DiskImage } from './disk-image.ts'
 import { programWith } from './program.ts'
 
-/** With a processor that can, a kernel without a disk gives up within two seconds. */
+/** With working KVM, a kernel that has no disk panics within two seconds. */
 const PROBE_MS = 10_000
-/** Parameters of QEMU for the one and the other way to run a guest's instructions. */
+/** QEMU arguments for each accelerator. */
 const ACCELERATORS = {
   kvm: ['-accel', 'kvm', '-cpu', 'host'],
-  // Translated code of two guest processors with room to spare; a processor old enough that all of it can be emulated,
-  // and young enough for the AES instructions that OpenSSH uses.
+  // The translation cache is ample for two vCPUs. The CPU model is old enough to be fully emulated and new enough for
+  // the AES instructions that OpenSSH uses.
   tcg: ['-accel', 'tcg,thread=multi,tb-size=512', '-cpu', 'Westmere'],
 } as const
 export type Accelerator = keyof typeof ACCELERATORS
@@ -16,8 +16,8 @@ export type Accelerator = keyof typeof ACCELERATORS
 let found: Promise<Accelerator> | undefined
 
 /**
- * Whether this machine's processor runs guests or they have to be emulated. /dev/kvm proves nothing, since a host may offer
- * one that runs its own kernels only: the kernel of the image is booted to see. Once a process.
+ * Detects whether KVM works or guests must be emulated, once per process. The presence of /dev/kvm is not enough,
+ * because some hosts offer one that only runs their own kernels, so this boots the image's kernel.
  */
 export function accelerator(image: DiskImage): Promise<Accelerator> {
   return (found ??= probe(image))

@@ -1,26 +1,25 @@
 import { Agent, request } from 'node:https'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 
-/** As a site's own balancer is set up for an API: often enough that clients notice little. */
+/** Typical for an API load balancer: frequent enough that clients barely notice a failure. */
 const CHECK_EVERY_MS = 1_000
 const CHECK_MS = 3_000
 const CONNECT_MS = 3_000
-/** So many checks without an answer after each other, and what is connected to a target is cut off from it. */
+/** After this many consecutive failed checks, connections to the target are closed. */
 const CUT_OFF_AT = 3
 
 export interface Balancer extends AsyncDisposable {
   readonly port: number
-  /** Addresses of those that answer that they are ready. */
+  /** Addresses of the targets that report ready. */
   ready(): readonly string[]
 }
 
 /**
- * A site's own balancer: TCP to whichever of the API servers answers `/readyz`, in turn. A client that comes while none
- * is ready is refused. One whose server is not ready any more is cut off, as by HAProxy's `on-marked-down
- * shutdown-sessions`: an API server without its etcd keeps connections and answers nothing, and a kubelet that stays
- * with it makes its node count as lost.
- * @param address - Where it listens.
- * @param targets - Addresses of the API servers, at the port 6443.
+ * A round-robin TCP load balancer for the API servers that pass `/readyz`. Connections are refused while none is ready.
+ * Connections to a server that goes down are closed, like HAProxy's `on-marked-down shutdown-sessions`: an API server
+ * without etcd keeps connections open but never responds, so a kubelet that stayed connected would go NotReady.
+ * @param address - The listen address.
+ * @param targets - Addresses of the API servers, which listen on port 6443.
  */
 export async function openBalancer(address: string, targets: readonly string[]): Promise<Balancer> {
   const up = new Set<string>()
@@ -49,7 +48,7 @@ export async function openBalancer(address: string, targets: readonly string[]):
     client.pipe(behind).pipe(client)
     return undefined
   })
-  // The balancer is no client: it asks for nothing that needs to be believed. A connection stays from check to check.
+  // Health checks need no certificate verification. The connection is reused between checks.
   const agent = new Agent({ keepAlive: true, rejectUnauthorized: false })
   const check = async (target: string): Promise<void> => {
     if (await isReady(target, agent)) {

@@ -3,27 +3,27 @@ import { connect } from 'node:net'
 const LOOK_AGAIN_MS = 200
 const GREETING_MS = 2_000
 
-/** What is between the power switch and the disk, whatever it is made of. */
+/** The interface that containers and virtual machines share. */
 export interface Computer extends AsyncDisposable {
   readonly name: string
   readonly address: string
-  /** What it said on its console, last part. */
+  /** The tail of the console output. */
   console(): string
-  /** Until something answers at its SSH port; that cloud-init is done is another matter. */
+  /** Waits until the SSH port responds. cloud-init may still be running. */
   answers(): Promise<void>
   readonly isOn: boolean
-  /** Ends it between two instructions; what it had written to its disk stays. */
+  /** Stops the machine immediately. Data already written to disk is preserved. */
   cutPower(): Promise<void>
-  /** As its power button: its services are ended, the disk stays. Power is cut when that takes too long. */
+  /** Shuts down cleanly, and cuts the power if that takes too long. The disk is preserved. */
   shutDown(): Promise<void>
-  /** Harmless when it is on. */
+  /** Does nothing if the machine is already on. */
   powerOn(): void
   /**
-   * Runs a script as root, as somebody at its console would: for what breaks a machine.
-   * @returns What it printed.
+   * Runs a script as root without SSH, as from the console. Tests use it to break a machine.
+   * @returns The script's output.
    */
   run(script: string): Promise<string>
-  /** As an agent inside would report them; `undefined` while it has not come so far. */
+  /** Network interfaces as a guest agent would report them; `undefined` early in the boot. */
   interfaces(): Promise<readonly ComputerInterface[] | undefined>
 }
 
@@ -34,8 +34,8 @@ export interface ComputerInterface {
 }
 
 /**
- * Waits for its SSH server's greeting.
- * @throws Error with its console when it was switched off meanwhile, or after `withinMs`.
+ * Waits for the machine's SSH banner.
+ * @throws Error with the console output if the machine powers off, or after `withinMs`.
  */
 export async function untilAnswers(computer: Computer, withinMs: number, isWanted: () => boolean): Promise<void> {
   const until = Date.now() + withinMs

@@ -10,31 +10,31 @@ import type { LabNetwork } from './network.ts'
 import { program } from './program.ts'
 import type { Seed } from './seed.ts'
 
-/** Two seconds on a quiet machine; ten times that where others are busy. */
+/** A boot takes two seconds on an idle host and ten times as long on a busy one. */
 const BOOT_MS = 90_000
-/** systemd's own patience with a service that does not end, and some more. */
+/** systemd's default stop timeout, plus a margin. */
 const SHUTDOWN_MS = 120_000
 const CONSOLE_LINES = 20
-/** systemd-nspawn ends with this when the machine inside wants to boot again. */
+/** Exit code of systemd-nspawn when the container requests a reboot. */
 const REBOOT = 133
 
 export interface ContainerOptions {
   readonly name: string
-  /** 2 to 250; makes its address. */
+  /** Host number in the network, 2 to 250. */
   readonly number: number
   readonly network: LabNetwork
-  /** Hardware address of its one interface. */
+  /** MAC address of the only interface. */
   readonly mac: string
-  /** What {@link rootFilesystem} made; only read. */
+  /** The base root file system, used read-only. */
   readonly root: string
-  /** Keeps what the machine writes; removed with it. */
+  /** Directory for the machine's writes; removed with the machine. */
   readonly folder: string
   readonly seed: Seed
   /** `http://…/debian`, reachable from the machine. */
   readonly debian: string
 }
 
-/** A booted root file system, on the kernel that is there already. */
+/** Boots a root file system in a systemd-nspawn container. */
 export async function openContainer(options: ContainerOptions): Promise<Computer> {
   const { name, network, root, folder, seed } = options
   const address = network.address(options.number)
@@ -52,11 +52,11 @@ export async function openContainer(options: ContainerOptions): Promise<Computer
     ['network-config', seed.networkConfig],
   ] as const)
     write(`var/lib/cloud/seed/nocloud/${path}`, text, 0o600)
-  // A key of each of three kinds takes a second to make, and nobody asks for the RSA one.
+  // Generating all three host key types takes a second, and no client uses the RSA key.
   write('etc/cloud/cloud.cfg.d/91_keys.cfg', 'ssh_genkeytypes: [ecdsa, ed25519]\n')
-  // No router speaks IPv6 here, and each boot would wait thirteen seconds for one before it answers SSH.
+  // There is no IPv6 router, and each boot would wait 13 seconds for one before starting SSH.
   write('etc/systemd/network/10-cloud-init-eth0.network.d/lab.conf', '[Network]\nIPv6AcceptRA=no\n')
-  // Debian's signature was checked when the lab took the index over; from there on it is on this machine.
+  // Debian's signature was verified when the lab downloaded the index, which has not left this host since.
   write('etc/apt/sources.list', `deb [trusted=yes] ${options.debian} bookworm main\n`)
   write('etc/lab/hardware-address', `${options.mac}\n`)
   const { files, inside } = differences(release(), groups.folders, folder)
@@ -78,7 +78,7 @@ export async function openContainer(options: ContainerOptions): Promise<Computer
         FOLDER: folder,
         GROUPS_LIST: groups.folders.join('\n'),
         KERNEL: release(),
-        // Its own network settings are its own to change.
+        // Let the container change its own network sysctls.
         SYSTEMD_NSPAWN_API_VFS_WRITABLE: 'network',
       },
     })
@@ -96,7 +96,7 @@ export async function openContainer(options: ContainerOptions): Promise<Computer
     process = child
   }
   const bound = (path: string): string => `--bind=${folder}/data/${path}:/var/lib/${path}`
-  /** Asking the kernel is cheaper than searching all processes of the host, and machines are asked for their addresses all the time. */
+  /** Addresses are polled constantly, and reading this file is cheaper than scanning all of the host's processes. */
   const children = (pid: number | undefined): readonly number[] => {
     if (pid === undefined) return []
     try {
@@ -156,7 +156,7 @@ export async function openContainer(options: ContainerOptions): Promise<Computer
     async [Symbol.asyncDispose]() {
       await cutPower()
       await groups.remove()
-      // Gigabytes, on a disk that may be told of every block: nothing else has to wait for it.
+      // Removing gigabytes can be slow on a disk that discards blocks, so do not block the event loop.
       await rm(folder, { recursive: true, force: true })
     },
   }
@@ -186,12 +186,15 @@ function interfacesOf(list: readonly IpAddress[]): readonly ComputerInterface[] 
   }))
 }
 
-/** Below /var/lib: an overlay cannot hold another one, and databases want a plain file system. */
+/**
+ * Directories under /var/lib that bypass the overlay: overlays cannot be nested, and databases need a plain file
+ * system.
+ */
 const PLAIN = ['containerd', 'etcd', 'kubelet'] as const
 
 /**
- * Mounts and processes have namespaces of their own, and the machine dies with the process that started it: whatever
- * happens to that one, nothing but the bridge, empty control groups and a folder is left.
+ * The container has its own mount and PID namespaces and dies with its parent process. Even if the parent is killed,
+ * only the bridge, empty cgroups and a directory remain.
  */
 const BOOT = `
 set -eu

@@ -2,20 +2,20 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileS
 import { join } from 'node:path'
 
 const ROOT = '/sys/fs/cgroup'
-/** Half a minute: on a machine that does ten things at once the last processes take seconds to go. */
+/** Half a minute in total: on a busy host, the last processes take seconds to exit. */
 const REMOVE_TRIES = 300
 const REMOVE_AGAIN_MS = 100
 
 export interface ControlGroups {
   readonly folders: readonly string[]
-  /** Takes away what a life that ended left in them; the kubelet would wait for each. */
+  /** Removes child cgroups left by the previous boot; the kubelet would wait for each of them. */
   empty(): Promise<void>
   remove(): Promise<void>
 }
 
 /**
- * A control group of its own in each hierarchy of version 1, where two machines would otherwise share one. With version
- * 2 there is a systemd on the host, and systemd-nspawn asks that for a scope.
+ * Creates a cgroup for the machine in each cgroup v1 hierarchy, which machines would otherwise share. With cgroup v2
+ * the host runs systemd, and systemd-nspawn requests a scope from it.
  */
 export function controlGroups(name: string): ControlGroups {
   if (existsSync(join(ROOT, 'cgroup.controllers')))
@@ -43,7 +43,7 @@ export function controlGroups(name: string): ControlGroups {
   }
 }
 
-/** The kernel takes a moment to see that the last process is gone. */
+/** The kernel takes a moment to notice that the last process has exited. */
 async function removeWhenEmpty(folder: string): Promise<void> {
   for (let tries = 1; existsSync(folder); tries++) {
     try {
@@ -55,7 +55,7 @@ async function removeWhenEmpty(folder: string): Promise<void> {
   }
 }
 
-/** Folders only: the files of a control group are not there to be removed. */
+/** Removes directories only: the files in a cgroup cannot be deleted. */
 function removeTree(folder: string): void {
   for (const inside of foldersIn(folder)) removeTree(join(folder, inside))
   rmdirSync(folder)

@@ -1,20 +1,20 @@
 import { connect } from 'node:net'
 
-/** One side of a protocol that sends lines of JSON over a Unix socket. */
+/** A connection that exchanges JSON lines over a Unix socket. */
 export interface Conversation {
-  /** @param lead - Bytes before the line, where the protocol wants some. */
+  /** @param lead - Bytes to send before the line, if the protocol needs them. */
   readonly say: (message: object, lead?: Buffer) => void
-  /** The next line. */
+  /** Reads the next line. */
   readonly heard: () => Promise<Readonly<Record<string, unknown>>>
 }
 
-/** More than any answer to what is asked here. */
+/** Larger than any expected response. */
 const MAX_LINE_BYTES = 4 * 1024 * 1024
 
 /**
- * Talks at a socket, and hangs up.
- * @returns What `talk` returns; `undefined` when nobody listens there.
- * @throws {@link Silence} when the other side hangs up, or is not done after `withinMs`.
+ * Connects to a socket, runs `talk`, and disconnects.
+ * @returns The result of `talk`; `undefined` if nothing is listening.
+ * @throws {@link Silence} if the peer disconnects or `withinMs` elapses.
  */
 export async function conversation<T>(
   socketPath: string,
@@ -47,7 +47,7 @@ export async function conversation<T>(
           const [line, ...rest] = text.split('\n')
           if (line !== undefined && rest.length > 0) {
             text = rest.join('\n')
-            // A guest agent begins some answers with a byte that is no text.
+            // The guest agent prefixes some responses with a byte that is not valid UTF-8.
             return JSON.parse(line.replace(/^\ufffd+/, '')) as Readonly<Record<string, unknown>>
           }
           if (over !== undefined) throw over
@@ -65,5 +65,5 @@ export async function conversation<T>(
   }
 }
 
-/** Nobody answers, or no longer. */
+/** The peer disconnected or did not respond in time. */
 export class Silence extends Error {}

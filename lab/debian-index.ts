@@ -10,14 +10,14 @@ import { program } from './program.ts'
 
 const SUITE = 'bookworm'
 const COMPONENT = 'main'
-/** Of the package debian-archive-keyring, which mmdebstrap uses too. */
+/** From the package debian-archive-keyring, which mmdebstrap also uses. */
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg'
-/** Of what servers run; all that these packages depend on is there too. */
+/** Sections with server software. Their dependencies are included too. */
 const SECTIONS = new Set(['admin', 'net'])
-/** From other sections: a site's own mirror, and the guest agent that VMs get. */
+/** Packages from other sections: registry tools, and the guest agent for VMs. */
 const MORE = ['docker-registry', 'qemu-guest-agent', 'skopeo']
 
-/** One package of an index: its text, and the fields that say what it needs and gives. */
+/** One package in an index: its text and its dependency fields. */
 interface Entry {
   readonly text: string
   readonly section: string
@@ -25,11 +25,11 @@ interface Entry {
 }
 
 /**
- * Debian's index as a site's own mirror has it: what servers run, a seventh of all packages. apt reads a whole index each
- * time that it is asked, and with all 63,000 packages that takes a machine a quarter of what its preparation computes.
- * @param kept - Made again there when Debian's has changed.
- * @returns Folder of the suite, to be served at `dists/bookworm`: made from what Debian signed, and not signed again.
- * @throws Error when the mirror does not answer, or with something that Debian did not sign.
+ * Builds a Debian index with only server packages, about a seventh of the total. apt reads the whole index on every
+ * run, and with all 63,000 packages that costs a quarter of the CPU time of preparing a host.
+ * @param kept - The cache directory. The index is rebuilt when Debian's changes.
+ * @returns The suite directory, to serve at `dists/bookworm`. It is derived from Debian's signed index but is unsigned.
+ * @throws Error if the mirror is unreachable or the signature is invalid.
  */
 export async function debianIndex(kept: string, mirror: string): Promise<string> {
   const lists = `${mirror}/dists/${SUITE}`
@@ -70,8 +70,8 @@ async function download(url: string): Promise<Buffer> {
 }
 
 /**
- * What Debian signed of a release: the sums of its lists.
- * @throws Error when it is not signed with a key of Debian's.
+ * Verifies a release file and returns its signed content, which holds the checksums of the lists.
+ * @throws Error if it is not signed with a Debian key.
  */
 async function signedBy(keyring: string, release: string): Promise<string> {
   const text = `${release}.signed`
@@ -79,7 +79,7 @@ async function signedBy(keyring: string, release: string): Promise<string> {
   return readFileSync(text, 'utf8')
 }
 
-/** Of an index the entries of servers and, again and again, of all that they need. */
+/** Filters an index to the server packages and their transitive dependencies. */
 export function ofServers(index: string): string {
   const entries = new Map<string, Entry>()
   const givers = new Map<string, string[]>()
@@ -92,7 +92,7 @@ export function ofServers(index: string): string {
   }
   const wanted = new Set(MORE)
   for (const [name, { section }] of entries) if (SECTIONS.has(section)) wanted.add(name)
-  // A set is walked to its end, with what is added on the way.
+  // Iterating a Set also visits entries that are added during the loop.
   for (const name of wanted)
     for (const needed of entries.get(name)?.needs ?? [])
       for (const one of entries.has(needed) ? [needed] : (givers.get(needed) ?? [])) wanted.add(one)

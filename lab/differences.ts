@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { GOGC } from './go-environment.ts'
 
-/** Settings of the one kernel that all machines share: each gets files of its own to write to and read back. */
+/** Sysctls of the shared kernel. Each machine gets private files to write and read back. */
 const SHARED_SETTINGS: readonly string[] = [
   'fs/file-max',
   'fs/inotify/max_user_instances',
@@ -21,7 +21,7 @@ const SHARED_SETTINGS: readonly string[] = [
   'vm/swappiness',
 ]
 
-/** Parts of the kernel that Kubernetes asks for: name of the option, path of the module. */
+/** Kernel features that Kubernetes needs: module path by config option. */
 const MODULES: Readonly<Record<string, string>> = {
   OVERLAY_FS: 'fs/overlayfs/overlay',
   BRIDGE: 'net/bridge/bridge',
@@ -34,31 +34,31 @@ const MODULES: Readonly<Record<string, string>> = {
   WIREGUARD: 'drivers/net/wireguard/wireguard',
 }
 
-/** Devices of the host that container engines, overlay networks and the kubelet open. */
+/** Host devices that container runtimes, overlay networks and the kubelet open. */
 const DEVICES: readonly string[] = ['/dev/fuse', '/dev/kmsg', '/dev/net/tun']
-/** What all machines use together: enough for ten with some dozen pods each. */
+/** Host-wide limits, sized for ten machines with a few dozen pods each. */
 const SHARED_LIMITS: Readonly<Record<string, number>> = {
   'fs/inotify/max_user_instances': 8_192,
   'fs/inotify/max_user_watches': 524_288,
 }
-/** What kube-proxy asks for, with its own least; it writes nothing when it finds exactly this, and may write nothing. */
+/** kube-proxy's defaults. It cannot write this sysctl in a container, and does not try if the value already matches. */
 const CONNTRACK_PER_CORE = 32_768
 const CONNTRACK_LEAST = 131_072
-/** A version 2 control group where kubeadm looks for one: the first that /proc/mounts names. */
+/** A cgroup v2 mount for kubeadm, which checks the first one in /proc/mounts. */
 const GROUP2 = '/usr/lib/lab/cgroup2'
 
 interface Differences {
   readonly files: readonly { readonly path: string; readonly text: string; readonly mode: number }[]
-  /** Further parameters of systemd-nspawn. */
+  /** Extra arguments for systemd-nspawn. */
   readonly inside: readonly string[]
 }
 
 /**
- * Everything in which a machine that shares its kernel differs from one with a kernel of its own, made up for here and
- * only here, so that what is sent to machines needs to know nothing of it.
+ * All workarounds for sharing the host's kernel. They live here so that the code under test does not need to know that
+ * it runs in a container.
  * @param kernel - As `uname -r` prints it.
- * @param groups - The machine's own control groups of version 1; none where the host has version 2.
- * @param folder - The machine's own, outside of what it can see.
+ * @param groups - The machine's cgroup v1 directories; empty on a cgroup v2 host.
+ * @param folder - The machine's directory on the host, not visible from inside.
  */
 export function differences(kernel: string, groups: readonly string[], folder: string): Differences {
   const modules = `/lib/modules/${kernel}`
@@ -78,13 +78,13 @@ export function differences(kernel: string, groups: readonly string[], folder: s
     files: [
       ...service('lab-settings', '/usr/local/sbin/lab-settings'),
       { path: 'usr/local/sbin/lab-settings', text: SETTINGS, mode: 0o755 },
-      // The clock is the host's: chrony runs, and leaves it alone.
+      // The clock belongs to the host, so chrony runs without adjusting it.
       {
         path: 'etc/systemd/system/chrony.service.d/lab.conf',
         text: '[Unit]\nConditionCapability=\n\n[Service]\nExecStart=\nExecStart=!/usr/sbin/chronyd -x -F 0\n',
         mode: 0o644,
       },
-      // Services get the one, and who logs in the other.
+      // One file applies to services, the other to login sessions.
       {
         path: 'etc/systemd/system.conf.d/lab.conf',
         text: `[Manager]\nDefaultEnvironment=GOGC=${GOGC}\n`,
@@ -92,7 +92,7 @@ export function differences(kernel: string, groups: readonly string[], folder: s
       },
       { path: 'etc/environment', text: `GOGC=${GOGC}\n`, mode: 0o644 },
       { path: 'etc/systemd/journald.conf.d/lab.conf', text: '[Journal]\nReadKMsg=no\n', mode: 0o644 },
-      // Comes with NFS clients, and fails on a kernel without them.
+      // This unit comes with the NFS client and fails on a kernel without NFS.
       {
         path: 'etc/systemd/system/run-rpc_pipefs.mount.d/lab.conf',
         text: '[Unit]\nConditionPathExists=/proc/net/rpc\n',
@@ -103,12 +103,12 @@ export function differences(kernel: string, groups: readonly string[], folder: s
       ...(existsSync(modules) ? [] : builtIn(kernel)),
     ],
     inside: [
-      // All but the host's clock; and what container engines call that a container is not given by itself.
+      // Allow everything except setting the host's clock, including the system calls that container runtimes need.
       '--capability=all',
       '--drop-capability=CAP_SYS_TIME',
       '--system-call-filter=@known',
       ...DEVICES.filter((path) => existsSync(path)).map((path) => `--bind=${path}`),
-      // A module that is loaded counts as loaded; one that is not cannot be loaded from inside.
+      // Modules that the host has loaded count as loaded. Others cannot be loaded from inside.
       ...(existsSync(modules) ? [`--bind-ro=${modules}`] : []),
       ...groupsOfVersion2(groups, folder),
     ],
@@ -116,8 +116,8 @@ export function differences(kernel: string, groups: readonly string[], folder: s
 }
 
 /**
- * Raises what all machines share on the host, where it is too little for a few of them, and sets the size of the table
- * of connections to what kube-proxy wants: a network namespace may not change it.
+ * Raises host-wide limits that are too low for several machines. Also sets the conntrack table size that kube-proxy
+ * expects, which cannot be changed from a network namespace.
  */
 export function shareKernel(): void {
   for (const [key, least] of Object.entries(SHARED_LIMITS)) {
@@ -131,8 +131,8 @@ export function shareKernel(): void {
 }
 
 /**
- * kubeadm of 1.35 and later refuses a machine without control groups of version 2, and makes one to try. Nothing else
- * looks there: the kubelet and containerd see the machine's own.
+ * kubeadm 1.35 and later requires cgroup v2 and creates a cgroup to test it. Only kubeadm uses this mount: the kubelet
+ * and containerd see the machine's own cgroups.
  */
 function groupsOfVersion2(groups: readonly string[], folder: string): readonly string[] {
   const own = groups.find((path) => path.startsWith('/sys/fs/cgroup/unified/'))
@@ -142,7 +142,7 @@ function groupsOfVersion2(groups: readonly string[], folder: string): readonly s
   return [`--bind=${own}:${GROUP2}`, `--bind-ro=${controllers}:${GROUP2}/cgroup.controllers`]
 }
 
-/** Root of a machine may not protect a process from the kernel's lack of memory, where the lab itself may not. */
+/** If the lab process cannot lower OOM scores, containerd inside a machine cannot either. */
 function containerd(): Differences['files'] {
   const script = `#!/bin/sh
 case "$(containerd --version)" in *" v2."* | *" 2."*) ;; *) exit 0 ;; esac
@@ -160,8 +160,8 @@ printf 'version = 3\\n[plugins."io.containerd.cri.v1.runtime"]\\n  restrict_oom_
 }
 
 /**
- * Settings that come after whatever the kubelet is configured with, through its own folder for additions: it may run
- * with control groups of version 1, and a full disk of the host is not a full disk of the machine.
+ * A kubelet drop-in that overrides its configuration: allow cgroup v1, and do not evict pods when the host's disk is
+ * full.
  */
 function kubelet(version1: boolean): Differences['files'] {
   const settings = {
@@ -196,7 +196,7 @@ for key in ${SHARED_SETTINGS.join(' ')}; do
 done
 `
 
-/** For a kernel that has everything built in and no folder of modules: modprobe accepts what is in it, and only that. */
+/** For a kernel without a modules directory: makes modprobe accept exactly the built-in modules. */
 function builtIn(kernel: string): Differences['files'] {
   if (!existsSync('/proc/config.gz')) return []
   const config = gunzipSync(readFileSync('/proc/config.gz')).toString('utf8')

@@ -6,33 +6,36 @@ import { program } from './program.ts'
 import { debianMirror } from './root-filesystem.ts'
 
 const SUITE = 'bookworm'
-/** What Debian's generic cloud image has, with the agent that a hypervisor talks to. */
+/** The packages of Debian's generic cloud image, plus the QEMU guest agent. */
 const PACKAGES =
   'linux-image-cloud-amd64 initramfs-tools lz4 systemd-sysv dbus udev kmod procps iproute2 iputils-ping netbase nftables openssh-server sudo cloud-init cloud-guest-utils e2fsprogs systemd-resolved python3-minimal ca-certificates unattended-upgrades qemu-guest-agent'.split(
     ' ',
   )
 const LEFT_OUT = ['/usr/share/man/*', '/usr/share/locale/*', '/usr/share/doc/*']
-/** Room for the packages; a machine's own disk is larger, and cloud-init lets the file system grow into it. */
+/** Enough for the packages. A machine's disk is larger, and cloud-init grows the file system. */
 const SIZE = '2G'
-/** All that a virtual disk and a seed need: a tenth of what Debian's own has to unpack under emulation. */
+/**
+ * Only the modules for the virtual disk and the seed drive. The initrd is a tenth of Debian's, which matters under
+ * emulation.
+ */
 const EARLY_MODULES = 'virtio_pci virtio_blk virtio_scsi virtio_net sd_mod sr_mod ext4 isofs crc32c_generic'.split(' ')
-/** Slow or noisy under emulation, and of no use to a machine that lives for minutes. */
+/** Units that are slow or noisy under emulation and useless on a short-lived machine. */
 const MASKED =
   'apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer e2scrub_reap.service fstrim.timer man-db.timer systemd-networkd-wait-online.service'
 
-/** A Debian that never booted, for a machine with a kernel of its own. */
+/** A pristine Debian image for virtual machines. */
 export interface DiskImage {
-  /** A qcow2 file with one file system that fills it; machines use it read-only. */
+  /** A qcow2 file with one unpartitioned file system, used read-only. */
   readonly disk: string
-  /** The kernel in it and that kernel's first root, which QEMU loads in place of a boot loader. */
+  /** The image's kernel and initrd, which QEMU loads without a boot loader. */
   readonly kernel: string
   readonly initrd: string
 }
 
 /**
- * A Debian 12 with a kernel, made once with mmdebstrap (two to four minutes, 600 MiB) and kept. It needs neither loop
- * devices nor mounts: mke2fs fills the file system from a folder.
- * @param folder - Where the lab keeps what it can make again.
+ * Builds and caches a Debian 12 disk image with mmdebstrap (two to four minutes, 600 MiB). It needs no loop devices or
+ * mounts, because mke2fs populates the file system from a directory.
+ * @param folder - The lab's cache directory.
  */
 export async function diskImage(folder: string): Promise<DiskImage> {
   const name = createHash('sha256')
@@ -89,7 +92,7 @@ async function make(folder: string): Promise<void> {
   for (const path of [root, raw, files]) rmSync(path, { recursive: true, force: true })
 }
 
-/** The mirror's address is another one each time that the lab is up; it comes with the kernel's command line. */
+/** The mirror's address changes with each lab run, so it is passed on the kernel command line. */
 const MIRROR = `[Unit]
 DefaultDependencies=no
 ConditionKernelCommandLine=lab.debian

@@ -5,24 +5,24 @@ import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { program } from './program.ts'
 
-/** Root's alone all the way down, or OpenSSH runs no program that lies in it. */
+/** OpenSSH only runs an AuthorizedKeysCommand whose whole path is writable by root alone. */
 const PLACE = '/run'
-/** A request of ours holds a key and a command. */
+/** A request contains only a key and a command. */
 const MAX_REQUEST_BYTES = 64 * 1024
 
 /** What a login may do. */
 export type GitDecision =
   | { readonly directory: string; readonly service: 'upload-pack' | 'receive-pack' }
-  /** What the person at the other end reads. */
+  /** The error message for the client. */
   | { readonly refused: string }
 
-/** Whoever knows keys and repositories. Asked at every connection, so that a change counts at once. */
+/** Authorizes keys and commands. It is called for every connection, so changes apply immediately. */
 export interface GitGate {
-  /** @param key - Blob of a public key that somebody offers. */
+  /** @param key - The blob of the public key that the client offers. */
   admits(key: Buffer): boolean
-  /** @param command - As the client sent it; empty when it wants a shell. */
+  /** @param command - As the client sent it; empty for a shell request. */
   decide(key: Buffer, command: string): Promise<GitDecision>
-  /** After the command that was decided on has ended, and before its client hears of it. */
+  /** Called after the command has exited and before the client is notified. */
   ended(key: Buffer, command: string): Promise<void>
 }
 
@@ -30,18 +30,18 @@ export interface GitServer extends AsyncDisposable {
   readonly port: number
   /** `ssh-ed25519 AAAA…` */
   readonly hostKey: () => string
-  /** Connections so far. */
+  /** The number of connections so far. */
   readonly connections: () => number
   /**
-   * Another host key from the next connection on, as after a new installation of the server.
-   * @returns Puts the one before back.
+   * Uses a new host key for later connections, as after a reinstall.
+   * @returns A function that restores the previous key.
    */
   changeHostKey(): Promise<() => void>
 }
 
 const HOST_KEY = ['host', 'host.pub'] as const
 
-/** What is lacking for a Git server, as one line. */
+/** Describes the missing prerequisites of the Git server in one line. */
 export function missingForGitServer(): string | undefined {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'a Git server needs Linux and root'
   for (const [name, from] of [
@@ -54,15 +54,15 @@ export function missingForGitServer(): string | undefined {
 }
 
 /**
- * OpenSSH's server in front of bare repositories, as forges have it: the user `git`, no shell, registered keys only. A
- * process for each connection, so it needs no port of its own choice and leaves nothing behind.
- * @param port - 0 takes any free one.
+ * Serves bare repositories with OpenSSH as forges do: the user `git`, no shell, registered keys only. Each connection
+ * gets its own sshd process, so sshd opens no port and leaves no daemon behind.
+ * @param port - 0 picks a free port.
  */
 export async function openGitServer(gate: GitGate, address = '127.0.0.1', port = 0): Promise<GitServer> {
   const folder = mkdtempSync(join(PLACE, 'lab-git-'))
   const children = new Set<ChildProcess>()
   let connections = 0
-  // Where the server drops its rights; a service makes it at boot.
+  // sshd's privilege separation directory, which its service normally creates at boot.
   mkdirSync('/run/sshd', { recursive: true, mode: 0o755 })
   const questions = createHttpServer((request, response) => {
     answer(gate, request).then(
@@ -82,7 +82,7 @@ export async function openGitServer(gate: GitGate, address = '127.0.0.1', port =
   chmodSync(join(folder, 'serve'), 0o755)
   writeFileSync(join(folder, 'keys'), keys(socket, join(folder, 'serve')))
   chmodSync(join(folder, 'keys'), 0o755)
-  // With the same rights as this process, so that repositories stay its own.
+  // `git` gets this process's uid, so the repositories keep their owner.
   const users = readFileSync('/etc/passwd', 'utf8').replace(/^git:.*\n/m, '')
   writeFileSync(join(folder, 'passwd'), `${users.trimEnd()}\ngit:x:0:0:git:${folder}:/bin/sh\n`)
   writeFileSync(join(folder, 'sshd_config'), settings(folder))
@@ -171,10 +171,10 @@ function settings(folder: string): string {
   ].join('\n')
 }
 
-/** Only this process sees a user `git`. */
+/** Only this sshd process sees the user `git`. */
 const CONNECTION = 'mount --bind "$0/passwd" /etc/passwd && exec /usr/sbin/sshd -i -f "$0/sshd_config"'
 
-/** Prints the line of authorized_keys for a key that may log in; gets the key's type and its base64. */
+/** The AuthorizedKeysCommand: takes a key's type and base64, and prints its authorized_keys line if it is allowed. */
 function keys(socket: string, serveProgram: string): string {
   return `#!/bin/sh
 curl -sf --unix-socket ${socket} --data-urlencode "key=$2" http://gate/admits || exit 0
@@ -182,7 +182,7 @@ echo "restrict,command=\\"${serveProgram} $2\\" $1 $2"
 `
 }
 
-/** The forced command of every login; gets the key's base64. */
+/** The forced command of every login; takes the key's base64. */
 function serve(socket: string): string {
   return `#!/bin/sh
 key=$1

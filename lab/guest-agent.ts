@@ -1,19 +1,19 @@
 import { conversation, Silence, type Conversation } from './conversation.ts'
 
-/** As Proxmox VE, which gives up after three seconds when nobody is there. */
+/** Proxmox VE also waits three seconds for the agent. */
 const SIGN_OF_LIFE_MS = 3_000
-/** What is asked of it here is read from the kernel; a script in the guest is not waited for in one call. */
+/** The commands used here return quickly; scripts in the guest are polled, not awaited in one call. */
 const ANSWER_MS = 20_000
-/** Whatever came before on that line is no part of a message. */
+/** Makes the agent discard any partial input. */
 const SENTINEL = Buffer.from([0xff])
 
 /**
- * Asks the agent inside a guest.
+ * Sends a command to the QEMU guest agent.
  * @param socket - QEMU's end of the virtual serial port.
- * @param number - One that was not used before, so that late answers to others are told from ours.
- * @returns Its answer; `undefined` when no agent is there.
- * @throws Error with its own words when it refuses.
- * @see https://www.qemu.org/docs/master/interop/qemu-ga-ref.html
+ * @param number - A unique number, to distinguish this response from late responses to earlier commands.
+ * @returns The response; `undefined` if no agent is running.
+ * @throws Error with the agent's message if the command fails. @see
+ * https://www.qemu.org/docs/master/interop/qemu-ga-ref.html
  */
 export async function askAgent(
   socket: string,
@@ -37,7 +37,7 @@ export async function askAgent(
   }
 }
 
-/** Until the agent has said the number back: everything after that is about us. */
+/** Discards responses until the agent echoes the number. */
 function synchronize(number: number) {
   return async ({ say, heard }: Conversation): Promise<true> => {
     say({ execute: 'guest-sync-delimited', arguments: { id: number } }, SENTINEL)

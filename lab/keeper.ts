@@ -10,17 +10,17 @@ import { openSite } from './site.ts'
 import type { KubernetesVersion } from './supplies/kubernetes.ts'
 import type { VirtualMachine } from './virtual-machine.ts'
 
-/** The first machine's number in its network; smaller ones are for what a lab adds by hand. */
+/** Host number of the first machine. Lower numbers are reserved for manual use. */
 const FIRST_NUMBER = 11
 const MOST_MACHINES = 20
-/** Building all supplies of a new machine, and then some. */
+/** Long enough to build all artifacts from scratch. */
 const ANSWER_MS = 3 * 60 * 60_000
 
-/** Containers of systemd-nspawn, up in seconds; virtual machines of QEMU, with a kernel each. */
+/** systemd-nspawn containers boot in seconds; QEMU virtual machines have their own kernel. */
 export const MACHINE_KINDS = ['nspawn', 'qemu'] as const
 type MachineKind = (typeof MACHINE_KINDS)[number]
 
-/** What is kept while a lab is up: its control socket, its SSH key, its machines' disks. */
+/** Runtime files of a running lab: its control socket, SSH key and machine disks. */
 export interface LabPlace {
   readonly folder: string
   readonly socket: string
@@ -56,8 +56,8 @@ export interface LabStatus {
 }
 
 /**
- * The process that a lab lives in: machines and servers end with it. It answers at a socket of its folder until it is
- * told to end.
+ * Runs the lab daemon, which owns the machines and servers: they stop when it does. It serves a control socket until it
+ * receives `down`.
  */
 export async function keepLab(kept: string, kubernetes: readonly KubernetesVersion[]): Promise<void> {
   const place = labPlace(kept)
@@ -156,10 +156,10 @@ function send(answer: ServerResponse, status: number, result: unknown): void {
 }
 
 /**
- * Asks the process that keeps the lab.
+ * Sends a request to the lab daemon.
  * @param what - `status`, `up/3`, `crash/n-1`, …
- * @returns Its answer; `undefined` when no lab is up.
- * @throws Error with what it says is wrong.
+ * @returns The response; `undefined` if the lab is not running.
+ * @throws Error with the daemon's error message.
  */
 export function askKeeper(kept: string, what: string): Promise<unknown> {
   return new Promise((resolve, reject) => {

@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process'
 
-/** flock ends with this when somebody else has the lock and it is not to wait. */
+/** Exit code of a non-blocking flock when the lock is held. */
 const TAKEN = 75
 
 /**
- * One at a time on this machine, or many that share; waits for the others for as long as they take.
- * @param file - Made when it is not there, and never removed.
+ * Acquires a host-wide exclusive or shared lock, waiting without a timeout.
+ * @param file - Created if missing, and never removed.
  */
 export async function lock(file: string, kind: 'exclusive' | 'shared' = 'exclusive'): Promise<AsyncDisposable> {
   const held = await hold([`--${kind}`, file])
@@ -13,12 +13,12 @@ export async function lock(file: string, kind: 'exclusive' | 'shared' = 'exclusi
   return held
 }
 
-/** The lock for one, or `undefined` at once when somebody has it. */
+/** Acquires an exclusive lock, or returns `undefined` if it is held. */
 export function lockIfFree(file: string): Promise<AsyncDisposable | undefined> {
   return hold(['--exclusive', '--nonblock', `--conflict-exit-code=${TAKEN}`, file])
 }
 
-/** The lock is that of a program that ends with its input: whatever happens to this process, it is given back. */
+/** A child process holds the lock until its stdin closes, so the lock is released however this process ends. */
 async function hold(parameters: readonly string[]): Promise<AsyncDisposable | undefined> {
   const holder = spawn('flock', [...parameters, 'sh', '-c', 'echo held; cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
   const ended = new Promise<number | null>((resolve) => holder.once('close', resolve))

@@ -10,33 +10,33 @@ import { openVirtualMachine, type VirtualMachine } from './virtual-machine.ts'
 
 const PREFIX = 24
 
-/** Hardware of a virtual machine: the least that kubeadm asks for, and a disk that takes no more than is written. */
+/** VM hardware: kubeadm's minimum, with a sparse disk. */
 const HARDWARE = { cores: 2, memoryMiB: 2_048, diskGiB: 20 } as const
 
 interface AnyMachineOptions {
   readonly name: string
-  /** 2 to 250; makes its address. */
+  /** Host number in the network, 2 to 250. */
   readonly number: number
   readonly network: LabNetwork
-  /** Keeps what the machine writes; removed with it. */
+  /** Directory for the machine's writes; removed with the machine. */
   readonly folder: string
   /** `http://…/debian`, reachable from the machine. */
   readonly debian: string
-  /** OpenSSH public keys that may log in as `admin`, who may use sudo without a password. */
+  /** OpenSSH public keys for the user `admin`, who has passwordless sudo. */
   readonly authorizedKeys: readonly string[]
 }
 
-/** Of what it is made: the root file system of a container, or the disk of a virtual machine. */
+/** Give a root file system for a container, or a disk image for a virtual machine. */
 export type MachineOptions = AnyMachineOptions & ({ readonly root: string } | { readonly image: DiskImage })
 
-/** A Debian machine with systemd, OpenSSH and cloud-init of its own, as somebody installed it by hand. */
+/** A Debian machine with systemd, OpenSSH and cloud-init, like a manually installed host. */
 export interface Machine extends Computer {
   readonly user: string
-  /** `ssh-ed25519 …`, given to it by cloud-init, so that it is known before its first start. */
+  /** `ssh-ed25519 …`. cloud-init installs it, so it is known before the first boot. */
   readonly hostKey: string
 }
 
-/** Makes a machine and switches it on. */
+/** Creates and starts a machine. */
 export async function openMachine(options: MachineOptions): Promise<Machine> {
   const { name, number, network, folder, authorizedKeys } = options
   mkdirSync(folder, { recursive: true })
@@ -67,5 +67,5 @@ export async function openMachine(options: MachineOptions): Promise<Machine> {
   return Object.assign(computer, { user: 'admin', hostKey: hostKey.publicKey })
 }
 
-/** Whether it has a kernel of its own, and can be saved. */
+/** True for a virtual machine, which has its own kernel and supports snapshots. */
 export const isVirtual = <T extends Computer>(one: T): one is T & VirtualMachine => 'save' in one

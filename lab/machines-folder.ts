@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import type { LabNetwork } from './network.ts'
 
 /**
- * Where machines on a network keep their disks. As nobody else has that network, what lies there is of a lab that was
- * killed, and goes.
- * @param kept - Folder of the lab.
- * @param group - Machines of one network that come and go together.
+ * Creates the directory for the disks of a network's machines. The caller owns the network, so anything already there
+ * was left by a killed lab and is removed.
+ * @param kept - The lab's cache directory.
+ * @param group - Names a set of machines on the network that are created and removed together.
  */
 export function machinesFolder(
   kept: string,

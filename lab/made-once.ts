@@ -3,9 +3,9 @@ import { dirname } from 'node:path'
 import { lock } from './lock.ts'
 
 /**
- * A folder that is whole or not there: two that want it at once wait for each other, and one that is killed leaves nothing
- * that counts as made.
- * @param make - Fills the folder that it is given, which it has to make itself; called only where there is none yet.
+ * Builds a directory atomically unless it exists. Concurrent callers wait for each other, and an interrupted build does
+ * not count as complete.
+ * @param make - Creates and fills the temporary directory that it is given.
  */
 export async function madeOnce(folder: string, make: (making: string) => Promise<void>): Promise<string> {
   if (existsSync(folder)) return folder

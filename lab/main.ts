@@ -10,7 +10,7 @@ import { ALL_SUPPLIES, DEPARTURES, LEAST_SUPPLIES } from './supplies/catalogue.t
 import { KUBERNETES_VERSIONS, type KubernetesVersion } from './supplies/kubernetes.ts'
 import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates } from './supplies/supply.ts'
 
-/** Kept from run to run, by tests too: a root file system, packages, supplies. */
+/** Cache of root file systems, packages and artifacts, shared with the tests. */
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const LOOK_AGAIN_MS = 300
 
@@ -138,12 +138,12 @@ function wantedMachines(parameters: readonly string[]) {
     if (kind !== undefined && /^[1-9][0-9]?$/.test(count) && more.length === 0)
       return { count, kind, versions: values.kubernetes }
   } catch {
-    // Said below.
+    // Fall through to the usage message.
   }
   throw new Error(USAGE)
 }
 
-/** Starts the process that machines and mirrors live in, and shows what it says until it answers. */
+/** Starts the lab daemon and prints its log until it responds. */
 async function startKeeper(kubernetes: readonly KubernetesVersion[]): Promise<void> {
   const { folder, log } = labPlace(KEPT)
   rmSync(folder, { recursive: true, force: true })

@@ -1,10 +1,9 @@
 import { get as getHttp, type IncomingMessage } from 'node:http'
 import { get as getHttps } from 'node:https'
 
-/** A mirror that is silent for so long is gone. */
 const MIRROR_TIMEOUT_MS = 60_000
 
-/** Asks a mirror of this machine; the answer's body has not been read yet. */
+/** Sends a GET request to a mirror. The caller reads the response body. */
 export function fetched(url: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request = (url.startsWith('https:') ? getHttps : getHttp)(url, { timeout: MIRROR_TIMEOUT_MS }, resolve)

@@ -1,22 +1,22 @@
 import { createSocket } from 'node:dgram'
 
 const PORT = 53
-/** Flags of an answer: response, recursion desired and available. */
+/** Header flags: response, recursion desired, recursion available. */
 const ANSWER = 0x8180
 const NAME_ERROR = 3
 const TYPE_A = 1
 const CLASS_IN = 1
-/** Machines come and go under the same names. */
+/** Short, because machine names are reused. */
 const TTL_SECONDS = 5
 
 export interface NameServer extends AsyncDisposable {
-  /** Name, e.g. `n-1.lab` → IPv4 address; may be changed at any time. */
+  /** IPv4 address by name, e.g. `n-1.lab`. Can be changed at any time. */
   readonly names: Map<string, string>
 }
 
 /**
- * A name server that knows the machines of the lab, and answers at once that it knows nothing else. Without one every
- * unknown name costs its seeker seconds, and CoreDNS does not start.
+ * A DNS server that resolves the lab's machines and immediately rejects all other names. Without it, every unknown name
+ * takes seconds to time out and CoreDNS does not start.
  */
 export async function openNameServer(address: string): Promise<NameServer> {
   const names = new Map<string, string>()
@@ -26,7 +26,7 @@ export async function openNameServer(address: string): Promise<NameServer> {
     if (answer !== undefined) socket.send(answer, from.port, from.address)
   })
   await new Promise<void>((resolve, reject) => socket.once('error', reject).bind(PORT, address, resolve))
-  // A machine that went away before its answer is no matter.
+  // Ignore errors from clients that are gone before the response is sent.
   socket.removeAllListeners('error').on('error', () => undefined)
   return {
     names,
@@ -35,8 +35,8 @@ export async function openNameServer(address: string): Promise<NameServer> {
 }
 
 /**
- * The answer to a query with one question; nothing for what is no such query.
- * @see https://www.rfc-editor.org/rfc/rfc1035 section 4
+ * Builds the response to a single-question query; `undefined` for any other packet. @see
+ * https://www.rfc-editor.org/rfc/rfc1035 section 4
  */
 export function answerTo(query: Buffer, names: ReadonlyMap<string, string>): Buffer | undefined {
   if (query.length < 12 || (query.readUInt16BE(2) & 0x8000) !== 0 || query.readUInt16BE(4) !== 1) return undefined
@@ -60,7 +60,7 @@ export function answerTo(query: Buffer, names: ReadonlyMap<string, string>): Buf
   header.writeUInt32BE(0, 8)
   if (!wanted) return Buffer.concat([header, question])
   const record = Buffer.alloc(12)
-  record.writeUInt16BE(0xc00c, 0) // the name of the question
+  record.writeUInt16BE(0xc00c, 0) // pointer to the name in the question
   record.writeUInt16BE(TYPE_A, 2)
   record.writeUInt16BE(CLASS_IN, 4)
   record.writeUInt32BE(TTL_SECONDS, 6)

@@ -4,26 +4,22 @@ import { lockIfFree } from './lock.ts'
 import { openNameServer } from './name-server.ts'
 import { program } from './program.ts'
 
-/** Labs that may run beside each other. */
+/** Maximum number of concurrent labs. */
 const NETWORKS = 16
 
-/**
- * A bridge with the machine that runs the lab at `.1`, and no way out: nothing is forwarded and nothing translated. A
- * name server at `.1` knows the lab's own machines.
- */
+/** An isolated bridge without forwarding or NAT. The host is at `.1` and runs a DNS server for the lab's machines. */
 export interface LabNetwork extends AsyncDisposable {
   readonly bridge: string
-  /** Address of the machine that runs the lab. */
+  /** The host's address. */
   readonly gateway: string
   /** Address of the machine with this number, 2 to 250. */
   address(number: number): string
-  /** What the name server at the gateway knows: name → address. */
+  /** The DNS server's records: address by name. */
   readonly names: Map<string, string>
 }
 
 /**
- * The first free of a few networks, in the range that RFC 2544 sets aside for tests. What a lab left behind that was
- * killed is removed and taken.
+ * Opens the first free lab network in the RFC 2544 test range. A network left by a killed lab is cleaned up and reused.
  */
 export async function openNetwork(): Promise<LabNetwork> {
   for (let number = 0; number < NETWORKS; number++) {
@@ -35,7 +31,7 @@ export async function openNetwork(): Promise<LabNetwork> {
     parts.use(held)
     try {
       if (await exists(bridge)) {
-        // Somebody else's bridge may have such a name too.
+        // An unrelated bridge may have the same name.
         if (!(await program('ip', 'address', 'show', 'dev', bridge)).includes(`inet ${subnet}.1/24 `)) {
           await parts.disposeAsync()
           continue
@@ -69,7 +65,7 @@ async function exists(bridge: string): Promise<boolean> {
   return (await program('ip', '-o', 'link', 'show', 'type', 'bridge')).includes(`: ${bridge}: `)
 }
 
-/** Networks of pods of a lab that is dead. */
+/** Removes the pod networks of a killed lab. */
 async function removePods(bridge: string): Promise<void> {
   for (const line of (await program('ip', 'netns', 'list')).split('\n')) {
     const name = line.split(' ')[0] ?? ''

@@ -8,22 +8,22 @@ import { fetched } from './mirror.ts'
 
 export interface PackageServer extends AsyncDisposable {
   readonly url: string
-  /** Paths that were asked for below the folder, oldest first. */
+  /** Requested site paths, oldest first. */
   readonly asked: readonly string[]
-  /** Nobody answers until {@link start}, which is at the same address. */
+  /** Stops serving until {@link start}, which reuses the address. */
   stop(): Promise<void>
   start(): Promise<void>
 }
 
-/** Where apt asks for lists of packages; the packages themselves are in the pool. */
+/** The path of apt's package lists. The packages themselves are in the pool. */
 const LISTS = '/debian/dists/bookworm/'
 
 /**
- * All that machines of the lab can fetch: Debian's packages for servers, through the mirror of this machine, at `/debian`,
- * and the files of some folders at `/site`. Packages are kept, since those of a name and version never change.
- * @param address - Where it listens: the machines' network, and nothing else.
- * @param kept - Folder for packages that were fetched before.
- * @param site - The first of these that has a file gives it.
+ * Serves everything that lab machines can download: Debian's server packages at `/debian`, through the host's mirror,
+ * and local directories at `/site`. Packages are cached, because a published version never changes.
+ * @param address - The listen address, on the machines' network only.
+ * @param kept - The package cache directory.
+ * @param site - Directories to serve; the first one that has a file wins.
  */
 export async function openPackageServer(
   address: string,

@@ -1,21 +1,21 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 
-/** Most that a program may take: a bootstrap over a slow line. */
+/** Long enough to bootstrap Debian over a slow connection. */
 const TIMEOUT_MS = 10 * 60_000
 const MAX_OUTPUT_BYTES = 16 * 1024 * 1024
 
 export interface ProgramOptions {
   readonly folder?: string
-  /** Added to this process's own. */
+  /** Added to this process's environment. */
   readonly environment?: Readonly<Record<string, string>>
   readonly timeoutMs?: number
 }
 
 /**
- * Runs a program to its end.
- * @returns What it wrote to standard output.
- * @throws Error with its last lines when it does not end with 0.
+ * Runs a command to completion.
+ * @returns Its standard output.
+ * @throws Error with the last lines of output if it exits with a non-zero code.
  */
 export function program(name: string, ...parameters: readonly string[]): Promise<string> {
   return programWith({}, name, ...parameters)
@@ -34,7 +34,7 @@ export async function programWith(
       env: {
         ...process.env,
         LC_ALL: 'C',
-        // Where Debian and Go's own archive put what only root or a programmer runs.
+        // Debian's admin commands and Go's default install location.
         PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin:/usr/local/go/bin`,
         ...environment,
       },

@@ -1,17 +1,17 @@
 import { conversation } from './conversation.ts'
 
-/** Anything but jobs is answered at once, where the machine is not starved. */
+/** Everything except jobs responds immediately, unless the host is overloaded. */
 const ANSWER_MS = 20_000
-/** A gigabyte of memory to or from a disk that others use. */
+/** Long enough to save or load a gigabyte of memory on a busy disk. */
 const JOB_MS = 120_000
 const LOOK_AGAIN_MS = 50
 
 /**
- * Gives QEMU one command.
- * @param socket - Where its monitor listens.
- * @returns What it answers; `undefined` when it is not running.
- * @throws Error with its own words when it refuses.
- * @see https://www.qemu.org/docs/master/interop/qemu-qmp-ref.html
+ * Sends one QMP command.
+ * @param socket - The monitor's socket.
+ * @returns The response; `undefined` if QEMU is not running.
+ * @throws Error with QEMU's message if the command fails. @see
+ * https://www.qemu.org/docs/master/interop/qemu-qmp-ref.html
  */
 export async function tellQemu(
   socket: string,
@@ -33,7 +33,7 @@ export async function tellQemu(
   })
 }
 
-/** Gives it a command that goes on in the background, and waits for its end. */
+/** Starts a QMP background job and waits for it to finish. */
 export async function tellQemuAndWait(
   socket: string,
   command: string,
@@ -56,7 +56,7 @@ export async function tellQemuAndWait(
   }
 }
 
-/** What `query-jobs` says of one. */
+/** An entry of the `query-jobs` response. */
 interface Job {
   readonly id: string
   readonly status: string

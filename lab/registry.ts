@@ -9,21 +9,21 @@ import { MANIFEST_TYPE, type OciImage } from './oci-image.ts'
 
 const START_MS = 20_000
 const LOOK_AGAIN_MS = 50
-/** One layer over a bridge or the loopback. */
+/** Timeout for uploading one layer over a bridge or loopback. */
 const SEND_MS = 60_000
 
-/** CNCF Distribution with the images of a folder. */
+/** A CNCF Distribution registry that serves the images in a directory. */
 export interface Registry extends AsyncDisposable {
   /** `http://198.18.0.1:41234` */
   readonly url: string
-  /** It is gone until {@link start}, and comes back at the same address. */
+  /** Stops serving until {@link start}, which reuses the address. */
   stop(): Promise<void>
   start(): Promise<void>
 }
 
 export interface RegistryOptions {
   readonly program: string
-  /** Its storage. */
+  /** The storage directory. */
   readonly folder: string
   readonly address: string
   readonly writable: boolean
@@ -43,7 +43,7 @@ export async function openRegistry({ program, folder, address, writable }: Regis
     },
     http: { addr: `${address}:${port}` },
   }
-  // JSON is YAML.
+  // JSON is valid YAML.
   writeFileSync(file, JSON.stringify(settings))
   let running: ChildProcess | undefined
   const registry: Registry = {
@@ -88,8 +88,8 @@ export async function openRegistry({ program, folder, address, writable }: Regis
 }
 
 /**
- * Sends an image under the name that a mirror of its registry has for it: without the registry's host.
- * @see https://github.com/opencontainers/distribution-spec
+ * Pushes an image under its mirror name, which omits the registry host. @see
+ * https://github.com/opencontainers/distribution-spec
  */
 export async function pushImage(registry: string, { reference, blobs, manifest }: OciImage): Promise<void> {
   const { repository, tag } = inMirror(reference)

@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
-/** Programs of the host and the Debian package that each is in. */
+/** Required commands and the Debian package of each. */
 const MACHINES: Readonly<Record<string, string>> = {
   mmdebstrap: 'mmdebstrap',
   'systemd-nspawn': 'systemd-container',
@@ -18,7 +18,7 @@ const MACHINES: Readonly<Record<string, string>> = {
   nft: 'nftables',
   openssl: 'openssl',
 }
-/** For machines with a kernel of their own, which not every lab has. */
+/** Required for virtual machines only. */
 const VIRTUAL_MACHINES: Readonly<Record<string, string>> = {
   'qemu-system-x86_64': 'qemu-system-x86',
   'qemu-img': 'qemu-utils',
@@ -31,13 +31,13 @@ const SUPPLIES: Readonly<Record<string, string>> = {
   gcc: 'gcc libc6-dev',
   tar: 'tar',
 }
-/** Where Go's own archive puts it; the rest is where Debian keeps what only root runs. */
+/** Go's default install location, and Debian's admin commands. */
 const MORE_FOLDERS = ['/usr/local/go/bin', '/usr/sbin', '/sbin']
-/** Bits of a process's capabilities: mounts and namespaces, and networks. */
+/** Capability bits for networking, mounts and namespaces. */
 const CAP_NET_ADMIN = 12n
 const CAP_SYS_ADMIN = 21n
 
-/** What this machine lacks for machines of the lab, as one line; `undefined` when it can run them. */
+/** Describes in one line what the host lacks to run lab machines; `undefined` if nothing is missing. */
 export function missingForLab(): string | undefined {
   if (process.platform !== 'linux') return 'the lab needs Linux'
   if (process.getuid?.() !== 0) return 'the lab needs root'
@@ -49,7 +49,7 @@ export function missingForLab(): string | undefined {
   return undefined
 }
 
-/** What this machine lacks for virtual machines, as one line. */
+/** Describes in one line what the host lacks to run virtual machines. */
 export function missingForVirtualMachines(): string | undefined {
   if (process.arch !== 'x64') return 'virtual machines of the lab need an x86-64 processor'
   const packages = packagesOf(VIRTUAL_MACHINES)
@@ -58,7 +58,7 @@ export function missingForVirtualMachines(): string | undefined {
   return undefined
 }
 
-/** What this machine lacks to build what a site serves, as one line. */
+/** Describes in one line what the host lacks to build artifacts. */
 export function missingForSupplies(): string | undefined {
   if (!isProgram('go'))
     return 'supplies are built with Go 1.21 or newer, which fetches the version that each needs: https://go.dev/dl'
@@ -68,8 +68,8 @@ export function missingForSupplies(): string | undefined {
 }
 
 /**
- * Debian packages of which this machine lacks a program: for machines and supplies together, and for virtual machines,
- * without which a lab is still a lab.
+ * The Debian packages to install: those required for machines and artifacts, and the optional ones for virtual
+ * machines.
  */
 export function missingPackages(): { readonly lab: readonly string[]; readonly virtualMachines: readonly string[] } {
   const names = (programs: Readonly<Record<string, string>>): readonly string[] => [

@@ -5,14 +5,14 @@ import { madeOnce } from './made-once.ts'
 import { program } from './program.ts'
 
 const SUITE = 'bookworm'
-/** What an image for clouds has, without kernel and boot loader; curl and gnupg are not among it. */
+/** The packages of a cloud image, without kernel and boot loader. They do not include curl or gnupg. */
 const PACKAGES =
   'systemd-sysv dbus udev kmod procps iproute2 iputils-ping netbase nftables openssh-server sudo cloud-init systemd-resolved python3-minimal ca-certificates unattended-upgrades'.split(
     ' ',
   )
 const LEFT_OUT = ['/usr/share/man/*', '/usr/share/locale/*', '/usr/share/doc/*']
 
-/** The Debian mirror that this machine itself uses. */
+/** The Debian mirror that the host uses. */
 export function debianMirror(): string {
   const folder = '/etc/apt/sources.list.d'
   const files = [
@@ -30,9 +30,9 @@ export function debianMirror(): string {
 }
 
 /**
- * A Debian 12 that has never booted, made once with mmdebstrap (about a minute, 300 MiB) and kept.
- * @param folder - Where the lab keeps what it can make again.
- * @returns Its root directory; machines use it read-only.
+ * Builds and caches a pristine Debian 12 root file system with mmdebstrap (about a minute, 300 MiB).
+ * @param folder - The lab's cache directory.
+ * @returns The root directory, which machines use read-only.
  */
 export async function rootFilesystem(folder: string): Promise<string> {
   const name = createHash('sha256')
@@ -40,7 +40,7 @@ export async function rootFilesystem(folder: string): Promise<string> {
     .digest('hex')
     .slice(0, 12)
   return madeOnce(join(folder, `${SUITE}-${name}`), async (making) => {
-    // What it mounts goes with it, even when it is killed: mounts that stayed would keep its folder from being removed.
+    // Use a private mount namespace: mounts left by a killed build would prevent removing its directory.
     await program(
       'unshare',
       '--mount',

@@ -3,9 +3,9 @@ import { program } from './program.ts'
 import type { Seed } from './seed.ts'
 
 /**
- * Writes the CD that cloud-init looks for, with the parameters that Proxmox VE calls the same program with.
- * @param file - Where it goes; a folder of that name with `.making` is used on the way.
- * @see https://git.proxmox.com/?p=qemu-server.git;a=blob;f=src/PVE/QemuServer/Cloudinit.pm
+ * Writes a cloud-init ISO with the same command and arguments as Proxmox VE.
+ * @param file - The output path. `<file>.making` is used as a temporary directory. @see
+ * https://git.proxmox.com/?p=qemu-server.git;a=blob;f=src/PVE/QemuServer/Cloudinit.pm
  */
 export async function writeSeedDrive(file: string, { userData, metaData, networkConfig }: Seed): Promise<void> {
   const making = `${file}.making`

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** The three files that cloud-init reads on a drive of a hypervisor. */
+/** The three files of a cloud-init NoCloud seed. */
 export interface Seed {
   readonly userData: string
   readonly metaData: string
@@ -21,14 +21,14 @@ export interface SeedValues {
   readonly nameservers: readonly string[]
   readonly searchDomain?: string
   readonly upgradePackages: boolean
-  /** An SSH key of its own; without one it makes some at its first start. */
+  /** The SSH host key. Without it, the machine generates keys at first boot. */
   readonly hostKey?: { readonly privateKey: string; readonly publicKey: string }
 }
 
 /**
- * What Proxmox VE writes for these values: user data, and a network configuration of version 1 for the interface with
- * this hardware address. JSON is YAML, and needs no care with quoting.
- * @see https://git.proxmox.com/?p=qemu-server.git;a=blob;f=PVE/QemuServer/Cloudinit.pm
+ * Builds the seed that Proxmox VE would write: user data, and a version 1 network configuration for the interface with
+ * this MAC address. It is written as JSON, which is valid YAML and avoids quoting problems. @see
+ * https://git.proxmox.com/?p=qemu-server.git;a=blob;f=PVE/QemuServer/Cloudinit.pm
  */
 export function seedOf(values: SeedValues): Seed {
   const { hostname, user, mac, address, prefix, gateway, nameservers, searchDomain, hostKey } = values
@@ -66,7 +66,7 @@ export function seedOf(values: SeedValues): Seed {
     ],
   }
   const texts = [`#cloud-config\n${JSON.stringify(userData, null, 2)}\n`, JSON.stringify(network, null, 2)] as const
-  // Another configuration is another instance: cloud-init does everything anew.
+  // A changed configuration gets a new instance id, so cloud-init runs all modules again.
   const id = createHash('sha1').update(texts.join('')).digest('hex')
   return { userData: texts[0], networkConfig: texts[1], metaData: `instance-id: ${id}\n` }
 }

@@ -8,40 +8,40 @@ import type { KubernetesVersion } from './supplies/kubernetes.ts'
 import { registryProgram } from './supplies/registry.ts'
 import { supplyFolder } from './supplies/supply.ts'
 
-/** What an air-gapped site has for its machines: mirrors, and nothing behind them. */
+/** The package and image mirrors of an air-gapped site. */
 export interface Site extends AsyncDisposable {
-  /** Debian's packages: `http://198.18.0.1:41234/debian` */
+  /** The Debian mirror: `http://198.18.0.1:41234/debian` */
   readonly debian: string
   /**
-   * Publishers' hosts as folders: what is `https://pkgs.k8s.io/…` elsewhere is `<files>/pkgs.k8s.io/…` here, and so
-   * for `download.docker.com`.
+   * Upstream hosts as directories: `https://pkgs.k8s.io/…` is at `<files>/pkgs.k8s.io/…`, and likewise
+   * `download.docker.com`.
    */
   readonly files: string
-  /** Of all registries at once: `registry.k8s.io/pause` elsewhere is `<registry>/pause` here. */
+  /** One mirror for all registries: `registry.k8s.io/pause` is at `<registry>/pause`. */
   readonly registry: string
-  /** Paths below {@link files} that were asked for, oldest first. */
+  /** Requested paths under {@link files}, oldest first. */
   readonly asked: readonly string[]
-  /** What is served by HTTP is gone for a while, Debian's packages too, and comes back at the same address. */
+  /** Stops the HTTP mirror, including Debian's packages. It restarts at the same address. */
   stopFiles(): Promise<void>
   startFiles(): Promise<void>
-  /** Likewise the registry. */
+  /** Stops the registry. It restarts at the same address. */
   stopRegistry(): Promise<void>
   startRegistry(): Promise<void>
 }
 
 export interface SiteOptions {
   readonly network: LabNetwork
-  /** Where the lab keeps what it can make again. */
+  /** The lab's cache directory. */
   readonly kept: string
   readonly kubernetes: readonly KubernetesVersion[]
-  /** A folder of further files to serve, laid out as {@link Site.files} is. */
+  /** A directory of extra files to serve, laid out like {@link Site.files}. */
   readonly more?: string
-  /** Further images for the registry. */
+  /** Extra images for the registry. */
   readonly controllers?: readonly ControllerImage[]
   readonly report?: (line: string) => void
 }
 
-/** Builds what is missing, which takes minutes the first time and nothing later, and serves it to the network. */
+/** Builds missing artifacts, which takes minutes on the first run, and serves them on the network. */
 export async function openSite(options: SiteOptions): Promise<Site> {
   const { network, kept } = options
   const parts = new AsyncDisposableStack()

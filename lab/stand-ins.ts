@@ -1,6 +1,6 @@
 import type { SmallPackage } from './apt-repository.ts'
 
-/** Packages with upstream's names and versions that hold something else, and what that is. */
+/** Describes the stub packages, which have upstream's names and versions but other contents. */
 export const STAND_INS = [
   "kubeadm, kubelet, kubectl: scripts that print a version; the kubelet's unit starts and ends as without configuration",
   'containerd.io 2.x: a script that stays; it reads no configuration',
@@ -8,7 +8,7 @@ export const STAND_INS = [
   'kubernetes-cni, cri-tools: left out',
 ] as const
 
-/** kubeadm, kubelet and kubectl as on `pkgs.k8s.io`, with their dependency on each other's names and the kubelet's unit. */
+/** Stubs of kubeadm, kubelet and kubectl from `pkgs.k8s.io`, with their dependencies and the kubelet's unit. */
 export function kubernetes(version: string): readonly SmallPackage[] {
   const revision = `${version}-1.1`
   const prints = (text: string): string => `#!/bin/sh\necho "${text}"\n`
@@ -44,8 +44,8 @@ export function kubernetes(version: string): readonly SmallPackage[] {
 }
 
 /**
- * containerd.io as in Docker's repository.
- * @param program - `debian`: the package brings Debian's containerd; `script`: one that only stays.
+ * A stub of containerd.io from Docker's repository.
+ * @param program - `debian` installs Debian's containerd; `script` installs a script that only keeps running.
  */
 export function containerd(version: string, program: 'debian' | 'script'): SmallPackage {
   const about = { name: 'containerd.io', version: `${version}-1~debian.12~bookworm` }
@@ -64,7 +64,7 @@ export function containerd(version: string, program: 'debian' | 'script'): Small
       'usr/bin/containerd': `#!/bin/sh\n[ "$1" = --version ] && { echo "containerd v${version} (stand-in)"; exit 0; }\nexec sleep infinity\n`,
       'usr/lib/systemd/system/containerd.service':
         '[Unit]\nDescription=containerd of the lab, a stand-in\nAfter=network.target\n\n[Service]\nExecStart=/usr/bin/containerd\nRestart=always\nRestartSec=5\n\n[Install]\nWantedBy=multi-user.target\n',
-      // Docker's package brings one with the CRI plugin switched off.
+      // Docker's package ships a configuration that disables the CRI plugin.
       'etc/containerd/config.toml': `# containerd ${version}\ndisabled_plugins = ["cri"]\n`,
     },
     conffiles: ['/etc/containerd/config.toml'],

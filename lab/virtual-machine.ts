@@ -11,13 +11,13 @@ import { tellQemu, tellQemuAndWait } from './qemu-monitor.ts'
 import { writeSeedDrive } from './seed-drive.ts'
 import type { Seed } from './seed.ts'
 
-/** 20 seconds emulated on a quiet machine, a minute and more where others are busy. */
+/** An emulated boot takes 20 seconds on an idle host and over a minute on a busy one. */
 const BOOT_MS = 300_000
-/** Until QEMU has its memory and its sockets. */
+/** Time for QEMU to allocate its memory and open its sockets. */
 const START_MS = 20_000
-/** systemd's own patience with a service that does not end, and some more. */
+/** systemd's default stop timeout, plus a margin. */
 const SHUTDOWN_MS = 180_000
-/** A wait for cloud-init where others are busy; what breaks a machine takes less. */
+/** Long enough to wait for cloud-init on a busy host. */
 const SCRIPT_MS = 300_000
 const LOOK_AGAIN_MS = 100
 const CONSOLE_LINES = 20
@@ -25,44 +25,44 @@ const SAVED = 'saved'
 
 export interface VirtualMachineOptions {
   readonly name: string
-  /** 2 to 250; makes its address. */
+  /** Host number in the network, 2 to 250. */
   readonly number: number
   readonly network: LabNetwork
-  /** Hardware address of its one interface. */
+  /** MAC address of the only interface. */
   readonly mac: string
   readonly image: DiskImage
   readonly cores: number
   readonly memoryMiB: number
   /** At least 2. */
   readonly diskGiB: number
-  /** Keeps its disk; removed with it. */
+  /** Directory for the disk; removed with the machine. */
   readonly folder: string
   readonly seed: Seed
   /** `http://…/debian`, reachable from the machine. */
   readonly debian: string
 }
 
-/** A computer with a kernel, a clock and a disk of its own, run by QEMU. */
+/** A QEMU virtual machine with its own kernel, clock and disk. */
 export interface VirtualMachine extends Computer {
   /**
-   * Asks the agent inside, e.g. `guest-get-osinfo`.
-   * @returns `undefined` while it does not answer.
+   * Sends a guest agent command, e.g. `guest-get-osinfo`.
+   * @returns `undefined` while the agent is not responding.
    */
   agent(
     command: string,
     parameters?: Readonly<Record<string, unknown>>,
   ): Promise<{ readonly answer: unknown } | undefined>
-  /** As its reset button: it boots again, without ending anything. */
+  /** Hard reset, without a shutdown. */
   reset(): Promise<void>
-  /** Keeps memory and disk as they are at this moment, in place of what was kept before; it goes on running. */
+  /** Saves a snapshot of memory and disk, replacing the previous one. The machine keeps running. */
   save(): Promise<void>
-  /** Goes on where it was saved, in seconds, whether it is on or off now; its clock is set. */
+  /** Restores the snapshot in seconds, whether the machine is on or off, and sets its clock. */
   restore(): Promise<void>
-  /** From the next start on: another seed, more disk. Only while it is off. */
+  /** Changes the seed or grows the disk for the next start. The machine must be off. */
   refit(changes: Pick<VirtualMachineOptions, 'seed' | 'cores' | 'memoryMiB' | 'diskGiB'>): Promise<void>
 }
 
-/** Makes its disk and its seed; it is off. */
+/** Creates a virtual machine's disk and seed without starting it. */
 export async function openVirtualMachine(options: VirtualMachineOptions): Promise<VirtualMachine> {
   const { name, number, network, image, folder } = options
   const address = network.address(number)
@@ -70,7 +70,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   const file = (path: string): string => join(folder, path)
   const [disk, seedDrive, consoleFile] = [file('disk.qcow2'), file('seed.iso'), file('console')]
   const [monitor, agentSocket, plug] = [file('monitor'), file('agent'), file('plug')]
-  // QEMU makes the cable, and it goes away with QEMU, whatever that died of.
+  // QEMU creates the tap device, so it disappears however QEMU exits.
   writeFileSync(plug, `#!/bin/sh\nip link set "$1" master ${network.bridge} up\n`, { mode: 0o755 })
   appendFileSync(consoleFile, '')
   const kind = await accelerator(image)
@@ -95,7 +95,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
     ['-chardev', `file,id=console,path=${consoleFile},append=on`],
     ['-serial', 'chardev:console'],
     ['-qmp', `unix:${monitor},server=on,wait=off`],
-    // What the guest wrote is in this machine's memory at least: enough for power that is cut to the guest alone.
+    // Guest writes reach at least the host's page cache, which is enough to survive a power cut of the guest.
     ['-drive', `file=${disk},format=qcow2,if=none,id=drive,node-name=disk,cache=unsafe,discard=unmap`],
     ['-device', 'virtio-blk-pci,drive=drive'],
     ['-drive', `file=${seedDrive},format=raw,if=none,id=seed,readonly=on`],
@@ -137,7 +137,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
     const child = process
     if (child !== undefined) await ended(child, () => child.kill('SIGKILL'))
   }
-  /** Its monitor takes a moment to be there. */
+  /** The monitor socket takes a moment to appear. */
   const ready = async (): Promise<void> => {
     const until = Date.now() + START_MS
     while ((await tellQemu(monitor, 'query-status')) === undefined) {
@@ -147,7 +147,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   }
   const said = (): string => readFileSync(consoleFile, 'utf8').split('\n').slice(-CONSOLE_LINES).join('\n')
 
-  // Its port takes one caller at a time.
+  // The agent's port accepts one client at a time.
   let asked: Promise<unknown> = Promise.resolve()
   let messages = 0
   const agent: VirtualMachine['agent'] = (command, parameters) => {
@@ -252,7 +252,7 @@ interface BlockNode {
   readonly image: { readonly snapshots?: readonly { readonly name: string }[] }
 }
 
-/** What `guest-network-get-interfaces` answers. */
+/** An entry of the `guest-network-get-interfaces` response. */
 interface AgentInterface {
   readonly name: string
   readonly 'hardware-address'?: string

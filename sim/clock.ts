@@ -1,16 +1,16 @@
-/** Time as a simulator sees it: milliseconds since the epoch, and two ways in which it passes. */
+/** A simulator's clock: milliseconds since the epoch, and two kinds of delay that can be scaled separately. */
 export interface SimClock {
   now(): number
-  /** A program waits: for a limit to be over, or before it looks again. */
+  /** Waits for a timeout or a poll interval. */
   sleep(ms: number): Promise<void>
-  /** A machine has something to do that takes so long. */
+  /** Simulates work on a machine, such as a boot or an install. */
   work(ms: number): Promise<void>
 }
 
 /**
- * Real time, with waits divided by `speed`: at 60 a simulated minute of boot or install lasts a second.
- * Only the simulated world's own durations are shortened; nobody's time stamps are changed.
- * @param workSpeed - The same for what machines do: where it is greater, boots and installs end sooner, and limits last as long.
+ * Real time with delays divided by `speed`: at 60, a simulated minute lasts one second. Timestamps are not scaled.
+ * @param workSpeed - Separate factor for `work`. A higher value shortens boots and installs without shortening
+ * timeouts.
  */
 export function scaledClock(speed = 1, workSpeed = speed): SimClock {
   const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))

@@ -1,9 +1,8 @@
 import type { Random } from './random.ts'
 
 /**
- * When a named fault strikes: with a probability per call, or at exactly these calls (1 is the first call that could
- * suffer it), or `when` a function says so, which is asked at each call.
- * `match` narrows it to requests or commands whose text contains the string.
+ * When to inject a fault: with a probability per call, at specific calls (1 is the first eligible call), or whenever
+ * `when` returns true. `match` limits the rule to requests or commands that contain the string.
  */
 export interface FaultRule {
   readonly probability?: number
@@ -14,7 +13,7 @@ export interface FaultRule {
 
 export type Faults<Name extends string> = { readonly [N in Name]?: FaultRule }
 
-/** Counts calls per fault and says whether this one strikes; faults can be changed while the server runs. */
+/** Counts calls per fault and decides when to inject it. Rules can be changed while the server runs. */
 export class FaultPlan<Name extends string> {
   readonly #counts = new Map<Name, number>()
   #faults: Faults<Name>

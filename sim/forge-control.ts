@@ -44,9 +44,9 @@ function isCall(name: string): name is Call {
 }
 
 /**
- * Offers a forge's calls to other processes: `POST /<call>` with a JSON array of arguments answers `{"result":…}` or
- * 400 `{"error":"…"}`. `GET /` tells kind and addresses. Loopback only, and for play-acting only: whoever reaches it is
- * everybody.
+ * Exposes the {@link SimForge} methods to other processes. `POST /<method>` with a JSON array of arguments returns
+ * `{"result":…}` or 400 `{"error":"…"}`; `GET /` returns the forge's kind and URLs. There is no authentication and a
+ * caller can act as any user, so it listens on loopback only.
  */
 export function serveForgeControl(forge: SimForge, port = 0): Promise<WebServer> {
   const { kind, apiUrl, knownHosts } = forge
@@ -66,7 +66,7 @@ export function serveForgeControl(forge: SimForge, port = 0): Promise<WebServer>
   return webServer((request) => app.fetch(request), port)
 }
 
-/** The forge behind a control port, with the same calls as in its own process. */
+/** A {@link SimForge} client for a simulator that runs in another process. */
 export async function controlledForge(controlUrl: string): Promise<SimForge> {
   const described = (await (await fetch(controlUrl)).json()) as Pick<SimForge, 'kind' | 'apiUrl' | 'knownHosts'>
   const call = async (name: Call, args: readonly unknown[]): Promise<unknown> => {
@@ -82,7 +82,7 @@ export async function controlledForge(controlUrl: string): Promise<SimForge> {
   const calls = Object.keys(CALLS)
     .filter(isCall)
     .map((name) => [name, (...args: unknown[]) => call(name, args)] as const)
-  // The compiler cannot see that the calls are those of the interface; CALLS above does not compile unless they are.
+  // The cast is safe: CALLS above only compiles if it lists exactly the interface's methods.
   const forwarded = Object.fromEntries(calls) as unknown as Pick<SimForge, Call>
   return { ...described, ...forwarded, [Symbol.asyncDispose]: () => forwarded.stop() }
 }

@@ -9,7 +9,7 @@ interface Options {
   readonly clock: SimClock
 }
 
-/** A forge as a process: tells its addresses in a line of JSON, the one by which it is controlled too, and ends with SIGTERM. */
+/** Runs a simulated forge until SIGTERM. Prints its URLs, including the control URL, as one line of JSON. */
 export async function forgeProcess(start: (options: Options) => Promise<SimForge>): Promise<void> {
   const { values } = parseArgs({
     options: {

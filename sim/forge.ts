@@ -1,34 +1,34 @@
 import type { Faults } from './faults.ts'
 
-/** What can go wrong between a client, a simulated forge and its webhooks. */
+/** Faults that can be injected into a simulated forge's API and webhooks. */
 export type ForgeFault =
-  /** The request has its effect, then the connection breaks before an answer. */
+  /** The request takes effect, then the connection closes without a response. */
   | 'timeoutAfterEffect'
-  /** 502 before any effect. */
+  /** 502; the request has no effect. */
   | 'serverError'
   /** 403 or 429 with `retry-after`. */
   | 'rateLimited'
-  /** The connection breaks before any effect. */
+  /** The connection closes; the request has no effect. */
   | 'closedConnection'
   | 'dropWebhook'
   /** Sent twice with the same delivery id. */
   | 'duplicateWebhook'
-  /** Sent after the one that follows it. */
+  /** Sent after the next webhook. */
   | 'reorderWebhook'
-  /** Sent 5 s late, in the simulator's own time. */
+  /** Sent 5 s late, in simulated time. */
   | 'delayWebhook'
 
 export type ForgeFaults = Faults<ForgeFault>
 
 export type Role = 'none' | 'read' | 'triage' | 'write' | 'maintain' | 'admin'
 
-/** Text by path; `null` takes a file away. */
+/** File contents by path; `null` deletes the file. */
 export type Files = Readonly<Record<string, string | null>>
 
 export interface SimUser {
   readonly id: number
   readonly login: string
-  /** For the forge's REST API, as this person. */
+  /** The user's REST API token. */
   readonly token: string
 }
 
@@ -41,7 +41,7 @@ export interface SimRepo {
 }
 
 export interface SimPull {
-  /** `owner/name` of the repository that the pull asks to change. */
+  /** `owner/name` of the base repository. */
   readonly repo: string
   readonly number: number
   readonly title: string
@@ -59,7 +59,7 @@ export interface SimComment {
   readonly author: string
   /** Written by the app (GitHub) or its bot user (GitLab). */
   readonly byApp: boolean
-  /** Markdown, as a person's browser would render it. */
+  /** Markdown source. */
   readonly body: string
   readonly createdAt: string
   readonly updatedAt: string
@@ -97,24 +97,24 @@ export interface SimDeployment {
   readonly id: number
   readonly environment: string
   readonly sha: string
-  /** Newest status in the forge's own word, e.g. `in_progress` or `running`. */
+  /** Latest status as the forge names it, e.g. `in_progress` or `running`. */
   readonly state: string
   readonly description: string
 }
 
 export interface SimDelivery {
   readonly id: number
-  /** The id that a receiver removes duplicates by. */
+  /** The id that receivers use to deduplicate deliveries. */
   readonly guid: string
-  /** As the event header says it, e.g. `pull_request` or `Merge Request Hook`. */
+  /** Value of the event header, e.g. `pull_request` or `Merge Request Hook`. */
   readonly event: string
   readonly action: string | undefined
-  /** Of the answer; 0 when there was none. */
+  /** HTTP status of the response; 0 if there was none. */
   readonly status: number
   readonly at: string
 }
 
-/** What the app needs to talk to the forge. Made fresh by every simulator; worth nothing elsewhere. */
+/** The app's credentials for this forge. Each simulator generates its own. */
 export type AppCredentials =
   | {
       readonly kind: 'github'
@@ -132,43 +132,42 @@ export type AppCredentials =
       readonly token: string
       readonly username: string
       readonly webhookSecret: string
-      /** `whsec_…`, set when webhooks are signed as well. */
+      /** `whsec_…`; set if webhooks are also signed. */
       readonly signingToken: string | undefined
     }
 
 /**
- * People and repositories of a simulated forge, seen from outside: what a person does in a browser or with `git`, and
- * what a page would show. The same on every forge, so that one story runs on all. Everything is plain data, so the
- * control port of the process form offers the same calls.
+ * Drives a simulated forge as its users would, through the browser or `git`. GitHub and GitLab share this interface, so
+ * one test can run against both. Arguments and results are plain data, so the control port offers the same methods.
  */
 export interface SimForge extends AsyncDisposable {
   readonly kind: 'github' | 'gitlab'
-  /** Base of the REST API as its clients want it: GitHub's `baseUrl`, GitLab's `host`. */
+  /** REST API base URL in the form that clients expect: GitHub's `baseUrl`, GitLab's `host`. */
   readonly apiUrl: string
   /** Line for a known_hosts file. */
   readonly knownHosts: string
   credentials(): Promise<AppCredentials>
   createUser(login: string): Promise<SimUser>
-  /** Registers a public key for `git push` as this person. */
+  /** Registers an SSH public key for the user. */
   addUserKey(login: string, publicKey: string): Promise<void>
   /**
-   * @param fullName - `owner/name`; an owner that is nobody yet becomes an organisation or group with the app installed.
+   * @param fullName - `owner/name`. An unknown owner is created as an organization or group with the app installed.
    * @param files - Content of the first commit.
    */
   createRepo(fullName: string, files: Files, options?: { readonly private?: boolean }): Promise<SimRepo>
-  /** Copies a repository to a person's own account, where the app is not installed. */
+  /** Forks a repository into the user's account, where the app is not installed. */
   fork(fullName: string, login: string): Promise<SimRepo>
   grant(fullName: string, login: string, role: Role): Promise<void>
   /** Makes a repository read-only. */
   archive(fullName: string): Promise<void>
-  /** Takes a repository away; pulls from it stay, without a head repository. */
+  /** Deletes a repository. Pull requests opened from it remain, without a head repository. */
   deleteRepo(fullName: string): Promise<void>
-  /** Commits to a branch without a pull; a new branch starts at the default branch. Returns the commit. */
+  /** Commits directly to a branch and returns the commit id. A new branch starts at the default branch. */
   commit(
     fullName: string,
     change: { readonly branch: string; readonly files: Files; readonly author: string; readonly message?: string },
   ): Promise<string>
-  /** Pushes a branch with these files and asks for it to be merged; `from` is a fork. */
+  /** Pushes a branch with these files and opens a pull request; `from` names a fork. */
   openPull(
     fullName: string,
     pull: {
@@ -187,7 +186,7 @@ export interface SimForge extends AsyncDisposable {
   ): Promise<SimPull>
   pull(fullName: string, number: number): Promise<SimPull>
   pulls(fullName: string): Promise<readonly SimPull[]>
-  /** Merges as a person with write access would; throws when the forge would refuse. */
+  /** Merges as a user with write access. Throws if the forge would reject the merge. */
   merge(fullName: string, number: number, login: string): Promise<SimPull>
   close(fullName: string, number: number, login: string): Promise<SimPull>
   reopen(fullName: string, number: number, login: string): Promise<SimPull>
@@ -201,13 +200,13 @@ export interface SimForge extends AsyncDisposable {
   deployments(fullName: string): Promise<readonly SimDeployment[]>
   /** `ssh://git@127.0.0.1:PORT/owner/repo.git` */
   sshUrl(fullName: string): Promise<string>
-  /** Text of a file at a branch or commit; `undefined` when there is none. */
+  /** Reads a file at a branch or commit; `undefined` if it does not exist. */
   readFile(fullName: string, revision: string, path: string): Promise<string | undefined>
   setWebhook(url: string, secret: string): Promise<void>
   /** Newest last. */
   lastDeliveries(): Promise<readonly SimDelivery[]>
   redeliver(id: number): Promise<void>
-  /** Until every webhook caused so far has been answered, dropped or given up. */
+  /** Waits until every pending webhook has been delivered, has failed or was dropped. */
   webhooksSettled(): Promise<void>
   setFaults(faults: ForgeFaults): Promise<void>
   stop(): Promise<void>

@@ -1,26 +1,26 @@
-/** What a hypervisor gives to a machine when it is switched on: the hardware and the seed that cloud-init reads. */
+/** What a hypervisor passes to a machine at power-on: its hardware and its cloud-init seed. */
 export interface MachineSpec {
-  /** Stable for the life of the disk, e.g. `pve/401`; a machine destroyed and made again has another `generation`. */
+  /** Stable for the life of the disk, e.g. `pve/401`. A recreated machine has a different `generation`. */
   readonly id: string
   readonly generation: string
   readonly name: string
   readonly cores: number
   readonly memoryMiB: number
   readonly diskGiB: number
-  /** Beside the one that it starts from. */
+  /** Disks other than the boot disk. */
   readonly furtherDisks: readonly MachineDisk[]
   readonly mac: string
-  /** Image that the disk was made from, e.g. `debian-12-generic-amd64-….qcow2`. */
+  /** Image that the disk was created from, e.g. `debian-12-generic-amd64-….qcow2`. */
   readonly image: string
   readonly cloudInit: CloudInit
 }
 
-/** A further disk of a machine. */
+/** An additional disk of a machine. */
 export interface MachineDisk {
   /** Stable for the life of its volume. */
   readonly id: string
   readonly sizeGiB: number
-  /** What it shows as its serial number; empty where the hypervisor gives none. */
+  /** The serial number that the guest sees; empty if the hypervisor sets none. */
   readonly serial: string
 }
 
@@ -42,22 +42,22 @@ export interface GuestInterface {
   readonly addresses: readonly { readonly address: string; readonly prefix: number; readonly family: 'ipv4' | 'ipv6' }[]
 }
 
-/** What runs behind a hypervisor's API. Back ends: memory, simulated hosts (`sim/ssh`), nspawn, QEMU. */
+/** The machines behind a hypervisor's API. Back ends: memory, simulated hosts (`sim/ssh`), nspawn, QEMU. */
 export interface Machines {
-  /** Returns once power is on; the machine answers SSH later, when it has booted. Harmless when it is on already. */
+  /** Returns once the power is on, before the machine has booted. Idempotent. */
   powerOn(machine: MachineSpec): Promise<void>
   powerOff(id: string, how: 'shutdown' | 'stop'): Promise<void>
-  /** As its reset button. Where it is left out, power is cut and comes back. */
+  /** Hard reset. If a back end omits it, the machine is power-cycled. */
   reset?(id: string): Promise<void>
-  /** Takes the machine and its disk away. Harmless when it is gone already. */
+  /** Deletes the machine and its disk. Idempotent. */
   destroy(id: string): Promise<void>
-  /** Further disks that were plugged in, taken out or enlarged while it may run. Where it is left out, the next start shows them. */
+  /** Hot-plugs, unplugs or resizes additional disks. If a back end omits it, changes appear at the next start. */
   plug?(id: string, furtherDisks: readonly MachineDisk[]): Promise<void>
-  /** As the guest agent reports them; `undefined` while no agent answers. */
+  /** As reported by the guest agent; `undefined` while the agent is not responding. */
   interfaces(id: string): Promise<readonly GuestInterface[] | undefined>
   /**
-   * What the guest agent answers to a command without parameters, e.g. `guest-get-osinfo`; `undefined` while no agent
-   * answers. Left out where there is none that knows commands.
+   * Runs a guest agent command without parameters, e.g. `guest-get-osinfo`; `undefined` while the agent is not
+   * responding. Omitted by back ends that have no such agent.
    */
   agent?(id: string, command: string): Promise<{ readonly answer: unknown } | undefined>
 }

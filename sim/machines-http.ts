@@ -4,10 +4,10 @@ import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { GuestInterface, MachineDisk, Machines, MachineSpec } from './machine.ts'
 
-/** A machine's description with its keys is a few KiB. */
+/** A machine spec with its keys is a few KiB. */
 const MAX_BODY_BYTES = 64 * 1_024
 
-/** One call: `POST /` with the method's name and arguments; the answer is `{"result": …}` or `{"error": text}`. */
+/** The body of `POST /`: a method name and arguments. The response is `{"result": …}` or `{"error": text}`. */
 type MachineCall =
   | { readonly call: 'powerOn'; readonly machine: MachineSpec }
   | { readonly call: 'powerOff'; readonly id: string; readonly how: 'shutdown' | 'stop' }
@@ -15,7 +15,7 @@ type MachineCall =
   | { readonly call: 'plug'; readonly id: string; readonly furtherDisks: readonly MachineDisk[] }
   | { readonly call: 'interfaces'; readonly id: string }
 
-/** Offers machines to a hypervisor in another process, over JSON on loopback. Port 0, the default, takes a free one. */
+/** Exposes machines to a hypervisor in another process, as JSON on loopback. Port 0, the default, picks a free one. */
 export async function serveMachines(
   machines: Machines,
   port = 0,
@@ -45,7 +45,7 @@ export async function serveMachines(
   }
 }
 
-/** The machines that {@link serveMachines} offers at `url`. */
+/** A client for the machines that {@link serveMachines} exposes at `url`. */
 export function machinesOver(url: string): Machines {
   const send = async (call: MachineCall): Promise<unknown> => {
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(call) })

@@ -1,4 +1,4 @@
-/** Numbers in [0, 1) that are the same for the same seed (mulberry32, public domain). */
+/** A seeded generator of numbers in [0, 1) (mulberry32, public domain). */
 export type Random = () => number
 
 export function seeded(seed: number): Random {

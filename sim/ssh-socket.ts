@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
 import type { Connection } from 'ssh2'
 
-/** The TCP connection below, which the library keeps to itself. */
+/** The underlying TCP socket, which ssh2 does not expose. */
 export const socketOf = (connection: Connection): Socket => (connection as unknown as { readonly _sock: Socket })._sock

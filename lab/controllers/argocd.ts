@@ -4,18 +4,18 @@ import { imageFolder } from './image-folder.ts'
 import { moduleFolder } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 
-/** The newest that builds here. */
+/** The newest version that builds from the Go module proxy. */
 export const ARGOCD_VERSION = '3.5.1'
 const MODULE = 'github.com/argoproj/argo-cd/v3'
 
-/** `install.yaml` of the release, as its module has it. */
+/** The release's `install.yaml`, from its Go module. */
 export async function argocdManifests(): Promise<string> {
   return readFileSync(join(await moduleFolder(MODULE, `v${ARGOCD_VERSION}`), 'manifests/install.yaml'), 'utf8')
 }
 
 /**
- * @param folder - For the programs as the image has them.
- * @param programs - Files of this machine; Redis is Debian's.
+ * @param folder - Receives the binaries, laid out as in the image.
+ * @param programs - Paths of the binaries on the host; Redis is Debian's.
  */
 export async function argocdImages(
   folder: string,

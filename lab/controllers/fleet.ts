@@ -6,14 +6,14 @@ import { imageFolder } from './image-folder.ts'
 import { moduleFolder } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 
-/** The newest that the module proxy has. */
+/** The newest version on the Go module proxy. */
 export const FLEET_VERSION = '0.15.0'
 const MODULE = 'github.com/rancher/fleet'
 
 /**
- * A chart repository with upstream's two charts, as its module has them.
- * @param version - Under which they are offered.
- * @returns Path → content.
+ * A chart repository with Fleet's two charts, from its Go module.
+ * @param version - The chart version to publish them under.
+ * @returns File contents by path.
  */
 export async function fleetCharts(version: string): Promise<ReadonlyMap<string, string | Buffer>> {
   const from = join(await moduleFolder(MODULE, `v${FLEET_VERSION}`), 'charts')
@@ -39,8 +39,8 @@ export async function fleetCharts(version: string): Promise<ReadonlyMap<string, 
 }
 
 /**
- * @param folder - For the programs as the images have them.
- * @param programs - Folder with `fleet`, `fleetcontroller` and `fleetagent`.
+ * @param folder - Receives the binaries, laid out as in the images.
+ * @param programs - Directory with `fleet`, `fleetcontroller` and `fleetagent`.
  */
 export async function fleetImages(folder: string, programs: string): Promise<Record<string, LocalImage>> {
   const log = join(await moduleFolder(MODULE, `v${FLEET_VERSION}`), 'package/log.sh')

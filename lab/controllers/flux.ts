@@ -5,7 +5,7 @@ import { program } from '../program.ts'
 import { moduleFolder } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 
-/** Controllers of a plain installation, in the versions that are run here. */
+/** The controllers of a default installation, and the versions that the lab runs. */
 export const FLUX_CONTROLLERS = {
   'source-controller': 'v1.9.3',
   'kustomize-controller': 'v1.9.4',
@@ -14,9 +14,9 @@ export const FLUX_CONTROLLERS = {
 } as const
 
 /**
- * `install.yaml` as a release of Flux has it: upstream's own kustomization, with the manifests of each controller taken
- * from its module instead of its release page. Image automation and source-watcher are left out.
- * @param version - Of Flux itself, e.g. `2.9.4`.
+ * Builds the `install.yaml` of a Flux release from upstream's kustomization. Each controller's manifests come from its
+ * Go module instead of its release page. Image automation and source-watcher are omitted.
+ * @param version - The Flux version, e.g. `2.9.4`.
  */
 export async function fluxManifests(version: string, kubectl: string): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'lab-flux-'))
@@ -49,7 +49,7 @@ export async function fluxManifests(version: string, kubectl: string): Promise<s
 
 const COPY = { recursive: true } as const
 
-/** @param folderOf - Where a controller's program is. */
+/** @param folderOf - Returns the directory of a controller's binary. */
 export function fluxImages(
   folderOf: (controller: keyof typeof FLUX_CONTROLLERS) => string,
 ): Record<string, LocalImage> {

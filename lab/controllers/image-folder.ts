@@ -2,8 +2,8 @@ import { chmodSync, copyFileSync, linkSync, mkdirSync, realpathSync, symlinkSync
 import { join } from 'node:path'
 
 /**
- * A folder with an image's programs.
- * @param programs - Name → file of this machine, or the name of another program in the folder that it is a link to.
+ * Creates a directory with an image's binaries.
+ * @param programs - By name: a path on the host, or the name of another binary in the directory to link to.
  */
 export function imageFolder(folder: string, programs: Readonly<Record<string, string>>): string {
   mkdirSync(folder, { recursive: true })
@@ -18,7 +18,7 @@ export function imageFolder(folder: string, programs: Readonly<Record<string, st
   return folder
 }
 
-/** Files of the module cache are not executable, and another file system has no such link. */
+/** Files in the module cache are not executable, and hard links do not cross file systems. */
 function linked(from: string, to: string): boolean {
   if (from.endsWith('.sh')) return false
   try {

@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { programWith } from '../program.ts'
 import { startProcess, type LocalProcess } from './local-process.ts'
 
-/** Eight seconds on a busy machine; ten times that where others build at the same time. */
+/** Startup takes eight seconds on a busy host, and ten times as long during builds. */
 const START_MS = 90_000
 const LOOK_AGAIN_MS = 200
 const ANSWER_MS = 30_000
-/** Client certificates and keys of one run of the lab. */
+/** Validity of the certificates, which serve one run of the lab. */
 const DAYS = '2'
 
 export interface ApiAnswer {
@@ -18,17 +18,17 @@ export interface ApiAnswer {
   readonly body: Readonly<Record<string, unknown>>
 }
 
-/** A Kubernetes API without nodes: etcd, kube-apiserver and kube-controller-manager as processes of this machine. */
+/** A Kubernetes API without nodes: etcd, kube-apiserver and kube-controller-manager as host processes. */
 export interface LocalApi extends AsyncDisposable {
   readonly host: string
   readonly port: number
-  /** The administrator's, as kubeadm writes it: everything inside, a client certificate. */
+  /** The admin kubeconfig, as kubeadm writes it: self-contained, with a client certificate. */
   readonly kubeconfig: string
-  /** As the administrator. `body` is sent as JSON under `type`. */
+  /** Sends a request as the admin. `body` is sent as JSON with the content type `type`. */
   call(method: string, path: string, body?: unknown, type?: string): Promise<ApiAnswer>
 }
 
-/** Paths of the programs. */
+/** Paths of the binaries. */
 export interface ApiPrograms {
   readonly etcd: string
   readonly 'kube-apiserver': string
@@ -53,7 +53,7 @@ export async function openLocalApi(address: string, folder: string, programs: Ap
       programs.etcd,
       '--name=lab',
       `--data-dir=${at('data')}`,
-      // What is kept here is thrown away with the lab.
+      // The data is discarded with the lab.
       '--unsafe-no-fsync',
       `--listen-client-urls=http://127.0.0.1:${clients}`,
       `--advertise-client-urls=http://127.0.0.1:${clients}`,
@@ -90,7 +90,7 @@ export async function openLocalApi(address: string, folder: string, programs: Ap
       '--leader-elect=false',
       `--root-ca-file=${at('ca.crt')}`,
       `--service-account-private-key-file=${at('sa.key')}`,
-      // Nodes of the lab send no signs of life.
+      // The lab's nodes send no heartbeats.
       '--controllers=*,-node-lifecycle-controller,-taint-eviction-controller',
     ])
     await until(
@@ -113,7 +113,7 @@ async function until(process: LocalProcess, true_: () => Promise<boolean>): Prom
   }
 }
 
-/** An authority, the server's certificate, the administrator's, and the pair that signs tokens of service accounts. */
+/** Generates a CA, the server and admin certificates, and the service account signing key. */
 async function certificates(folder: string, address: string): Promise<void> {
   const openssl = (words: string): Promise<string> => programWith({ folder }, 'openssl', ...words.split(' '))
   const key = (name: string): Promise<string> => openssl(`ecparam -name prime256v1 -genkey -noout -out ${name}.key`)
@@ -174,7 +174,7 @@ function caller(folder: string, host: string, port: number): LocalApi['call'] {
     })
 }
 
-/** Ports that nobody listens on, all different. */
+/** Returns distinct unused ports. */
 async function freePorts(address: string, count: number): Promise<readonly number[]> {
   const servers = await Promise.all(
     Array.from({ length: count }, async () => {

@@ -3,29 +3,29 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { GOGC } from '../go-environment.ts'
 
-/** A program that was told to end has so long before it is killed. */
+/** Grace period before a process is killed. */
 const STOP_MS = 5_000
 const TOLD_LINES = 15
 
-/** A program in the background; it ends with its disposal, or with the process that started it. */
+/** A background process. It is stopped on disposal and dies with its parent. */
 export interface LocalProcess extends AsyncDisposable {
   readonly name: string
-  /** `undefined` while it runs; a signal counts as 1. */
+  /** The exit code: `undefined` while running, 1 if killed by a signal. */
   readonly exit: () => number | undefined
-  /** Until it has ended by itself. */
+  /** Resolves when the process exits. */
   readonly ended: Promise<number>
-  /** The end of what it wrote. */
+  /** The tail of its output. */
   told(): string
 }
 
-/** @param folder - Gets `NAME.log`. */
+/** @param folder - Directory for `NAME.log`. */
 export function startProcess(
   name: string,
   command: readonly string[],
   options: {
     readonly folder: string
     readonly env?: Readonly<Record<string, string>>
-    /** Ends at once, without a chance to clean up. */
+    /** Kill the process without a grace period. */
     readonly killed?: boolean
   },
 ): LocalProcess {

@@ -1,6 +1,6 @@
 import { program } from '../program.ts'
 
-/** Folder with the files of a Go module, manifests and charts among them, as the module proxy has them. */
+/** The directory of a Go module from the module proxy, including its manifests and charts. */
 export async function moduleFolder(path: string, version: string): Promise<string> {
   const { Dir } = JSON.parse(await program('go', 'mod', 'download', '-json', `${path}@${version}`)) as { Dir: string }
   return Dir

@@ -5,15 +5,15 @@ import { podField, type Pod, type Volume, type VolumeSource } from './pod.ts'
 
 const TOKEN_SECONDS = 3_600
 
-/** Files of a pod's volumes, each volume a folder. */
+/** A pod's volumes, one directory each. */
 export interface PodVolumes {
-  /** Where a volume lies on this machine. */
+  /** The host path of a volume. */
   folder(name: string): string
-  /** Writes again what came from Secrets and ConfigMaps that have changed since, as a kubelet does from time to time. */
+  /** Rewrites the files of changed Secrets and ConfigMaps, as a kubelet does periodically. */
   refresh(): Promise<void>
 }
 
-/** @throws Error when a Secret or ConfigMap is not there that must be. */
+/** @throws Error if a required Secret or ConfigMap does not exist. */
 export async function podVolumes(pod: Pod, folder: string, api: LocalApi, address: string): Promise<PodVolumes> {
   const place = (name: string): string => join(folder, 'volumes', name)
   const versions = new Map<string, string>()

@@ -73,7 +73,7 @@ export function imageName(image: string): string {
   return image.replace(/@.*$/, '').replace(/^.*\//, '').replace(/:.*$/, '')
 }
 
-/** What the downward API says of a pod. */
+/** Resolves a downward API field. */
 export function podField({ metadata, spec }: Pod, path: string, address: string): string {
   switch (path) {
     case 'metadata.name':
@@ -94,9 +94,9 @@ export function podField({ metadata, spec }: Pod, path: string, address: string)
 }
 
 /**
- * Environment of a container.
- * @throws Error when something is not there that must be.
- * @param keyOf - Value of a key of a Secret or ConfigMap of the pod's namespace, where it is there.
+ * Builds a container's environment.
+ * @param keyOf - Looks up a key of a Secret or ConfigMap in the pod's namespace.
+ * @throws Error if a required key is missing.
  */
 export async function environmentOf(
   pod: Pod,
@@ -123,7 +123,7 @@ export async function environmentOf(
   return found
 }
 
-/** `$(NAME)` of an argument or a value becomes the variable; what is not known stays as it is. */
+/** Expands `$(NAME)` references. Unknown variables are left unchanged. */
 export function expanded(text: string, variables: Readonly<Record<string, string>>): string {
   return text.replace(/\$\(([A-Za-z_][A-Za-z0-9_]*)\)/g, (whole, name: string) => variables[name] ?? whole)
 }

@@ -9,31 +9,31 @@ import { environmentOf, expanded, imageName, type Container, type Pod } from './
 import { podVolumes, type PodVolumes } from './pod-volumes.ts'
 
 const LOOK_AGAIN_MS = 300
-/** A kubelet takes up to a minute until a changed Secret is in its pods. */
+/** A real kubelet takes up to a minute to update a mounted Secret. */
 const REFRESH_MS = 2_000
 const PROBE_MS = 2_000
-/** Starts of one container before it is left alone. */
+/** A container is not restarted after this many starts. */
 const MAX_STARTS = 20
 const START_AGAIN_MS = 1_000
-/** First of the addresses that pods get. */
+/** Host number of the first pod address. */
 const FIRST_POD = 20
 
-/** What is inside of an image: programs of this machine. */
+/** The contents of an image, as binaries on the host. */
 export interface LocalImage {
-  /** Folder with the programs; `/usr/local/bin` in the container. */
+  /** Directory with the binaries, mounted at `/usr/local/bin` in the container. */
   readonly programs: string
   readonly entrypoint?: readonly string[]
   readonly environment?: Readonly<Record<string, string>>
 }
 
 /**
- * A node that needs no images: the containers of its pods are processes of this machine, each pod with its own network,
- * mounts, volumes and service account. Pods of images that it does not know are only said to run.
+ * A node that needs no images: containers run as host processes, and each pod has its own network, mounts, volumes and
+ * service account. Containers with unknown images are reported as running but not started.
  */
 export interface ProcessNode extends AsyncDisposable {
-  /** Containers that were only said to run: `NAMESPACE/POD CONTAINER`. */
+  /** Containers that are reported as running but were not started: `NAMESPACE/POD CONTAINER`. */
   readonly pretended: ReadonlySet<string>
-  /** What the containers of pods whose name starts so have told lately. */
+  /** Recent logs of the pods whose name has this prefix. */
   told(pod: string): string
 }
 
@@ -43,7 +43,7 @@ export interface ProcessNodeOptions {
   readonly api: LocalApi
   readonly network: LabNetwork
   readonly folder: string
-  /** By the last part of their name. */
+  /** Images by the last segment of their name. */
   readonly images: Readonly<Record<string, LocalImage>>
 }
 
@@ -65,7 +65,7 @@ export async function openProcessNode(options: ProcessNodeOptions): Promise<Proc
     kind: 'Node',
     metadata: { name, labels: { ...options.labels, 'kubernetes.io/hostname': name, 'kubernetes.io/os': 'linux' } },
   })
-  // A new node is tainted until it says that it is ready.
+  // A new node is tainted until it reports Ready.
   await must(api, 'PATCH', `/api/v1/nodes/${name}`, { spec: { taints: null } }, MERGE)
   await must(api, 'PATCH', `/api/v1/nodes/${name}/status`, { status: nodeStatus(network.gateway) }, MERGE)
   network.names.set('kubernetes.default.svc', api.host).set('kubernetes.default.svc.cluster.local', api.host)
@@ -92,7 +92,7 @@ export async function openProcessNode(options: ProcessNodeOptions): Promise<Proc
 
   const loop = (async (): Promise<void> => {
     while (!closing.signal.aborted) {
-      // An API that does not answer for a moment is asked again.
+      // Retry if the API is briefly unavailable.
       await look().catch((error: unknown) => {
         if (!closing.signal.aborted)
           writeFileSync(join(options.folder, 'node.log'), `${String(error)}\n`, { flag: 'a' })
@@ -146,7 +146,7 @@ function urlOf({ metadata }: Pod): string {
   return `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`
 }
 
-/** Binds a pod to the node, gives it an address and starts it; everything later happens in its `tick`. */
+/** Binds a pod to the node, assigns an address and starts it. Its `tick` handles everything after that. */
 async function runPod(
   pod: Pod,
   number: number,
@@ -202,7 +202,7 @@ async function runPod(
     )
     const mounts = (container.volumeMounts ?? []).flatMap(({ name: volume, mountPath, subPath }) => [
       join(filled.folder(volume), subPath ?? ''),
-      // On Debian the one is a link to the other.
+      // On Debian, /var/run is a symlink to /run.
       mountPath.replace(/^\/var\/run\//, '/run/'),
     ])
     return startProcess(
@@ -228,7 +228,7 @@ async function runPod(
     )
   }
 
-  /** The state of a container, started or started again where that is due. */
+  /** Returns a container's state, starting or restarting it if needed. */
   async function stateOf(container: Container, again: boolean): Promise<'running' | 'ready' | number> {
     const image = images[imageName(container.image)]
     if (image === undefined) {
@@ -245,7 +245,7 @@ async function runPod(
         Date.now() - known.at > START_AGAIN_MS * Math.min(known.starts, 10))
     if (due) {
       const process = await start(container, image, volumes!).catch((error: unknown) => {
-        // As a kubelet: a Secret that the environment names may come later.
+        // Like a kubelet, retry: a Secret that the environment references may be created later.
         said.push(String(error))
       })
       if (process === undefined) return 'running'
@@ -260,7 +260,7 @@ async function runPod(
     try {
       volumes ??= await podVolumes(pod, own, api, address)
     } catch (error) {
-      // As a kubelet: what a pod mounts may come later.
+      // Like a kubelet, retry: a volume's source may be created later.
       said.push(String(error))
       return
     }
@@ -386,7 +386,7 @@ function isReady({ readinessProbe, ports }: Container, host: string): Promise<bo
   })
 }
 
-/** A network of its own, with one end on the lab's bridge. */
+/** Creates a network namespace attached to the lab's bridge. */
 async function podNetwork(
   network: LabNetwork,
   number: number,
@@ -417,8 +417,8 @@ interface Service {
 }
 
 /**
- * Names of the Services that select a pod lead to the pod itself; ports that differ are redirected inside of it. There
- * are no service addresses.
+ * There are no ClusterIPs: the names of Services that select a pod resolve to the pod's address, and differing ports
+ * are redirected inside the pod.
  */
 async function serviceNames(
   pod: Pod,
@@ -448,11 +448,11 @@ async function serviceNames(
   }
 }
 
-/** Ends with the process that started it. */
+/** Dies with its parent process. */
 const OWN_SPACES = 'unshare --mount --propagation private --pid --fork --kill-child=KILL'
 /**
- * This machine's files, with changes of its own above them, the pod's volumes at their places, and nothing else of the
- * machine: what is written is gone with the container.
+ * The container sees the host's files through a private overlay, plus the pod's volumes. Its writes are discarded when
+ * it exits.
  */
 const CONTAINER = `
 set -eu

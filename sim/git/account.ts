@@ -1,6 +1,6 @@
 import type { PublicKey } from './public-key.ts'
 
-/** A person, an organisation or group, or the app's own user. */
+/** A user, an organization or group, or the app's bot user. */
 export interface Account {
   readonly id: number
   readonly login: string

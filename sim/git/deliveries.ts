@@ -2,13 +2,13 @@ import type { SimClock } from '../clock.ts'
 import type { FaultPlan } from '../faults.ts'
 import type { ForgeFault } from '../forge.ts'
 
-/** Both forges call a delivery failed after 10 s. */
+/** GitHub and GitLab both time out a delivery after 10 s. */
 const ANSWER_WITHIN_MS = 10_000
-/** How late a delayed webhook is, in the simulator's own time. */
+/** Delay of the `delayWebhook` fault, in simulated time. */
 const WEBHOOK_DELAY_MS = 5_000
-/** A webhook held back for reordering goes out alone when none follows. */
+/** A webhook held back for reordering is sent after this long if no other follows. */
 const REORDER_HOLD_MS = 1_000
-/** Deliveries kept for listing and redelivery; GitHub keeps three days of them. */
+/** Deliveries retained for listing and redelivery. GitHub retains three days. */
 const KEPT_DELIVERIES = 1_000
 
 export interface Webhook {
@@ -18,7 +18,7 @@ export interface Webhook {
   readonly guid: string
   readonly headers: Readonly<Record<string, string>>
   readonly body: string
-  /** Of the forge's own objects, for its listing of deliveries. */
+  /** Ids of the forge's objects, for its delivery listing. */
   readonly repositoryId?: number
   readonly installationId?: number
   readonly hookId?: number
@@ -28,14 +28,14 @@ export interface Delivery extends Webhook {
   readonly id: number
   readonly redelivery: boolean
   readonly deliveredAt: string
-  /** 0: no answer. */
+  /** 0 if there was no response. */
   readonly status: number
   readonly durationMs: number
   readonly responseHeaders: Readonly<Record<string, string>>
   readonly responseBody: string
 }
 
-/** Sends webhooks one after another, in the order of their causes unless a fault says otherwise, and remembers them. */
+/** Sends webhooks one at a time, in event order unless a fault reorders them, and records each delivery. */
 export class Deliveries {
   readonly #clock: SimClock
   readonly #faults: FaultPlan<ForgeFault>
@@ -52,7 +52,7 @@ export class Deliveries {
     this.#faults = faults
   }
 
-  /** Sends what `make` describes, after everything that was prepared before; nothing when it gives nothing. */
+  /** Queues the webhook that `make` returns, behind those already queued. Sends nothing for `undefined`. */
   prepare(make: () => Promise<Webhook | undefined>): void {
     this.#preparing = this.#preparing.then(async () => {
       if (this.#closed) return
@@ -99,7 +99,7 @@ export class Deliveries {
     }
   }
 
-  /** Sends nothing more, and waits for what is being prepared or sent. */
+  /** Stops sending and waits for deliveries in progress. */
   async close(): Promise<void> {
     this.#closed = true
     await this.#preparing

@@ -8,13 +8,12 @@ export interface Ed25519Key {
 }
 
 /**
- * A new key pair. Written out here because ssh2's own generator makes a key that ssh2 cannot read about once in 256
- * times.
- * @see https://cvsweb.openbsd.org/src/usr.bin/ssh/PROTOCOL.key
+ * Generates a key pair. About 1 in 256 keys from ssh2's generator cannot be parsed by ssh2, so it is encoded here. @see
+ * https://cvsweb.openbsd.org/src/usr.bin/ssh/PROTOCOL.key
  */
 export function ed25519Key(comment = ''): Ed25519Key {
   const pair = generateKeyPairSync('ed25519')
-  // The last 32 bytes of both encodings are the key itself.
+  // The last 32 bytes of both encodings are the raw key.
   const seed = pair.privateKey.export({ type: 'pkcs8', format: 'der' }).subarray(-32)
   const point = pair.publicKey.export({ type: 'spki', format: 'der' }).subarray(-32)
   const type = string('ssh-ed25519')
@@ -45,7 +44,7 @@ export function ed25519Key(comment = ''): Ed25519Key {
   }
 }
 
-/** Length and bytes, as SSH writes every field. */
+/** Encodes an SSH `string`: length, then bytes. */
 function string(content: string | Buffer): Buffer {
   const bytes = Buffer.from(content)
   const length = Buffer.alloc(4)

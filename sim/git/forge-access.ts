@@ -4,7 +4,7 @@ import type { Hosting } from './hosting.ts'
 import { parsePublicKey } from './public-key.ts'
 import type { GitAccess, SshPrincipal } from './ssh-server.ts'
 
-/** The words a forge refuses Git over SSH with. */
+/** A forge's error messages for Git over SSH. */
 export interface RefusalWords {
   readonly notFound: string
   readonly readOnlyKey: string
@@ -13,13 +13,15 @@ export interface RefusalWords {
   greeting(name: string): string
 }
 
-/** A key's owner: a person, or the repositories that hold it as a deploy key. */
+/** The owner of an SSH key: a user, or the repositories that have it as a deploy key. */
 export interface KeyOwner extends SshPrincipal {
   readonly account: Account | undefined
   readonly holds: readonly { readonly repository: Repository; readonly deployKey: DeployKey }[]
 }
 
-/** Lets registered keys in: people by their role, deploy keys to their own repositories, read-only ones for fetches. */
+/**
+ * Authorizes SSH keys: users by role, deploy keys for their own repositories, read-only deploy keys for fetches only.
+ */
 export function forgeAccess(hosting: Hosting, words: RefusalWords): GitAccess<KeyOwner> {
   return {
     identify(blob) {

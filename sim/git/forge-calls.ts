@@ -8,7 +8,7 @@ import type { Comment, Pull } from './pull.ts'
 import { parsePublicKey, publicKeyLine } from './public-key.ts'
 import type { GitSshServer } from './ssh-server.ts'
 
-/** The calls of {@link SimForge} that are the same on both forges. */
+/** The {@link SimForge} methods that GitHub and GitLab implement identically. */
 export type SharedCalls = Omit<
   SimForge,
   | 'kind'
@@ -30,7 +30,7 @@ export interface ForgeParts {
   readonly faults: FaultPlan<ForgeFault>
   readonly tokenPrefix: string
   readonly ssh: Pick<GitSshServer, 'host' | 'port'>
-  /** Account that the app or its token writes as. */
+  /** The bot account that the app's requests act as. */
   readonly bot: Account
   pullUrl(pull: Pull): string
   repoUrl(repository: Repository): string

@@ -1,4 +1,4 @@
-/** What `git` sees of the environment: nobody's configuration, no prompts, English messages. */
+/** Environment for `git`: no user or system configuration, no prompts, English messages. */
 export function gitEnvironment(extra: Readonly<Record<string, string>> = {}): Record<string, string> {
   return {
     PATH: process.env['PATH'] ?? '/usr/bin:/bin',

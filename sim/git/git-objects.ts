@@ -18,7 +18,7 @@ export interface TreeEntry {
   readonly mode: string
   readonly type: 'blob' | 'tree' | 'commit'
   readonly sha: string
-  /** Bytes of a blob. */
+  /** Blob size in bytes. */
   readonly size?: number
   readonly path: string
 }
@@ -107,9 +107,9 @@ export function commitContent(commit: Omit<CommitObject, 'sha'>): string {
   ].join('\n')
 }
 
-/** What a tree says about the file or folder of one name. */
+/** An entry of a tree object. */
 export interface TreeItem {
-  /** As in the tree itself: `40000` for a folder. */
+  /** As stored in the tree: `40000` for a directory. */
   readonly mode: string
   readonly sha: string
 }
@@ -137,7 +137,7 @@ export function parseTree(content: Buffer): Map<string, TreeItem> {
   return items
 }
 
-/** Items in Git's order: by the bytes of their names, where a folder's name ends with `/`. */
+/** Serializes a tree in Git's order: by name bytes, with `/` appended to directory names. */
 export function treeContent(items: ReadonlyMap<string, TreeItem>): Buffer {
   const sorted = [...items]
     .map(([name, item]) => ({ ...item, name, key: Buffer.from(isFolder(item) ? `${name}/` : name) }))

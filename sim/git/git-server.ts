@@ -8,15 +8,15 @@ import {
   type SshPrincipal,
 } from './ssh-server.ts'
 
-/** The built-in server needs nothing; OpenSSH's needs Linux and root, and listens where it is told. */
+/** The built-in server has no prerequisites. OpenSSH needs Linux and root, and listens on the given address. */
 export type GitServerKind =
   | { readonly kind: 'built-in' }
   | { readonly kind: 'openssh'; readonly address: string; readonly onStart?: (server: OpensshControl) => void }
 
-/** What a test can do to a real server. */
+/** Test controls of the OpenSSH server. */
 export interface OpensshControl {
   readonly connections: () => number
-  /** @returns Puts the one before back. */
+  /** @returns A function that restores the previous key. */
   changeHostKey(): Promise<() => void>
 }
 

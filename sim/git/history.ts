@@ -2,7 +2,7 @@ import type { CommitObject } from './git-objects.ts'
 
 type Read = (sha: string) => Promise<CommitObject>
 
-/** A commit and all that it builds on, newest first as `git rev-list` orders them. */
+/** A commit and its ancestors, newest first, in `git rev-list` order. */
 export async function history(
   read: Read,
   sha: string,
@@ -25,7 +25,7 @@ export async function history(
   return listed
 }
 
-/** The newest commit that both build on and that no other such commit builds on, as `git merge-base` answers. */
+/** The best common ancestor, as `git merge-base` returns it. */
 export async function mergeBase(read: Read, one: string, other: string): Promise<string | undefined> {
   const [mine, theirs] = await Promise.all([history(read, one), history(read, other)])
   const common = await Promise.all([...mine].filter((sha) => theirs.has(sha)).map(read))

@@ -3,7 +3,7 @@ import type { Repository } from './hosted-repository.ts'
 import type { Comment, Pull } from './pull.ts'
 import type { RefUpdate } from './ssh-server.ts'
 
-/** What happened, for the forge to put into webhooks of its own shape. */
+/** A forge-neutral event, which each forge turns into its own webhook payload. */
 export type HostingEvent =
   | {
       readonly kind: 'push'
@@ -17,7 +17,7 @@ export type HostingEvent =
       readonly action: 'opened' | 'synchronize' | 'edited' | 'closed' | 'reopened' | 'merged' | 'approved'
       readonly pull: Pull
       readonly actor: Account
-      /** Head before a push, or the title and text before an edit. */
+      /** The head before a push, or the title and body before an edit. */
       readonly before?: { readonly headSha?: string; readonly title?: string; readonly body?: string | null }
     }
   | {

@@ -14,14 +14,14 @@ import type { RefUpdate } from './ssh-server.ts'
 type MergeRefusal = 'not-open' | 'head-moved' | 'conflict' | 'base-moved'
 
 /**
- * People, repositories and pulls of a forge, whatever its API looks like: what GitHub and GitLab agree on.
- * Ids count up from a start that differs per kind, so that one kind's id never passes for another's.
+ * The model that GitHub and GitLab share: accounts, repositories and pull requests. Each kind of id counts up from a
+ * different start, so a client that mixes up two kinds fails.
  */
 export class Hosting {
   readonly clock: SimClock
   readonly random: Random
   readonly #directory: string
-  /** Where heads of pulls are kept in the base repository: `refs/pull` or `refs/merge-requests`. */
+  /** Prefix of pull request refs in the base repository: `refs/pull` or `refs/merge-requests`. */
   readonly #pullRefs: string
   readonly #onEvent: (event: HostingEvent) => void
   readonly #accounts: Account[] = []
@@ -44,7 +44,7 @@ export class Hosting {
     this.#onEvent = options.onEvent
   }
 
-  /** ISO 8601 to the second, as both forges write it. */
+  /** ISO 8601 with second precision. */
   now(): string {
     return `${new Date(this.clock.now()).toISOString().slice(0, 19)}Z`
   }
@@ -127,7 +127,7 @@ export class Hosting {
     return this.#add(owner, parent.name, parent.private, git, parent)
   }
 
-  /** Commits of its pulls stay in the repositories that the pulls ask to change. */
+  /** Commits of pull requests opened from this repository remain in their base repositories. */
   deleteRepository(repository: Repository): void {
     this.#repositories.splice(this.#repositories.indexOf(repository), 1)
     for (const pull of this.#repositories.flatMap(({ pulls }) => pulls)) {
@@ -166,7 +166,7 @@ export class Hosting {
     return repository
   }
 
-  /** What this account may do; everyone may read a public repository. */
+  /** The account's role. Everyone can read a public repository. */
   role(repository: Repository, account: Account | undefined): Role {
     if (account !== undefined && account.id === repository.owner.id) return 'admin'
     const granted = account === undefined ? undefined : repository.roles.get(account.id)
@@ -186,7 +186,7 @@ export class Hosting {
     return git.writeTree(base, changes)
   }
 
-  /** Commits files on top of a branch, which starts at the default branch when it is new, as a `git push` would. */
+  /** Commits files to a branch, as `git push` would. A new branch starts at the default branch. */
   async commitFiles(
     repository: Repository,
     change: { readonly branch: string; readonly files: Files; readonly author: Account; readonly message: string },
@@ -207,14 +207,14 @@ export class Hosting {
     return sha
   }
 
-  /** Moves a ref and tells the world; `false` when it was moved by someone else meanwhile. */
+  /** Updates a ref and emits events. Returns `false` if the ref was changed concurrently. */
   async moveRef(repository: Repository, update: RefUpdate, actor: Account): Promise<boolean> {
     if (!(await repository.git.updateRef(update.ref, update.after, update.before))) return false
     await this.pushed(repository, [update], actor)
     return true
   }
 
-  /** Refs have moved: pulls follow their branches, and webhooks go out. */
+  /** Handles ref updates: updates the affected pull requests and sends webhooks. */
   async pushed(repository: Repository, updates: readonly RefUpdate[], actor: Account): Promise<void> {
     repository.pushedAt = this.now()
     for (const update of updates) {
@@ -259,7 +259,7 @@ export class Hosting {
     pull.versions.push({ id: this.nextId(), head: pull.headSha, base, start, at: this.now() })
   }
 
-  /** The pull, or why there is none: one of this branch is open already, a branch is missing, or nothing differs. */
+  /** Returns the new pull request, or the reason for rejecting it: a duplicate, a missing branch or no changes. */
   async openPull(
     repository: Repository,
     pull: {
@@ -339,15 +339,15 @@ export class Hosting {
     this.#onEvent({ kind: 'pull', action: state, pull, actor })
   }
 
-  /** Whether the pull could be merged now, and the tree that this would give. */
+  /** The tree that a merge would produce now; `undefined` if the pull request cannot be merged. */
   async mergeable(pull: Pull): Promise<string | undefined> {
     const base = await pull.repository.git.resolve(pull.baseBranch)
     return base === undefined ? undefined : pull.repository.git.mergedTree(base, pull.headSha)
   }
 
   /**
-   * @param expectedHead - The head that was reviewed; another head refuses.
-   * @param method - `squash` and `rebase` make new commits; both end as one commit here.
+   * @param expectedHead - The reviewed head; the merge is rejected if the head differs.
+   * @param method - `squash` and `rebase` both produce a single new commit here.
    */
   async mergePull(
     pull: Pull,
@@ -418,7 +418,7 @@ export class Hosting {
     return review
   }
 
-  /** Everyone and everything that has registered this key. */
+  /** The users and repositories that have registered this key. */
   keyHolders(
     key: PublicKey,
   ): readonly (Account | { readonly repository: Repository; readonly deployKey: DeployKey })[] {

@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { join } from 'node:path'
 import { deflateSync, inflateSync } from 'node:zlib'
 
-// Git's loose objects: `type SP length NUL content`, named by its SHA-1, deflated. Read and written without waiting: each is
-// one small file, for which a process of `git` costs a hundred times more.
+// A loose Git object: `type SP length NUL content`, deflated and named by its SHA-1. Objects are read and written
+// synchronously: each is one small file, and spawning `git` costs a hundred times more.
 
 export interface GitObject {
   readonly sha: string
@@ -12,12 +12,12 @@ export interface GitObject {
   readonly content: Buffer
 }
 
-/** More than any object of a simulated repository has. */
+/** Larger than any object in a simulated repository. */
 const MAX_OBJECT_BYTES = 256 * 1024 * 1024
 
 let written = 0
 
-/** @returns The object's id. One that is there already stays as it is. */
+/** @returns The object id. An existing object is left unchanged. */
 export function writeObject(repository: string, type: GitObject['type'], content: string | Buffer): string {
   const bytes = Buffer.from(content)
   const whole = Buffer.concat([Buffer.from(`${type} ${bytes.length}\0`), bytes])
@@ -26,14 +26,14 @@ export function writeObject(repository: string, type: GitObject['type'], content
   if (existsSync(file)) return sha
   const folder = join(file, '..')
   mkdirSync(folder, { recursive: true })
-  // `git` takes what begins like this for an object that is not finished.
+  // `git` treats files with this prefix as incomplete objects.
   const unfinished = join(folder, `tmp_obj_${process.pid}_${(written += 1)}`)
   writeFileSync(unfinished, deflateSync(whole, { level: 1 }), { mode: 0o444 })
   renameSync(unfinished, file)
   return sha
 }
 
-/** @param sha - A whole id. */
+/** @param sha - A full object id. */
 export function readObject(repository: string, sha: string): GitObject | undefined {
   const file = fileOf(repository, sha)
   if (!existsSync(file)) return undefined

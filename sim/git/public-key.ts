@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** An OpenSSH public key as its one line says it. */
+/** A parsed OpenSSH public key. */
 export interface PublicKey {
   readonly type: string
   readonly blob: Buffer
@@ -41,7 +41,7 @@ export function fingerprint({ blob }: PublicKey): string {
   return `SHA256:${createHash('sha256').update(blob).digest('base64').replaceAll('=', '')}`
 }
 
-/** `aa:bb:…` as older forges print it. */
+/** MD5 fingerprint (`aa:bb:…`), as older forges print it. */
 export function md5Fingerprint({ blob }: PublicKey): string {
   return createHash('md5').update(blob).digest('hex').match(/../g)?.join(':') ?? ''
 }

@@ -18,7 +18,7 @@ export interface Review {
   readonly at: string
 }
 
-/** Head, base and their merge base at one push, as GitLab's versions list them. */
+/** Head, base and merge base after one push, as in GitLab's merge request versions. */
 interface PullVersion {
   readonly id: number
   readonly head: string
@@ -38,7 +38,7 @@ export interface Pull {
   readonly headBranch: string
   headSha: string
   baseBranch: string
-  /** The base branch's commit when the pull was opened or merged. */
+  /** The base branch's commit when the pull request was opened or merged. */
   baseSha: string
   state: 'open' | 'closed' | 'merged'
   merge: { readonly sha: string; readonly by: Account; readonly at: string } | undefined

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-// Refs as `git` keeps them in files, see gitrepository-layout(5): one file each below `refs/`, or a line of `packed-refs`.
+// Reads and writes refs on disk: one file each under `refs/`, or a line in `packed-refs`. See gitrepository-layout(5).
 
-/** Part of what git-check-ref-format(1) refuses: all that could leave the folder or is not the name of a ref. */
+/** A subset of git-check-ref-format(1): rejects invalid names and anything that could escape the directory. */
 const NO_REF_NAME = /[\s~^:?*[\\\0]|\.\.|\/\/|@\{|(^|\/)\.|\.lock(\/|$)|[./]$/
 
 export function isRefName(name: string): boolean {
@@ -37,9 +37,9 @@ function packedRefs(repository: string): Map<string, string> {
 }
 
 /**
- * Makes or moves a ref under the lock that `git` takes too.
- * @param before - Where it must be; `undefined` for one that must not be there.
- * @returns `false` when it is elsewhere, when somebody else is moving it, and when another ref's name is in the way.
+ * Creates or updates a ref, under the same lock file that `git` uses.
+ * @param before - The expected current value; `undefined` if the ref must not exist.
+ * @returns `false` if the value differs, the ref is locked, or the name conflicts with another ref.
  */
 export function moveRef(repository: string, ref: string, after: string, before: string | undefined): boolean {
   const file = join(repository, ref)
@@ -54,7 +54,7 @@ export function moveRef(repository: string, ref: string, after: string, before: 
     throw error
   }
   const moves = readRef(repository, ref) === before
-  // A folder that the deletion of other refs has left empty.
+  // Deleting other refs may have left an empty directory at this path.
   if (moves && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true) rmSync(file, { recursive: true })
   if (moves) renameSync(lock, file)
   else rmSync(lock)

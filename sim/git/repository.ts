@@ -20,29 +20,29 @@ import { history, mergeBase } from './history.ts'
 import { readObject, writeObject, type GitObject } from './loose-objects.ts'
 import { moveRef, readRef, readRefs } from './refs.ts'
 
-/** Longest answer of one `git` command that is kept in memory. */
+/** Maximum buffered output of one `git` command. */
 const MAX_OUTPUT_BYTES = 256 * 1024 * 1024
 
-/** Answers about objects kept per repository; objects never change, so these stay true. */
+/** Size of the per-repository query cache. Objects are immutable, so entries never go stale. */
 const MAX_REMEMBERED = 2_000
 const WHOLE_ID = /^[0-9a-f]{40}$/
 /** `name`, `name^{tree}`, `name^{commit}` or `name:path`. */
 const PLAIN_EXPRESSION = /^([^:^]+)(?:\^\{(commit|tree)\}|:(.*))?$/s
-/** Where the lines of `--numstat` begin after those of `--raw`. */
+/** Matches the start of the `--numstat` lines, which follow the `--raw` lines. */
 const NUMBERS = /(?<=\0)(\d+|-)\t(\d+|-)\t/
-/** Names that a tree cannot hold, because a checkout would write over what is not its own. */
+/** Names that are invalid in a tree, because a checkout would write outside the work tree or into `.git`. */
 const NO_FILE_NAME = /^(|\.|\.\.|\.git)$/i
 
 export const NO_COMMIT = '0'.repeat(40)
 
-/** A changed path of a tree; `sha: null` takes the path away. */
+/** A change to a tree; `sha: null` deletes the path. */
 export interface TreeChange {
   readonly path: string
   readonly mode: string
   readonly sha: string | null
 }
 
-/** The system's `git` ended with another status than 0. */
+/** `git` exited with a non-zero status. */
 class GitFailed extends Error {
   readonly exit: number
   readonly stderr: string
@@ -74,8 +74,8 @@ async function runGit(directory: string, args: readonly string[]): Promise<Buffe
 }
 
 /**
- * A bare repository on disk, as {@link GitRepository.create} makes it. Its objects are loose ones, also those that clients
- * push. Objects and refs are read and written as files; the system's `git` serves clients and does what takes an algorithm.
+ * A bare repository on disk, created by {@link GitRepository.create}. All objects stay loose, including pushed ones, so
+ * objects and refs are read and written as files. The system's `git` serves clients and computes diffs and merges.
  */
 export class GitRepository {
   readonly directory: string
@@ -86,10 +86,10 @@ export class GitRepository {
     this.directory = directory
   }
 
-  /** Asks once; only for questions whose answer follows from the ids in the key. */
+  /** Memoizes a query. Use only if the result depends on nothing but the object ids in the key. */
   #remember<Answer>(key: string, ask: () => Promise<Answer>): Promise<Answer> {
     const known = this.#remembered.get(key)
-    // A key starts with the name of one method, so the answer is of that method's type.
+    // Each key starts with a method name, so the cached value has that method's type.
     if (known !== undefined) return known as Promise<Answer>
     const asked = ask()
     this.#remembered.set(key, asked)
@@ -99,7 +99,7 @@ export class GitRepository {
     return asked
   }
 
-  /** @param hiddenRefs - Refs that clients may fetch and never push, e.g. `refs/pull`. */
+  /** @param hiddenRefs - Refs that clients can fetch but not push, e.g. `refs/pull`. */
   static create(directory: string, defaultBranch: string, hiddenRefs: string): GitRepository {
     for (const part of ['objects', 'refs/heads']) mkdirSync(join(directory, part), { recursive: true })
     writeFileSync(join(directory, 'HEAD'), `ref: refs/heads/${defaultBranch}\n`)
@@ -118,7 +118,7 @@ export class GitRepository {
     return (await runGit(this.directory, args)).toString('utf8')
   }
 
-  /** Commit that a branch, tag, full ref or (abbreviated) id names. */
+  /** Resolves a branch, tag, full ref or (abbreviated) id to a commit. */
   async resolve(revision: string): Promise<string | undefined> {
     if (revision === '' || revision.startsWith('-')) return undefined
     const names = [`refs/heads/${revision}`, `refs/tags/${revision}`, revision]
@@ -129,7 +129,7 @@ export class GitRepository {
     return undefined
   }
 
-  /** Id of any object below a revision, e.g. `main:docs/a.md`; `undefined` when there is none. */
+  /** Resolves an expression such as `main:docs/a.md` to an object id; `undefined` if it does not exist. */
   async objectId(expression: string): Promise<string | undefined> {
     return (await this.#object(expression))?.sha
   }
@@ -138,7 +138,7 @@ export class GitRepository {
     return (await this.#object(sha))?.type
   }
 
-  /** @param expression - As `git rev-parse` understands it. */
+  /** @param expression - In `git rev-parse` syntax. */
   async #object(expression: string): Promise<GitObject | undefined> {
     const [, name = expression, type, path] = PLAIN_EXPRESSION.exec(expression) ?? []
     const sha = WHOLE_ID.test(name)
@@ -151,7 +151,7 @@ export class GitRepository {
     return type === undefined ? named : this.#peeled(named, type as 'commit' | 'tree')
   }
 
-  /** What `git` makes of names that are neither ids nor full refs, such as `main~2` and abbreviated ids. */
+  /** Falls back to `git` for names that are neither full ids nor refs, such as `main~2` or an abbreviated id. */
   async #parsed(name: string): Promise<string | undefined> {
     if (name.startsWith('-') || name.includes('\0')) return undefined
     try {
@@ -162,7 +162,7 @@ export class GitRepository {
     }
   }
 
-  /** The commit of a tag, and the tree of a commit. */
+  /** Peels a tag to its commit, or a commit to its tree. */
   #peeled(object: GitObject | undefined, type: 'commit' | 'tree'): GitObject | undefined {
     if (object === undefined || object.type === type) return object
     const next = { tag: 'object', commit: 'tree', tree: undefined, blob: undefined }[object.type]
@@ -179,14 +179,14 @@ export class GitRepository {
     return found
   }
 
-  /** Refs whose names begin with this, e.g. `refs/heads/`, with the objects they point at, sorted by name. */
+  /** Refs with this prefix, e.g. `refs/heads/`, and their object ids, sorted by name. */
   refs(prefix: string): ReadonlyMap<string, string> {
     return new Map([...readRefs(this.directory)].filter(([name]) => name.startsWith(prefix)))
   }
 
   /**
-   * Moves, makes (`before` is {@link NO_COMMIT}) or deletes (`after` is) a ref.
-   * @returns `false` when the ref was not at `before`.
+   * Updates, creates (`before` is {@link NO_COMMIT}) or deletes (`after` is {@link NO_COMMIT}) a ref.
+   * @returns `false` if the ref was not at `before`.
    */
   async updateRef(ref: string, after: string, before?: string): Promise<boolean> {
     if (after !== NO_COMMIT) {
@@ -217,7 +217,7 @@ export class GitRepository {
 
   /**
    * Commit ids, newest first.
-   * @param range - Whole ids: `to`, or `from..to` for what `from` does not build on.
+   * @param range - `to` or `from..to`, with full ids.
    */
   async log(range: string, { path, limit = 1000 }: { path?: string; limit?: number } = {}): Promise<readonly string[]> {
     if (path !== undefined && path !== '') {
@@ -247,7 +247,7 @@ export class GitRepository {
     return first !== undefined && (await this.mergeBase(first, descendant)) === first
   }
 
-  /** Tree of the two commits (whole ids) merged, or `undefined` where they conflict. */
+  /** The tree that merging two commits (full ids) produces; `undefined` on a conflict. */
   mergedTree(one: string, other: string): Promise<string | undefined> {
     return this.#remember(`mergedTree ${one} ${other}`, async () => {
       const base = await this.mergeBase(one, other)
@@ -261,7 +261,7 @@ export class GitRepository {
     })
   }
 
-  /** @param path - Folder to list, `''` for the root; nothing is returned for a path that is not there. */
+  /** @param path - Directory to list; `''` for the root. A missing path gives an empty list. */
   async tree(treeish: string, { path = '', recursive = false } = {}): Promise<readonly TreeEntry[]> {
     const tree = await this.objectId(`${treeish}^{tree}`)
     if (tree === undefined) throw new Error(`${treeish} has no tree in ${this.directory}`)
@@ -291,7 +291,7 @@ export class GitRepository {
     return writeObject(this.directory, 'blob', content)
   }
 
-  /** Tree that is `base` with these paths changed. */
+  /** Writes the tree that results from applying `changes` to `base`. */
   async writeTree(base: string | undefined, changes: readonly TreeChange[]): Promise<string> {
     const bad = changes.find(({ path }) => path.split('/').some((name) => NO_FILE_NAME.test(name)))
     if (bad !== undefined) throw new Error(`${bad.path} cannot be in a tree`)
@@ -299,7 +299,7 @@ export class GitRepository {
     return this.#writeFolder(tree, changes) ?? writeObject(this.directory, 'tree', '')
   }
 
-  /** @returns `undefined` for a folder that would be empty, for there are none in Git. */
+  /** @returns `undefined` if the directory would be empty, which Git cannot represent. */
   #writeFolder(base: string | undefined, changes: readonly TreeChange[]): string | undefined {
     const before = base === undefined ? undefined : readObject(this.directory, base)
     const items = before === undefined ? new Map<string, TreeItem>() : parseTree(before.content)
@@ -323,7 +323,7 @@ export class GitRepository {
     return writeObject(this.directory, 'commit', commitContent(commit))
   }
 
-  /** Files changed from one tree or commit (whole ids) to another, with renames found, in path order. */
+  /** Files changed between two trees or commits (full ids), with rename detection, in path order. */
   diff(from: string, to: string): Promise<readonly FileChange[]> {
     return this.#remember(`diff ${from} ${to}`, () => this.#diff(from, to))
   }
@@ -331,7 +331,7 @@ export class GitRepository {
   async #diff(from: string, to: string): Promise<readonly FileChange[]> {
     const formats = ['--raw', '--numstat', '--patch', '-z']
     const text = await this.#text(['diff', '--no-color', '--no-ext-diff', '-M', '--no-abbrev', ...formats, from, to])
-    // Fields end with NUL, and one more NUL comes before the patches.
+    // Fields are NUL-terminated, and one more NUL precedes the patches.
     const [fields = '', patch = ''] = text.split('\0\0')
     const numbersAt = fields.search(NUMBERS)
     const counts = parseNumstat(`${fields.slice(numbersAt)}\0`)
@@ -345,7 +345,7 @@ export class GitRepository {
     })
   }
 
-  /** Brings a commit and its history in from another repository, or from this one. */
+  /** Fetches a commit and its history from another repository, or from this one. */
   async fetch(from: GitRepository, sha: string, ref: string): Promise<void> {
     if (from === this) await this.updateRef(ref, sha)
     else await this.#fetch(from, `+${sha}:${ref}`)
@@ -356,7 +356,7 @@ export class GitRepository {
   }
 }
 
-/** Nothing is packed, neither what clients push nor later. */
+/** A threshold high enough that Git never packs objects, on push or later. */
 const NEVER_PACKED = 1_000_000
 
 function config(hiddenRefs: string): string {

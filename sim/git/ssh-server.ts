@@ -8,7 +8,7 @@ import { ed25519Key } from './ed25519-key.ts'
 import { gitEnvironment } from './git-environment.ts'
 import { NO_COMMIT, type GitRepository } from './repository.ts'
 
-/** Who a public key belongs to, in the forge's own terms. */
+/** The identity that a public key authenticates. */
 export interface SshPrincipal {
   readonly name: string
 }
@@ -19,23 +19,23 @@ export interface RefUpdate {
   readonly after: string
 }
 
-/** What the SSH server asks the forge whose repositories it serves. */
+/** Authentication and authorization callbacks from the SSH server to the forge. */
 export interface GitAccess<Principal extends SshPrincipal> {
-  /** The principal that registered this key blob; `undefined` refuses the login. */
+  /** The principal that registered this key blob; `undefined` rejects the login. */
   identify(blob: Buffer): Principal | undefined
-  /** Where the repository is, or what a person reads when it may not be used. */
+  /** Returns the repository's location, or the error message if access is denied. */
   open(
     principal: Principal,
     path: string,
     access: 'read' | 'write',
   ): { readonly repository: GitRepository } | { readonly refused: string }
-  /** What a login without a command is told. */
+  /** The message for a login without a command. */
   greeting(principal: Principal): string
   pushed(principal: Principal, path: string, updates: readonly RefUpdate[]): Promise<void>
 }
 
 export interface GitSshServer extends AsyncDisposable {
-  /** Where it listens; `127.0.0.1` for the built-in one. */
+  /** Listen address; `127.0.0.1` for the built-in server. */
   readonly host: string
   readonly port: number
   /** Line for a known_hosts file: `[127.0.0.1]:PORT ssh-ed25519 …`. */
@@ -46,8 +46,9 @@ export interface GitSshServer extends AsyncDisposable {
 }
 
 /**
- * Serves Git over SSH on loopback as forges do: `git-upload-pack` and `git-receive-pack` with a registered key, no shell.
- * @param port - 0 takes any free one.
+ * Serves Git over SSH on loopback as forges do: `git-upload-pack` and `git-receive-pack` with a registered key, no
+ * shell.
+ * @param port - 0 picks a free port.
  */
 export async function gitSshServer<Principal extends SshPrincipal>(
   access: GitAccess<Principal>,
@@ -57,7 +58,7 @@ export async function gitSshServer<Principal extends SshPrincipal>(
   const clients = new Set<Connection>()
   const server = new ssh2.Server({ hostKeys: [hostKey.privateKey] }, (client) => {
     clients.add(client)
-    // Otherwise each answer waits 40 ms for the one before to be acknowledged.
+    // Otherwise Nagle's algorithm and delayed ACKs add 40 ms to each response.
     socketOf(client).setNoDelay(true)
     client.on('close', () => clients.delete(client))
     client.on('error', () => client.end())
@@ -105,7 +106,7 @@ export async function gitSshServer<Principal extends SshPrincipal>(
   }
 }
 
-/** An offered key is answered before it is proved, so only a signature over this session lets anyone in. */
+/** A client first offers a key without proof. Only a valid signature over this session authenticates it. */
 function authenticate<Principal extends SshPrincipal>(
   context: AuthContext,
   access: GitAccess<Principal>,
@@ -118,7 +119,7 @@ function authenticate<Principal extends SshPrincipal>(
   )
   if (key instanceof Error || context.blob === undefined) return undefined
   if (!timingSafeEqual(key.getPublicSSH(), context.key.data)) return undefined
-  // Typed as a boolean, but it returns an Error for a signature that it cannot read.
+  // Typed as boolean, but returns an Error for a malformed signature.
   const proved: unknown = key.verify(context.blob, context.signature, context.hashAlgo)
   return proved === true ? principal : undefined
 }
@@ -152,7 +153,7 @@ async function serveCommand<Principal extends SshPrincipal>(
   finish(channel, exit)
 }
 
-/** What a client of Git asks an SSH server for, with the repository's path as `owner/name`. */
+/** Parses a Git client's SSH command. The repository path is returned as `owner/name`. */
 export function gitCommand(
   command: string,
 ): { readonly service: 'upload-pack' | 'receive-pack'; readonly path: string } | undefined {

@@ -5,7 +5,7 @@ import type { Context, MiddlewareHandler } from 'hono'
 import type { FaultPlan } from '../faults.ts'
 import type { ForgeFault } from '../forge.ts'
 
-/** A request to a simulated forge and its answer, for tests that hold clients against the official schemas. */
+/** A request and its response, for tests that validate clients against the official schemas. */
 export interface Exchange {
   readonly method: string
   /** Path and query, as sent. */
@@ -38,7 +38,7 @@ export async function webServer(
   return { port: address.port, close, [Symbol.asyncDispose]: close }
 }
 
-/** Tells `observe` of every exchange; bodies are read as text. */
+/** Middleware that passes every exchange to `observe`, with bodies as text. */
 export function observing(observe: Observe): MiddlewareHandler {
   return async (context, next) => {
     const requestBody = await context.req.raw.clone().text()
@@ -57,8 +57,8 @@ export function observing(observe: Observe): MiddlewareHandler {
 }
 
 /**
- * Faults of the way between client and forge.
- * @param limited - The forge's own refusal of a client that asks too often.
+ * Middleware that injects network and server faults.
+ * @param limited - Builds the forge's rate limit response.
  */
 export function faulty(
   faults: FaultPlan<ForgeFault>,

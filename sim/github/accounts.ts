@@ -4,7 +4,7 @@ import { callerOf } from './caller.ts'
 import { notAccessible, notFound, Refusal } from './refusal.ts'
 import { nodeId, type GithubApp, type GithubWorld } from './world.ts'
 
-/** A person, organisation or bot as other objects mention it (`simple-user`). */
+/** A user, organization or bot as embedded in other objects (`simple-user`). */
 export function accountJson({ url }: Pick<GithubWorld, 'url'>, account: Account) {
   const self = `${url}/users/${encodeURIComponent(account.login)}`
   return {
@@ -30,7 +30,7 @@ export function accountJson({ url }: Pick<GithubWorld, 'url'>, account: Account)
   }
 }
 
-/** A person's own page (`public-user`). */
+/** A user's full profile (`public-user`). */
 function profileJson(world: GithubWorld, account: Account) {
   return {
     ...accountJson(world, account),
@@ -52,7 +52,7 @@ function profileJson(world: GithubWorld, account: Account) {
   }
 }
 
-/** The app as checks and comments mention it (`integration`). */
+/** The app as embedded in checks and comments (`integration`). */
 export function appJson(world: GithubWorld, app: GithubApp) {
   return {
     id: app.id,

@@ -11,9 +11,9 @@ import { Refusal, notFound } from './refusal.ts'
 import { repositoryJson } from './repositories.ts'
 import type { GithubWorld, Installation, InstallationToken, Level, Permissions } from './world.ts'
 
-/** GitHub's installation tokens cannot be renewed and live this long. */
+/** Installation tokens expire after this long and cannot be renewed. */
 const TOKEN_LIFETIME_MS = 60 * 60_000
-/** Since spring 2026 tokens carry a JWT and are about this long; clients must not count on any length. */
+/** Since spring 2026, tokens contain a JWT and are about this long. Clients must not assume any length. */
 const TOKEN_LENGTH = 520
 
 const TokenRequest = z
@@ -49,7 +49,7 @@ export function installationJson(world: GithubWorld, installation: Installation)
   }
 }
 
-/** Installs the app for everything that an account owns, once. */
+/** Installs the app on all of an account's repositories. Idempotent. */
 export function install(world: GithubWorld, account: Account): Installation {
   const known = installationFor(world, account)
   if (known !== undefined) return known

@@ -2,7 +2,7 @@ import type { Context } from 'hono'
 import * as z from 'zod'
 import { Refusal, invalid } from './refusal.ts'
 
-/** The JSON body of a request in the shape that the operation documents; 400 and 422 like GitHub's otherwise. */
+/** Parses and validates a JSON request body. Fails with 400 or 422, as GitHub does. */
 export async function bodyOf<Shape>(context: Context, shape: z.ZodType<Shape>, resource: string): Promise<Shape> {
   const text = await context.req.text()
   const parsed = shape.safeParse(text === '' ? {} : parseJson(text))

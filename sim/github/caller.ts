@@ -5,12 +5,12 @@ import { atLeast, type Repository } from '../git/hosted-repository.ts'
 import { badCredentials, notAccessible, notFound, Refusal } from './refusal.ts'
 import type { GithubWorld, InstallationToken, Level } from './world.ts'
 
-/** GitHub takes no JWT that lives longer. */
+/** GitHub rejects JWTs with a longer lifetime. */
 const MAX_JWT_MS = 10 * 60_000
-/** Clock difference that GitHub forgives for `exp`. */
+/** Clock skew that GitHub tolerates in `exp`. */
 const CLOCK_SKEW_MS = 60_000
 
-/** Who makes a request, from its `Authorization` header. */
+/** The caller of a request, identified by its `Authorization` header. */
 export type Caller =
   | { readonly kind: 'anonymous' }
   | { readonly kind: 'app' }
@@ -84,7 +84,7 @@ export function requireApp(context: Context, world: GithubWorld): void {
   if (caller.kind !== 'app') throw new Refusal(401, 'A JSON web token could not be decoded')
 }
 
-/** The account that a change is made as. */
+/** The account that a change is attributed to. */
 export function actorOf(context: Context, world: GithubWorld): Account {
   const caller = callerOf(context, world)
   if (caller.kind === 'user') return caller.user
@@ -103,7 +103,7 @@ export type Area =
   | 'environments'
   | 'administration'
 
-/** What a person needs for the same; comments and pulls are open to readers. */
+/** The role that a user needs for the same access. Readers can comment and open pull requests. */
 const PERSON_NEEDS: Readonly<
   Record<Area, { readonly read: 'read' | 'write' | 'admin'; readonly write: 'read' | 'write' | 'admin' }>
 > = {
@@ -121,9 +121,9 @@ const PERSON_NEEDS: Readonly<
 const LEVELS: readonly Level[] = ['read', 'write', 'admin']
 
 /**
- * The repository that the path names, when the caller may do this with it. Like GitHub it says 404, not 403, to those
- * who may not know that the repository exists.
- * @param areas - App permissions, any of which is enough.
+ * Returns the repository in the request path if the caller has the required access. Like GitHub, responds with 404
+ * instead of 403 if the caller cannot see the repository.
+ * @param areas - App permissions; any one of them is sufficient.
  */
 export function repositoryFor(
   context: Context,

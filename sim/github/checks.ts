@@ -9,9 +9,9 @@ import { pageOf } from './page.ts'
 import { notFound, Refusal } from './refusal.ts'
 import { nodeId, type CheckRun, type GithubWorld } from './world.ts'
 
-/** Annotations of one request; more are added by further updates. */
+/** Annotations per request; clients add more with further updates. */
 const MAX_ANNOTATIONS = 50
-/** Characters of a check run's summary, and of its text. */
+/** Limit for a check run's summary, and for its text. */
 const MAX_OUTPUT_CHARACTERS = 65_535
 
 const AnnotationRequest = z.object({

@@ -12,12 +12,12 @@ import { nodeId, type GithubWorld } from './world.ts'
 
 /** Characters, as GitHub counts them. */
 const MAX_COMMENT_CHARACTERS = 65_536
-/** Comments of pulls belong to issues too; either permission will do. */
+/** Pull request comments are issue comments, so either permission is sufficient. */
 const AREAS = ['issues', 'pull_requests'] as const
 
 const Body = z.object({ body: z.string() })
 
-/** A comment of a pull's conversation (`issue-comment`). */
+/** A comment in a pull request's conversation (`issue-comment`). */
 export function commentJson(world: GithubWorld, pull: Pull, comment: Comment) {
   const api = `${world.url}/repos/${fullName(pull.repository)}/issues`
   const url = `${api}/comments/${comment.id}`
@@ -64,7 +64,7 @@ export function commentRoutes(world: GithubWorld): Hono {
     if (match === undefined) throw notFound()
     return match
   }
-  /** Apps change what they wrote; people too, and others' comments with write access. */
+  /** Apps and users can edit their own comments. Users with write access can also edit those of others. */
   const changeable = (context: Context) => {
     const repository = repositoryFor(context, world, AREAS, 'write')
     const match = found(context, repository)

@@ -7,9 +7,9 @@ import { pageOf } from './page.ts'
 import { notFound, Refusal } from './refusal.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
-/** A comparison shows no more files; further pages do not add any. */
+/** A comparison lists at most this many files; pagination does not add more. */
 const MAX_COMPARED_FILES = 300
-/** A pull's file list ends here. */
+/** A pull request lists at most this many files. */
 export const MAX_PULL_FILES = 3_000
 
 const UNSIGNED = { verified: false, reason: 'unsigned', signature: null, payload: null, verified_at: null }
@@ -19,7 +19,7 @@ function personJson(world: GithubWorld, { email }: Signature) {
   return account === undefined ? null : accountJson(world, account)
 }
 
-/** A commit with its people (`commit`). */
+/** A commit with its author and committer accounts (`commit`). */
 function commitObjectJson(world: GithubWorld, repository: Repository, commit: CommitObject) {
   const self = `${world.url}/repos/${fullName(repository)}/commits/${commit.sha}`
   const html = `${world.url}/${fullName(repository)}/commit/${commit.sha}`
@@ -57,7 +57,7 @@ export async function commitsJson(world: GithubWorld, repository: Repository, sh
   return commits.map((commit) => commitObjectJson(world, repository, commit))
 }
 
-/** A changed file of a pull, commit or comparison (`diff-entry`). */
+/** A changed file in a pull request, commit or comparison (`diff-entry`). */
 export function fileJson(world: GithubWorld, repository: Repository, head: string, file: FileChange) {
   const path = file.path.split('/').map(encodeURIComponent).join('/')
   return {
@@ -138,10 +138,10 @@ export function commitRoutes(world: GithubWorld): Hono {
     })
 }
 
-/** The id of the tree without entries. */
+/** The id of the empty tree. */
 const EMPTY_TREE = '4b825dc642cb6eb9a060e54bf8d69288fbee4904'
 
-/** `owner:branch` names a branch of a fork. Its commits are here too once a pull has brought them. */
+/** `owner:branch` names a branch of a fork. Its commits exist here once a pull request has fetched them. */
 async function resolveAcross(world: GithubWorld, repository: Repository, name: string): Promise<string> {
   const colon = name.indexOf(':')
   if (colon === -1) return resolveOr(repository, name)

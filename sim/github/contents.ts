@@ -10,7 +10,7 @@ import { gitCommitJson, inLines } from './git-data.ts'
 import { notFound, Refusal } from './refusal.ts'
 import type { GithubWorld } from './world.ts'
 
-/** Larger files come without content unless asked for raw. */
+/** Larger files are returned without content unless the raw media type is requested. */
 const MAX_INLINE_BYTES = 1024 * 1024
 
 const FileRequest = z.object({

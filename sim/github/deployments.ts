@@ -99,7 +99,7 @@ function environmentNamed(world: GithubWorld, repository: Repository, name: stri
   return environment
 }
 
-/** A new success retires earlier, not transient deployments of the same environment. */
+/** A successful deployment marks earlier non-transient deployments of the same environment inactive. */
 function retireOthers(world: GithubWorld, current: Deployment, at: string): void {
   for (const other of world.deployments) {
     if (other === current || other.repository !== current.repository || other.transient) continue

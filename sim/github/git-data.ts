@@ -9,7 +9,7 @@ import { pageOf } from './page.ts'
 import { invalid, notFound, Refusal } from './refusal.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
-/** GitHub's bound of a recursive listing; the rest is left out with `truncated: true`. */
+/** GitHub truncates a recursive listing at this size and sets `truncated: true`. */
 const MAX_TREE_ENTRIES = 100_000
 /** Larger blobs are not served. */
 const MAX_BLOB_BYTES = 100 * 1024 * 1024

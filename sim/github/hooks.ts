@@ -35,7 +35,7 @@ function statusWord(status: number): string {
   return status < 300 ? 'OK' : `Invalid HTTP Response: ${status}`
 }
 
-/** The app's own webhook: its settings, what was delivered, and sending it again. */
+/** The app's webhook: configuration, delivery list and redelivery. */
 export function hookRoutes(world: GithubWorld): Hono {
   const configJson = () => ({
     content_type: 'json',

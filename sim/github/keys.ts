@@ -48,7 +48,7 @@ export function keyRoutes(world: GithubWorld): Hono {
       const key = parsePublicKey(request.key)
       const refusal = (message: string) => invalid({ resource: 'PublicKey', code: 'custom', field: 'key', message })
       if (key === undefined) throw refusal('key is invalid. You must supply a key in OpenSSH public key format')
-      // Anywhere at all, this very repository included.
+      // GitHub rejects a key that is in use anywhere, including this repository.
       if (world.hosting.keyHolders(key).length > 0) throw refusal('key is already in use')
       const added = world.hosting.addDeployKey(repository, key, {
         title: request.title,

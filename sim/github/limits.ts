@@ -3,9 +3,9 @@ import type { Context, MiddlewareHandler } from 'hono'
 import type { SimClock } from '../clock.ts'
 import { Refusal, refuse } from './refusal.ts'
 
-/** Requests of one credential in an hour. */
+/** Requests per hour per credential. */
 const LIMIT = 5_000
-/** Without a credential. */
+/** Requests per hour without credentials. */
 const ANONYMOUS_LIMIT = 60
 const WINDOW_MS = 60 * 60_000
 
@@ -16,7 +16,7 @@ interface Window {
   readonly reset: number
 }
 
-/** The primary rate limit, and answers that need not be sent again: `ETag`, `If-None-Match`, 304. */
+/** The primary rate limit, and conditional requests (`ETag`, `If-None-Match`, 304). */
 export class Limits {
   readonly #clock: SimClock
   readonly #windows = new Map<string, Window>()
@@ -67,7 +67,7 @@ async function revalidated(context: Context, window: Window): Promise<void> {
   context.res = new Response(null, { status: 304, headers: { etag, ...(link === null ? {} : { link }) } })
 }
 
-/** The secondary rate limit's answer. */
+/** The response for the secondary rate limit. */
 export function limited(context: Context, status: 403 | 429): Response {
   context.header('retry-after', '1')
   const message = 'You have exceeded a secondary rate limit. Please wait a few minutes before you try again.'

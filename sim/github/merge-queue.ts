@@ -6,8 +6,8 @@ import { deliverChecksRequested } from './webhooks.ts'
 import type { CheckRun, GithubWorld, QueuedPull } from './world.ts'
 
 /**
- * Merges a pull into a branch of the queue's own, and asks for its checks.
- * @see https://docs.github.com/repositories/configuring-branches-and-merges-in-your-repository/configuring-pull-request-merges/managing-a-merge-queue
+ * Merges a pull request into a temporary merge queue branch and requests its checks. @see
+ * https://docs.github.com/repositories/configuring-branches-and-merges-in-your-repository/configuring-pull-request-merges/managing-a-merge-queue
  */
 export async function enqueue(world: GithubWorld, pull: Pull, by: Account, check: string): Promise<string> {
   const { hosting } = world
@@ -27,7 +27,7 @@ export async function enqueue(world: GithubWorld, pull: Pull, by: Account, check
   return sha
 }
 
-/** The base branch moves to a queue's commit once its check succeeded; any other end takes the pull out of the queue. */
+/** Advances the base branch if the queued commit's check succeeded. Any other conclusion dequeues the pull request. */
 export async function settleQueue(world: GithubWorld, run: CheckRun): Promise<void> {
   const queued = world.queue.find(({ sha, check }) => sha === run.headSha && check === run.name)
   if (queued === undefined || run.status !== 'completed') return

@@ -3,7 +3,7 @@ import type { Context } from 'hono'
 const DEFAULT_PER_PAGE = 30
 const MAX_PER_PAGE = 100
 
-/** The part of a list that `page` and `per_page` ask for; other parts are named by the `Link` header. */
+/** Paginates a list by `page` and `per_page`, and sets the `Link` header. */
 export function pageOf<Item>(context: Context, items: readonly Item[]): readonly Item[] {
   const positive = (name: string, otherwise: number) => {
     const value = Number(context.req.query(name) ?? otherwise)

@@ -41,7 +41,9 @@ const NewReview = z.object({
   event: z.enum(['APPROVE', 'REQUEST_CHANGES', 'COMMENT']),
 })
 
-/** How the author relates to the repository. Says nothing of write access; see the permission endpoint for that. */
+/**
+ * The author's association with the repository. It does not imply write access; use the permission endpoint for that.
+ */
 export function authorAssociation(world: GithubWorld, repository: Repository, account: Account): string {
   const role = world.hosting.role(repository, account)
   if (account === repository.owner) return 'OWNER'
@@ -49,7 +51,7 @@ export function authorAssociation(world: GithubWorld, repository: Repository, ac
   return repository.pulls.some(({ author, state }) => author === account && state === 'merged') ? 'CONTRIBUTOR' : 'NONE'
 }
 
-/** A pull as lists carry it (`pull-request-simple`). */
+/** A pull request in a list (`pull-request-simple`). */
 function pullListJson(world: GithubWorld, pull: Pull) {
   const { repository } = pull
   const self = `${world.url}/repos/${fullName(repository)}/pulls/${pull.number}`
@@ -118,7 +120,7 @@ function pullListJson(world: GithubWorld, pull: Pull) {
   }
 }
 
-/** A pull's own page (`pull-request`). */
+/** A full pull request (`pull-request`). */
 export async function pullJson(world: GithubWorld, pull: Pull) {
   const { git } = pull.repository
   const files = await changedFiles(pull)
@@ -180,7 +182,7 @@ export function pullOf(context: Context, repository: Repository): Pull {
   return pull
 }
 
-/** Authors change their own pulls, everyone else needs write access. */
+/** Authors can edit their own pull requests; everyone else needs write access. */
 function checkMayChange(context: Context, world: GithubWorld, pull: Pull): void {
   const caller = callerOf(context, world)
   if (caller.kind !== 'user' || caller.user === pull.author) return

@@ -10,7 +10,7 @@ export interface FieldError {
   readonly message?: string
 }
 
-/** An answer other than success, in GitHub's shape: `message`, `documentation_url`, `status` and, for 422, `errors`. */
+/** An error response in GitHub's format: `message`, `documentation_url`, `status` and, for 422, `errors`. */
 export class Refusal extends Error {
   readonly status: ContentfulStatusCode
   readonly errors: readonly FieldError[] | undefined

@@ -10,7 +10,7 @@ import { pageOf } from './page.ts'
 import { notFound, Refusal } from './refusal.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
-/** A repository as lists, pulls and webhooks carry it (`repository`). */
+/** A repository as embedded in lists, pull requests and webhooks (`repository`). */
 export function repositoryJson(world: GithubWorld, repository: Repository) {
   const html = `${world.url}/${fullName(repository)}`
   const self = `${world.url}/repos/${fullName(repository)}`
@@ -99,7 +99,7 @@ export function repositoryJson(world: GithubWorld, repository: Repository) {
   }
 }
 
-/** A repository's own page (`full-repository`). */
+/** A full repository (`full-repository`). */
 function fullRepositoryJson(world: GithubWorld, repository: Repository) {
   const parent = repository.parent === undefined ? undefined : repositoryJson(world, repository.parent)
   return {
@@ -115,7 +115,7 @@ function fullRepositoryJson(world: GithubWorld, repository: Repository) {
   }
 }
 
-/** The older word for a role: `maintain` counts as write, `triage` as read. */
+/** Legacy permission names: `maintain` maps to write, `triage` to read. */
 const OLD_WORD: Readonly<Record<Role, string>> = {
   none: 'none',
   read: 'read',

@@ -45,13 +45,13 @@ export interface SimGithubOptions {
   readonly seed?: number
   readonly faults?: ForgeFaults
   readonly observe?: Observe
-  /** Where bare repositories are kept; a new folder in the system's temporary one by default, removed at the end. */
+  /** Directory for bare repositories. Defaults to a temporary directory that is removed on disposal. */
   readonly directory?: string
-  /** 0 takes a free one. */
+  /** 0 picks a free port. */
   readonly port?: number
-  /** What serves Git over SSH; the built-in server on loopback by default. */
+  /** The Git SSH server. Defaults to the built-in one on loopback. */
   readonly gitServer?: GitServerKind
-  /** Rights of the app; all that Slipway can ask for by default. */
+  /** The app's permissions. Defaults to all that Slipway can request. */
   readonly permissions?: Permissions
   /** Version for requests that name none. GitHub moves it forward when it retires the oldest version. */
   readonly defaultApiVersion?: ApiVersion
@@ -63,18 +63,18 @@ export interface SimGithub extends SimForge {
   configureApp(grants: Partial<Grants>): Promise<void>
   /** Sets an organization's deploy key policy. */
   allowDeployKeys(login: string, allowed: boolean): Promise<void>
-  /** Installs, suspends or removes the app on an account, or accepts its changed permissions. */
+  /** Installs, suspends or uninstalls the app on an account, or accepts its changed permissions. */
   installation(login: string, change: 'install' | 'suspend' | 'unsuspend' | 'uninstall' | 'accept'): Promise<void>
-  /** Every installation token stops working now, as after a long pause: 401 until a new one is asked for. */
+  /** Expires all installation tokens: requests get 401 until the client fetches a new token. */
   expireTokens(): Promise<void>
-  /** As a person who clicks "Re-run" on a check. */
+  /** Simulates a user clicking "Re-run" on a check. */
   rerequest(fullName: string, checkName: string, sha: string, login: string): Promise<void>
   /**
-   * As a person who clicks "Merge when ready" where the base branch has a merge queue and requires this check.
-   * @returns The commit that the queue made.
+   * Simulates a user clicking "Merge when ready" on a branch whose merge queue requires this check.
+   * @returns The merge queue's commit.
    */
   enqueue(fullName: string, number: number, login: string, checkName: string): Promise<string>
-  /** A check that another app begins. */
+  /** Starts a check run as a different app. */
   checkOfAnotherApp(fullName: string, checkName: string, sha: string): Promise<void>
 }
 
@@ -92,7 +92,7 @@ const PERMISSIONS: Permissions = {
 }
 const EVENTS = ['check_run', 'issue_comment', 'merge_group', 'pull_request', 'push']
 
-/** As github.com answers Git over SSH. */
+/** The messages of github.com for Git over SSH. */
 const WORDS: RefusalWords = {
   notFound: 'ERROR: Repository not found.',
   readOnlyKey: 'ERROR: The key you are authenticating with has been marked as read only.',
@@ -101,7 +101,7 @@ const WORDS: RefusalWords = {
   greeting: (name) => `Hi ${name}! You've successfully authenticated, but GitHub does not provide shell access.`,
 }
 
-/** Of every app that this process makes; no two of them meet, and a pair takes a twentieth of a second. */
+/** Shared by all simulated apps in this process: they never interact, and generating a pair takes 50 ms. */
 let appKeys: Promise<{ readonly publicKey: KeyObject; readonly privateKey: KeyObject }> | undefined
 
 async function createApp(hosting: Hosting): Promise<GithubApp> {
@@ -122,7 +122,7 @@ async function createApp(hosting: Hosting): Promise<GithubApp> {
   }
 }
 
-/** A GitHub on loopback: REST API, webhooks of one app, and Git over SSH. */
+/** Starts a simulated GitHub on loopback: the REST API, one app's webhooks, and Git over SSH. */
 export async function simGithub(options: SimGithubOptions = {}): Promise<SimGithub> {
   const clock = options.clock ?? scaledClock()
   const random = seeded(options.seed ?? 1)
@@ -169,7 +169,7 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
     accountRoutes(world),
     appRoutes(world),
     hookRoutes(world),
-    // Before commits, whose last route takes any ref, slashes included.
+    // Must precede the commit routes, whose last route matches any ref, including slashes.
     checkRoutes(
       world,
       (run, context) => deliverRerequested(world, run, actorOf(context, world)),
@@ -217,7 +217,7 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
   }
 }
 
-/** The calls that differ from GitLab's. */
+/** The GitHub-specific methods. */
 function appCalls(
   world: GithubWorld,
   parts: ForgeParts,

@@ -10,7 +10,7 @@ import { Refusal } from './refusal.ts'
 import { repositoryJson } from './repositories.ts'
 import { nodeId, type CommitStatus, type GithubWorld } from './world.ts'
 
-/** Characters of a status's description. */
+/** Maximum characters in a status description. */
 const MAX_DESCRIPTION = 140
 
 const NewStatus = z.object({

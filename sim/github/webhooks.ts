@@ -17,12 +17,12 @@ import { isSubscribed } from './subscriptions.ts'
 import { repositoryJson } from './repositories.ts'
 import { nodeId, type CheckRun, type GithubWorld, type Installation, type QueuedPull } from './world.ts'
 
-/** Commits listed in a push; GitHub's own bound. */
+/** GitHub's limit on commits in a push payload. */
 const MAX_PUSHED_COMMITS = 2_048
-/** Id of the app's one hook, in `X-GitHub-Hook-ID`. */
+/** Id of the app's only hook, sent in `X-GitHub-Hook-ID`. */
 const HOOK_ID = 55_501
 
-/** Sends what happened to the app, when it is installed there and has a URL. */
+/** Sends the webhook for an event, if the app is installed on the account and has a webhook URL. */
 export function deliver(world: GithubWorld, event: HostingEvent): void {
   if (world.app.webhook.url === '') return
   world.deliveries.prepare(async () => {
@@ -112,7 +112,7 @@ export function deliverInstallation(
   })
 }
 
-/** What GitHub sends once when an app's hook is set. */
+/** Sends the `ping` event, as GitHub does when an app's webhook is configured. */
 export function deliverPing(world: GithubWorld): void {
   world.deliveries.prepare(async () => {
     const { app } = world
@@ -168,7 +168,7 @@ function commentWebhook(world: GithubWorld, event: Extract<HostingEvent, { kind:
   return repositoryWebhook(world, 'issue_comment', action, pull.repository, actor, payload)
 }
 
-/** The issue face of a pull; `pull_request` tells it from an issue proper. */
+/** A pull request represented as an issue; the `pull_request` field distinguishes it from a real issue. */
 function issueJson(world: GithubWorld, pull: Pull) {
   const { repository } = pull
   const self = `${world.url}/repos/${fullName(repository)}/issues/${pull.number}`
@@ -235,7 +235,7 @@ async function pushJson(world: GithubWorld, event: Extract<HostingEvent, { kind:
   }
 }
 
-/** Newest first; of a new branch only its head, which is all that a receiver of this simulator's pushes needs. */
+/** Newest first. For a new branch only the head is listed, which is all that receivers need here. */
 async function pushedShas({ git }: Repository, { before, after }: RefUpdate): Promise<readonly string[]> {
   if (after === NO_COMMIT) return []
   return before === NO_COMMIT ? [after] : git.log(`${before}..${after}`, { limit: MAX_PUSHED_COMMITS })
@@ -299,7 +299,7 @@ function repositoryWebhook(
   return webhook(world, event, action, whole, { installationId: installation.id, repositoryId: repository.id })
 }
 
-/** Pushes tell some of the repository's times in seconds since the epoch. */
+/** Push payloads give some repository timestamps as seconds since the epoch. */
 function repositoryOf(world: GithubWorld, repository: Repository, event: string) {
   const json = repositoryJson(world, repository)
   if (event !== 'push') return json

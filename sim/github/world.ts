@@ -60,7 +60,7 @@ interface Annotation {
 
 export interface CheckRun {
   readonly id: number
-  /** The app that made it, and that alone may change it. */
+  /** The app that created the check run; only that app can update it. */
   readonly appId: number
   readonly suiteId: number
   readonly repository: Repository
@@ -78,10 +78,10 @@ export interface CheckRun {
   annotations: Annotation[]
 }
 
-/** A pull that waits in the merge queue of its base branch. */
+/** A pull request in the merge queue of its base branch. */
 export interface QueuedPull {
   readonly pull: Pull
-  /** Where its commit is kept: `refs/heads/gh-readonly-queue/<base>/pr-<number>-<base commit>`. */
+  /** Ref of the merge commit: `refs/heads/gh-readonly-queue/<base>/pr-<number>-<base commit>`. */
   readonly ref: string
   readonly base: string
   readonly sha: string
@@ -135,9 +135,9 @@ export interface Environment {
   readonly createdAt: string
 }
 
-/** Everything that the simulated GitHub knows. */
+/** The state of the simulated GitHub. */
 export interface GithubWorld {
-  /** Base of the REST API, without a slash at the end. Also the base of pages, which nobody serves. */
+  /** REST API base URL, without a trailing slash. Also the base of HTML URLs, which are not served. */
   readonly url: string
   readonly hosting: Hosting
   readonly deliveries: Deliveries
@@ -151,11 +151,11 @@ export interface GithubWorld {
   readonly statuses: CommitStatus[]
   readonly deployments: Deployment[]
   readonly environments: Environment[]
-  /** Port and host key of Git over SSH. */
+  /** Address and host key of the Git SSH server. */
   readonly ssh: { readonly host: string; readonly port: number; readonly hostKey: string }
 }
 
-/** GitHub's opaque object ids, in the shape of the newer ones: a prefix of the kind and base64url. */
+/** An opaque node id in GitHub's newer format: a type prefix and base64url. */
 export function nodeId(kind: string, id: number): string {
   return `${kind}_${Buffer.from(`0:${id}`).toString('base64url')}`
 }

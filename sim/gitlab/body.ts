@@ -3,8 +3,8 @@ import * as z from 'zod'
 import { WrongParameter } from './refusal.ts'
 
 /**
- * Parameters of a request that changes something: JSON, a form, or the query, as GitLab takes all three. In forms and
- * queries `position[new_line]` nests and everything is text, so shapes use `z.coerce` for numbers.
+ * Parses the parameters of a mutating request. Like GitLab, accepts JSON, a form or the query string. In forms and
+ * queries, `position[new_line]` nests and all values are strings, so schemas use `z.coerce` for numbers.
  */
 export async function bodyOf<Shape>(context: Context, shape: z.ZodType<Shape>): Promise<Shape> {
   const fromQuery = nested(Object.entries(context.req.query()))
@@ -48,5 +48,5 @@ function nested(pairs: readonly (readonly [string, string])[]): Record<string, u
   return result
 }
 
-/** `true` and `false` as JSON or as text of a form. */
+/** A boolean, as JSON or as a form string. */
 export const Flag = z.union([z.boolean(), z.enum(['true', 'false']).transform((text) => text === 'true')])

@@ -5,7 +5,7 @@ import { atLeast, type Repository } from '../git/hosted-repository.ts'
 import { forbidden, notFound, unauthorized } from './refusal.ts'
 import type { GitlabWorld } from './world.ts'
 
-/** GitLab's numbers for what a member may do. */
+/** GitLab's numeric access levels. */
 const ACCESS_LEVEL: Readonly<Record<Role, number>> = {
   none: 0,
   read: 20,
@@ -19,7 +19,7 @@ export function accessLevel(role: Role): number {
   return ACCESS_LEVEL[role]
 }
 
-/** Whose token the request carries; `undefined` without any. */
+/** The account that owns the request's token; `undefined` without a token. */
 export function callerOf(context: Context, world: GitlabWorld): Account | undefined {
   const bearer = /^bearer (.+)$/i.exec(context.req.header('authorization') ?? '')?.[1]
   const token = context.req.header('private-token') ?? bearer
@@ -35,12 +35,14 @@ export function actorOf(context: Context, world: GitlabWorld): Account {
   return account
 }
 
-/** A project by number or by its encoded path. */
+/** Finds a project by id or URL-encoded path. */
 export function projectNamed(world: GitlabWorld, id: string): Repository | undefined {
   return /^\d+$/.test(id) ? world.hosting.repositoryById(Number(id)) : world.hosting.repository(id)
 }
 
-/** The project that the path names, when the caller has this role in it; 404 to those who may not know of it. */
+/**
+ * Returns the project in the request path if the caller has this role. Responds with 404 if the caller cannot see it.
+ */
 export function projectFor(context: Context, world: GitlabWorld, needed: Role): Repository {
   const account = callerOf(context, world)
   const repository = projectNamed(world, context.req.param('id') ?? '')

@@ -29,7 +29,7 @@ const NewCommit = z.object({
   actions: z.array(Action),
 })
 
-/** The tree without entries, to which a first commit is compared. */
+/** The empty tree, which a root commit is compared with. */
 const EMPTY_TREE = '4b825dc642cb6eb9a060e54bf8d69288fbee4904'
 
 function commitObjectJson(world: GitlabWorld, repository: Repository, commit: CommitObject) {
@@ -76,7 +76,7 @@ export function diffJson(file: FileChange) {
   }
 }
 
-/** The changed paths that the actions ask for, on top of a commit. */
+/** Converts commit actions into tree changes on top of a commit. */
 async function changesOf(
   { git }: Repository,
   parent: string | undefined,

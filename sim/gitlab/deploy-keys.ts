@@ -40,7 +40,7 @@ export function deployKeyRoutes(world: GitlabWorld): Hono {
     if (found === undefined) throw notFound('Deploy Key')
     return found
   }
-  /** The same key in another project keeps its id there. */
+  /** A key that is added to another project keeps its id. */
   const join = (context: Context, repository: Repository, known: DeployKey, readOnly: boolean): DeployKey =>
     hosting.addDeployKey(repository, known.key, {
       id: known.id,

@@ -171,7 +171,7 @@ export function deploymentRoutes(world: GitlabWorld): Hono {
     .put('/projects/:id/deployments/:deployment', async (context) => {
       const deployment = deploymentOf(context, projectFor(context, world, 'write'))
       const { status } = await bodyOf(context, ChangedDeployment)
-      // Only what was made by a job and waits for it can begin to run.
+      // Only a deployment that a job created and that is waiting for it can move to `running`.
       if (status === deployment.status || status === 'running') {
         throw new Refusal(400, { status: [`cannot transition via "${status}"`] })
       }

@@ -33,7 +33,7 @@ export function fileRoutes(world: GitlabWorld): Hono {
       }
       const entries = await repository.git.tree(sha, { path, recursive: recursive === 'true' })
       const trees = entries.filter(({ type }) => type === 'tree')
-      // Folders come first, as GitLab lists them.
+      // GitLab lists directories first.
       const all = [...trees, ...entries.filter(({ type }) => type !== 'tree')].map((entry) => ({
         id: entry.sha,
         name: entry.path.slice(entry.path.lastIndexOf('/') + 1),

@@ -51,7 +51,7 @@ function hookJson(hook: Hook) {
   }
 }
 
-/** @param repository - `undefined` for the hook of a group. */
+/** @param repository - `undefined` for a group hook. */
 export function makeHook(
   world: Pick<GitlabWorld, 'hosting'>,
   repository: Repository | undefined,

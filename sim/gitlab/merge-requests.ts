@@ -32,7 +32,7 @@ const Merge = z.object({
   should_remove_source_branch: Flag.optional(),
 })
 
-/** GitLab's word for a pull's state. */
+/** GitLab's name for a merge request's state. */
 export function stateWord(pull: Pull): 'opened' | 'closed' | 'merged' {
   return pull.state === 'open' ? 'opened' : pull.state
 }
@@ -46,7 +46,7 @@ export function mergeMessage(pull: Pull): string {
   return `Merge branch '${pull.headBranch}' into '${pull.baseBranch}'\n\n${pull.title}\n\nSee merge request ${reference}\n`
 }
 
-/** A merge request as lists carry it. */
+/** A merge request in a list. */
 async function listedJson(world: GitlabWorld, pull: Pull) {
   const { repository } = pull
   const mergeable = pull.state === 'open' && (await world.hosting.mergeable(pull)) !== undefined
@@ -111,7 +111,7 @@ async function listedJson(world: GitlabWorld, pull: Pull) {
   }
 }
 
-/** A merge request's own page. */
+/** A full merge request. */
 async function mergeRequestJson(world: GitlabWorld, pull: Pull, context: Context) {
   const version = pull.versions.at(-1)
   const files = await filesOf(pull)

@@ -36,7 +36,7 @@ function checkedText(body: string): string {
   return body
 }
 
-/** The thread that a note belongs to; a note from elsewhere gets one of its own. */
+/** The thread that a note belongs to. A standalone note gets a thread of its own. */
 function threadOf(world: GitlabWorld, note: number): Thread {
   const known = world.threads.get(note)
   if (known !== undefined) return known
@@ -101,7 +101,7 @@ function addedLines({ hunks = '' }: FileChange): ReadonlySet<number> {
   return added
 }
 
-/** Whether both numbers are of one line that the change left alone. */
+/** True if both line numbers refer to the same unchanged line. */
 async function isUnchanged(
   { repository: { git } }: Pull,
   { base, head }: Pull['versions'][number],
@@ -117,8 +117,7 @@ async function isUnchanged(
 }
 
 /**
- * A place on the diff, or GitLab's refusal: the file must be changed, and an unchanged line needs its number on both
- * sides.
+ * Validates a diff position as GitLab does: the file must be changed, and an unchanged line needs both line numbers.
  */
 async function checkedPosition(pull: Pull, given: z.infer<typeof PositionShape>): Promise<Position> {
   const version = pull.versions.find(({ head, base }) => head === given.head_sha && base === given.base_sha)

@@ -18,7 +18,7 @@ function link(context: Context, changes: Readonly<Record<string, string>>, rel: 
   return `<${url.href}>; rel="${rel}"`
 }
 
-/** The part of a list that `page` and `per_page` ask for, with GitLab's headers about the rest. */
+/** Paginates a list by `page` and `per_page`, and sets GitLab's pagination headers. */
 export function pageOf<Item>(context: Context, items: readonly Item[]): readonly Item[] {
   const perPage = perPageOf(context)
   const page = positive(context, 'page', 1)
@@ -40,7 +40,7 @@ export function pageOf<Item>(context: Context, items: readonly Item[]): readonly
   return items.slice((page - 1) * perPage, page * perPage)
 }
 
-/** Keyset pages tell the next by the last item's key and never a total. */
+/** Keyset pagination: the next page is identified by the last item's key, and there is no total. */
 export function keysetOf<Item>(
   context: Context,
   items: readonly Item[],

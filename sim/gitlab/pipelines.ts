@@ -3,7 +3,7 @@ import { fullName, type Repository } from '../git/hosted-repository.ts'
 import type { Pull } from '../git/pull.ts'
 import { instant, type GitlabWorld, type Pipeline } from './world.ts'
 
-/** A pipeline is made by a job of its own, after the webhook of the push was sent. */
+/** GitLab creates a pipeline in a background job, after it has sent the push webhook. */
 const PIPELINE_DELAY_MS = 2_000
 
 export function makePipeline(world: GitlabWorld, made: Pick<Pipeline, 'repository' | 'sha' | 'ref' | 'source'>) {
@@ -12,7 +12,7 @@ export function makePipeline(world: GitlabWorld, made: Pick<Pipeline, 'repositor
   return pipeline
 }
 
-/** The newest pipeline of a commit; of one reference when that is given. */
+/** The latest pipeline of a commit, optionally limited to one ref. */
 export function newestPipeline(world: GitlabWorld, repository: Repository, sha: string, ref?: string) {
   return world.pipelines.findLast(
     (pipeline) =>
@@ -21,8 +21,8 @@ export function newestPipeline(world: GitlabWorld, repository: Repository, sha: 
 }
 
 /**
- * The pipeline that decides whether a merge request may be merged where pipelines must succeed: one of its own before
- * one of its branch. What is on another branch with the same commit does not count.
+ * The pipeline that decides the "Pipelines must succeed" merge check. A merge request pipeline takes precedence over a
+ * branch pipeline. Pipelines for the same commit on other branches do not count.
  */
 export function headPipeline(world: GitlabWorld, pull: Pull): Pipeline | undefined {
   const of = (ref: string) => newestPipeline(world, pull.repository, pull.headSha, ref)
@@ -56,6 +56,6 @@ export function runPipelines(world: GitlabWorld, event: HostingEvent): void {
     if ((await repository.git.objectId(`${sha}:.gitlab-ci.yml`)) === undefined) return
     makePipeline(world, { repository, sha, ref: `refs/merge-requests/${number}/head`, source: 'merge_request_event' })
   }
-  // The repositories may be gone by then, with the simulator.
+  // The simulator may have been disposed of by then.
   start().catch(() => undefined)
 }

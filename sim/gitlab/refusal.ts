@@ -3,7 +3,7 @@ import type { ContentfulStatusCode } from 'hono/utils/http-status'
 
 type Message = string | readonly string[] | Readonly<Record<string, readonly string[]>>
 
-/** An answer other than success in GitLab's shape: `{"message":…}`, a string or errors by field. */
+/** An error response in GitLab's format: `{"message":…}` with a string or with errors by field. */
 export class Refusal extends Error {
   readonly status: ContentfulStatusCode
   readonly answer: Message
@@ -25,5 +25,5 @@ export function refuse(context: Context, { status, answer }: Refusal): Response 
   return context.json({ message: answer }, status)
 }
 
-/** A parameter that the operation refuses is told under `error`, unlike everything else. */
+/** An invalid parameter. Unlike other errors, GitLab reports it under `error`. */
 export class WrongParameter extends Error {}

@@ -35,11 +35,11 @@ export interface SimGitlabOptions {
   readonly seed?: number
   readonly faults?: ForgeFaults
   readonly observe?: Observe
-  /** Where bare repositories are kept; a new folder in the system's temporary one by default, removed at the end. */
+  /** Directory for bare repositories. Defaults to a temporary directory that is removed on disposal. */
   readonly directory?: string
-  /** 0 takes a free one. */
+  /** 0 picks a free port. */
   readonly port?: number
-  /** What serves Git over SSH; the built-in server on loopback by default. */
+  /** The Git SSH server. Defaults to the built-in one on loopback. */
   readonly gitServer?: GitServerKind
   /** Sign webhooks as newer instances do, in addition to the secret token. */
   readonly signed?: boolean
@@ -49,7 +49,7 @@ export interface SimGitlab extends SimForge {
   readonly kind: 'gitlab'
 }
 
-/** As gitlab.com answers Git over SSH. */
+/** Formats a Git over SSH message as gitlab.com does. */
 const framed = (text: string) =>
   [
     '',
@@ -70,7 +70,7 @@ const WORDS: RefusalWords = {
   greeting: (name) => `Welcome to GitLab, @${name}!`,
 }
 
-/** A GitLab on loopback: REST API v4, webhooks, and Git over SSH. */
+/** Starts a simulated GitLab on loopback: REST API v4, webhooks, and Git over SSH. */
 export async function simGitlab(options: SimGitlabOptions = {}): Promise<SimGitlab> {
   const clock = options.clock ?? scaledClock()
   const random = seeded(options.seed ?? 1)
@@ -152,7 +152,7 @@ export async function simGitlab(options: SimGitlabOptions = {}): Promise<SimGitl
   }
 }
 
-/** The calls that differ from GitHub's. */
+/** The GitLab-specific methods. */
 function tokenCalls(
   world: GitlabWorld,
   parts: ForgeParts,

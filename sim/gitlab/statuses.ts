@@ -20,7 +20,7 @@ const NewStatus = z.object({
   pipeline_id: z.coerce.number().int().optional(),
 })
 const MAX_DESCRIPTION = 255
-/** What GitLab calls the step to a state in its refusals. */
+/** GitLab's names for state transitions, as used in its error messages. */
 const TRANSITION = {
   pending: 'enqueue',
   running: 'run',
@@ -53,7 +53,7 @@ function statusJson(world: GitlabWorld, status: CommitStatus) {
   }
 }
 
-/** The first branch that has the commit, whatever was meant; heads of merge requests from forks are on none. */
+/** The first branch that contains the commit, which may not be the intended one. Heads from forks are on no branch. */
 async function branchWith({ git }: Repository, sha: string): Promise<string | undefined> {
   for (const [ref, head] of git.refs('refs/heads/')) {
     if (await git.isAncestor(sha, head)) return ref.slice('refs/heads/'.length)

@@ -5,10 +5,10 @@ import { pageOf } from './page.ts'
 import { notFound } from './refusal.ts'
 import { instant, type GitlabWorld } from './world.ts'
 
-/** A group access token lives a year at most. */
+/** A group access token is valid for at most a year. */
 const TOKEN_LIFETIME_MS = 365 * 24 * 60 * 60_000
 
-/** A person or bot as other objects mention it. */
+/** A user or bot as embedded in other objects. */
 export function userJson({ url }: Pick<GitlabWorld, 'url'>, account: Account) {
   return {
     id: account.id,

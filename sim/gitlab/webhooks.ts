@@ -11,10 +11,10 @@ import { mergeRequestUrl, stateWord } from './merge-requests.ts'
 import { sshUrlOf } from './projects.ts'
 import type { GitlabWorld, Hook } from './world.ts'
 
-/** A push tells its newest commits only. */
+/** A push payload lists only the newest commits. */
 const MAX_PUSHED_COMMITS = 20
 
-/** Sends what happened to the hooks of the project and of its group. */
+/** Sends an event to the hooks of the project and of its group. */
 export function deliver(world: GitlabWorld, event: HostingEvent): void {
   const repository = event.kind === 'push' ? event.repository : event.pull.repository
   const wanted = ({ events }: Hook) => {
@@ -79,7 +79,7 @@ function personJson({ url }: GitlabWorld, account: Account) {
   }
 }
 
-/** A project as webhooks tell it. */
+/** A project in a webhook payload. */
 function hookProjectJson(world: GitlabWorld, repository: Repository) {
   const web = `${world.url}/${fullName(repository)}`
   const ssh = sshUrlOf(world, repository)
@@ -118,7 +118,7 @@ function commitJson(world: GitlabWorld, repository: Repository, commit: CommitOb
   }
 }
 
-/** What merge request and note hooks say of a merge request. */
+/** A merge request in merge request and note webhook payloads. */
 async function attributesJson(world: GitlabWorld, pull: Pull) {
   const mergeable = pull.state === 'open' && (await world.hosting.mergeable(pull)) !== undefined
   return {
@@ -181,7 +181,7 @@ async function mergeRequestHookJson(
     object_attributes: {
       ...(await attributesJson(world, pull)),
       action,
-      // Only when code changed: this tells a push from an edit.
+      // Set only if the code changed, which distinguishes a push from an edit.
       ...(before?.headSha === undefined ? {} : { oldrev: before.headSha }),
     },
     labels: [],

@@ -3,7 +3,7 @@ import type { Account } from '../git/account.ts'
 import type { Repository } from '../git/hosted-repository.ts'
 import type { Hosting } from '../git/hosting.ts'
 
-/** Where a note on the diff stands. */
+/** The position of a note in the diff. */
 export interface Position {
   readonly base_sha: string
   readonly start_sha: string
@@ -15,7 +15,7 @@ export interface Position {
   readonly new_line: number | null
 }
 
-/** What a discussion adds to its notes; a plain note has a thread of its own that cannot be resolved. */
+/** The state of a discussion. A plain note has its own thread, which cannot be resolved. */
 export interface Thread {
   readonly id: string
   readonly notes: number[]
@@ -24,7 +24,7 @@ export interface Thread {
   resolved: { readonly by: Account; readonly at: string } | undefined
 }
 
-/** What belongs together of the jobs and statuses of a commit. */
+/** A group of jobs and statuses for one commit. */
 export interface Pipeline {
   readonly id: number
   readonly repository: Repository
@@ -77,7 +77,7 @@ export interface Deployment {
 export interface Hook {
   readonly id: number
   readonly uuid: string
-  /** `undefined`: a group's hook, called for each of its projects. */
+  /** `undefined` for a group hook, which fires for every project in the group. */
   readonly repository: Repository | undefined
   readonly createdAt: string
   url: string
@@ -86,9 +86,9 @@ export interface Hook {
   events: { push: boolean; mergeRequests: boolean; notes: boolean }
 }
 
-/** Everything that the simulated GitLab knows. */
+/** The state of the simulated GitLab. */
 export interface GitlabWorld {
-  /** Base of the instance, without a slash at the end; the API is below `/api/v4`. */
+  /** Instance URL, without a trailing slash. The API is under `/api/v4`. */
   readonly url: string
   readonly hosting: Hosting
   readonly deliveries: Deliveries
@@ -104,7 +104,7 @@ export interface GitlabWorld {
   readonly ssh: { readonly host: string; readonly port: number }
 }
 
-/** Milliseconds in GitLab's times, which always carry them. */
+/** Formats a timestamp with milliseconds, as GitLab always does. */
 export function instant(time: string): string {
   return new Date(time).toISOString()
 }

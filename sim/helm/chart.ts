@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import { unpack } from '../mirror/archive.ts'
 
-/** A download that takes longer is taken for dead. */
 const DOWNLOAD_TIMEOUT_MS = 30_000
 
 export interface Chart {

@@ -5,7 +5,7 @@ import { parse } from 'yaml'
 import { fetchArchive, readChart } from './chart.ts'
 import { render } from './render.ts'
 
-/** The release of helm whose command line this follows. */
+/** The Helm release whose command line is simulated. */
 const VERSION = 'v3.19.2'
 
 export interface Outcome {
@@ -14,7 +14,7 @@ export interface Outcome {
   readonly code: number
 }
 
-/** One command line of helm; anything that the stand-in does not know ends with a message and code 1. */
+/** Runs one `helm` command. Unsupported commands and flags print an error and exit with code 1. */
 export async function helm(argv: readonly string[], stdin: () => Promise<string>): Promise<Outcome> {
   try {
     return { output: await run(argv, stdin), error: '', code: 0 }

@@ -3,7 +3,7 @@ import { enableCompileCache } from 'node:module'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 
-// Taking the types out of what follows costs more than any chart, and the runner passes no variable on that would spare it.
+// Stripping types costs more than rendering any chart, and the runner does not pass on NODE_COMPILE_CACHE.
 enableCompileCache(join(import.meta.dirname, '../../node_modules/.cache/compiled'))
 const { helm } = await import('./command.ts')
 

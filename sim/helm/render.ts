@@ -8,7 +8,7 @@ export interface Release {
 
 type Values = Readonly<Record<string, unknown>>
 
-/** The order in which helm installs; kinds that are not named come last. */
+/** Helm's install order. Unlisted kinds come last. */
 const ORDER = [
   'Namespace',
   'NetworkPolicy',
@@ -33,7 +33,7 @@ const ORDER = [
   'CronJob',
 ]
 
-/** `helm template`: definitions first when they are wanted, then the templates' documents in helm's order. */
+/** `helm template`: CRDs first if requested, then the templates' documents in Helm's install order. */
 export function render(chart: Chart, release: Release, values: readonly Values[], includeCrds: boolean): string {
   const all = values.reduce<Values>((under, over) => merge(under, over), chart.values)
   const documents = [...chart.templates].flatMap(([path, template]) => {
@@ -50,7 +50,7 @@ export function render(chart: Chart, release: Release, values: readonly Values[]
     .join('')
 }
 
-/** Maps are merged, everything else is replaced, and null takes a default away. */
+/** Maps are merged, other values are replaced, and null removes a default. */
 function merge(under: Values, over: Values): Values {
   const merged: Record<string, unknown> = { ...under }
   for (const [key, value] of Object.entries(over)) {
@@ -69,7 +69,7 @@ interface Scope {
   readonly values: Values
 }
 
-/** A part of a file between lines of their own, for a value that is true; none lies within another. */
+/** An `if` block on a single value, with its delimiters on their own lines. Nesting is not supported. */
 const CONDITION = /^\{\{- if \.Values((?:\.[A-Za-z]\w*)+) \}\}\n(.*?)^\{\{- end \}\}\n/gms
 
 function fill(template: string, path: string, scope: Scope): string {
@@ -110,7 +110,7 @@ function lookUp(root: string, keys: readonly string[], { chart, release, values 
   return at
 }
 
-/** As Go prints it; a value that is missing prints nothing. */
+/** Formats a value as Go templates do. A missing value prints nothing. */
 function print(value: unknown, where: string): string {
   if (value === undefined || value === null) return ''
   if (typeof value === 'string') return value

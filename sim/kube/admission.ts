@@ -6,8 +6,8 @@ import { applyDefaults, prune, violations } from './schema.ts'
 import type { Cause } from './status.ts'
 
 /**
- * Defaults and checks of the built-in kinds, as far as the simulated controllers and the product's objects meet them;
- * custom resources are held to their own schema.
+ * Defaulting and validation of the built-in kinds, as far as the simulated controllers and Slipway's objects need them.
+ * Custom resources are validated against their own schema.
  */
 
 const SUBDOMAIN = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/
@@ -19,7 +19,7 @@ const MAX_ANNOTATION_BYTES = 262_144
 const SUBDOMAIN_RULE =
   "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')"
 
-/** RBAC names may hold colons. */
+/** RBAC names can contain colons. */
 const LOOSE_NAMES = new Set(['roles', 'clusterroles', 'rolebindings', 'clusterrolebindings'])
 
 export function setDefaults(kind: ResourceKind, object: KubeObject): void {

@@ -55,10 +55,10 @@ export interface Written {
 }
 
 const NAME_LETTERS = 'bcdfghjklmnpqrstvwxz2456789'
-/** Service addresses are handed out from the tenth upwards; .1 is the API server and .10 the cluster's DNS. */
+/** ClusterIPs are allocated from .11 upwards; .1 is the API server and .10 is the cluster DNS. */
 const FIRST_SERVICE_ADDRESS = 11
 
-/** The API server without its wire: every verb, with the same refusals whoever calls. */
+/** The API server's verbs, without HTTP. Every caller gets the same validation. */
 export class KubeApi {
   readonly store = new Store()
   readonly resources = new ResourceTable()
@@ -240,7 +240,9 @@ export class KubeApi {
     }
   }
 
-  /** Puts `next` in the place of `live`: what each endpoint may change, checks, generation, owners of fields. */
+  /**
+   * Replaces `live` with `next`: applies subresource rules, validates, and updates the generation and field managers.
+   */
   #replace(
     kind: ResourceKind,
     live: KubeObject,
@@ -301,7 +303,9 @@ export class KubeApi {
     return inVersion(kind, this.store.write(kind, next))
   }
 
-  /** @returns the object while it lingers (finalizers, graceful end of a pod), `undefined` when it is gone at once. */
+  /**
+   * @returns The object if it still exists (finalizers, pod grace period); `undefined` if it was removed immediately.
+   */
   delete(
     kind: ResourceKind,
     namespace: string | undefined,
@@ -391,8 +395,8 @@ export class KubeApi {
   }
 
   /**
-   * A write by a controller or kubelet: no defaults, no field owners; returns whether anything changed. Below its
-   * metadata the draft shares what the store has: it is changed with {@link put}.
+   * A write by a controller or kubelet, without defaulting or field managers. Returns whether anything changed. Apart
+   * from its metadata, the draft shares data with the store, so change it only with {@link put}.
    */
   settle(kind: ResourceKind, object: KubeObject, change: (draft: KubeObject) => void): boolean {
     const live = this.store.get(kind, object.metadata.namespace, object.metadata.name)
@@ -418,7 +422,7 @@ export class KubeApi {
     }
   }
 
-  /** The sent body as an object of this kind, or why it is not one. */
+  /** Validates a request body as an object of this kind. */
   #read(kind: ResourceKind, namespace: string | undefined, name: string | undefined, input: unknown): KubeObject {
     if (!isRecord(input)) throw badRequest('the object provided is unrecognized (must be of type object)')
     const object = copy(input) as KubeObject
@@ -518,7 +522,7 @@ export function selection(kind: ResourceKind, options: ListOptions): (object: Ku
   return (object) => byLabel(object.metadata.labels ?? {}) && byField(object)
 }
 
-/** A stored object read in another served version of its kind carries that version; nothing else is converted. */
+/** Returns an object in another served version. Only `apiVersion` is converted. */
 export const inVersion = (kind: ResourceKind, object: KubeObject): KubeObject =>
   object.apiVersion === apiVersionOf(kind) ? object : { ...object, apiVersion: apiVersionOf(kind) }
 
@@ -527,7 +531,7 @@ export const isReady = (pod: KubeObject): boolean =>
     (condition) => text(condition, 'type') === 'Ready' && text(condition, 'status') === 'True',
   )
 
-/** How many pods of a budget are healthy, must be, and may go. */
+/** A PodDisruptionBudget's healthy, required and disruptable pod counts. */
 export function budgetState(budget: KubeObject, pods: readonly KubeObject[]) {
   const mine = pods.filter((pod) => matchesSelector(at(budget, 'spec', 'selector'), strings(pod, 'metadata', 'labels')))
   const healthy = mine.filter((pod) => isReady(pod) && pod.metadata.deletionTimestamp === undefined).length
@@ -563,7 +567,7 @@ function parseContinue(token: string): { readonly rv: number; readonly after: st
     const { rv, after } = JSON.parse(Buffer.from(token, 'base64url').toString()) as { rv: unknown; after: unknown }
     if (typeof rv === 'number' && typeof after === 'string') return { rv, after }
   } catch {
-    // Falls through to the refusal below, as for a token of a wrong shape.
+    // Fall through to the error for a malformed token.
   }
   throw badRequest('continue key is not valid')
 }

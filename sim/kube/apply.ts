@@ -5,8 +5,8 @@ import { child, isAtomicMap, listKeys, resolve } from './schema.ts'
 import { StatusError } from './status.ts'
 
 /**
- * Server-side apply: who owns which field, and what happens when two want the same one.
- * @see https://kubernetes.io/docs/reference/using-api/server-side-apply/
+ * Server-side apply: field ownership and conflicts. @see
+ * https://kubernetes.io/docs/reference/using-api/server-side-apply/
  */
 
 /** Metadata that no manager owns. */
@@ -51,7 +51,7 @@ function treeOf(schema: Schema | undefined, value: unknown, place: 'root' | 'met
 
 function itemStep(keys: readonly string[], item: unknown): string {
   const values = Object.fromEntries(
-    // `protocol` is the one map key with a default in the kinds at hand: ports are TCP unless they say otherwise.
+    // Among the simulated kinds, `protocol` is the only list key with a default: ports default to TCP.
     [...keys].sort().map((key) => [key, fields(item)[key] ?? (key === 'protocol' ? 'TCP' : undefined)]),
   )
   return `k:${JSON.stringify(values)}`
@@ -95,7 +95,7 @@ function indexOf(items: readonly unknown[], step: string): number {
   )
 }
 
-/** Takes the value at a path away, and records and lists that this leaves empty. */
+/** Removes the value at a path, and any maps and lists that become empty. */
 function removeAt(value: unknown, path: Path): void {
   const [step, ...rest] = path
   if (step === undefined || step === '.') return
@@ -176,7 +176,7 @@ function entry(writer: Writer, operation: 'Apply' | 'Update', apiVersion: string
   }
 }
 
-/** Entries that own nothing go; an entry whose fields did not change keeps its time; the order is the API server's. */
+/** Drops entries that own nothing, preserves the time of unchanged entries, and sorts as the API server does. */
 function settle(before: readonly ManagedFields[], after: readonly ManagedFields[]): ManagedFields[] {
   const order = ({ operation, time = '', manager }: ManagedFields) => `${operation} ${time} ${manager}`
   return after
@@ -195,7 +195,7 @@ function settle(before: readonly ManagedFields[], after: readonly ManagedFields[
 
 /**
  * Merges an applied configuration into the live object.
- * @throws {@link StatusError} 409 `Conflict` naming every field that another manager holds with another value.
+ * @throws {@link StatusError} 409 `Conflict`, listing every field that another manager owns with a different value.
  */
 export function apply(
   schema: Schema | undefined,
@@ -270,7 +270,7 @@ function applyConflict(
   return new StatusError(409, 'Conflict', text, { causes })
 }
 
-/** Records who changed what in an ordinary create, update or patch: the writer takes over every field it changed. */
+/** Updates field managers for a create, update or patch: the writer takes over every field that it changed. */
 export function trackUpdate(
   schema: Schema | undefined,
   live: KubeObject | undefined,

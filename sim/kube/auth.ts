@@ -3,7 +3,7 @@ import type { KubeApi } from './api.ts'
 import { text } from './object.ts'
 import type { ResourceKind } from './resource.ts'
 
-/** Who is calling, as authenticated. */
+/** The authenticated caller. */
 export interface User {
   readonly name: string
   readonly groups: readonly string[]
@@ -19,8 +19,8 @@ export function certificateUser(pem: X509Certificate): User {
 }
 
 /**
- * A bootstrap token, `abcdef.0123456789abcdef`, is a Secret in kube-system until its `expiration`.
- * @returns `undefined` for a token nobody knows, or one that has expired.
+ * Authenticates a bootstrap token (`abcdef.0123456789abcdef`) against its Secret in kube-system.
+ * @returns `undefined` for an unknown or expired token.
  */
 export function bootstrapUser(api: KubeApi, token: string): User | undefined {
   const [id = '', secret = ''] = token.split('.')
@@ -39,7 +39,7 @@ const isAdmin = ({ groups }: User): boolean =>
   groups.includes('system:masters') || groups.includes('kubeadm:cluster-admins')
 
 const OPEN_PATHS = new Set(['/livez', '/readyz', '/healthz', '/version', '/version/'])
-/** What a joining kubeadm reads with its token. */
+/** The ConfigMaps that `kubeadm join` reads with its token. */
 const JOIN_CONFIG_MAPS = new Set(['kubeadm-config', 'kubelet-config', 'kube-proxy'])
 const NODE_READS = new Set([
   'nodes',
@@ -58,8 +58,8 @@ export const mayReadPath = (user: User, path: string): boolean =>
   (user.groups.includes('system:authenticated') && /^\/(apis?|openapi)(\/|$)/.test(path))
 
 /**
- * RBAC, reduced to the bindings that kubeadm makes: administrators may do all, joining nodes and kubelets what they
- * need, everyone may read `kube-public/cluster-info`.
+ * RBAC, reduced to kubeadm's bindings: admins can do everything, joining nodes and kubelets get what they need, and
+ * everyone can read `kube-public/cluster-info`.
  */
 export function may(
   user: User,

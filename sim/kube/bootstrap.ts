@@ -8,7 +8,7 @@ import { fields, put, text } from './object.ts'
 
 type Make = (apiVersion: string, kind: string, namespace: string | undefined, object: Fields) => void
 
-/** What `kubeadm init` and the API server put into an empty cluster. */
+/** Creates the initial objects of `kubeadm init` and the API server. */
 export function seedCluster(api: KubeApi, input: ClusterInit, authority: string): void {
   const make: Make = (apiVersion, kind, namespace, object) =>
     api.create(api.kind(apiVersion, kind), namespace, object, { fieldManager: 'kubeadm' })
@@ -71,14 +71,14 @@ export function seedCluster(api: KubeApi, input: ClusterInit, authority: string)
   }
 }
 
-/** Parts that K3s brings beside CoreDNS, by the name under which they are disabled, with their Deployments. */
+/** The Deployments of K3s's packaged components other than CoreDNS, by their `--disable` name. */
 const K3S_PARTS: Readonly<Record<string, string>> = {
   'local-storage': 'local-path-provisioner',
   'metrics-server': 'metrics-server',
   traefik: 'traefik',
 }
 
-/** What the first `k3s server` puts into an empty cluster; its proxy and its pod network are inside the program. */
+/** Creates the initial objects of the first `k3s server`. Its kube-proxy and CNI are embedded in the binary. */
 export function seedK3s(api: KubeApi, { serviceSubnet, dnsDomain, disable }: K3sInit): void {
   const make: Make = (apiVersion, kind, namespace, object) =>
     api.create(api.kind(apiVersion, kind), namespace, object, { fieldManager: 'deploy@k3s' })
@@ -105,7 +105,7 @@ export function seedK3s(api: KubeApi, { serviceSubnet, dnsDomain, disable }: K3s
   }
 }
 
-/** What every API server makes by itself. */
+/** The objects that every API server creates itself. */
 function seedApi(make: Make, services: string): void {
   for (const name of ['default', 'kube-system', 'kube-public', 'kube-node-lease'])
     make('v1', 'Namespace', undefined, { metadata: { name } })
@@ -150,8 +150,8 @@ function seedDns(make: Make, dns: string, domain = 'cluster.local'): void {
 const base64 = (value: string): string => Buffer.from(value).toString('base64')
 
 /**
- * A bootstrap token: its Secret, and the signature under it that proves `cluster-info` to a joining node.
- * @see https://kubernetes.io/docs/reference/access-authn-authz/bootstrap-tokens/
+ * Creates a bootstrap token's Secret and its signature of `cluster-info`, which a joining node verifies. @see
+ * https://kubernetes.io/docs/reference/access-authn-authz/bootstrap-tokens/
  */
 export function putToken(api: KubeApi, token: string, ttlMs: number): void {
   const [id = '', secret = ''] = token.split('.')
@@ -184,7 +184,9 @@ export function putToken(api: KubeApi, token: string, ttlMs: number): void {
   api.settle(maps, info, (draft) => put(draft, ['data', `jws-kubeconfig-${id}`], `${header}..${signature}`))
 }
 
-/** The Secret with the encrypted control plane certificates; its token owner ends it after two hours. */
+/**
+ * Creates the Secret with the encrypted control plane certificates. It expires with its owner token after two hours.
+ */
 export function putCertificates(api: KubeApi, names: readonly string[]): void {
   const secrets = api.kind('v1', 'Secret')
   if (api.store.get(secrets, 'kube-system', 'kubeadm-certs') !== undefined)
@@ -194,7 +196,7 @@ export function putCertificates(api: KubeApi, names: readonly string[]): void {
     'kube-system',
     {
       metadata: { name: 'kubeadm-certs' },
-      // What is inside stays with the simulator: a joining host gets the files through `KubeCluster.pki`.
+      // The content is a placeholder: a joining host gets the files from `KubeCluster.pki`.
       data: Object.fromEntries(names.map((name) => [name, base64('encrypted')])),
     },
     { fieldManager: 'kubeadm' },

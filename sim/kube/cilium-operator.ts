@@ -3,7 +3,7 @@ import type { Controllers } from './controllers.ts'
 import { isRolledOut } from './rolled-out.ts'
 
 const GROUP = 'cilium.io'
-/** What its CustomResourceDefinitions are made from: kind, plural, version. All of these are of the cluster. */
+/** Kind, plural and version of its CustomResourceDefinitions. All are cluster-scoped. */
 const KINDS = [
   ['CiliumLoadBalancerIPPool', 'ciliumloadbalancerippools', 'v2'],
   ['CiliumL2AnnouncementPolicy', 'ciliuml2announcementpolicies', 'v2alpha1'],
@@ -11,8 +11,8 @@ const KINDS = [
 const ANYTHING = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
 
 /**
- * The operator of Cilium, of which one thing exists: its chart has no definitions, they are there once it runs.
- * @see https://docs.cilium.io/en/stable/internals/cilium_operator/#crd-registration
+ * Simulates the one relevant job of the Cilium operator: it registers the CRDs, which the chart does not contain. @see
+ * https://docs.cilium.io/en/stable/internals/cilium_operator/#crd-registration
  */
 export function addCiliumOperator(api: KubeApi, controllers: Controllers): void {
   const definitions = api.kind('apiextensions.k8s.io/v1', 'CustomResourceDefinition')

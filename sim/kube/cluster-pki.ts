@@ -4,15 +4,15 @@ import { authority, issue, keyPair, readAuthority } from './pki.ts'
 
 const FOLDER = '/etc/kubernetes/pki'
 
-/** The files of a control plane by their path, and the authority behind all names. */
+/** A control plane's PKI files by path, and the cluster CA. */
 export interface ClusterPki {
   readonly root: Authority
   readonly files: Map<string, string>
 }
 
 /**
- * The phase `certs` of `kubeadm init`, but for the API server's own certificate. Authorities and the service accounts'
- * keys that are there already are used as they are; everything else is issued anew.
+ * The `certs` phase of `kubeadm init`, except for the API server's certificate. Existing CAs and service account keys
+ * are reused; everything else is reissued.
  */
 export async function clusterPki({ node, pki }: Pick<ClusterInit, 'node' | 'pki'>, now: number): Promise<ClusterPki> {
   const present = (name: string): string | undefined => pki?.get(`${FOLDER}/${name}`)

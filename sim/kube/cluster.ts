@@ -1,6 +1,6 @@
-/** What the simulated `kubeadm` and `kubelet` of a host ask of the simulated Kubernetes. */
+/** The interface from a simulated host's `kubeadm` and `kubelet` to the simulated Kubernetes. */
 export interface KubeWorld {
-  /** The cluster whose API answers at `endpoint` (`host:port`, as a join would dial it), if there is one. */
+  /** The cluster that serves `endpoint` (`host:port`, as a join would dial it), if any. */
   clusterAt(endpoint: string): KubeCluster | undefined
   /** `kubeadm init` on the first control plane: PKI, API server at the node's own address, first node. */
   init(input: ClusterInit): Promise<KubeCluster>
@@ -17,41 +17,44 @@ export interface K3sInit {
   readonly dnsDomain: string
   readonly certSANs: readonly string[]
   readonly datastore: 'etcd' | 'sqlite'
-  /** Parts that come with K3s and are not wanted. */
+  /** Packaged components to disable. */
   readonly disable: readonly string[]
-  /** What the datastore holds already, and whose certificate authority is in it (PEM). */
+  /** The contents of an existing datastore, and its CA certificate (PEM). */
   readonly restored?: { readonly text: string; readonly authority: string }
 }
 
-/** What a server of K3s runs with since its last start. */
+/** The configuration that a K3s server was last started with. */
 export interface K3sServer {
   readonly version: string
-  /** What has to be the same on all servers, as text. */
+  /** The serialized settings that must match on all servers. */
   readonly critical: string
-  /** Password of the user `node`; without it, that is the server token. */
+  /** Password of the user `node`; defaults to the server token. */
   readonly agentToken: string | undefined
   /** See {@link NodeInfo.ownNetwork}. */
   readonly network: string | undefined
 }
 
-/** What the program `k3s` of a host asks of its cluster, beside what every kubelet does. */
+/** The K3s-specific interface from a host's `k3s` command to its cluster. */
 export interface K3sControl {
-  /** What K3s logs when it refuses; `undefined` when the machine is in. */
+  /** Returns the error that K3s logs if it rejects the join; `undefined` on success. */
   join(input: {
     readonly user: string
     /** The password part of the token. */
     readonly token: string
-    /** What the machine proves its name with. */
+    /** The node password, which proves ownership of the node name. */
     readonly password: string
     readonly node: NodeInfo
-    /** What has to be the same on all servers; absent for an agent. */
+    /** The settings that must match on all servers; absent for an agent. */
     readonly critical?: string
   }): Promise<string | undefined>
-  /** Whether a machine is the node of that name: what K3s logs when it is not. The first one with a name sets its password. */
+  /**
+   * Checks a node password, and returns the error that K3s logs on a mismatch. The first use of a name sets its
+   * password.
+   */
   admit(node: string, password: string): string | undefined
-  /** A server has started. */
+  /** Records that a server has started. */
   serves(node: string, started: K3sServer): void
-  /** Objects of `server/manifests`, made when they are not there. */
+  /** Creates the objects from `server/manifests` that do not exist yet. */
   deploy(manifests: readonly string[]): void
 }
 
@@ -63,23 +66,23 @@ export interface ClusterInit {
   readonly podSubnet: string
   readonly serviceSubnet: string
   readonly certSANs: readonly string[]
-  /** `abcdef.0123456789abcdef` and how long it lives. */
+  /** Tokens (`abcdef.0123456789abcdef`) and their lifetimes. */
   readonly bootstrapTokens: readonly { readonly token: string; readonly ttlMs: number }[]
   readonly skipKubeProxy: boolean
-  /** The kubeadm ClusterConfiguration document, kept in ConfigMap kube-system/kubeadm-config. */
+  /** The kubeadm ClusterConfiguration document, stored in the ConfigMap kube-system/kubeadm-config. */
   readonly clusterConfiguration: unknown
-  /** What was given for all kubelets and for kube-proxy, as far as it was. */
+  /** The cluster-wide kubelet and kube-proxy configuration, if given. */
   readonly kubelet?: Readonly<Record<string, unknown>>
   readonly proxy?: Readonly<Record<string, unknown>>
   readonly uploadCertsKey?: string
-  /** Authorities and service account keys that are there already, path → PEM. */
+  /** Existing CAs and service account keys, as PEM by path. */
   readonly pki?: ReadonlyMap<string, string>
 }
 
 export interface NodeInfo {
   readonly name: string
   readonly address: string
-  /** On the LAN, where its node has an address of another network. */
+  /** The machine's LAN address, if the node's address is on another network. */
   readonly lanAddress?: string
   readonly kubeletVersion: string
   readonly containerRuntime: string
@@ -89,9 +92,9 @@ export interface NodeInfo {
   readonly taints: readonly { readonly key: string; readonly value?: string; readonly effect: string }[]
   readonly labels: Readonly<Record<string, string>>
   readonly annotations?: Readonly<Record<string, string>>
-  /** Back end of the pod network that is inside the kubelet's program, as Flannel is in K3s: `vxlan`. */
+  /** Backend of an embedded CNI, such as K3s's Flannel: `vxlan`. */
   readonly ownNetwork?: string | undefined
-  /** Conditions beside those of every kubelet, by type. */
+  /** Additional node conditions, by type. */
   readonly conditions?: Readonly<Record<string, { readonly reason: string; readonly message: string }>>
 }
 
@@ -118,34 +121,34 @@ export interface KubeCluster {
     readonly name: string
     readonly address: string
     readonly learner: boolean
-    /** Whether it answers. */
+    /** Whether the member is responding. */
     readonly running: boolean
   }[]
   removeEtcdMember(id: string): boolean
-  /** The kubelet of a node went away (power, stop) or came back; the Node turns NotReady or Ready again. */
+  /** Reports that a node's kubelet stopped or started. The Node turns NotReady or Ready. */
   kubelet(node: string, state: 'running' | 'stopped'): void
-  /** Version that the cluster's own configuration names, which `kubeadm upgrade node` goes to. */
+  /** The version in the cluster configuration, which `kubeadm upgrade node` upgrades to. */
   readonly version: string
   /** `kubeadm upgrade apply` on a control plane: its static pods, and the configuration of the cluster. */
   upgrade(node: string, version: string): void
-  /** `kubeadm upgrade node` on a control plane: its static pods alone. */
+  /** `kubeadm upgrade node` on a control plane: its static pods only. */
   upgradeNode(node: string): void
   kubeletVersion(node: string, version: string): void
-  /** A kubelet has started with so much kept from pods, in thousandths of a core and KiB. */
+  /** Reports the resources that a kubelet reserves, in millicores and KiB. */
   keep(node: string, reserved: { readonly milliCpu: number; readonly memoryKi: number }): void
-  /** The kubelet no longer finds the manifests of API server and etcd on a node, or finds them again. */
+  /** Reports that a node's API server and etcd manifests were removed or restored. */
   staticPods(node: string, state: 'running' | 'stopped'): void
-  /** `kubeadm certs renew all`: every certificate of a control plane anew, path → PEM; kubeconfigs too. */
+  /** `kubeadm certs renew all`: returns a control plane's reissued certificates and kubeconfigs by path. */
   renew(node: string): Promise<ReadonlyMap<string, string>>
-  /** Annotations of the manifests of static pods, as the kubelet shows them on their mirror pods. */
+  /** Copies the annotations of static pod manifests to their mirror pods, as the kubelet does. */
   restarted(node: string, annotations: ReadonlyMap<string, Readonly<Record<string, string>>>): void
-  /** All that etcd holds, as the text of a snapshot. */
+  /** Serializes etcd's contents as a snapshot. */
   saveEtcd(): string
-  /** etcd starts on the text of a snapshot instead of what it held. */
+  /** Replaces etcd's contents with a snapshot. */
   loadEtcd(saved: string): void
-  /** Set for a cluster that K3s made. */
+  /** Set for a K3s cluster. */
   readonly k3s?: K3sControl
-  /** Answers a `kubectl` command line run on a control plane with admin rights. */
+  /** Runs a `kubectl` command as the admin on a control plane. */
   kubectl(
     argv: readonly string[],
     stdin: string,

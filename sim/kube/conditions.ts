@@ -12,7 +12,7 @@ export interface Condition {
 export const conditionOf = (object: unknown, type: string): Readonly<Record<string, unknown>> | undefined =>
   list(object, 'status', 'conditions').find((item): item is Record<string, unknown> => text(item, 'type') === type)
 
-/** Sets a condition; its `lastTransitionTime` moves only when the status does. `extra` are fields some kinds add. */
+/** Sets a condition. `lastTransitionTime` changes only with the status. `extra` holds kind-specific fields. */
 export function setCondition(
   draft: KubeObject,
   condition: Condition,

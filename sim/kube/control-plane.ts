@@ -30,16 +30,16 @@ import { serveApi } from './server.ts'
 import type { SavedStore } from './store.ts'
 import { Workloads } from './workloads.ts'
 
-/** The part of `sim/lan` that a cluster needs: addresses of the LAN that lead to loopback ports. */
+/** The part of `sim/lan` that a cluster needs: forwarding LAN addresses to loopback ports. */
 export interface LanTable {
   register(address: string, port: number, loopbackPort: number): void
   unregister(address: string, port: number): void
 }
 
 const API_PORT = 6443
-/** Simulated time in which a new etcd member, a learner, catches up and is promoted. */
+/** Simulated time for an etcd learner to catch up and be promoted. */
 const LEARNER_MS = 3_000
-/** `kubeadm-certs` lives two hours. */
+/** `kubeadm-certs` expires after two hours. */
 const CERTIFICATE_KEY_MS = 7_200_000
 
 interface Member {
@@ -64,7 +64,7 @@ export interface JoinInput {
   readonly controlPlane?: { readonly certificateKey?: string }
 }
 
-/** A cluster that kubeadm or K3s made: certificates, one API server for each control plane, etcd members, nodes. */
+/** A kubeadm or K3s cluster: certificates, one API server per control plane, etcd members and nodes. */
 export class SimulatedCluster implements KubeCluster {
   readonly endpoint: string
   readonly caCertHash: string
@@ -77,7 +77,7 @@ export class SimulatedCluster implements KubeCluster {
   #input: ClusterInit
   readonly #authority: Authority
   readonly #pki: Map<string, string>
-  /** Control planes whose static pods were taken away. */
+  /** Control planes whose static pod manifests were removed. */
   readonly #stopped = new Set<string>()
   readonly #users = new Map<string, Leaf>()
   readonly #servers = new Map<string, ApiServer>()
@@ -124,7 +124,7 @@ export class SimulatedCluster implements KubeCluster {
     if (k3s !== undefined) this.k3s = this.#k3sControl()
   }
 
-  /** `k3s server` that is told to join nobody. */
+  /** `k3s server` without a server to join. */
   static async initK3s(parts: ClusterParts, k3s: K3sInit): Promise<SimulatedCluster> {
     const input = inputOf(k3s)
     const { root, files } = await clusterPki(input, parts.clock.now())
@@ -134,7 +134,7 @@ export class SimulatedCluster implements KubeCluster {
     return cluster
   }
 
-  /** `k3s server` on a datastore that holds this very cluster. */
+  /** `k3s server` on a datastore that holds this cluster. */
   async initK3sAgain(k3s: K3sInit): Promise<void> {
     this.#k3sInit = k3s
     await this.initAgain(inputOf(k3s))
@@ -169,7 +169,7 @@ export class SimulatedCluster implements KubeCluster {
     return cluster
   }
 
-  /** `kubeadm init` with the authorities of this very cluster, on an etcd that holds nothing: what is saved comes later. */
+  /** `kubeadm init` with this cluster's CAs on an empty etcd. The snapshot is restored afterwards. */
   async initAgain(input: ClusterInit): Promise<void> {
     const { files } = await clusterPki({ ...input, pki: input.pki ?? this.#pki }, this.#parts.clock.now())
     for (const [path, pem] of files) this.#pki.set(path, pem)
@@ -205,7 +205,7 @@ export class SimulatedCluster implements KubeCluster {
     return this.#version
   }
 
-  /** Where this cluster's API answers now, `address:port`. */
+  /** The `address:port` endpoints that currently serve this cluster's API. */
   endpoints(): readonly string[] {
     const up = this.#running()
     const shared = this.#shared()
@@ -236,7 +236,7 @@ export class SimulatedCluster implements KubeCluster {
     this.#announce()
   }
 
-  /** It names what kubeadm would name. */
+  /** Has the same subject alternative names as kubeadm's. */
   #servingCertificate(node: NodeInfo): Promise<Leaf> {
     const host = this.endpoint.slice(0, this.endpoint.lastIndexOf(':'))
     const first = `${this.#input.serviceSubnet.split('.').slice(0, 2).join('.')}.0.1`
@@ -278,14 +278,14 @@ export class SimulatedCluster implements KubeCluster {
     return certificate
   }
 
-  /** Without a majority of running etcd members nothing can be read or written. */
+  /** Without etcd quorum, all reads and writes fail. */
   #outage(): string | undefined {
     const voting = this.#members.filter(({ learner }) => !learner)
     const up = voting.filter(({ name }) => this.nodes.kubelets.get(name)?.running !== false)
     return up.length * 2 > voting.length ? undefined : 'etcdserver: request timed out'
   }
 
-  /** Enters the running API servers into the LAN: each at its node's address, the first at the shared endpoint. */
+  /** Registers the running API servers on the LAN: each at its node's address, and the first at the shared endpoint. */
   #announce(): void {
     const { lan } = this.#parts
     const running = this.#running()
@@ -304,7 +304,7 @@ export class SimulatedCluster implements KubeCluster {
     else if (!ports.some(({ address }) => address === shared.host)) lan.register(shared.host, shared.port, first.port)
   }
 
-  /** Of kubeadm's clusters somebody keeps the endpoint; of K3s' only what kube-vip in them keeps is there. */
+  /** A kubeadm cluster's shared endpoint is always up. A K3s cluster has one only if kube-vip is deployed. */
   #shared(): { readonly host: string; readonly port: number } | undefined {
     if (this.#k3sInit !== undefined) {
       const host = keptAddress(this.api)
@@ -513,7 +513,7 @@ function addressesOf({ address, lanAddress }: NodeInfo): readonly string[] {
   return lanAddress === undefined ? [address] : [address, lanAddress]
 }
 
-/** Of K3s' start, what kubeadm would be told. */
+/** Converts K3s's init parameters to kubeadm's. */
 function inputOf({ kubernetesVersion, node, podSubnet, serviceSubnet, certSANs }: K3sInit): ClusterInit {
   return {
     kubernetesVersion,

@@ -1,12 +1,12 @@
 import type { SimClock } from '../clock.ts'
 import type { KubeApi } from './api.ts'
 
-/** Passes over all controllers before a loop that never settles is taken for a bug. */
+/** Controllers that have not converged after this many passes indicate a bug. */
 const MAX_PASSES = 200
 
 /**
- * Runs the simulated controllers after every change until nothing changes any more. Each is a function that looks at
- * the whole store and writes what it would write; what takes time asks {@link Controllers.after} for a later look.
+ * Runs the simulated controllers after every change until they converge. Each controller is a function that reconciles
+ * the whole store, and schedules delayed work with {@link Controllers.after}.
  */
 export class Controllers {
   readonly #api: KubeApi

@@ -1,7 +1,7 @@
 import type { ResourceKind, ResourceTable } from './resource.ts'
 import { apiVersionOf } from './resource.ts'
 
-/** The documents under `/api` and `/apis` by which clients learn what is served. */
+/** The discovery documents under `/api` and `/apis`. */
 
 const VERBS = ['create', 'delete', 'deletecollection', 'get', 'list', 'patch', 'update', 'watch']
 

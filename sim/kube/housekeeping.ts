@@ -197,7 +197,7 @@ export class Housekeeping {
     }
   }
 
-  /** Objects whose owners are all gone go too; `foregroundDeletion` waits for the dependents. */
+  /** Deletes objects whose owners are all gone. `foregroundDeletion` waits for the dependents. */
   #collectGarbage(): void {
     const all = this.#api.resources
       .all()

@@ -11,7 +11,7 @@ const REMOVE = 'etcd.k3s.cattle.io/remove'
 const REMOVED = 'etcd.k3s.cattle.io/removed-node-name'
 const ETCD_ROLE = 'node-role.kubernetes.io/etcd'
 
-/** What K3s needs of the cluster that it is part of. */
+/** What the K3s logic needs from its cluster. */
 interface K3sSeams {
   readonly api: KubeApi
   readonly controllers: Controllers
@@ -21,19 +21,19 @@ interface K3sSeams {
   joinServer(node: NodeInfo): Promise<void>
   joinAgent(node: NodeInfo): Promise<void>
   serves(node: string, version: string): void
-  /** The shared address may have come or gone. */
+  /** Re-registers the endpoints, because the virtual IP may have appeared or disappeared. */
   announce(): void
 }
 
 /**
- * K3s' own part of a cluster: who may come in, what its deploy controller makes, and its member controller, which takes a
- * server out of etcd when its Node says so or is deleted.
- * @see https://github.com/k3s-io/k3s/blob/master/pkg/etcd/member_controller.go
+ * The K3s-specific parts of a cluster: join authentication, the deploy controller, and the member controller, which
+ * removes a server from etcd when its Node is annotated or deleted. @see
+ * https://github.com/k3s-io/k3s/blob/master/pkg/etcd/member_controller.go
  */
 export function k3sControl(seams: K3sSeams): K3sControl {
   const { api, controllers } = seams
   const nodes = () => api.kind('v1', 'Node')
-  /** Members whose Node was there: a new one registers it a moment after it has joined. */
+  /** Members whose Node has existed. A new member registers its Node shortly after joining. */
   const registered = new Set<string>()
   controllers.add(() => {
     for (const { id, name } of seams.members()) {
@@ -52,7 +52,7 @@ export function k3sControl(seams: K3sSeams): K3sControl {
   })
   const secrets = () => api.kind('v1', 'Secret')
   const secretName = (node: string): string => `${node}.node-password.k3s`
-  /** Nodes that were there: their password goes with them. */
+  /** Nodes that have existed. A node's password is deleted with it. */
   const known = new Set<string>()
   controllers.add(() => {
     for (const { metadata } of api.store.list(nodes())) known.add(metadata.name)
@@ -82,11 +82,11 @@ export function k3sControl(seams: K3sSeams): K3sControl {
     admit,
     async join({ user, token, password, node: joining, critical }) {
       const { init } = seams
-      // Whichever of them answers is asked.
+      // Any running server can handle the join.
       const answering = seams
         .members()
         .flatMap(({ name, running }) => (running && name !== joining.name ? (servers.get(name) ?? []) : []))
-      // What the servers have for a network, all nodes have.
+      // All nodes use the servers' network backend.
       const node = { ...joining, ownNetwork: answering[0]?.network }
       // See genUsers in pkg/daemons/control/deps/deps.go.
       if (token !== (user === 'node' ? (answering[0]?.agentToken ?? init.token) : init.token))
@@ -105,7 +105,7 @@ export function k3sControl(seams: K3sSeams): K3sControl {
       await seams.joinServer(node)
       return undefined
     },
-    // One that is a member starts with whatever it is told: only who joins is compared (k3s-io/k3s#12753).
+    // An existing member starts with any settings; only joining servers are compared (k3s-io/k3s#12753).
     serves(name, started) {
       servers.set(name, started)
       seams.serves(name, started.version)
@@ -130,7 +130,7 @@ export function k3sControl(seams: K3sSeams): K3sControl {
   }
 }
 
-/** The address that a DaemonSet of kube-vip keeps on the servers; `undefined` when there is none. */
+/** The virtual IP of the kube-vip DaemonSet; `undefined` if there is none. */
 export function keptAddress(api: KubeApi): string | undefined {
   for (const set of api.store.list(api.kind('apps/v1', 'DaemonSet')))
     for (const container of list(set, 'spec', 'template', 'spec', 'containers')) {

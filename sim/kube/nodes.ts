@@ -9,16 +9,16 @@ import { fields, isRecord, list, put, stamp, text } from './object.ts'
 export const FLANNEL_BACKEND = 'flannel.alpha.coreos.com/backend-type'
 /** DaemonSets whose pod on a node writes the CNI configuration that makes the node Ready. */
 const CNI_DAEMON_SETS = new Set(['kube-flannel-ds', 'cilium', 'calico-node'])
-/** Simulated time from a running CNI pod to the kubelet's next look at /etc/cni/net.d. */
+/** Simulated time from a CNI pod starting until the kubelet next reads /etc/cni/net.d. */
 const CNI_SEEN_MS = 1_000
 /** `node-monitor-grace-period` of the controller manager since 1.32. */
 const MONITOR_GRACE_MS = 50_000
 /** The default toleration of `unreachable` that admission gives to every pod. */
 const EVICTION_MS = 300_000
-/** The kubelet holds 100 MiB free and evicts pods before. */
+/** The kubelet's hard eviction threshold of 100 MiB. */
 const EVICTION_KI = 102_400
 const KUBELET_BACK_MS = 3_000
-/** Where pods live when nobody configured a subnet. */
+/** The pod range if no subnet is configured. */
 const UNMANAGED_PODS = '10.85.0.0/16'
 
 const NOT_READY = 'node.kubernetes.io/not-ready'
@@ -26,17 +26,17 @@ const UNREACHABLE = 'node.kubernetes.io/unreachable'
 const NO_NETWORK =
   'container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:Network plugin returns error: cni plugin not initialized'
 
-/** What the simulator knows of a kubelet, beside its Node object. */
+/** Simulator state of a kubelet that is not in its Node object. */
 export interface Kubelet {
   info: NodeInfo
   readonly controlPlane: boolean
   readonly uid: string
   running: boolean
-  /** Whether a CNI configuration lies on the node. */
+  /** Whether the node has a CNI configuration. */
   network: boolean
   /** The kubelet is about to notice its network. */
   looking: boolean
-  /** Changes with its power and with its cluster, so that a delayed look sees whether it is still about the same one. */
+  /** Changes on a power or cluster change, so that a delayed callback can tell whether it is stale. */
   era: number
   readonly podCidr: string
 }
@@ -46,10 +46,10 @@ export class Nodes {
   readonly #controllers: Controllers
   readonly kubelets = new Map<string, Kubelet>()
   readonly #podPrefix: string
-  /** Without a pod subnet the controller manager gives nodes no range; the CNI then has its own. */
+  /** Without a pod subnet, the controller manager assigns no pod CIDRs and the CNI uses its own. */
   readonly #allocates: boolean
   #podNetworks = 0
-  /** Never the same twice, though a cluster that begins anew forgets its kubelets. */
+  /** Never reused, even though a reinitialized cluster forgets its kubelets. */
   #eras = 0
 
   constructor(api: KubeApi, controllers: Controllers, podSubnet: string) {
@@ -65,8 +65,9 @@ export class Nodes {
   }
 
   /**
-   * A kubelet registers its node; one of the same name is taken over, as a reinstalled machine does.
-   * @param marked - kubeadm has marked it as a control plane; a kubelet alone never does (NodeRestriction forbids it).
+   * Registers a kubelet's node. An existing Node with the same name is taken over, as after a reinstall.
+   * @param marked - kubeadm has marked the node as a control plane. NodeRestriction forbids a kubelet to do that
+   * itself.
    */
   register(info: NodeInfo, controlPlane: boolean, marked = controlPlane): void {
     const kind = this.#kind()
@@ -145,7 +146,7 @@ export class Nodes {
     return new Date(this.#api.clock.now()).toISOString().replace('Z', '000Z')
   }
 
-  /** A kubelet that runs renews its Lease every 10 s; this one does when somebody is about to read it. */
+  /** A real kubelet renews its Lease every 10 s; the simulated one renews it just before a read. */
   renewLease(name: string): void {
     const kind = this.#api.kind('coordination.k8s.io/v1', 'Lease')
     const lease = this.#api.store.get(kind, 'kube-node-lease', name)
@@ -153,7 +154,7 @@ export class Nodes {
     this.#api.settle(kind, lease, (draft) => put(draft, ['spec', 'renewTime'], this.#renewTime()))
   }
 
-  /** Kubelets go on with the Node objects that are there now, whoever made them. */
+  /** Attaches the kubelets to the current Node objects, regardless of what created them. */
   adopt(): void {
     for (const [name, kubelet] of this.kubelets) {
       const node = this.#api.store.get(this.#kind(), undefined, name)
@@ -183,10 +184,10 @@ export class Nodes {
     })
   }
 
-  /** A kubelet registers its node when it starts, and only then: one whose Node was deleted makes it anew. */
+  /** A kubelet registers its node only at startup, so a deleted Node is recreated then. */
   #started(name: string, { info, controlPlane }: Kubelet): void {
     if (this.#api.store.get(this.#kind(), undefined, name) !== undefined) return this.#setReachable(name, true)
-    // Its taints are on its command line when it joined as a worker; kubeadm sets those of a control plane itself.
+    // A worker's taints are kubelet flags; kubeadm sets those of a control plane itself.
     this.register(controlPlane ? { ...info, taints: [] } : info, controlPlane, false)
   }
 
@@ -196,7 +197,7 @@ export class Nodes {
     const now = stamp(this.#api.clock.now())
     this.#api.settle(this.#kind(), node, (draft) => {
       if (reachable) {
-        // A machine may have come back with another address.
+        // The machine's address may have changed.
         const { info } = this.kubelets.get(name) ?? {}
         if (info !== undefined) put(draft, ['status', 'addresses'], nodeStatus(info)['addresses'])
         for (const type of ['MemoryPressure', 'DiskPressure', 'PIDPressure'])
@@ -243,7 +244,9 @@ export class Nodes {
           )
   }
 
-  /** The taint manager gives up on the pods of a lost node; they stay Terminating, nobody can confirm their end. */
+  /**
+   * The taint manager evicts the pods of an unreachable node. They stay Terminating, because no kubelet confirms it.
+   */
   #evictAll(name: string): void {
     const pods = this.#api.kind('v1', 'Pod')
     for (const pod of this.#api.store.list(pods)) {
@@ -263,7 +266,7 @@ export class Nodes {
     )
   }
 
-  /** What is left for pods: capacity, less what is kept, less what the kubelet holds free for evictions. */
+  /** Sets allocatable resources: capacity minus reservations and the eviction threshold. */
   keep(name: string, { milliCpu, memoryKi }: { readonly milliCpu: number; readonly memoryKi: number }): void {
     const kubelet = this.kubelets.get(name)
     const node = this.#api.store.get(this.#kind(), undefined, name)

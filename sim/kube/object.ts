@@ -1,4 +1,4 @@
-/** A Kubernetes object as it travels: JSON. What the simulator reads out of it goes through the readers below. */
+/** A Kubernetes object as JSON. Read its fields with the accessors below. */
 export interface KubeObject {
   apiVersion: string
   kind: string
@@ -53,7 +53,7 @@ export type Fields = Record<string, unknown>
 export const isRecord = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-/** The value at a path of field names, `undefined` where the path ends early. */
+/** The value at a path of field names; `undefined` if the path does not exist. */
 export function at(value: unknown, ...path: readonly string[]): unknown {
   let here = value
   for (const step of path) here = isRecord(here) ? here[step] : undefined
@@ -84,7 +84,7 @@ export function strings(value: unknown, ...path: readonly string[]): Record<stri
   return fields(value, ...path) as Record<string, string>
 }
 
-/** Sets a value. The records on the way to it are made anew, so that others may go on sharing the old ones. */
+/** Sets a value, copying the maps along its path so that shared data is not mutated. */
 export function put(object: KubeObject | Fields, path: readonly string[], value: unknown): void {
   let here: Fields = object
   for (const step of path.slice(0, -1)) {
@@ -95,7 +95,7 @@ export function put(object: KubeObject | Fields, path: readonly string[], value:
   here[path.at(-1) ?? ''] = value
 }
 
-/** A deep copy of a JSON value; `structuredClone` does the same at several times the cost, and every pass copies a lot. */
+/** Deep-copies a JSON value. `structuredClone` costs several times more, and every controller pass copies a lot. */
 export function copy<T>(value: T): T {
   if (Array.isArray(value)) return value.map(copy) as T
   if (!isRecord(value)) return value
@@ -104,7 +104,7 @@ export function copy<T>(value: T): T {
   return out as T
 }
 
-/** Deep equality of JSON values, without regard to the order of keys. */
+/** Deep equality of JSON values, ignoring key order. */
 export function same(a: unknown, b: unknown): boolean {
   if (a === b) return true
   if (Array.isArray(a) && Array.isArray(b))
@@ -117,5 +117,5 @@ export function same(a: unknown, b: unknown): boolean {
   )
 }
 
-/** `2026-11-21T10:38:47Z`: Kubernetes keeps whole seconds. */
+/** Formats a timestamp with second precision, as Kubernetes does: `2026-11-21T10:38:47Z`. */
 export const stamp = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')

@@ -2,15 +2,15 @@ import { X509Certificate, createHash, createPrivateKey, createPublicKey } from '
 import { certificate, holder, subjectOf, type Holder } from '../certificate.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
-/** kubeadm's defaults: 8760 h for certificates, 87600 h for authorities. */
+/** kubeadm's defaults: 8760 h for certificates, 87600 h for CAs. */
 const CERTIFICATE_MS = YEAR_MS
 const AUTHORITY_MS = 10 * YEAR_MS
-/** kubeadm dates certificates back by five minutes, for clocks that differ. */
+/** kubeadm backdates certificates by five minutes to tolerate clock skew. */
 const BACKDATED_MS = 5 * 60_000
 
 /**
- * The certificates of `kubeadm init`: ECDSA P-256 throughout, as with `encryptionAlgorithm: ECDSA-P256` (kubeadm's
- * default, RSA-2048, costs more to make than the rest of a simulated cluster).
+ * The certificates of `kubeadm init`, as with `encryptionAlgorithm: ECDSA-P256`. Generating kubeadm's default RSA-2048
+ * keys would cost more than the rest of a simulated cluster.
  */
 export interface Leaf {
   readonly pem: string
@@ -29,7 +29,7 @@ export async function authority(commonName: string, now: number): Promise<Author
   return { ...self, pem, keyPem: privatePem(self) }
 }
 
-/** An authority that is there already, as kubeadm takes the files that it finds. */
+/** Loads an existing CA, as kubeadm does when it finds the files. */
 export async function readAuthority(pem: string, keyPem: string): Promise<Authority> {
   return { name: subjectOf(pem), key: createPrivateKey(keyPem), pem, keyPem }
 }
@@ -55,7 +55,7 @@ export async function keyPair(): Promise<{ readonly keyPem: string; readonly pub
   return { keyPem, publicPem: createPublicKey(keyPem).export({ type: 'spki', format: 'pem' }).toString() }
 }
 
-/** `sha256:<hex>` of the certificate's SubjectPublicKeyInfo, as `--discovery-token-ca-cert-hash` wants it. */
+/** `sha256:<hex>` of the certificate's SubjectPublicKeyInfo, the format of `--discovery-token-ca-cert-hash`. */
 export function publicKeyHash(pem: string): string {
   const der = new X509Certificate(pem).publicKey.export({ type: 'spki', format: 'der' })
   return `sha256:${createHash('sha256').update(der).digest('hex')}`

@@ -19,7 +19,7 @@ interface Taint {
   readonly effect: string
 }
 
-/** Scheduler and kubelets: pods get a node, an address, run, and end. */
+/** The scheduler and the kubelets: schedules, starts and stops pods. */
 export class Pods {
   readonly #api: KubeApi
   readonly #controllers: Controllers
@@ -41,7 +41,7 @@ export class Pods {
     for (const pod of this.#api.store.list(kind)) {
       const nodeName = text(pod, 'spec', 'nodeName')
       if (nodeName === undefined) this.#schedule(pod, [...nodes.values()])
-      // The pod garbage collector takes pods of nodes that are gone.
+      // The pod garbage collector removes pods of deleted nodes.
       else if (!nodes.has(nodeName)) this.#api.store.remove(kind, pod.metadata.namespace, pod.metadata.name)
       else this.#run(pod, nodeName)
     }
@@ -157,7 +157,7 @@ export class Pods {
   }
 }
 
-/** Conditions of a healthy pod carry neither reason nor message. */
+/** Conditions of a healthy pod have no reason or message. */
 function setReady(draft: KubeObject, type: string, now: string, probe: Fields): void {
   setCondition(draft, { type, status: 'True', reason: '', message: '' }, now, probe)
   const condition = conditionOf(draft, type)
@@ -201,7 +201,7 @@ function tolerates(pod: unknown, taint: Taint): boolean {
   })
 }
 
-/** Why the pod cannot go to the node, as the scheduler counts reasons; `undefined` when it can. */
+/** The scheduler's reason why the pod does not fit the node; `undefined` if it fits. */
 export function refusal(pod: unknown, node: KubeObject): string | undefined {
   if (
     at(node, 'spec', 'unschedulable') === true &&
@@ -234,7 +234,7 @@ function termMatches(term: unknown, node: KubeObject, labels: Readonly<Record<st
   )
 }
 
-/** A pod as a controller makes it from its template. */
+/** Builds a pod from a controller's template. */
 export function podFrom(
   owner: KubeObject,
   name: { readonly name: string } | { readonly generateName: string },
@@ -262,10 +262,10 @@ export function podFrom(
   }
 }
 
-/** Templates are looked at in every pass over the controllers, and what the store has never changes in place. */
+/** Templates are hashed in every controller pass. Stored objects are immutable, so the hash can be cached. */
 const hashes = new WeakMap<Fields, string>()
 
-/** Ten letters that stand for a template, as `pod-template-hash` does. */
+/** A ten-character hash of a template, like `pod-template-hash`. */
 export function templateHash(owner: KubeObject): string {
   const template = fields(owner, 'spec', 'template')
   const known = hashes.get(template)

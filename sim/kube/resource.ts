@@ -13,7 +13,7 @@ export interface ResourceKind {
   readonly shortNames: readonly string[]
   readonly categories: readonly string[]
   readonly namespaced: boolean
-  /** Whether `/status` is served and `status` is out of reach of ordinary writes. */
+  /** Whether the kind has a status subresource, so that ordinary writes cannot change `status`. */
   readonly status: boolean
   readonly schema: Schema | undefined
   /** Name of the CustomResourceDefinition it comes from. */
@@ -59,7 +59,7 @@ const SHORT_NAMES: Readonly<Record<string, readonly string[]>> = {
 
 let cut: Cut | undefined
 
-/** The official kinds and schemas, read once for the process; see `schema/cut.ts`. */
+/** The official kinds and schemas, loaded once per process; see `schema/cut.ts`. */
 function official(): Cut {
   cut ??= JSON.parse(readFileSync(new URL('schema/kubernetes-v1.36.json', import.meta.url), 'utf8')) as Cut
   return cut
@@ -96,7 +96,7 @@ export const kindOf = (crd: KubeObject): readonly ResourceKind[] =>
 export const apiVersionOf = ({ group, version }: Pick<ResourceKind, 'group' | 'version'>): string =>
   group === '' ? version : `${group}/${version}`
 
-/** The kinds served at this moment, found by group and plural or by `apiVersion` and `kind`. */
+/** The currently served kinds, by group and plural or by `apiVersion` and `kind`. */
 export class ResourceTable {
   readonly #builtIn = builtInKinds()
   #custom: readonly ResourceKind[] = []

@@ -1,7 +1,7 @@
 import type { KubeObject } from './object.ts'
 import { at } from './object.ts'
 
-/** Whether the newest generation of a workload runs everywhere. */
+/** True if the latest generation of a workload is fully rolled out. */
 export function isRolledOut(object: KubeObject): boolean {
   const count = (...path: readonly string[]) => Number(at(object, ...path) ?? 0)
   if (count('status', 'observedGeneration') < (object.metadata.generation ?? 1)) return false

@@ -50,7 +50,7 @@ export function resolve(schema: Schema | undefined): Schema {
   return { ...definition($ref), ...own }
 }
 
-/** The schema of a field; metadata of a custom resource has the schema of every object's metadata. */
+/** The schema of a field. A custom resource's metadata uses the ObjectMeta schema. */
 export function child(schema: Schema | undefined, field: string, atRoot = false): Schema | undefined {
   const here = resolve(schema)
   if (atRoot && field === 'metadata') return { $ref: OBJECT_META }
@@ -58,7 +58,7 @@ export function child(schema: Schema | undefined, field: string, atRoot = false)
   return here.properties?.[field] ?? (isRecord(here.additionalProperties) ? here.additionalProperties : undefined)
 }
 
-/** How a list is merged: whole, as a set of values, or as items found by these keys. */
+/** How a list is merged: atomically, as a set, or by these keys. */
 export function listKeys(schema: Schema | undefined): 'atomic' | 'set' | readonly string[] {
   const here = resolve(schema)
   if (here['x-kubernetes-list-type'] === 'map') return here['x-kubernetes-list-map-keys'] ?? 'atomic'
@@ -86,7 +86,7 @@ export function unknownFields(schema: Schema | undefined, value: unknown, path =
   })
 }
 
-/** Takes away what the schema does not know, as the API server does with every stored custom resource. */
+/** Removes unknown fields, as the API server does for every stored custom resource. */
 export function prune(schema: Schema | undefined, value: unknown, atRoot = true): void {
   const here = resolve(schema)
   if (Array.isArray(value)) for (const item of value) prune(here.items, item, false)
@@ -113,7 +113,7 @@ export function applyDefaults(schema: Schema | undefined, value: unknown): void 
   }
 }
 
-/** The first value of a wrong type as the typed parser of server-side apply words it, e.g. `.data.rev: expected string, got …`. */
+/** The first type error, worded as by server-side apply's typed parser, e.g. `.data.rev: expected string, got …`. */
 export function typeMismatch(schema: Schema | undefined, value: unknown, path = '', atRoot = true): string | undefined {
   if (schema === undefined || value === null || value === undefined) return undefined
   const here = resolve(schema)
@@ -154,7 +154,7 @@ const goName = (value: unknown): string =>
 const goType = (value: unknown): string =>
   Array.isArray(value) ? 'array' : isRecord(value) ? 'object' : Number.isInteger(value) ? 'integer' : typeof value
 
-/** What a structural schema refuses, in the words of the API server. */
+/** Validates a value against a structural schema, with the API server's messages. */
 export function violations(schema: Schema | undefined, value: unknown, path = '', atRoot = true): Cause[] {
   if (schema === undefined || value === undefined) return []
   const here = resolve(schema)
@@ -218,7 +218,7 @@ export function violations(schema: Schema | undefined, value: unknown, path = ''
 
 const join = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`)
 
-/** RE2 and JavaScript agree on the patterns in use; one that JavaScript cannot read is not held against the value. */
+/** RE2 and JavaScript agree on the patterns in use. A pattern that JavaScript cannot parse accepts every value. */
 function matches(pattern: string, value: string): boolean {
   try {
     return new RegExp(pattern, 'u').test(value)

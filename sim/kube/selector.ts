@@ -42,7 +42,7 @@ export function matchesSelector(selector: unknown, labels: Labels): boolean {
   )
 }
 
-/** One requirement of a selector, or of an affinity, on the value that a label or field has; `undefined` where it is not there. */
+/** Evaluates one selector or affinity requirement against a label or field value, which is `undefined` if absent. */
 export function meets(requirement: unknown, value: string | undefined): boolean {
   const values = list(requirement, 'values')
   switch (text(requirement, 'operator') ?? '') {
@@ -59,7 +59,7 @@ export function meets(requirement: unknown, value: string | undefined): boolean 
   }
 }
 
-/** The fields, beside name and namespace, by which each resource can be selected. */
+/** The field selectors that each resource supports in addition to name and namespace. */
 const SELECTABLE: Readonly<Record<string, readonly string[]>> = {
   pods: [
     'spec.nodeName',

@@ -33,9 +33,9 @@ export type KubeFault =
   | 'watchDropped'
   | 'gitUnreachable'
 
-/** Whose certificate a connection was made with. */
+/** The user of each connection's client certificate. */
 const users = new WeakMap<TLSSocket, User>()
-/** A real API server refuses request bodies above 3 MiB. */
+/** A real API server rejects request bodies above 3 MiB. */
 const MAX_BODY_BYTES = 3 * 1_048_576
 /** Bookmarks come about once a minute. */
 const BOOKMARK_MS = 60_000
@@ -47,9 +47,9 @@ export interface ServerInput {
   readonly faults: FaultPlan<KubeFault>
   readonly certificate: { readonly pem: string; readonly keyPem: string }
   readonly clientAuthority: string
-  /** `v1.36.3`, read anew for each request. */
+  /** E.g. `v1.36.3`; read for each request. */
   readonly version: () => string
-  /** Why the API cannot answer now, e.g. etcd without a quorum. */
+  /** Why the API is currently unavailable, e.g. etcd has lost quorum. */
   readonly outage: () => string | undefined
   /** Lets the kubelet of a node renew its Lease. */
   readonly renewLease: (node: string) => void
@@ -60,7 +60,7 @@ export interface ApiServer {
   close(): Promise<void>
 }
 
-/** The HTTPS face of the API server on a loopback port. */
+/** Serves the API over HTTPS on a loopback port. */
 export async function serveApi(input: ServerInput): Promise<ApiServer> {
   const open = new Set<ServerResponse>()
   const server = createServer(
@@ -472,7 +472,7 @@ function parseBody(body: string): unknown {
     try {
       return JSON.parse(body)
     } catch {
-      // YAML in flow style is no JSON but may be an apply patch.
+      // Flow-style YAML is not JSON but can be an apply patch.
     }
   }
   const [document] = parseAllDocuments(body)

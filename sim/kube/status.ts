@@ -1,6 +1,6 @@
 import type { ResourceKind } from './resource.ts'
 
-/** What an API server answers instead of an object: `Status`, with the code of the HTTP answer. */
+/** An API error: a `Status` object with its HTTP status code. */
 export class StatusError extends Error {
   readonly code: number
   readonly reason: string
@@ -28,7 +28,7 @@ export class StatusError extends Error {
   }
 }
 
-/** A path that no group of the API serves: the server answers in plain text. */
+/** A path outside every API group. The server responds in plain text. */
 export class PageNotFound extends Error {}
 
 export interface Cause {

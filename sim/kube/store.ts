@@ -10,10 +10,10 @@ export interface WatchEvent {
   readonly previous: KubeObject | undefined
 }
 
-/** Events kept for watches that start at an older revision; real etcd compacts after five minutes. */
+/** Events retained for watches that start at an older revision. Real etcd is compacted every five minutes. */
 const HISTORY_LENGTH = 5_000
 
-/** As the runner asks of `etcdutl`. */
+/** The value that the runner passes to `etcdutl --bump-revision`. */
 const BUMPED_REVISIONS = 1_000_000_000
 
 export interface SavedStore {
@@ -26,12 +26,12 @@ export const resourceKey = ({ group, plural }: Pick<ResourceKind, 'group' | 'plu
 const objectKey = (namespace: string | undefined, name: string): string => `${namespace ?? ''}/${name}`
 
 /**
- * What etcd is to an API server: objects with one growing revision, and the events of the last while.
- * Stored objects are never changed in place; writers hand over a value of their own.
+ * The simulated etcd: objects with one increasing revision, and recent events. Stored objects are immutable; writers
+ * pass a new value.
  */
 export class Store {
   readonly #objects = new Map<string, Map<string, KubeObject>>()
-  /** Objects in the order of their keys, per resource and namespace that was asked for, until the resource changes. */
+  /** Cache of sorted objects per resource and namespace, cleared when the resource changes. */
   readonly #sorted = new Map<string, Map<string | undefined, readonly KubeObject[]>>()
   readonly #listeners = new Set<(event: WatchEvent) => void>()
   #history: WatchEvent[] = []
@@ -52,7 +52,7 @@ export class Store {
     return this.#objects.get(resourceKey(kind))?.get(objectKey(namespace, name))
   }
 
-  /** In the order of namespace and name, as etcd lists. */
+  /** Sorted by namespace and name, as in etcd. */
   list(kind: Pick<ResourceKind, 'group' | 'plural'>, namespace?: string): KubeObject[] {
     const resource = resourceKey(kind)
     const lists = this.#sorted.get(resource) ?? new Map<string | undefined, readonly KubeObject[]>()
@@ -97,7 +97,7 @@ export class Store {
     return object
   }
 
-  /** Everything, as etcd's snapshot has it. */
+  /** Takes a snapshot. */
   save(): SavedStore {
     return {
       revision: this.#revision,
@@ -106,8 +106,8 @@ export class Store {
   }
 
   /**
-   * Everything as it was saved, at a revision far beyond all that clients have seen; watches from before cannot go on
-   * (`etcdutl snapshot restore --bump-revision --mark-compacted`).
+   * Restores a snapshot at a revision far above any that clients have seen, so earlier watches cannot resume (`etcdutl
+   * snapshot restore --bump-revision --mark-compacted`).
    */
   load({ objects, revision }: SavedStore): void {
     this.#revision = Math.max(this.#revision, revision) + BUMPED_REVISIONS

@@ -6,7 +6,7 @@ import type { Fields, KubeObject } from './object.ts'
 import { fields, list, number, put, same, stamp, text } from './object.ts'
 import { bind, podFrom, refusal, templateHash } from './pods.ts'
 
-/** Pods made for one owner in one pass; a real controller manager makes them in growing bursts. */
+/** Maximum pods created per owner and pass. A real controller manager creates them in growing batches. */
 const MAX_NEW_PODS = 500
 
 /** Taints that every DaemonSet pod tolerates. */
@@ -108,7 +108,7 @@ export class Workloads {
     this.#api.settle(sets, current, (draft) => put(draft, ['spec', 'replicas'], wanted))
     const ready = this.#pods(current).filter(isReady).length
     const old = owned.filter((set) => set !== current)
-    // The old pods go once the new ones are ready; partial steps of a rolling update are not simulated.
+    // Old pods are deleted once the new ones are ready; partial steps of a rolling update are not simulated.
     if (ready >= wanted)
       for (const set of old) this.#api.settle(sets, set, (draft) => put(draft, ['spec', 'replicas'], 0))
     const oldPods = old.flatMap((set) => this.#pods(set))
@@ -348,7 +348,7 @@ export class Workloads {
   }
 }
 
-/** The pod's volumes of the claims made from `volumeClaimTemplates`. */
+/** The pod's volumes for the claims from `volumeClaimTemplates`. */
 function claimed(set: KubeObject, ordinal: number): KubeObject {
   const claims = list(set, 'spec', 'volumeClaimTemplates').map((template) => text(template, 'metadata', 'name') ?? '')
   if (claims.length === 0) return set

@@ -14,11 +14,11 @@ export interface SimKubeOptions {
   readonly clock?: SimClock
   readonly seed?: number
   readonly faults?: Faults<KubeFault>
-  /** Without it Git servers are dialled as their URLs say. */
+  /** By default, Git URLs are dialled as they are. */
   readonly gitAccess?: GitAccess
 }
 
-/** All clusters of the simulated LAN, and what a test does to them. */
+/** All clusters on the simulated LAN, with test controls. */
 export interface SimKube extends KubeWorld, AsyncDisposable {
   init(input: ClusterInit): Promise<SimulatedCluster>
   initK3s(input: K3sInit): Promise<SimulatedCluster>
@@ -30,7 +30,7 @@ export interface SimKube extends KubeWorld, AsyncDisposable {
 }
 
 /**
- * Kubernetes as a client sees it: a real HTTPS API over certificates made by `init`, with controllers that take
+ * Starts the Kubernetes simulator: a real HTTPS API with certificates from `init`, and controllers that run in
  * simulated time.
  */
 export function simKube({ lan, clock = scaledClock(), seed = 1, faults = {}, gitAccess }: SimKubeOptions): SimKube {

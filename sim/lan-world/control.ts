@@ -6,7 +6,7 @@ import type { LanFaults, LanWorld } from './lan-world.ts'
 
 const MAX_BODY_BYTES = 4 * 1_048_576
 
-/** `POST /` with one of these; the answer is `{"result": …}` or `{"error": text}`. */
+/** The body of `POST /`. The response is `{"result": …}` or `{"error": text}`. */
 type ControlCall =
   | { readonly call: 'overview' }
   | { readonly call: 'kubectl'; readonly endpoint: string; readonly argv: readonly string[]; readonly stdin?: string }
@@ -17,7 +17,7 @@ type ControlCall =
   | { readonly call: 'start'; readonly host: string }
   | { readonly call: 'faults'; readonly faults: LanFaults }
 
-/** What a narrator in another process looks at and breaks, over JSON on loopback. */
+/** Serves a JSON API on loopback with which another process inspects the simulated LAN and injects faults. */
 export async function serveControl(world: LanWorld): Promise<{ readonly url: string; close(): Promise<void> }> {
   const server = createServer((request, response) => {
     void (async () => {

@@ -13,7 +13,7 @@ import type { HostFault } from '../ssh/fault.ts'
 import type { BareHost, SimHosts } from '../ssh/hosts.ts'
 import { simHosts } from '../ssh/hosts.ts'
 
-/** Where the mirror is on the LAN, beside its loopback port. */
+/** The mirror's LAN address. It also has a loopback port. */
 export const MIRROR_ADDRESS = '10.4.0.5'
 export const MIRROR_PORT = 80
 
@@ -28,10 +28,10 @@ export interface LanWorldOptions {
   readonly clock?: SimClock
   readonly seed?: number
   readonly faults?: LanFaults
-  /** Machines that are nobody's virtual machine; they are booted when the world is ready. */
+  /** Bare-metal hosts. They have booted by the time the world is returned. */
   readonly bareHosts?: readonly BareHost[]
   readonly gitAccess?: GitAccess
-  /** Port of the SOCKS5 proxy; 0, the default, takes a free one. */
+  /** Port of the SOCKS5 proxy; 0, the default, picks a free one. */
   readonly socksPort?: number
 }
 
@@ -46,7 +46,7 @@ export interface LanWorld extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/** Assembles proxy, mirror, hosts and Kubernetes so that each finds the others at LAN addresses. */
+/** Starts the proxy, mirror, hosts and Kubernetes simulators and connects them at their LAN addresses. */
 export async function lanWorld(options: LanWorldOptions = {}): Promise<LanWorld> {
   const { clock = scaledClock(), seed = 1, faults = {} } = options
   const lan = await simLan({ seed, faults: faults.lan ?? {}, port: options.socksPort ?? 0 })

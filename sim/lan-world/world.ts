@@ -7,15 +7,15 @@ import type { LanFaults, LanWorld, LanWorldOptions } from './lan-world.ts'
 import { lanWorld } from './lan-world.ts'
 
 export interface SimWorldOptions extends Omit<LanWorldOptions, 'clock' | 'faults'> {
-  /** Simulated seconds for each real one. */
+  /** Simulated seconds per real second. */
   readonly speed?: number
-  /** The same for what machines do, as {@link scaledClock} has it. */
+  /** Separate speed for work on machines; see {@link scaledClock}. */
   readonly workSpeed?: number
   readonly faults?: LanFaults & { readonly proxmox?: Faults<ProxmoxFault> }
   readonly proxmox?: Omit<SimProxmoxOptions, 'clock' | 'seed' | 'faults' | 'machines'>
 }
 
-/** A whole site in this process: the LAN and a Proxmox VE cluster whose VMs are the LAN's hosts. */
+/** A complete in-process site: the LAN and a Proxmox VE cluster whose VMs are hosts on that LAN. */
 export interface SimWorld extends LanWorld {
   readonly proxmox: SimProxmox
 }

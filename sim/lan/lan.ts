@@ -8,8 +8,8 @@ import { accept, readSocksRequest, refuse } from './socks.ts'
 import type { SocksLogin } from './socks.ts'
 
 /**
- * `hostUnreachable`: the proxy says so at once. `silence`: no answer at all, so the client's own deadline has to end the
- * wait. `refused`: nothing listens there. `reset`: the connection opens and breaks. A rule's `match` is compared with
+ * `hostUnreachable`: the proxy reports it immediately. `silence`: no response, so the client must time out. `refused`:
+ * the connection is refused. `reset`: the connection opens and is then reset. A rule's `match` is compared with
  * `10.4.0.11:22`.
  */
 export type LanFault = 'hostUnreachable' | 'silence' | 'refused' | 'reset'
@@ -17,45 +17,45 @@ export type LanFault = 'hostUnreachable' | 'silence' | 'refused' | 'reset'
 export interface SimLanOptions {
   readonly seed?: number
   readonly faults?: Faults<LanFault>
-  /** Asked from every client when given. */
+  /** If set, clients must authenticate with these credentials. */
   readonly login?: SocksLogin
-  /** Port on 127.0.0.1; 0, the default, takes a free one. */
+  /** Port on 127.0.0.1; 0, the default, picks a free one. */
   readonly port?: number
   readonly observe?: (event: LanEvent) => void
 }
 
 interface LanEvent {
-  /** As the client asked for it, e.g. `10.4.0.11:22` or `cp-1.lab.example:6443`. */
+  /** As the client requested it, e.g. `10.4.0.11:22` or `cp-1.lab.example:6443`. */
   readonly target: string
   readonly outcome: 'connected' | LanFault | 'unknown'
 }
 
-/** A port on 127.0.0.1, or code that serves the connection itself. */
+/** A port on 127.0.0.1, or a function that handles the connection. */
 type LanTarget = number | ((socket: Socket) => void)
 
-/** A home network behind a SOCKS5 proxy: the only way to the simulated machines' own addresses. */
+/** A simulated LAN behind a SOCKS5 proxy, which is the only way to reach the machines at their LAN addresses. */
 export interface SimLan extends AsyncDisposable {
-  /** `socks5://127.0.0.1:PORT`, without a login. */
+  /** `socks5://127.0.0.1:PORT`, without credentials. */
   readonly socksUrl: string
-  /** From now on `address:port` is this port of 127.0.0.1. Replaces an earlier entry. */
+  /** Forwards `address:port` to a port on 127.0.0.1. Replaces any earlier entry. */
   register(address: string, port: number, loopbackPort: number): void
-  /** Like {@link SimLan.register}, for a target that may be code. */
+  /** Like {@link SimLan.register}, but the target can also be a function. */
   listen(address: string, port: number, target: LanTarget): void
-  /** Open connections are kept; a server that stops closes its own. Harmless when nothing is there. */
+  /** Removes an entry, if there is one. Open connections stay open; a server that stops closes its own. */
   unregister(address: string, port: number): void
-  /** Lets clients ask for `name` instead of the address, as the site's DNS would. */
+  /** Adds a DNS name for an address. */
   name(name: string, address: string): void
-  /** How often a connection to the address has been opened, successfully, since the start. */
+  /** The number of successful connections to the address so far. */
   connections(address: string, port?: number): number
-  /** `10.4.0.11:22` of everything registered, sorted. */
+  /** All registered targets, such as `10.4.0.11:22`, sorted. */
   targets(): readonly string[]
   setFaults(faults: Faults<LanFault>): void
   close(): Promise<void>
 }
 
 /**
- * Starts the proxy on loopback. An address with no entry at all is unreachable; one with another port refuses.
- * @see https://www.rfc-editor.org/rfc/rfc1928
+ * Starts the proxy on loopback. An address without entries is unreachable; an unregistered port on a known address
+ * refuses connections. @see https://www.rfc-editor.org/rfc/rfc1928
  */
 export async function simLan(options: SimLanOptions = {}): Promise<SimLan> {
   const faults = new FaultPlan<LanFault>(options.faults ?? {}, seeded(options.seed ?? 1))
@@ -155,7 +155,7 @@ function key(host: string, port: number): string {
   return `${host}:${port}`
 }
 
-/** One spelling per address: IPv6 without leading zeros and with `::`, names in lower case. */
+/** Normalizes a host: IPv6 addresses in compressed form, names in lower case. */
 function canonical(host: string): string {
   return isIPv6(host) ? new URL(`http://[${host}]/`).hostname : host.toLowerCase()
 }

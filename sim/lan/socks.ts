@@ -34,8 +34,8 @@ export interface SocksLogin {
 }
 
 /**
- * Reads greeting, login and request of one client. What the client sends after its request stays in the socket's buffer.
- * @returns `undefined` when the client was refused; the refusal has been sent.
+ * Reads a client's greeting, credentials and request. Later bytes stay in the socket's buffer.
+ * @returns `undefined` if the client was rejected; the error reply has then been sent.
  */
 export async function readSocksRequest(
   socket: Socket,
@@ -75,7 +75,7 @@ export function refuse(socket: Socket, reason: SocksReply): void {
   socket.end(reply(reason))
 }
 
-/** The bound address is not told: clients of CONNECT do not use it. */
+/** The bound address is left empty, because CONNECT clients do not use it. */
 function reply(code: SocksReply): Buffer {
   return Buffer.from([VERSION, SOCKS_REPLY[code], 0, IPV4, 0, 0, 0, 0, 0, 0])
 }

@@ -10,7 +10,10 @@ import type { Engines } from './engine.ts'
 import { isFoundation, isHealthy, secretData } from './engine.ts'
 import { gitMessage } from './flux.ts'
 
-/** application-controller and repo-server, after recordings of Argo CD 3.5.1 (`vectors/gitops/argocd-*.json`). */
+/**
+ * Simulates application-controller and repo-server, based on recordings of Argo CD 3.5.1
+ * (`vectors/gitops/argocd-*.json`).
+ */
 const APPLICATIONS = 'argoproj.io/v1alpha1'
 const REFRESH = 'argocd.argoproj.io/refresh'
 const TRACKING = 'argocd.argoproj.io/tracking-id'
@@ -19,7 +22,7 @@ const CASCADE = 'resources-finalizer.argocd.argoproj.io'
 const RESYNC_MS = 120_000
 const RETRY_MS = 5_000
 const LOOK_MS = 500
-/** How long the controller watches an object become healthy before it goes on with other work. */
+/** How long the controller waits for an object to become healthy before it moves on. */
 const HEALTH_MS = 120_000
 
 export function addArgoCd(engines: Engines): void {
@@ -115,7 +118,7 @@ class ArgoCd {
         resources: list(object, 'status', 'resources').map((item) => ({ ...fields(item), status: 'Unknown' })),
         sync: { comparedTo: compared, revision, status: 'Unknown' },
       })
-      // What could not be compared is not compared again for its own sake; only a refused sync is retried.
+      // A failed comparison is not retried before the next resync; only a failed sync is.
       return RESYNC_MS
     }
     const url = text(source, 'repoURL') ?? ''
@@ -275,7 +278,7 @@ class ArgoCd {
       : this.#api.store.get(kind, kind.namespaced ? each.metadata.namespace : undefined, each.metadata.name)
   }
 
-  /** Whether the cluster has the object as Git says: a dry run of applying it would change nothing. */
+  /** True if the live object matches Git, meaning that a dry-run apply would change nothing. */
   #matches(each: KubeObject): boolean {
     const kind = this.#api.resources.byKind(each.apiVersion, each.kind)
     const live = this.#live(each)
@@ -333,7 +336,7 @@ class ArgoCd {
     return undefined
   }
 
-  /** @param keeps - The option with which an object on the cluster says that it stays. */
+  /** @param keeps - The sync option that protects a live object from deletion. */
   #prune(before: readonly unknown[], objects: readonly KubeObject[], keeps: 'Prune=false' | 'Delete=false'): void {
     for (const entry of before) {
       const group = text(entry, 'group')
@@ -365,7 +368,10 @@ class ArgoCd {
       })
   }
 
-  /** Application has no status subresource: its status is an ordinary field and changes do not count as generations here. */
+  /**
+   * Application has no status subresource. Status is an ordinary field, but changing it does not bump the generation
+   * here.
+   */
   #status(kind: ResourceKind, object: KubeObject, status: Fields): void {
     this.#api.settle(kind, object, (draft) => {
       const next: Fields = { ...fields(draft, 'status'), ...status }
@@ -373,7 +379,7 @@ class ArgoCd {
       const old = fields(draft, 'status')
       if (!same({ ...old, reconciledAt: '' }, { ...next, reconciledAt: '' })) draft['status'] = next
       delete draft['operation']
-      // Together with what was found, and only a request that was there when this comparison began.
+      // Clear the refresh request together with the result, and only if it was made before this comparison began.
       if (object.metadata.annotations?.[REFRESH] !== undefined) delete draft.metadata.annotations?.[REFRESH]
     })
   }

@@ -5,7 +5,7 @@ import { jsonPatch, strategicMergePatch } from '../patch.ts'
 import type { ResourceTable } from '../resource.ts'
 
 const KUSTOMIZATION_FILES = ['kustomization.yaml', 'kustomization.yml', 'Kustomization']
-/** What this stand-in for kustomize does; any other field is refused rather than passed over. */
+/** The supported kustomization fields. Any other field fails the build instead of being ignored. */
 const KNOWN_FIELDS = new Set([
   'apiVersion',
   'kind',
@@ -17,15 +17,18 @@ const KNOWN_FIELDS = new Set([
   'patches',
 ])
 
-/** Why `kustomize build` fails, in its words; paths are relative to the checkout. */
+/** A `kustomize build` failure, with kustomize's message. Paths are relative to the checkout. */
 export class BuildError extends Error {}
 
 export interface BuildInput {
   readonly files: ReadonlyMap<string, string>
-  /** Folder, without `./` and without a slash at the end; empty for the root. */
+  /** Directory, without `./` or a trailing slash; empty for the root. */
   readonly path: string
   readonly resources: ResourceTable
-  /** A folder without kustomization.yaml: `generate` takes every manifest below it, as Flux does; `flat` only its own. */
+  /**
+   * Without a kustomization.yaml, `generate` reads manifests recursively, as Flux does, and `flat` reads only the
+   * directory.
+   */
   readonly without: 'generate' | 'flat'
 }
 
@@ -38,7 +41,7 @@ export const folderOf = (path: string): string =>
 export const hasFolder = (files: ReadonlyMap<string, string>, path: string): boolean =>
   path === '' || [...files.keys()].some((file) => file.startsWith(`${path}/`))
 
-/** The objects of a folder, built as kustomize would. */
+/** Builds a directory as kustomize would. */
 export function build({ files, path, resources, without }: BuildInput): readonly KubeObject[] {
   const own = KUSTOMIZATION_FILES.map((name) => joined(path, name)).find((file) => files.has(file))
   if (own !== undefined) return kustomize(files, path, own, resources)

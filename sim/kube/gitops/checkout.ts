@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { GitRepository } from '../../git/repository.ts'
 
-/** How the cluster's network reaches Git servers, where that is not the URL itself. */
+/** Maps Git URLs on the simulated LAN to URLs that this process can reach. */
 export interface GitAccess {
-  /** The URL that this process can dial for a URL of the LAN; the same by default. */
+  /** Returns the URL to dial; by default, the same one. */
   resolve(url: string): string
 }
 
@@ -22,13 +22,13 @@ export interface GitRemote {
 
 export interface Tree {
   readonly commit: string
-  /** Paths with `/`, from the root of the repository; text of every file. */
+  /** File contents by `/`-separated path from the repository root. */
   readonly files: ReadonlyMap<string, string>
 }
 
 export type GitTrouble = 'host-key' | 'key-refused' | 'no-ref' | 'no-repository' | 'unreachable'
 
-/** A Git operation that failed, told apart as controllers' messages tell it apart. */
+/** A failed Git operation, classified by the cases that controllers' messages distinguish. */
 export class GitError extends Error {
   readonly trouble: GitTrouble
 
@@ -39,18 +39,18 @@ export class GitError extends Error {
   }
 }
 
-/** A Git server on loopback answers in milliseconds; a hung one must not hold a controller. */
+/** A Git server on loopback responds in milliseconds; a hung one must not block a controller. */
 const GIT_TIMEOUT_MS = 20_000
-/** More than any repository of manifests in a simulated world has. */
+/** More than any simulated manifest repository contains. */
 const MAX_FILES = 2_000
 const MAX_OUTPUT_BYTES = 4 * 1_048_576
 
-/** The commit that the remote's ref names now. */
+/** The commit that the remote ref currently points to. */
 export function remoteCommit(remote: GitRemote): Promise<string> {
   return withCredentials(remote, async (run) => {
     const out = await run(['ls-remote', '--exit-code', remote.url, remote.ref, `${remote.ref}^{}`])
     const lines = out.trim().split('\n')
-    // A tag's commit comes in the second line, under its peeled name.
+    // An annotated tag's commit is on the second line, under its peeled name.
     return (lines.find((line) => line.endsWith('^{}')) ?? lines[0] ?? '').slice(0, 40)
   })
 }
@@ -77,7 +77,7 @@ async function readTree(repository: GitRepository, commit: string): Promise<Read
   return new Map(await Promise.all(texts))
 }
 
-/** Key and host keys go into files of mode 0600 in a folder that is gone afterwards; no other configuration is read. */
+/** Writes the key and host keys with mode 0600 to a temporary directory. No other SSH configuration is read. */
 async function withCredentials<T>(
   remote: GitRemote,
   action: (run: (argv: readonly string[]) => Promise<string>, folder: string) => Promise<T>,

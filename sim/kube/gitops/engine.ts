@@ -25,22 +25,22 @@ export interface EngineParts {
 export interface Reconciler {
   readonly apiVersion: string
   readonly kind: string
-  /** The Deployment or StatefulSet that must be Available for this to happen at all. */
+  /** The Deployment or StatefulSet that must be Available for reconciliation to run. */
   readonly controller: string
-  /** What, beside the object itself, starts a reconciliation when it changes, e.g. the revision of its source. */
+  /** Other inputs whose change triggers a reconciliation, e.g. the source's revision. */
   inputs(object: KubeObject): string
-  /** @returns simulated milliseconds until the next reconciliation without a cause; `undefined` for none. */
+  /** @returns Simulated milliseconds until the next periodic reconciliation; `undefined` for none. */
   reconcile(kind: ResourceKind, object: KubeObject): Promise<number | undefined>
 }
 
-/** Simulated time below which no interval goes. */
+/** Minimum interval, in simulated time. */
 const SHORTEST_INTERVAL_MS = 1_000
 /**
- * Real time between two looks that nothing asked for: each starts Git, OpenSSH and what answers them, and a world may be a
- * thousand times as fast as its machine.
+ * Minimum real time between periodic reconciliations. Each one spawns Git and OpenSSH, and simulated time can run a
+ * thousand times faster than real time.
  */
 const LOOKS_APART_MS = 400
-/** Checkouts kept in memory, so that a poll without news clones nothing. */
+/** Checkouts cached in memory, so that polling an unchanged ref does not clone. */
 const MAX_TREES = 20
 
 /** Calls reconcilers as a controller's work queue does: on change, on request, and at their interval. */
@@ -50,7 +50,7 @@ export class Engines {
   readonly #seen = new Map<string, string>()
   readonly #busy = new Set<string>()
   readonly #again = new Set<string>()
-  /** A work queue has each object once: of the looks that were put off, only the last one takes place. */
+  /** Like a work queue, holds each object once: only its last scheduled reconciliation runs. */
   readonly #due = new Map<string, () => void>()
   readonly #trees = new Map<string, Tree>()
 
@@ -111,7 +111,7 @@ export class Engines {
       )
     }
     void run()
-      // A reconciler reports what it can in the object's status; the rest is a bug here, kept visible without ending the world.
+      // Reconcilers report expected errors in the status. Anything else is a simulator bug: show it and keep running.
       .catch((error: unknown) =>
         process.emitWarning(error instanceof Error ? error : String(error), { code: 'SIM_GITOPS' }),
       )
@@ -141,13 +141,13 @@ export class Engines {
     return tree
   }
 
-  /** A checkout made before, by its commit. */
+  /** A cached checkout, by commit. */
   treeOf(url: string, commit: string): Tree | undefined {
     return this.#trees.get(`${url} ${commit}`)
   }
 }
 
-/** Whether an object is as it should be, after kstatus: rolled out, established, Ready. */
+/** Whether an object is healthy by kstatus rules: rolled out, established or Ready. */
 export function isHealthy(object: KubeObject): boolean {
   if (['Deployment', 'DaemonSet', 'StatefulSet'].includes(object.kind) && object.apiVersion === 'apps/v1')
     return isRolledOut(object)
@@ -160,14 +160,14 @@ export function isHealthy(object: KubeObject): boolean {
   return ready === undefined || ready['status'] === 'True'
 }
 
-/** Namespaces and definitions come before what needs them, as every engine applies. */
+/** Every engine applies namespaces and CRDs before other objects. */
 export const isFoundation = ({ kind }: KubeObject): boolean =>
   kind === 'Namespace' || kind === 'CustomResourceDefinition'
 
 export const titleOf = (object: KubeObject): string =>
   [object.kind, object.metadata.namespace, object.metadata.name].filter((part) => part !== undefined).join('/')
 
-/** What the API said, or `undefined` for an error that is no answer of the API. */
+/** Returns the error if it came from the API server, otherwise `undefined`. */
 export const refusalOf = (error: unknown): StatusError | undefined => (error instanceof StatusError ? error : undefined)
 
 /** A Secret's fields, decoded. */

@@ -13,14 +13,17 @@ import type { Engines } from './engine.ts'
 import { isFoundation, isHealthy, secretData } from './engine.ts'
 import { gitMessage } from './flux.ts'
 
-/** fleet-controller, gitjob and fleet-agent of a local cluster, after Fleet 0.15.0 (`vectors/gitops/fleet-*.json`). */
+/**
+ * Simulates fleet-controller, gitjob and fleet-agent on a local cluster, based on recordings of Fleet 0.15.0
+ * (`vectors/gitops/fleet-*.json`).
+ */
 const GROUP = 'fleet.cattle.io/v1alpha1'
 const LOCAL = 'fleet-local'
 const CLUSTER_NAMESPACE = 'cluster-fleet-local-local-1a3d67d0a899'
 const POLL_MS = 15_000
 const LOOK_MS = 500
 const READY_MS = 120_000
-/** Longer names of bundles are cut and end in a hash. */
+/** Longer bundle names are truncated and end in a hash. */
 const MAX_BUNDLE_NAME = 53
 
 export function addFleet(engines: Engines): void {
@@ -41,9 +44,9 @@ interface Deployed {
 }
 
 /**
- * The folders that a GitRepo names, each with its file of options: `paths` are scanned, `bundles` say it themselves,
- * and their `options` is joined to `base` as a path, `..` included.
- * @see rancher/fleet v0.15.0, internal/bundlereader/read.go (NewBundle) and internal/cmd/cli/apply/apply.go
+ * The directories of a GitRepo, each with its options file. `paths` are scanned. `bundles` name the file in `options`,
+ * which is joined to `base` and can contain `..`. @see rancher/fleet v0.15.0, internal/bundlereader/read.go (NewBundle)
+ * and internal/cmd/cli/apply/apply.go
  */
 function foldersOf(repo: KubeObject): readonly (readonly [string, string])[] {
   const bundles = list(repo, 'spec', 'bundles')
@@ -174,7 +177,7 @@ class Fleet {
     })
   }
 
-  /** The registration of the cluster that Fleet itself runs in. */
+  /** Registers the local cluster, in which Fleet runs. */
   #ensureCluster(): void {
     const namespaces = this.#api.kind('v1', 'Namespace')
     for (const name of [LOCAL, CLUSTER_NAMESPACE])
@@ -365,7 +368,7 @@ class Fleet {
     return this.#api.get(kind, namespace, name)
   }
 
-  /** Bundles of paths that the GitRepo no longer names go, with what they deployed. */
+  /** Deletes bundles whose path the GitRepo no longer lists, and their resources. */
   #removeOldBundles(repo: KubeObject, deployed: readonly Deployed[]): void {
     const bundles = this.#api.kind(GROUP, 'Bundle')
     const deployments = this.#api.kind(GROUP, 'BundleDeployment')
@@ -381,7 +384,7 @@ class Fleet {
         const kind = this.#api.resources.byKind(text(resource, 'apiVersion') ?? '', text(resource, 'kind') ?? '')
         if (kind === undefined) continue
         const live = this.#api.store.get(kind, text(resource, 'namespace'), text(resource, 'name') ?? '')
-        // Helm uninstalls the release, and leaves what says so.
+        // Helm uninstalls the release but skips resources with the `keep` policy.
         if (live !== undefined && live.metadata.annotations?.['helm.sh/resource-policy'] !== 'keep')
           this.#api.delete(kind, text(resource, 'namespace'), live.metadata.name)
       }

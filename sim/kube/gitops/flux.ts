@@ -15,8 +15,8 @@ import { isFoundation, isHealthy, refusalOf, secretData, titleOf } from './engin
 import { SopsError, decryptObject, isEncrypted } from './sops.ts'
 
 /**
- * source-, kustomize- and helm-controller, with conditions and messages as recorded from source-controller 1.9.3,
- * kustomize-controller 1.9.4 and helm-controller 1.6.4 (`vectors/gitops/flux-*.json`).
+ * Simulates source-, kustomize- and helm-controller, with conditions and messages recorded from source-controller
+ * 1.9.3, kustomize-controller 1.9.4 and helm-controller 1.6.4 (`vectors/gitops/flux-*.json`).
  */
 const SOURCES = 'source.toolkit.fluxcd.io/v1'
 const KUSTOMIZATIONS = 'kustomize.toolkit.fluxcd.io/v1'
@@ -28,7 +28,7 @@ const RETRY_MS = 5_000
 const LOOK_MS = 500
 const DEFAULT_TIMEOUT_MS = 60_000
 
-/** Charts that an upstream repository is taken to have; any other name fails as a missing chart does. */
+/** Charts that upstream repositories are assumed to have. Any other name fails as a missing chart. */
 const KNOWN_CHARTS: Readonly<Record<string, string>> = {
   'cert-manager': 'v1.19.1',
   cilium: '1.18.4',
@@ -328,7 +328,7 @@ class Flux {
     return objects
   }
 
-  /** Applies definitions and namespaces, then the rest after a dry run of all of it. */
+  /** Applies CRDs and namespaces first, then dry-runs and applies the rest. */
   async #applyAll(objects: readonly KubeObject[], timeoutMs: number): Promise<string | undefined> {
     const foundation = objects.filter(isFoundation)
     const refused = this.#applyStage(foundation)
@@ -344,7 +344,7 @@ class Flux {
     for (const dryRun of [true, false])
       for (const object of objects) {
         const refused = this.#applyOne(object, dryRun)
-        // Its list of refusals ends each with a line break.
+        // Flux ends each error in its list with a newline.
         if (refused !== undefined) return `${titleOf(object)} dry-run failed${refused}\n`
       }
     return undefined
@@ -519,7 +519,7 @@ const digest = (value: unknown): string =>
 const interval = (object: KubeObject): number =>
   durationMs(text(object, 'spec', 'interval') ?? '') || DEFAULT_TIMEOUT_MS
 
-/** The ref to fetch, and what stands before `sha1:` in the revision. */
+/** The ref to fetch, and the prefix of `sha1:` in the revision. */
 function reference(object: KubeObject): { readonly ref: string; readonly prefix: string } {
   const ref = fields(object, 'spec', 'ref')
   if (typeof ref['commit'] === 'string')
@@ -530,7 +530,7 @@ function reference(object: KubeObject): { readonly ref: string; readonly prefix:
   return { ref: `refs/heads/${branch}`, prefix: `${branch}@` }
 }
 
-/** What Go's SSH and Git libraries say where OpenSSH and git say it otherwise. */
+/** Translates an OpenSSH or git error into the message of Go's SSH and Git libraries. */
 export function gitMessage(error: GitError, url: string, ref: string): string {
   switch (error.trouble) {
     case 'host-key':

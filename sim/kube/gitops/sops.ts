@@ -4,9 +4,9 @@ import type { Fields, KubeObject } from '../object.ts'
 import { isRecord, list, text } from '../object.ts'
 
 /**
- * Decrypts what SOPS encrypted for age, as kustomize-controller does it for a built object: value by value, with the
- * path as associated data, and without a look at the MAC (the build has rewritten the file by then).
- * @see https://github.com/getsops/sops#message-authentication-code
+ * Decrypts SOPS values for age as kustomize-controller does for a built object: one value at a time, with the path as
+ * associated data. The MAC is not checked, because the build has already rewritten the file. @see
+ * https://github.com/getsops/sops#message-authentication-code
  */
 export class SopsError extends Error {}
 
@@ -33,7 +33,7 @@ async function dataKey(sops: unknown, identities: readonly string[], object: Kub
     try {
       return Buffer.from(await decrypter.decrypt(armor.decode(text(recipient, 'enc') ?? '')))
     } catch {
-      // Another recipient's block; the next one may be ours.
+      // This block is for another recipient; try the next.
     }
   }
   const [first] = recipients
@@ -45,7 +45,7 @@ async function dataKey(sops: unknown, identities: readonly string[], object: Kub
   )
 }
 
-/** List indexes are no part of the path. */
+/** List indexes are not part of the path. */
 function decryptValue(value: unknown, key: Buffer, path: readonly string[]): unknown {
   if (Array.isArray(value)) return value.map((item) => decryptValue(item, key, path))
   if (isRecord(value)) {

@@ -4,7 +4,7 @@ import type { KubeApi } from '../api.ts'
 export interface KubectlSeams {
   readonly api: KubeApi
   readonly clock: SimClock
-  /** Of the API server, `v1.36.3`. */
+  /** The API server's version, e.g. `v1.36.3`. */
   readonly version: string
 }
 
@@ -14,5 +14,5 @@ export interface Answer {
   readonly stderr: string
 }
 
-/** What kubectl itself refuses: `error: …`, exit 1. */
+/** A client-side kubectl error: prints `error: …` and exits with 1. */
 export class UsageError extends Error {}

@@ -107,7 +107,7 @@ function parsed(annotation: string | undefined): unknown {
   }
 }
 
-/** `next` with a null for each field that was applied before and is no longer there: the third side of the merge. */
+/** Returns `next` with a null for each previously applied field that it omits, as in a three-way merge. */
 function removed(before: unknown, next: unknown): Fields {
   const out: Fields = isRecord(next) ? { ...next } : {}
   if (!isRecord(before)) return out

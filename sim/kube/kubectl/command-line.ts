@@ -1,9 +1,9 @@
-/** A parsed kubectl command line: words, and flags with the values of each. */
+/** A parsed kubectl command line: positional arguments and flag values. */
 export interface CommandLine {
   readonly words: readonly string[]
   flag(name: string): string | undefined
   flags(name: string): readonly string[]
-  /** A switch given as `--x`, `--x=true` or `--x=false`. */
+  /** Reads a boolean flag: `--x`, `--x=true` or `--x=false`. */
   on(name: string, fallback?: boolean): boolean
 }
 
@@ -21,7 +21,7 @@ const SHORT: Readonly<Record<string, string>> = {
   v: 'v',
 }
 
-/** Flags that take no value of their own. */
+/** Boolean flags. */
 const SWITCHES = new Set([
   'all-namespaces',
   'all',
@@ -47,7 +47,7 @@ const SWITCHES = new Set([
   'validate',
   'insecure-skip-tls-verify',
 ])
-/** Switches that may be given a bare value after `=` only, and mean something without one. */
+/** Flags whose value is optional and must follow `=`, with their defaults. */
 const OPTIONAL_VALUE: Readonly<Record<string, string>> = {
   'dry-run': 'unchanged',
   cascade: 'background',
@@ -86,7 +86,7 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
   }
 }
 
-/** `60s`, `1m30s`, `0`; as Go reads durations, in milliseconds. */
+/** Parses a Go duration (`60s`, `1m30s`, `0`) into milliseconds. */
 export function durationMs(text: string): number {
   if (/^-?\d+$/.test(text)) return Number(text) * 1000
   const units: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 }

@@ -6,13 +6,13 @@ import { durationMs } from './command-line.ts'
 import type { Answer, KubectlSeams } from './answer.ts'
 import { setUnschedulable } from './node-commands.ts'
 
-/** kubectl waits this long before it tries to evict again. */
+/** kubectl's delay between eviction attempts. */
 const RETRY_MS = 5_000
 const LOOK_MS = 500
-/** Without `--timeout` kubectl would wait for ever; an hour of simulated time is for ever here. */
+/** Without `--timeout`, kubectl waits forever; the simulator stops after an hour of simulated time. */
 const ENDLESS_MS = 3_600_000
 
-/** `kubectl drain`, with the texts of `vectors/hosts/kubectl.jsonl`. */
+/** `kubectl drain`, with the output recorded in `vectors/hosts/kubectl.jsonl`. */
 export async function drain(seams: KubectlSeams, line: CommandLine, name: string): Promise<Answer> {
   const { api, clock } = seams
   const stdout: string[] = [setUnschedulable(seams, name, true)]

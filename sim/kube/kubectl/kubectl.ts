@@ -15,15 +15,15 @@ import { mark, setUnschedulable, taint } from './node-commands.ts'
 import { isRolledOut } from '../rolled-out.ts'
 import { printed, shortForm, table } from './print.ts'
 
-/** How often `wait` and `rollout status` look, and how long they wait unless told. */
+/** Poll interval and default timeout of `wait` and `rollout status`. */
 const LOOK_MS = 500
 const WAIT_MS = 30_000
 
 const said = (stdout: string, stderr = ''): Answer => ({ exit: 0, stdout, stderr })
 
 /**
- * Answers a kubectl command line as an administrator. Files named with `-f` are given by the caller as `stdin`.
- * @param argv - Without the program's name.
+ * Runs a kubectl command as the admin. The caller passes the content of `-f` files as `stdin`.
+ * @param argv - Without the command name.
  */
 export async function runKubectl(seams: KubectlSeams, argv: readonly string[], stdin: string): Promise<Answer> {
   const line = parseCommandLine(argv[0] === 'kubectl' ? argv.slice(1) : argv)
@@ -381,7 +381,7 @@ async function remove(
   return { exit: stderr === '' ? 0 : 1, stdout, stderr }
 }
 
-/** Deleting waits for finalizers without end; here for an hour of simulated time. */
+/** kubectl waits for finalizers forever; the simulator stops after an hour of simulated time. */
 const ENDLESS_DELETE_MS = 3_600_000
 
 async function wait(

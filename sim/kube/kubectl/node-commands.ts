@@ -29,7 +29,7 @@ export function setUnschedulable({ api }: KubectlSeams, name: string, wanted: bo
   return `node/${name} ${verb}\n`
 }
 
-/** `label` and `annotate`: `key=value` sets, `key-` removes; an existing other value needs `--overwrite`. */
+/** `label` and `annotate`: `key=value` sets, `key-` removes. Changing an existing value needs `--overwrite`. */
 export function mark(
   { api }: KubectlSeams,
   line: CommandLine,

@@ -147,7 +147,7 @@ export function table(
     .join('')
 }
 
-/** Keys in the order of the alphabet, as kubectl prints; who owns which field is left out. */
+/** Sorts keys alphabetically and omits `managedFields`, as kubectl does. */
 function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted)
   if (!isRecord(value)) return value

@@ -3,7 +3,7 @@ import { versionInfo } from '../server.ts'
 
 const KUSTOMIZE = 'v5.8.1'
 
-/** `kubectl version` of a client as old as the server. */
+/** `kubectl version`, for a client with the server's version. */
 export function dump(version: string, format: string | undefined, clientOnly: boolean): string {
   const info = {
     clientVersion: versionInfo(version),

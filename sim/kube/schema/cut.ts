@@ -1,7 +1,7 @@
 /**
- * Cuts what the API server needs out of the official OpenAPI document of Kubernetes (Apache-2.0): the stable kinds with
- * their plural and scope, and their schemas without descriptions.
- * Run: `node sim/kube/schema/cut.ts ../shared/schemas/kubernetes`; writes `kubernetes-v1.36.json` beside this file.
+ * Extracts what the simulator needs from the official Kubernetes OpenAPI document (Apache-2.0): the stable kinds with
+ * their plural and scope, and their schemas without descriptions. `node sim/kube/schema/cut.ts OPENAPI_DIRECTORY`
+ * writes `kubernetes-v1.36.json` beside this file.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
