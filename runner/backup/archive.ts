@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { Problem } from '../../src/core/problem.ts'
-import { unsealStream } from '../../src/secrets/age.ts'
+import { decryptStream } from '../../src/secrets/age.ts'
 import { BackupManifest, KEYSTORE_PREFIX, MANIFEST, NODE_PREFIX, SNAPSHOTS } from './backup-record.ts'
 import { readTar, type TarEntry } from './tar.ts'
 
@@ -47,7 +47,7 @@ export async function openBackup<T>(
   identities: readonly string[],
   use: (contents: BackupContents, snapshot: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
-  const plaintext = await unsealStream(sealed, identities).catch((cause: unknown) => {
+  const plaintext = await decryptStream(sealed, identities).catch((cause: unknown) => {
     throw new Problem(
       {
         code: 'backup.identity',

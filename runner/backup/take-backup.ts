@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/steps/host.ts'
-import { sealStream } from '../../src/secrets/age.ts'
+import { encryptStream } from '../../src/secrets/age.ts'
 import { targetOf } from '../actions/kubeadm/target.ts'
 import { caCertHash } from '../actions/kubeadm/token.ts'
 import { scriptProblem } from '../actions/script-problem.ts'
@@ -110,7 +110,7 @@ export async function takeBackup(
     const fetched = lan.remote.download(target, file, { timeoutMs: DOWNLOAD_TIMEOUT_MS, maxBytes: bytes, ...stop })
     const snapshot = source.digestAtEnd ? digestAtEnd(fetched, target.machine) : fetched
     await lan.backups.prune(keep, { takenAt })
-    const sealed = await sealStream(tarStream(archiveEntries({ manifest, node, keystore }, snapshot)), recipients)
+    const sealed = await encryptStream(tarStream(archiveEntries({ manifest, node, keystore }, snapshot)), recipients)
     const record = await lan.backups.write(
       {
         cluster: lan.spec.name,

@@ -26,7 +26,7 @@ export function ageRecipient(identity: string): Promise<string> {
 /**
  * Encrypts a stream to recipients as a binary age file, in 64 KiB chunks, without buffering the whole input or output.
  */
-export async function sealStream(
+export async function encryptStream(
   plaintext: AsyncIterable<Uint8Array>,
   recipients: readonly string[],
 ): Promise<AsyncIterable<Uint8Array>> {
@@ -40,7 +40,7 @@ export async function sealStream(
  * truncated file fails only at its end.
  * @throws Error if no identity matches or the file was modified.
  */
-export async function unsealStream(
+export async function decryptStream(
   ciphertext: AsyncIterable<Uint8Array>,
   identities: readonly string[],
 ): Promise<AsyncIterable<Uint8Array>> {

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import { openBackup } from '../../../runner/backup/archive.ts'
 import { readTar, tarStream } from '../../../runner/backup/tar.ts'
 import { Problem } from '../../../src/core/problem.ts'
-import { newAgeKey, sealStream } from '../../../src/secrets/age.ts'
+import { newAgeKey, encryptStream } from '../../../src/secrets/age.ts'
 
 async function* streamOf<T>(...items: readonly T[]): AsyncIterable<T> {
   yield* items
@@ -63,7 +63,7 @@ test('opens a backup whose archive was written by release 66f5c2e', async () => 
   const decoded = (files: ReadonlyMap<string, Uint8Array>) =>
     Object.fromEntries([...files].map(([name, content]) => [name, Buffer.from(content).toString()]))
   const opened = await openBackup(
-    await sealStream(chunked(archive), [recipient]),
+    await encryptStream(chunked(archive), [recipient]),
     [identity],
     async ({ node, keystore }, snapshot) => ({
       node: decoded(node),
