@@ -4,7 +4,7 @@ import { cliPages } from './cli-page.ts'
 import { specPages } from './spec-pages.ts'
 import { stepsPages } from './steps-page.ts'
 
-/** Every generated file of the repository, by path from its root. */
+/** All generated files, keyed by their path from the repository root. */
 export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([...specPages(), ...stepsPages(), ...runnerPages(), ...readmePages(), ...cliPages()])
 }

@@ -1,6 +1,6 @@
 import type { JsonSchema } from '../src/core/spec/json-schema.ts'
 
-/** A field of a schema as a reference page shows it. */
+/** One schema field in a reference table. */
 export interface Row {
   readonly path: string
   readonly type: string
@@ -9,7 +9,7 @@ export interface Row {
   readonly description: string
 }
 
-/** Rows of everything below a schema, depth first, in the order of the schema. */
+/** Returns a row for each field under a schema, depth first, in schema order. */
 export function rowsOf(schema: JsonSchema, path: string): readonly Row[] {
   const forms = (schema.anyOf ?? schema.oneOf ?? []).filter(
     (form) => form.properties !== undefined || form.items !== undefined,
@@ -51,11 +51,11 @@ export function rowOf(path: string, schema: JsonSchema, required: boolean): Row 
 export function table(rows: readonly Row[]): string {
   const cell = (text: string) => text.replaceAll('|', '\\|').replaceAll('\n', ' ')
   return [
-    '| field | type | default | |',
+    '| Field | Type | Default | Description |',
     '|---|---|---|---|',
     ...rows.map(
       ({ path, type, required, fallback, description }) =>
-        `| \`${path.replaceAll('\\', '')}\` | ${cell(type)} | ${required ? '**needed**' : cell(fallback)} | ${cell(description)} |`,
+        `| \`${path.replaceAll('\\', '')}\` | ${cell(type)} | ${required ? '**required**' : cell(fallback)} | ${cell(description)} |`,
     ),
   ].join('\n')
 }
@@ -68,8 +68,8 @@ function typeOf(schema: JsonSchema): string {
   if (schema.type === 'array') return `list of ${schema.items === undefined ? 'values' : typeOf(schema.items)}`
   if (schema.type === 'object') return 'map'
   const type = Array.isArray(schema.type)
-    ? 'text'
-    : ({ string: 'text', integer: 'whole number', boolean: 'true or false' }[String(schema.type)] ?? 'value')
+    ? 'string'
+    : ({ string: 'string', integer: 'integer', boolean: 'boolean' }[String(schema.type)] ?? 'value')
   const { minimum, maximum } = schema
   const bounded = minimum !== undefined && maximum !== undefined && Math.abs(maximum) < Number.MAX_SAFE_INTEGER
   return bounded ? `${type}, ${minimum} to ${maximum}` : type

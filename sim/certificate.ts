@@ -35,7 +35,7 @@ export function subjectOf(pem: string): Name {
 /**
  * An X.509 certificate of version 3 as PEM, for simulated servers and their clients.
  * @see https://www.rfc-editor.org/rfc/rfc5280#section-4.1
- * @see docs/decisions/0014-certificates-of-simulators.md
+ * @see docs/explanation/architecture.md
  */
 export function certificate(subject: Holder, issuer: Holder, request: CertificateRequest): string {
   const algorithm = sequence(oid('ecdsaWithSha256'))

@@ -13,7 +13,7 @@ const missing = missingForLab() ?? missingForSupplies()
 const missingVolumes = missingForCi(localPath)
 
 const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
-const PAGE = 'docs/explanation/a-real-run.md'
+const EXPECTED_COMMENT = 'test/golden/real/first-cluster.md'
 const POLICY = `apiVersion: slipway.dev/v1alpha1
 kind: Policy
 spec:
@@ -110,7 +110,7 @@ describe.skipIf(missing !== undefined)(
       console.log(
         `From the pull to three Ready nodes and Flux in ${((performance.now() - start) / 1_000).toFixed(0)} s; the plan said: ${/About .*|Less than .*/.exec(plan)?.[0]}\n${measured(site)}\nStand-in: Flannel's CNI plugin. Left out: Flux's notification-controller.\n${run}`,
       )
-      expect(shape(run)).toBe(shape(/```markdown\n([\s\S]*?)\n```/.exec(readFileSync(PAGE, 'utf8'))![1]!))
+      expect(shape(run)).toBe(shape(readFileSync(EXPECTED_COMMENT, 'utf8')))
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1', 'w-2'))
     })
 

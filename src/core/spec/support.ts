@@ -232,7 +232,7 @@ function written(draft: Draft, broken: ReadonlySet<string>, value: unknown, path
     const what = `${String(name)}${shown}${ownerOf(path, draft.source.value)} is not yet supported`
     const remedy =
       verdict === 'no'
-        ? (INSTEAD[at.join('.')] ?? 'Leave it out for now; docs/reference-setups.md says what can be planned.')
+        ? (INSTEAD[at.join('.')] ?? 'Remove this field. This release does not support it.')
         : `This release plans: ${verdict.only.map(String).join(', ')}.`
     return [problemAt(draft, at, ['spec.not-yet-supported', what, remedy], verdict === 'no' ? 'key' : 'value')]
   })

@@ -45,7 +45,7 @@ describe.each(REFERENCE)('%s', (name) => {
     expect(problems.filter(({ code }) => code !== 'spec.not-yet-supported')).toEqual([])
     expect(problems.length).toBeGreaterThan(0)
     expect(spec).toBeUndefined()
-    expect(text).toMatch(/^# Parts of it cannot be planned yet: /m)
+    expect(text).toMatch(/^# Some fields are not supported yet\./m)
   })
 
   test('every field that is refused is named at its place', () => {

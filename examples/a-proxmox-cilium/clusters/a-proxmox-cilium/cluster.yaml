@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../../schema/cluster.schema.json
-# Virtual machines on Proxmox, kubeadm with CRI-O, Cilium with everything, CephFS, one CUDA node, Argo CD.
-# Parts of it cannot be planned yet: `slipway validate` refuses them by name, docs/reference/spec.md marks them.
+# Proxmox VMs with kubeadm, CRI-O, Cilium, CephFS, one GPU node and Argo CD.
+# Some fields are not supported yet. `slipway validate` lists them.
 apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: a-proxmox-cilium }
@@ -8,7 +8,7 @@ spec:
   kubernetes:
     distribution: kubeadm
     version: 1.36
-    runtime: crio # its minor follows Kubernetes
+    runtime: crio # the minor version follows Kubernetes
     firewall: managed
 
   endpoint: { address: 10.0.4.11, port: 6443 }
@@ -63,7 +63,7 @@ spec:
       cores: 8
       memory: 32GiB
       disk: 150GiB
-      passthrough: [gpu-a2000] # a resource mapping: GPU and audio function together
+      passthrough: [gpu-a2000] # a resource mapping that includes the GPU and its audio function
       gpus: { nvidia: 1, driverBranch: second-latest }
       labels: { compute: cuda }
 

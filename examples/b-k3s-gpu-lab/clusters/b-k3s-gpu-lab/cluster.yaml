@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../../schema/cluster.schema.json
 # One Proxmox host: K3s with three control planes, four workers with two GPUs each, Rancher and Fleet, JupyterHub.
-# Parts of it cannot be planned yet: `slipway validate` refuses them by name, docs/reference/spec.md marks them.
+# Some fields are not supported yet. `slipway validate` lists them.
 apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: b-k3s-gpu-lab }
@@ -41,8 +41,8 @@ spec:
       memory: 16GiB
       disk: 100GiB
       labels: { node-type: control }
-      taints: ['node-role.kubernetes.io/control-plane:PreferNoSchedule'] # Fleet and Rancher run there
-    # Four entries, since each has its own two cards and its own host cores.
+      taints: ['node-role.kubernetes.io/control-plane:PreferNoSchedule'] # Fleet and Rancher run on these nodes
+    # Four separate entries, because each worker has its own GPUs and pinned cores.
     - name: gpu-1
       role: worker
       provider: pve
@@ -112,7 +112,7 @@ spec:
     etcd:
       schedule: '0 */6 * * *'
       keep: 28
-      recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p] # whose identity lies in a safe
+      recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p] # keep the private key offline
       s3: { endpoint: 'https://s3.example.org', bucket: lab-etcd, secret: etcd-s3 }
     volumes:
       s3: { endpoint: 'https://s3.example.org', bucket: lab-velero, secret: velero-s3 }
@@ -138,7 +138,7 @@ spec:
         - { name: CPU only, image: 'quay.io/jupyter/scipy-notebook:2026-10-05' }
         - { name: One GPU (PyTorch), image: 'quay.io/jupyter/pytorch-notebook:cuda12-2026-10-05', gpus: 1, memory: 64Gi }
         - { name: Two GPUs (PyTorch), image: 'quay.io/jupyter/pytorch-notebook:cuda12-2026-10-05', gpus: 2, memory: 110Gi }
-        # Waits for a machine with four: these have two each.
+        # Stays Pending until a machine with four GPUs joins; these workers have two each.
         - { name: Four GPUs (TensorFlow), image: 'quay.io/jupyter/tensorflow-notebook:cuda-2026-10-05', gpus: 4 }
       home: { class: nfs-client, size: 50Gi }
       scratch: { class: fast-scratch, size: 200Gi }

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../../schema/cluster.schema.json
-# Debian machines that exist already, set up by Kubespray: containerd, Calico, GPU operator with time-slicing.
-# Parts of it cannot be planned yet: `slipway validate` refuses them by name, docs/reference/spec.md marks them.
+# Existing Debian hosts with Kubespray, containerd, Calico and the GPU operator with time-slicing.
+# Some fields are not supported yet. `slipway validate` lists them.
 apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: c-kubespray-hosts }
@@ -52,14 +52,14 @@ spec:
       labels: { workload-type: inference, gpu-model: rtx-3090, inference-ready: 'true' }
       taints: ['nvidia.com/gpu=present:NoSchedule']
       gpus: { nvidia: all, driver: none, sharing: { timeSlicing: 4 } }
-    - name: gpu-b # another model in the same cluster
+    - name: gpu-b # a different GPU model
       role: worker
       host: 192.168.30.32
       user: debian
       hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIE6T3pZeH8ot9y0rBnt4p7o4v1vY5Bt6Mn0r5f1q3d4E
       labels: { workload-type: training, gpu-model: rtx-4090 }
       taints: ['nvidia.com/gpu=present:NoSchedule']
-      gpus: { nvidia: all, driver: none } # Debian's own: NVIDIA has none for its operator there
+      gpus: { nvidia: all, driver: none } # install Debian's driver; the operator has none for Debian
 
   gitops: { engine: flux, interval: 1m }
 

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../../schema/cluster.schema.json
-# Workstations on a tailnet: K3s over Tailscale, CPU and memory kept for their users, Flux, SOPS and shared services.
-# Parts of it cannot be planned yet: `slipway validate` refuses them by name, docs/reference/spec.md marks them.
+# Workstations on a tailnet: K3s over Tailscale, reserved CPU and memory, Flux, SOPS and shared services.
+# Some fields are not supported yet. `slipway validate` lists them.
 apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: d-k3s-tailnet }
@@ -50,7 +50,7 @@ spec:
     etcd:
       schedule: '0 2 * * *'
       keep: 14
-      recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p] # whose identity lies in a safe
+      recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p] # keep the private key offline
 
   components:
     cert-manager:

@@ -13,7 +13,7 @@ spec:
   providers:
     pve:
       kind: proxmox
-      connection: lab # address and token are in the runner's runner.yaml
+      connection: lab # the URL and token are in runner.yaml
       image: debian-13
       storage: local-lvm
       bridge: vmbr0

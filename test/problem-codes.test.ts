@@ -1,0 +1,45 @@
+import { globSync, readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+
+const source = globSync('{src,runner,templates,flux,argocd,fleet}/**/*.ts')
+  .map((file) => readFileSync(file, 'utf8'))
+  .join('\n')
+const matches = (text: string, pattern: RegExp): readonly string[] =>
+  [...text.matchAll(pattern)].map(([, match = '']) => match)
+
+const documented = matches(readFileSync('docs/reference/troubleshooting.md', 'utf8'), /^\| (`[^|]+) \|/gm).flatMap(
+  (cell) => matches(cell, /`([^`]+)`/g),
+)
+
+/** Field paths, file names and record keys that have the form of a problem code. */
+const NOT_CODES = new Set([
+  'backup.etcd',
+  'engine.installed',
+  'engine.key',
+  'engine.name',
+  'engine.pointed',
+  'engine.version',
+  'k3s.service',
+  'runner.yaml',
+  'spec.lifecycle',
+  'spec.too-',
+])
+
+/** Finds every `'area.reason'` literal whose area is documented or occurs in a `code` property. */
+function codesInSource(): ReadonlySet<string> {
+  const areaOf = (code: string): string => code.split('.')[0] ?? ''
+  const areas = new Set([...documented, ...matches(source, /\bcode: '([a-z0-9]+\.[a-z0-9-]+)'/g)].map(areaOf))
+  const literals = matches(source, /'([a-z0-9]+\.[a-z0-9-]+)'/g).filter((text) => areas.has(areaOf(text)))
+  // The SOPS library's error helper adds the area itself.
+  const sops = matches(source, /\brefusal\(\s*'([a-z-]+)'/g).map((reason) => `sops.${reason}`)
+  return new Set([...literals, ...sops].filter((code) => !NOT_CODES.has(code)))
+}
+
+test('the troubleshooting page lists every problem code', () => {
+  expect([...codesInSource()].filter((code) => !documented.includes(code))).toEqual([])
+})
+
+test('the troubleshooting page lists each code once, and only codes that exist', () => {
+  const codes = codesInSource()
+  expect(documented.filter((code, index) => !codes.has(code) || documented.indexOf(code) !== index)).toEqual([])
+})
