@@ -1,7 +1,7 @@
 import type { Component, KubeObject } from '../src/core/component.ts'
-import type { EngineKeys, FetchRequest, GitopsEngine, Watched } from '../src/core/engine.ts'
+import type { EngineKeys, FetchRequest, GitopsEngine, WatchedObject } from '../src/core/engine.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
-import { sopsOperatorIdentity, sopsOperatorOpener } from '../src/core/sops-operator.ts'
+import { sopsOperatorIdentity, sopsOperatorDecryptor } from '../src/core/sops-operator.ts'
 import { NAMESPACE, project, REFRESH, ROOT, rootApplication } from './objects.ts'
 import { renderArgocd } from './render.ts'
 import { readArgocdFetch, readArgocdOpened, readArgocdStatus } from './status.ts'
@@ -32,20 +32,20 @@ export const argocd: GitopsEngine = {
   watchedComponents,
   readStatus: readArgocdStatus,
   readFetch: readArgocdFetch,
-  openers: [{ apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', read: readArgocdOpened }, sopsOperatorOpener],
+  openers: [{ apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', read: readArgocdOpened }, sopsOperatorDecryptor],
   // A hard refresh: an ordinary one may be answered from the repository server's cache. The value is the controller's.
   nudge: (spec) => watched(spec).map(refreshed),
   // Each Application looks at the repository by itself, every two to three minutes.
   nudgeComponents: (components) => watchedComponents(components).map(refreshed),
 }
 
-function watchedComponents(components: readonly Component[]): readonly Watched[] {
+function watchedComponents(components: readonly Component[]): readonly WatchedObject[] {
   return components
     .filter(({ owner }) => owner === 'engine')
     .map(({ name }) => ({ apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', namespace: NAMESPACE, name }))
 }
 
-const refreshed = (target: Watched): FetchRequest => ({
+const refreshed = (target: WatchedObject): FetchRequest => ({
   target,
   patch: { metadata: { annotations: { [REFRESH]: 'hard' } } },
   takenOff: REFRESH,
@@ -80,6 +80,6 @@ function credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[]
   ]
 }
 
-function watched(_spec: ClusterSpec): readonly Watched[] {
+function watched(_spec: ClusterSpec): readonly WatchedObject[] {
   return [{ apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', namespace: NAMESPACE, name: ROOT }]
 }

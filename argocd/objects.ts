@@ -1,6 +1,6 @@
-import { makesNamespaces, marks } from '../src/core/bundle-folder.ts'
+import { createsOnlyNamespaces, marks } from '../src/core/bundle-folder.ts'
 import type { ChartSource, Component, KubeObject } from '../src/core/component.ts'
-import { gitopsFolder } from '../src/core/layout.ts'
+import { gitopsDirectory } from '../src/core/layout.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 
 export const NAMESPACE = 'argocd'
@@ -38,7 +38,7 @@ export function rootApplication(spec: ClusterSpec): KubeObject {
     metadata: { name: ROOT, namespace: NAMESPACE },
     spec: {
       project: PROJECT,
-      source: gitSource(spec, gitopsFolder(spec)),
+      source: gitSource(spec, gitopsDirectory(spec)),
       destination: { server: IN_CLUSTER, namespace: NAMESPACE },
       syncPolicy: syncPolicy({ prune: true, retry: UNTIL_IT_WORKS }),
     },
@@ -66,11 +66,11 @@ export function application(spec: ClusterSpec, component: Component, wave: numbe
       project: PROJECT,
       source: sourceOf(spec, component),
       destination: { server: IN_CLUSTER, namespace: component.namespace },
-      ...(makesNamespaces(component) ? { ignoreDifferences: [NAMESPACE_OF_OTHERS] } : {}),
+      ...(createsOnlyNamespaces(component) ? { ignoreDifferences: [NAMESPACE_OF_OTHERS] } : {}),
       syncPolicy: syncPolicy({
         prune: !component.stateful,
         retry: component.source.from === 'chart' ? CHART_RETRY : UNTIL_IT_WORKS,
-        options: makesNamespaces(component) ? ['ApplyOutOfSyncOnly=true'] : [],
+        options: createsOnlyNamespaces(component) ? ['ApplyOutOfSyncOnly=true'] : [],
       }),
     },
   }
@@ -85,7 +85,7 @@ function sourceOf(spec: ClusterSpec, component: Component): Readonly<Record<stri
       return gitSource(spec, source.path)
     case 'url':
     case 'objects':
-      return gitSource(spec, `${gitopsFolder(spec)}/objects/${component.name}`)
+      return gitSource(spec, `${gitopsDirectory(spec)}/objects/${component.name}`)
     default:
       return source satisfies never
   }

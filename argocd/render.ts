@@ -1,14 +1,14 @@
 import { bundle, type Bundle } from '../src/core/bundle.ts'
-import { GENERATED, kustomizeFolder, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
+import { GENERATED, kustomizeDirectory, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
 import type { Component } from '../src/core/component.ts'
-import { gitopsFolder } from '../src/core/layout.ts'
+import { gitopsDirectory } from '../src/core/layout.ts'
 import { manifest, yamlDocument } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { application, project, rootApplication } from './objects.ts'
 
 /** The bundle as Argo CD reads it: one Application per component, listed by `kustomization.yaml`. */
 export function renderArgocd(spec: ClusterSpec, components: readonly Component[]): Bundle {
-  const root = gitopsFolder(spec)
+  const root = gitopsDirectory(spec)
   const waves = wavesOf(components)
   const files: Record<string, string> = {
     [`${root}/argocd/root.yaml`]: manifest([project(spec), rootApplication(spec)], GENERATED),
@@ -17,7 +17,7 @@ export function renderArgocd(spec: ClusterSpec, components: readonly Component[]
   for (const component of components) {
     const wave = waves.get(component.name) ?? 0
     if (component.owner === 'runner') {
-      Object.assign(files, kustomizeFolder(component, `${root}/runner/${component.name}`))
+      Object.assign(files, kustomizeDirectory(component, `${root}/runner/${component.name}`))
       if (component.source.from === 'chart')
         files[`${root}/runner/${component.name}/application.yaml`] = manifest(
           [application(spec, component, wave)],
@@ -25,7 +25,7 @@ export function renderArgocd(spec: ClusterSpec, components: readonly Component[]
         )
       continue
     }
-    Object.assign(files, kustomizeFolder(component, `${root}/objects/${component.name}`))
+    Object.assign(files, kustomizeDirectory(component, `${root}/objects/${component.name}`))
     files[`${root}/components/${component.name}.yaml`] = manifest([application(spec, component, wave)], GENERATED)
     applied.push(`components/${component.name}.yaml`)
   }

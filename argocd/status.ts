@@ -1,6 +1,6 @@
 import type { KubeObject } from '../src/core/component.ts'
-import { conditionOf, isRecord, said, shortMessage, statusOf, text } from '../src/core/conditions.ts'
-import type { EngineFetch, Opened } from '../src/core/engine.ts'
+import { conditionOf, isRecord, messageField, shortMessage, statusOf, text } from '../src/core/conditions.ts'
+import type { EngineFetch, DecryptionStatus } from '../src/core/engine.ts'
 import type { EngineStatus } from '../src/core/facts.ts'
 import { SOPS_OPERATOR_KIND } from '../src/core/sops-operator.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
@@ -60,7 +60,7 @@ function statusOfApplication(application: KubeObject): EngineStatus {
     return { state: 'failed', ...seen, message: shortMessage(`Degraded: ${text(health['message'])}`) }
   if (failing) return { state: 'failed', ...seen, message: shortMessage(message) }
   if (text(sync['status']) === 'Synced' && text(health['status']) === 'Healthy') return { state: 'ready', ...seen }
-  return { state: 'progressing', ...seen, ...said(text(health['message']) || message) }
+  return { state: 'progressing', ...seen, ...messageField(text(health['message']) || message) }
 }
 
 function errorOf(application: KubeObject): string | undefined {
@@ -75,7 +75,7 @@ function errorOf(application: KubeObject): string | undefined {
  * Each Application comes to a commit by itself, and until then the cluster has the sealed files of the one before. A file that
  * differs for good, because something else writes to it too, counts as brought when the sync of that commit has succeeded.
  */
-export function readArgocdOpened(application: KubeObject, { gitops }: ClusterSpec): Opened | undefined {
+export function readArgocdOpened(application: KubeObject, { gitops }: ClusterSpec): DecryptionStatus | undefined {
   const status = statusOf(application)
   const resources: readonly unknown[] = Array.isArray(status['resources']) ? status['resources'] : []
   const sealed = resources.map(record).filter(({ kind }) => kind === SOPS_OPERATOR_KIND.kind)

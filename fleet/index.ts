@@ -1,7 +1,7 @@
 import type { Component, KubeObject } from '../src/core/component.ts'
-import type { EngineKeys, GitopsEngine, Watched } from '../src/core/engine.ts'
+import type { EngineKeys, GitopsEngine, WatchedObject } from '../src/core/engine.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
-import { sopsOperatorIdentity, sopsOperatorOpener } from '../src/core/sops-operator.ts'
+import { sopsOperatorIdentity, sopsOperatorDecryptor } from '../src/core/sops-operator.ts'
 import {
   DEPLOYMENTS_NAMESPACE,
   fetchNow,
@@ -37,7 +37,7 @@ export const fleet: GitopsEngine = {
       })),
   readStatus: readFleetStatus,
   readFetch: readFleetFetch,
-  openers: [sopsOperatorOpener],
+  openers: [sopsOperatorDecryptor],
   // Bundles are made anew by what the GitRepo's fetch starts.
   nudgeComponents: () => [],
   nudge: (spec, stamp) =>
@@ -79,6 +79,6 @@ function credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[]
   ]
 }
 
-function watched(_spec: ClusterSpec): readonly Watched[] {
+function watched(_spec: ClusterSpec): readonly WatchedObject[] {
   return [{ apiVersion: 'fleet.cattle.io/v1alpha1', kind: 'GitRepo', namespace: NAMESPACE, name: GIT_REPO }]
 }

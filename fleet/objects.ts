@@ -1,7 +1,7 @@
 import type { Component, KubeObject } from '../src/core/component.ts'
 import { statusOf, text } from '../src/core/conditions.ts'
 import type { MergePatch } from '../src/core/engine.ts'
-import { gitopsFolder } from '../src/core/layout.ts'
+import { gitopsDirectory } from '../src/core/layout.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { durationSeconds } from '../src/core/spec/notation.ts'
 
@@ -38,7 +38,7 @@ export const fleetBundleName = (component: Component): string => `slipway-${comp
 
 /** Where the folder and the `fleet.yaml` of a component are. */
 export function placeOf(spec: ClusterSpec, component: Component): { readonly base: string; readonly options: string } {
-  const root = gitopsFolder(spec)
+  const root = gitopsDirectory(spec)
   const folder = `${root}/${component.owner === 'runner' ? 'runner' : 'components'}/${component.name}`
   if (component.source.from !== 'path') return { base: folder, options: 'fleet.yaml' }
   // The user's folder stays free of Fleet's file; `options` is relative to `base`.

@@ -1,14 +1,14 @@
 import { bundle, type Bundle } from '../src/core/bundle.ts'
-import { GENERATED, kustomizeFolder, makesNamespaces, marks, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
+import { GENERATED, kustomizeDirectory, createsOnlyNamespaces, marks, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
 import type { Component } from '../src/core/component.ts'
-import { gitopsFolder } from '../src/core/layout.ts'
+import { gitopsDirectory } from '../src/core/layout.ts'
 import { manifest } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { fleetBundleName, gitRepo } from './objects.ts'
 
 /** The bundle as Fleet reads it: a folder with a `fleet.yaml` per component, named by the GitRepo. */
 export function renderFleet(spec: ClusterSpec, components: readonly Component[]): Bundle {
-  const root = gitopsFolder(spec)
+  const root = gitopsDirectory(spec)
   const owned = new Set(
     components.filter((component) => component.owner === 'engine').map((component) => component.name),
   )
@@ -17,7 +17,7 @@ export function renderFleet(spec: ClusterSpec, components: readonly Component[])
   }
   for (const component of components) {
     const folder = `${root}/${component.owner === 'runner' ? 'runner' : 'components'}/${component.name}`
-    Object.assign(files, kustomizeFolder(component, folder))
+    Object.assign(files, kustomizeDirectory(component, folder))
     files[`${folder}/fleet.yaml`] = manifest(
       [fleetYaml(component, components, owned)],
       component.owner === 'runner' ? RUNNER_OWNED : GENERATED,
@@ -57,7 +57,7 @@ function fleetYaml(
       takeOwnership: true,
     },
     ...(component.stateful ? { keepResources: true } : {}),
-    ...(makesNamespaces(component) ? { diff: { comparePatches: [NAMESPACE_OF_OTHERS] } } : {}),
+    ...(createsOnlyNamespaces(component) ? { diff: { comparePatches: [NAMESPACE_OF_OTHERS] } } : {}),
     ...(waits.length === 0 ? {} : { dependsOn: waits.map((other) => ({ name: fleetBundleName(other) })) }),
   }
 }

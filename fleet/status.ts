@@ -1,5 +1,5 @@
 import type { KubeObject } from '../src/core/component.ts'
-import { conditionOf, isRecord, said, shortMessage, statusOf, text } from '../src/core/conditions.ts'
+import { conditionOf, isRecord, messageField, shortMessage, statusOf, text } from '../src/core/conditions.ts'
 import type { EngineFetch } from '../src/core/engine.ts'
 import type { EngineStatus } from '../src/core/facts.ts'
 import { POLLED_BEFORE } from './objects.ts'
@@ -36,7 +36,7 @@ export function readFleetStatus(objects: readonly KubeObject[], deployments: rea
     Number(summary['waitApplied'] ?? 0) === 0 &&
     deployments.every((each) => isOf(commit, each) && (isApplied(each) || waitsInVain(each, deployments)))
   if (isFetched(repo) && applied && seen.commit !== undefined) return { state: 'ready', ...seen }
-  return { state: 'progressing', ...seen, ...said(ready?.message) }
+  return { state: 'progressing', ...seen, ...messageField(ready?.message) }
 }
 
 /** Whether the newest commit is known and has its job. */

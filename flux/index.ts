@@ -1,6 +1,6 @@
-import { makesNamespaces } from '../src/core/bundle-folder.ts'
+import { createsOnlyNamespaces } from '../src/core/bundle-folder.ts'
 import type { Component, KubeObject } from '../src/core/component.ts'
-import type { EngineKeys, GitopsEngine, Watched } from '../src/core/engine.ts'
+import type { EngineKeys, GitopsEngine, WatchedObject } from '../src/core/engine.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { AGE_SECRET, gitRepository, NAMESPACE, REQUESTED, rootKustomization, SYNC } from './objects.ts'
 import { renderFlux } from './render.ts'
@@ -17,7 +17,7 @@ export const flux: GitopsEngine = {
   watched,
   watchedComponents: (components) =>
     components
-      .filter((component) => component.owner === 'engine' && !makesNamespaces(component))
+      .filter((component) => component.owner === 'engine' && !createsOnlyNamespaces(component))
       .flatMap(({ name, source }) => [
         // Says itself what is wrong, where the Kustomization around it only waits.
         ...(source.from === 'chart'
@@ -74,7 +74,7 @@ function credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[]
   return [git, age]
 }
 
-function watched(_spec: ClusterSpec): readonly Watched[] {
+function watched(_spec: ClusterSpec): readonly WatchedObject[] {
   return [
     { apiVersion: 'source.toolkit.fluxcd.io/v1', kind: 'GitRepository', namespace: NAMESPACE, name: SYNC },
     { apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization', namespace: NAMESPACE, name: SYNC },

@@ -1,6 +1,6 @@
 import { marks } from '../src/core/bundle-folder.ts'
 import type { ChartSource, Component, KubeObject } from '../src/core/component.ts'
-import { gitopsFolder } from '../src/core/layout.ts'
+import { gitopsDirectory } from '../src/core/layout.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 
 export const NAMESPACE = 'flux-system'
@@ -36,7 +36,7 @@ export function rootKustomization(spec: ClusterSpec): KubeObject {
     spec: {
       interval: '10m',
       retryInterval: '1m',
-      path: `./${gitopsFolder(spec)}`,
+      path: `./${gitopsDirectory(spec)}`,
       prune: true,
       sourceRef: { kind: 'GitRepository', name: SYNC },
       ...decryption(spec),

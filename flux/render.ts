@@ -1,7 +1,7 @@
 import { bundle, type Bundle } from '../src/core/bundle.ts'
-import { GENERATED, kustomizeFolder, makesNamespaces, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
+import { GENERATED, kustomizeDirectory, createsOnlyNamespaces, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
 import type { ChartSource, Component, KubeObject } from '../src/core/component.ts'
-import { gitopsFolder } from '../src/core/layout.ts'
+import { gitopsDirectory } from '../src/core/layout.ts'
 import { manifest, yamlDocument } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { folderKustomization, gitRepository, helmRelease, helmRepository, rootKustomization } from './objects.ts'
@@ -12,10 +12,10 @@ import { folderKustomization, gitRepository, helmRelease, helmRepository, rootKu
  * wait for one.
  */
 export function renderFlux(spec: ClusterSpec, components: readonly Component[]): Bundle {
-  const root = gitopsFolder(spec)
+  const root = gitopsDirectory(spec)
   const engineNames = new Set(
     components
-      .filter((component) => component.owner === 'engine' && !makesNamespaces(component))
+      .filter((component) => component.owner === 'engine' && !createsOnlyNamespaces(component))
       .map((component) => component.name),
   )
   const files: Record<string, string> = {
@@ -24,7 +24,7 @@ export function renderFlux(spec: ClusterSpec, components: readonly Component[]):
   const applied = ['flux-system/gotk-sync.yaml']
   for (const component of components) {
     if (component.owner === 'runner') {
-      Object.assign(files, kustomizeFolder(component, `${root}/runner/${component.name}`))
+      Object.assign(files, kustomizeDirectory(component, `${root}/runner/${component.name}`))
       if (component.source.from === 'chart')
         files[`${root}/runner/${component.name}/release.yaml`] = manifest(
           release(component, component.source),
@@ -33,8 +33,8 @@ export function renderFlux(spec: ClusterSpec, components: readonly Component[]):
       continue
     }
     const folder = `${root}/objects/${component.name}`
-    Object.assign(files, kustomizeFolder(component, folder))
-    if (makesNamespaces(component)) {
+    Object.assign(files, kustomizeDirectory(component, folder))
+    if (createsOnlyNamespaces(component)) {
       // Applied before all Kustomizations, without the half minute after which one looks again at what it depends on.
       applied.push(`objects/${component.name}`)
       continue

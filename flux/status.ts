@@ -1,6 +1,6 @@
 import type { KubeObject } from '../src/core/component.ts'
 import { conditionOf, isRecord, shortMessage, statusOf, text } from '../src/core/conditions.ts'
-import type { EngineFetch, Opened } from '../src/core/engine.ts'
+import type { EngineFetch, DecryptionStatus } from '../src/core/engine.ts'
 import type { EngineStatus } from '../src/core/facts.ts'
 import { NAMESPACE, REQUESTED, SYNC } from './objects.ts'
 
@@ -61,7 +61,7 @@ function commitOf(kustomization: KubeObject | undefined): string | undefined {
  * A Kustomization that decrypts has opened everything of the revision that it applied. One that is suspended, or follows
  * another repository, comes to no commit of ours.
  */
-export function readFluxOpened(kustomization: KubeObject): Opened | undefined {
+export function readFluxOpened(kustomization: KubeObject): DecryptionStatus | undefined {
   const { spec, metadata } = kustomization
   if (!isRecord(spec) || spec['decryption'] === undefined || spec['suspend'] === true) return undefined
   const source = isRecord(spec['sourceRef']) ? spec['sourceRef'] : {}

@@ -4,13 +4,13 @@ import * as z from 'zod'
 import { Problem } from '../src/core/problem.ts'
 import { describeIssues } from '../src/core/stored.ts'
 import {
-  answerText,
-  DeployKeyAnswer,
+  signedResponseText,
+  DeployKeyResponse,
   type DeployKeyRemoval,
-  EnrollAnswer,
-  ErrorAnswer,
-  EventsAnswer,
-  PollAnswer,
+  EnrollResponse,
+  ErrorResponse,
+  EventsResponse,
+  PollResponse,
   signedText,
   type EnrollRequest,
   type EventsRequest,
@@ -28,8 +28,8 @@ const MAX_ANSWER_BYTES = 1024 * 1024
 
 /** The app as a runner sees it. Every call is outbound, signed both ways and bounded in time and size. */
 export interface AppClient {
-  poll(request: PollRequest): Promise<z.infer<typeof PollAnswer>>
-  events(job: string, request: EventsRequest): Promise<z.infer<typeof EventsAnswer>>
+  poll(request: PollRequest): Promise<z.infer<typeof PollResponse>>
+  events(job: string, request: EventsRequest): Promise<z.infer<typeof EventsResponse>>
   facts(repository: string, facts: Facts): Promise<void>
   registerDeployKey(request: {
     readonly job: string
@@ -69,10 +69,10 @@ export async function appClient(identity: AppIdentity, signingKey: string, clock
       'slipway-nonce': nonce,
       'slipway-signature': signature,
     })
-    const expected = answerText({ nonce, status: answer.status, bodySha256: sha256(answer.text) })
+    const expected = signedResponseText({ nonce, status: answer.status, bodySha256: sha256(answer.text) })
     const signed = await verifySignature(identity.appKey, expected, answer.signature)
     if (answer.status >= 400) {
-      const refused = ErrorAnswer.safeParse(tryJson(answer.text))
+      const refused = ErrorResponse.safeParse(tryJson(answer.text))
       if (refused.data?.problem.code === 'wire.malformed') throw incompatible(refused.data.problem.what, 'app')
       if (refused.success) throw new Problem(clean(refused.data.problem))
       throw unreachable(path, `HTTP ${answer.status}`)
@@ -94,10 +94,10 @@ export async function appClient(identity: AppIdentity, signingKey: string, clock
   }
 
   return {
-    poll: (request) => call('/runner/v1/poll', request, PollAnswer),
-    events: (job, request) => call(`/runner/v1/jobs/${encodeURIComponent(job)}/events`, request, EventsAnswer),
+    poll: (request) => call('/runner/v1/poll', request, PollResponse),
+    events: (job, request) => call(`/runner/v1/jobs/${encodeURIComponent(job)}/events`, request, EventsResponse),
     facts: async (repository, facts) => void (await call('/runner/v1/facts', { repository, facts }, z.unknown())),
-    registerDeployKey: async (request) => void (await call('/runner/v1/deploy-keys', request, DeployKeyAnswer)),
+    registerDeployKey: async (request) => void (await call('/runner/v1/deploy-keys', request, DeployKeyResponse)),
     removeDeployKey: async (request) => void (await call('/runner/v1/deploy-keys/remove', request, z.unknown())),
     rotation: async (report) => void (await call('/runner/v1/rotations', report, z.unknown())),
   }
@@ -108,17 +108,17 @@ export async function enrollAtApp(
   app: string,
   token: string,
   request: EnrollRequest,
-): Promise<z.infer<typeof EnrollAnswer>> {
+): Promise<z.infer<typeof EnrollResponse>> {
   const answer = await post(new URL('/runner/v1/enroll', appAddress(app)), JSON.stringify(request), {
     authorization: `Bearer ${token}`,
   })
   if (answer.status >= 400) {
-    const refused = ErrorAnswer.safeParse(tryJson(answer.text))
+    const refused = ErrorResponse.safeParse(tryJson(answer.text))
     throw refused.success
       ? new Problem(clean(refused.data.problem))
       : unreachable('/runner/v1/enroll', `HTTP ${answer.status}`)
   }
-  return EnrollAnswer.parse(tryJson(answer.text))
+  return EnrollResponse.parse(tryJson(answer.text))
 }
 
 /** Only HTTPS, except to this very machine (a tour, a reverse proxy on the same host). */
@@ -194,7 +194,7 @@ function unreachable(path: string, why: string, cause?: unknown): Problem {
   )
 }
 
-function clean(problem: z.infer<typeof ErrorAnswer>['problem']): ConstructorParameters<typeof Problem>[0] {
+function clean(problem: z.infer<typeof ErrorResponse>['problem']): ConstructorParameters<typeof Problem>[0] {
   const { where, remedy, ...rest } = problem
   return { ...rest, ...(where === undefined ? {} : { where }), ...(remedy === undefined ? {} : { remedy }) }
 }

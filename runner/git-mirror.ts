@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Problem } from '../src/core/problem.ts'
 import type { Repository } from '../src/core/spec/cluster-spec.ts'
 import type { Keystore } from './keystore.ts'
-import { runProgram } from './program.ts'
+import { runCommand } from './program.ts'
 
 /** A fetch of a homelab repository takes seconds; a hanging server must not hold a job for ever. */
 const GIT_TIMEOUT_MS = 120_000
@@ -245,7 +245,7 @@ const SETTINGS = [
 ].flatMap((setting) => ['-c', setting])
 
 async function runGit(args: readonly string[], env: Readonly<Record<string, string>>): Promise<Buffer> {
-  const ended = await runProgram('git', [...SETTINGS, ...args], { env, timeoutMs: GIT_TIMEOUT_MS }).catch(
+  const ended = await runCommand('git', [...SETTINGS, ...args], { env, timeoutMs: GIT_TIMEOUT_MS }).catch(
     (cause: unknown) => {
       const remedy = 'Install git and the OpenSSH client on the runner.'
       throw new Problem({ code: 'git.missing', what: 'starting git', remedy, retry: 'never' }, { cause })

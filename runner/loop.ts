@@ -8,8 +8,8 @@ import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../src/core/spec/parse.ts'
 import {
   WIRE,
-  type PollAnswer,
-  type RotationOrder,
+  type PollResponse,
+  type RotationTaskRequest,
   type RotationResult,
   type SignedJob,
   type SignedRotation,
@@ -19,8 +19,8 @@ import type { Clock } from '../src/seams/clock.ts'
 import type { Log } from '../src/seams/log.ts'
 import { siteProblems } from './accept/policy.ts'
 import { optionalMachines } from './accept/optional-machines.ts'
-import { planForNow } from './accept/plan-for-now.ts'
-import { acceptJob, openOrder, rememberApplied, type AcceptedJob } from './accept/accept-job.ts'
+import { revalidatePlan } from './accept/plan-for-now.ts'
+import { acceptJob, verifyJobRequest, recordAppliedCommit, type AcceptedJob } from './accept/accept-job.ts'
 import type { AppClient } from './app-client.ts'
 import { appliedClusters } from './backup/applied-clusters.ts'
 import { backupTimer, type AppliedCluster } from './backup/backup-timer.ts'
@@ -33,8 +33,8 @@ import { gitMirror, type GitMirror } from './git-mirror.ts'
 import { gitKeyFile, repositoryOf, type RunnerIdentity } from './identity.ts'
 import type { Keystore } from './keystore.ts'
 import { eventLine, reporter, type Reporter } from './reporter.ts'
-import { acceptRotation, openRotation } from './rotation/accept-rotation.ts'
-import type { RotationHands } from './rotation/rotate.ts'
+import { acceptRotation, verifyRotationRequest } from './rotation/accept-rotation.ts'
+import type { RotationContext } from './rotation/rotate.ts'
 import { wireProblem } from './wire-event.ts'
 
 /** Pace when the app does not answer: long enough to spare it, short enough to notice it again within a minute. */
@@ -57,7 +57,7 @@ export interface LanAccess<Lan> {
   }): Promise<Lan & AsyncDisposable>
   gather(spec: ClusterSpec, lan: Lan): Promise<Facts>
   /** Performs one act of a key's rotation. */
-  rotate(order: RotationOrder, hands: RotationHands, lan: Lan): Promise<RotationResult>
+  rotate(order: RotationTaskRequest, hands: RotationContext, lan: Lan): Promise<RotationResult>
   /** When the newest backup of a cluster was taken that this runner keeps. */
   newestBackup(repository: string, cluster: string): Instant | undefined
   /** Takes a sealed backup, as the spec says, and copies it if it can: why it could not is told. */
@@ -159,7 +159,7 @@ async function backUp<Lan>(
 }
 
 /** Gathers and uploads facts of clusters that the app wants to plan. One cluster's trouble does not keep the others. */
-async function uploadWantedFacts<Lan>(parts: AtWork<Lan>, answer: PollAnswer): Promise<void> {
+async function uploadWantedFacts<Lan>(parts: AtWork<Lan>, answer: PollResponse): Promise<void> {
   for (const wanted of answer.factsWanted) {
     try {
       const mirror = mirrorOf(parts, wanted.repository)
@@ -186,7 +186,7 @@ async function uploadWantedFacts<Lan>(parts: AtWork<Lan>, answer: PollAnswer): P
 
 async function performJob<Lan>(parts: AtWork<Lan>, signed: SignedJob, signal: AbortSignal): Promise<void> {
   const { clock, keys, identity } = parts
-  const order = await openOrder(signed, identity.appKey)
+  const order = await verifyJobRequest(signed, identity.appKey)
   const report = reporter({
     client: parts.client,
     job: order.id,
@@ -259,7 +259,7 @@ function asProblem<Lan>({ log }: RunnerParts<Lan>, doing: string, error: unknown
  */
 async function performRotation<Lan>(parts: AtWork<Lan>, signed: SignedRotation, signal: AbortSignal): Promise<void> {
   const { clock, keys, identity, config, log } = parts
-  const order = await openRotation(signed, identity.appKey)
+  const order = await verifyRotationRequest(signed, identity.appKey)
   const { id, repository, cluster, act } = order
   const tell = (result: RotationResult): Promise<void> =>
     parts.client.rotation({ id, repository, cluster, fence: signed.fence, act, result })
@@ -304,7 +304,7 @@ async function performAccepted<Lan>(
       parts.client.removeDeployKey({ job: order.id, fence, cluster: order.cluster, fingerprint }),
   })
   const seen = await parts.lan.gather(spec, lan)
-  const now = planForNow(job, seen, parts.config)
+  const now = revalidatePlan(job, seen, parts.config)
   if ('refusal' in now) {
     // The next plan has to know it, or it would be refused for the same reason.
     await upload(parts, order.repository, seen).catch((error: unknown) =>
@@ -313,7 +313,7 @@ async function performAccepted<Lan>(
     throw now.refusal
   }
   tell.emit({ kind: 'started', runner: parts.identity.name, steps: now.plan.steps.length })
-  rememberApplied(job, parts.keys)
+  recordAppliedCommit(job, parts.keys)
   const result = await runPlan({
     job: order.id,
     plan: now.plan,

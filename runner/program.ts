@@ -6,7 +6,7 @@ const MAX_OUTPUT_BYTES = 32 * 1024 * 1024
 /** Of what it says on its standard error the end is kept, where the cause is. */
 const WORDS_CHARACTERS = 2_000
 
-export interface ProgramOptions {
+export interface CommandOptions {
   readonly env: Readonly<Record<string, string>>
   readonly cwd?: string
   /** What it finds on its standard input. */
@@ -16,7 +16,7 @@ export interface ProgramOptions {
 }
 
 /** A program that has ended. */
-export interface Ended {
+export interface CommandResult {
   /** -1 for one that was killed: for its time, or for more than 32 MiB of output. */
   readonly exit: number
   readonly output: Buffer
@@ -28,7 +28,7 @@ export interface Ended {
  * Runs a program of this machine to its end.
  * @throws Error of the system when it cannot be started, AbortError for `signal`.
  */
-export function runProgram(program: string, args: readonly string[], options: ProgramOptions): Promise<Ended> {
+export function runCommand(program: string, args: readonly string[], options: CommandOptions): Promise<CommandResult> {
   const { input = '', timeoutMs, ...given } = options
   return new Promise((resolve, reject) => {
     // In a process group of its own: what it has started, as git does ssh, holds its output open and has to end with it.

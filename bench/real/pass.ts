@@ -11,7 +11,7 @@ import { runId, runLocally } from '../../src/cli/local-run.ts'
 import { lockWriter } from '../../src/cli/writer-lock.ts'
 import { digest } from '../../src/core/canonical.ts'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
-import { sealPlan, type Plan } from '../../src/core/plan.ts'
+import { finalizePlan, type Plan } from '../../src/core/plan.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'
 import type { StepKind } from '../../src/core/step.ts'
 import { readBenchSpec } from './bench-spec.ts'
@@ -75,7 +75,7 @@ function planOf(wanted: (kind: StepKind) => boolean, facts: Facts): Plan {
   const others = chosen.filter(({ step }) => step.kind !== 'await-cluster').map(({ id }) => id)
   // Waiting for Ready is the last step of a plan that does something, and nothing by itself.
   const steps = others.length === 0 ? [] : chosen
-  return sealPlan({
+  return finalizePlan({
     cluster: plan.cluster,
     specDigest: digest(spec),
     steps: steps.map((step) => ({

@@ -9,7 +9,7 @@ import { planCluster } from '../../src/core/plan-cluster.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
-import { JobOrder, type SignedJob } from '../../src/core/wire.ts'
+import { JobRequest, type SignedJob } from '../../src/core/wire.ts'
 import { jobText, verifySignature } from '../../src/secrets/signing.ts'
 import type { RunnerConfig } from '../config.ts'
 import type { FactsArchive } from '../facts-archive.ts'
@@ -21,7 +21,7 @@ import { policyProblems, siteProblems } from './policy.ts'
 
 /** A job that this runner has convinced itself of: the plan is its own, from its own copy of the commit. */
 export interface AcceptedJob {
-  readonly order: z.infer<typeof JobOrder>
+  readonly order: z.infer<typeof JobRequest>
   readonly fence: number
   readonly spec: ClusterSpec
   readonly blueprint: Blueprint
@@ -47,14 +47,14 @@ export function appliedCommit(keys: Keystore, repository: string, cluster: strin
 }
 
 /** The order inside a signed job, once its signature is proved. */
-export async function openOrder(signed: SignedJob, appKey: string): Promise<z.infer<typeof JobOrder>> {
+export async function verifyJobRequest(signed: SignedJob, appKey: string): Promise<z.infer<typeof JobRequest>> {
   if (!(await verifySignature(appKey, jobText(signed.fence, signed.order), signed.signature)))
     throw refused(
       'runner.job-signature',
       'the job is not signed by the app that this runner was enrolled with',
       'Look who answers at the address of the app.',
     )
-  return JobOrder.parse(JSON.parse(signed.order))
+  return JobRequest.parse(JSON.parse(signed.order))
 }
 
 /**
@@ -62,7 +62,7 @@ export async function openOrder(signed: SignedJob, appKey: string): Promise<z.in
  * @throws Problem with what was refused and where to allow it.
  */
 export async function acceptJob(
-  order: z.infer<typeof JobOrder>,
+  order: z.infer<typeof JobRequest>,
   fence: number,
   with_: Acceptance,
 ): Promise<AcceptedJob> {
@@ -163,7 +163,7 @@ export async function acceptJob(
 }
 
 /** Remembers a commit as applied, so that an older one needs consent on this machine. */
-export function rememberApplied(job: AcceptedJob, keys: Keystore): void {
+export function recordAppliedCommit(job: AcceptedJob, keys: Keystore): void {
   keys.write(appliedFile(job.order.repository, job.order.cluster), `${job.order.commit}\n`)
 }
 

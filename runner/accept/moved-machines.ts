@@ -13,7 +13,7 @@ const WAYS_ON = 3
  * @param fresh - What planning from facts of this moment gives.
  * @param second - What speaks against it beyond that.
  */
-export function movedMachines(
+export function changedMachines(
   reviewed: Plan,
   fresh: { readonly plan?: Plan; readonly problems: readonly ProblemFields[] },
   second?: string,

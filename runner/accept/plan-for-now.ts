@@ -1,13 +1,13 @@
 import { resolveVersions } from '../../src/blueprint/versions.ts'
 import { canonical } from '../../src/core/canonical.ts'
 import type { Facts } from '../../src/core/facts.ts'
-import { PLANNED_SILENT, VERSIONS_CHANGED } from '../../src/core/job.ts'
+import { PLANNED_WHILE_UNREACHABLE, VERSIONS_CHANGED } from '../../src/core/job.ts'
 import type { Plan } from '../../src/core/plan.ts'
 import { planCluster } from '../../src/core/plan-cluster.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { RunnerConfig } from '../config.ts'
 import type { AcceptedJob } from './accept-job.ts'
-import { movedMachines } from './moved-machines.ts'
+import { changedMachines } from './moved-machines.ts'
 import { policyProblems } from './policy.ts'
 import { secondCluster } from './second-cluster.ts'
 import { stillNeeded } from './still-needed.ts'
@@ -16,7 +16,7 @@ import { stillNeeded } from './still-needed.ts'
  * What of an accepted plan is to be run on machines as they are now, or why nothing is. The app names the facts that the
  * plan was made with; so the policy is asked once more, about what is needed by the runner's own look.
  */
-export function planForNow(
+export function revalidatePlan(
   { plan, spec, blueprint, facts }: Pick<AcceptedJob, 'plan' | 'spec' | 'blueprint' | 'facts'>,
   seen: Facts,
   config: RunnerConfig,
@@ -24,7 +24,7 @@ export function planForNow(
   if (resolveVersions(spec, seen) !== spec) return { refusal: versionsChanged(spec.name) }
   const fresh = planCluster(spec, blueprint, seen)
   const second = fresh.plan === undefined ? undefined : secondCluster(plan, fresh.plan, seen)
-  const moved = movedMachines(plan, fresh, second)
+  const moved = changedMachines(plan, fresh, second)
   const answersAgain = facts.apiSilent === true && seen.kubernetes !== undefined
   if (answersAgain && (moved !== undefined || asksForMore(plan, fresh.plan)))
     return { refusal: plannedSilent(spec.name) }
@@ -43,7 +43,7 @@ function asksForMore(planned: Plan, now: Plan | undefined): boolean {
 
 function plannedSilent(cluster: string): Problem {
   return new Problem({
-    code: PLANNED_SILENT,
+    code: PLANNED_WHILE_UNREACHABLE,
     what: `the API of ${cluster} did not answer when this was planned, and does now: there is more to do`,
     remedy: 'Nothing to do: it is planned anew. If this stays, comment `/slipway apply`.',
     retry: 'later',

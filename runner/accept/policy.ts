@@ -1,6 +1,6 @@
 import type { DiskFacts, Facts, VmFacts } from '../../src/core/facts.ts'
 import type { Plan } from '../../src/core/plan.ts'
-import { own } from '../../src/core/planning/situation.ts'
+import { getOwn } from '../../src/core/planning/situation.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { IMPACTS, type PlannedStep, type Step, type StepKind } from '../../src/core/step.ts'
@@ -113,7 +113,7 @@ function stepRefusals(
 function existingVm(step: Step, { machines, strays }: Facts): Pick<VmFacts, 'node' | 'disks'> | undefined {
   if (!('vmid' in step && 'machine' in step)) return undefined
   const stray = strays.find(({ connection, vmid }) => connection === step.connection && vmid === step.vmid)
-  const vm = own(machines, step.machine)?.vm
+  const vm = getOwn(machines, step.machine)?.vm
   return stray ?? (vm?.vmid === step.vmid ? vm : undefined)
 }
 

@@ -3,7 +3,7 @@ import { FORMAT_VERSIONS } from '../../src/core/format-version.ts'
 /** Exit status of a script that a newer run has overtaken. */
 export const FENCED = 90
 /** Exit status of a script that found another's cluster on the host. */
-export const NOT_OURS = 91
+export const NOT_OWNED = 91
 /** Exit status of a script that found state in a format that this release cannot read. It prints the marker to stderr. */
 export const UNKNOWN_FORMAT = 89
 
@@ -28,6 +28,6 @@ seen=$(cat /var/lib/slipway/fence 2>/dev/null || echo 0)
 if [ "$FENCE" -lt "$seen" ]; then echo "fence $FENCE is older than $seen" >&2; exit ${FENCED}; fi
 if [ "$FENCE" -gt "$seen" ]; then echo "$FENCE" > /var/lib/slipway/fence.new && mv /var/lib/slipway/fence.new /var/lib/slipway/fence; fi
 owner=$(cat /var/lib/slipway/cluster 2>/dev/null || true)
-if [ -n "$owner" ] && [ "$owner" != "$MARK" ]; then echo "$owner" >&2; exit ${NOT_OURS}; fi
+if [ -n "$owner" ] && [ "$owner" != "$MARK" ]; then echo "$owner" >&2; exit ${NOT_OWNED}; fi
 if [ "$state_format" != ${FORMAT_VERSIONS.host} ]; then echo ${FORMAT_VERSIONS.host} > ${HOST_FORMAT_FILE}.new && sync ${HOST_FORMAT_FILE}.new && mv ${HOST_FORMAT_FILE}.new ${HOST_FORMAT_FILE}; fi
 `

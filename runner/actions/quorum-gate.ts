@@ -4,7 +4,7 @@ import type { Lan } from '../lan/lan.ts'
 
 const LOOK_AGAIN_MS = 3_000
 /** What the step before restarted is back within seconds. What is still wrong after this, a person has to see. */
-export const SETTLED_WITHIN_MS = 2 * 60_000
+export const QUORUM_TIMEOUT_MS = 2 * 60_000
 
 /** How a cluster's etcd is asked, and what follows when it stays unwell. */
 interface QuorumGate<State> {

@@ -1,8 +1,8 @@
 import { Problem } from '../../src/core/problem.ts'
 import type { ActionContext } from '../engine/action.ts'
 import type { Lan } from '../lan/lan.ts'
-import { awaitServers, requireServers } from './k3s/etcd-quorum.ts'
-import { awaitHealthy, requireQuorum } from './kubeadm/etcd-quorum.ts'
+import { awaitServers, assertServersHealthy } from './k3s/etcd-quorum.ts'
+import { awaitHealthy, assertQuorum } from './kubeadm/etcd-quorum.ts'
 
 /** A large machine takes minutes for its boot, and etcd reads its log after that. */
 export const REBOOTED_WITHIN_MS = 10 * 60_000
@@ -22,10 +22,10 @@ export async function rebootGate(
   if (planes.length < 2 || !planes.some(({ name }) => name === machine)) return undefined
   if (!(await mayBeMember(machine, lan))) return undefined
   if (lan.spec.kubernetes.distribution === 'k3s') {
-    await requireServers(lan, context, machine)
+    await assertServersHealthy(lan, context, machine)
     return () => awaitServers(lan, context, undefined, REBOOTED_WITHIN_MS)
   }
-  await requireQuorum(lan, context, machine)
+  await assertQuorum(lan, context, machine)
   return () => awaitHealthy(lan, context, REBOOTED_WITHIN_MS)
 }
 

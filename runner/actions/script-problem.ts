@@ -3,7 +3,7 @@ import { Problem } from '../../src/core/problem.ts'
 import { WIRE_LIMITS } from '../../src/core/wire.ts'
 import { redactStart } from '../../src/secrets/redact.ts'
 import type { RemoteResult } from '../lan/remote.ts'
-import { FENCED, HOST_FORMAT_FILE, NOT_OURS, UNKNOWN_FORMAT } from './fence.ts'
+import { FENCED, HOST_FORMAT_FILE, NOT_OWNED, UNKNOWN_FORMAT } from './fence.ts'
 
 /** Lines of output that a problem quotes. */
 const QUOTED_LINES = 6
@@ -32,7 +32,7 @@ export function scriptProblem(
       remedy: 'Nothing to do here: the newer run goes on.',
       retry: 'never',
     })
-  if (result.exit === NOT_OURS)
+  if (result.exit === NOT_OWNED)
     return new Problem({
       code: 'host.another-cluster',
       what: `${machine} belongs to another cluster: ${redactStart(result.stderr.trim(), WIRE_LIMITS.text)}`,

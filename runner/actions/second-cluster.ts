@@ -9,7 +9,7 @@ import type { Lan } from '../lan/lan.ts'
  * @throws Problem `kube.cluster-answers` when the API answers that the keystore's credentials are for, `kube.cluster-lost`
  *   when it is silent and the plan knew of no loss.
  */
-export async function refuseSecondCluster(
+export async function assertNoExistingCluster(
   { target: { machine }, anew }: Step<'init-control-plane' | 'init-k3s'>,
   begun: boolean,
   lan: Lan,

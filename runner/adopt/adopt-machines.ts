@@ -4,7 +4,7 @@ import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { targetOf } from '../actions/kubeadm/target.ts'
 import { vmPath } from '../actions/proxmox/own-vm.ts'
 import { scriptProblem } from '../actions/script-problem.ts'
-import { LOOK_FOR_OWNER, markIn, trustsOthers } from '../facts/authority.ts'
+import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../facts/authority.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from '../lan/proxmox-api.ts'
 
@@ -85,7 +85,7 @@ async function seen(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Se
   )
   return {
     host: said === undefined ? undefined : markIn(said),
-    isTheirs: said !== undefined && trustsOthers(said, lan),
+    isTheirs: said !== undefined && trustsAnotherCa(said, lan),
     vm: machine.kind === 'vm' ? await proxmoxOf(machine, lan)?.findVm(machine.vmid) : undefined,
   }
 }

@@ -4,7 +4,7 @@ import { mkdir, open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Problem } from '../../src/core/problem.ts'
 import type { Keystore } from '../keystore.ts'
-import { clusterFolder } from '../lan/file-keys.ts'
+import { clusterDirectory } from '../lan/file-keys.ts'
 import { BackupRecord } from './backup-record.ts'
 
 /** etcd's own advice for the largest database is 8 GiB; what is larger is not backed up by copying. */
@@ -19,7 +19,7 @@ const ABANDONED_MS = 2 * 3_600_000
 const MAX_KEY_BYTES = 256 * 1024
 
 /** Sealed backups of one cluster on the disk of this runner. */
-export interface BackupFolder {
+export interface BackupDirectory {
   readonly folder: string
   /** Whole ones, newest first; those last that a clock which was ahead dates after `now`, in epoch milliseconds. */
   list(now?: number): readonly BackupRecord[]
@@ -46,8 +46,8 @@ export interface BackupFolder {
 }
 
 /** Backups as files of the keystore: `clusters/<repository>/<cluster>/backups/`. */
-export function fileBackups(keys: Keystore, repository: string, cluster: string): BackupFolder {
-  const home = clusterFolder(repository, cluster)
+export function fileBackups(keys: Keystore, repository: string, cluster: string): BackupDirectory {
+  const home = clusterDirectory(repository, cluster)
   const folder = keys.path(`${home}/backups`)
   const names = (): readonly string[] => (existsSync(folder) ? readdirSync(folder) : [])
   const list = (now = Number.POSITIVE_INFINITY): readonly BackupRecord[] => {
@@ -161,7 +161,7 @@ export const CLUSTER_FILES = [
 export const SITE_FILES = ['site/key', 'site/key.pub'] as const
 
 /** Paths of the records that `list` leaves out because they are unreadable or invalid. Pruning never touches them. */
-export function invalidRecords({ folder }: Pick<BackupFolder, 'folder'>): readonly string[] {
+export function invalidRecords({ folder }: Pick<BackupDirectory, 'folder'>): readonly string[] {
   return namesIn(folder)
     .filter((name) => name.endsWith('.json'))
     .map((name) => join(folder, name))
@@ -171,7 +171,7 @@ export function invalidRecords({ folder }: Pick<BackupFolder, 'folder'>): readon
 /** Names of the clusters of a repository whose administrator's credentials are kept here. */
 export function clustersIn(keys: Keystore, repository: string): readonly string[] {
   return namesIn(keys.path(`clusters/${repository}`)).filter(
-    (cluster) => keys.read(`${clusterFolder(repository, cluster)}/kubeconfig`) !== undefined,
+    (cluster) => keys.read(`${clusterDirectory(repository, cluster)}/kubeconfig`) !== undefined,
   )
 }
 

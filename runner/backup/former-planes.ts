@@ -14,7 +14,7 @@ export const FORGET_CLUSTER = {
   k3s: 'systemctl disable --now k3s && cd /var/lib/rancher/k3s/server && rm -rf db tls cred token /var/lib/slipway/joined && reboot',
 } as const
 
-export interface FormerPlanes {
+export interface FormerControlPlanes {
   /** Those that have a datastore of their own: `NAME (ADDRESS)`. */
   readonly holding: readonly string[]
   /** Those that could not be looked at. One that is only switched off has its datastore as well. */
@@ -26,12 +26,12 @@ export interface FormerPlanes {
  * restored one, of the same name and with the same authorities. What `allow.hosts` of `runner.yaml` does not list is not
  * looked at: whoever sealed a backup could name anything.
  */
-export async function formerPlanes(
+export async function formerControlPlanes(
   lan: Lan,
   contents: BackupContents,
   first: string,
   { allow }: Pick<RunnerConfig, 'allow'>,
-): Promise<FormerPlanes> {
+): Promise<FormerControlPlanes> {
   const others = contents.manifest.controlPlanes.filter(
     ({ machine, address }) => machine !== first && allowedHost(address, allow.hosts),
   )

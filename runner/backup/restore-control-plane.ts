@@ -11,7 +11,14 @@ import type { Lan } from '../lan/lan.ts'
 import type { RemoteResult } from '../lan/remote.ts'
 import type { BackupContents } from './archive.ts'
 import { ASIDE, RESTORE_REMEDY, SET_ASIDE } from './restore-aside.ts'
-import { backupId, OCCUPIED, occupied, removeLostPlanes, type RestoreRequest, UPLOADED } from './restore-state.ts'
+import {
+  backupId,
+  OCCUPIED,
+  occupied,
+  removeLostControlPlanes,
+  type RestoreRequest,
+  UPLOADED,
+} from './restore-state.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const UPLOAD_TIMEOUT_MS = 20 * 60_000
@@ -184,7 +191,7 @@ export async function restoreControlPlane(
     })
   lan.keys.recordKubeconfig(admin)
   progress('the API answers')
-  await removeLostPlanes(lan, target.machine)
+  await removeLostControlPlanes(lan, target.machine)
 }
 
 /** What a script said before it printed the administrator's credentials. */

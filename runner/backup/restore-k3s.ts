@@ -5,7 +5,7 @@ import { NODE_ADDRESS_FILE } from '../../src/core/tailnet.ts'
 import { GUARD } from '../actions/fence.ts'
 import { NODE_ADDRESS } from '../actions/k3s/node-address.ts'
 import { OWN_K3S_HOST } from '../actions/k3s/own-k3s-host.ts'
-import { keepCredentials } from '../actions/k3s/init-k3s.ts'
+import { saveCredentials } from '../actions/k3s/init-k3s.ts'
 import { k3sState } from '../actions/k3s/k3s-state.ts'
 import { START_TIMEOUT_MS, startK3s } from '../actions/k3s/start-k3s.ts'
 import { AGENT_TOKEN_CONFIG, AGENT_TOKEN_FILE, TOKEN_FILE, tokenPassword } from '../actions/k3s/tokens.ts'
@@ -15,7 +15,14 @@ import { addressOf } from '../facts/kube-facts.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { BackupContents } from './archive.ts'
 import { ASIDE, RESTORE_REMEDY, SET_ASIDE } from './restore-aside.ts'
-import { backupId, OCCUPIED, occupied, removeLostPlanes, type RestoreRequest, UPLOADED } from './restore-state.ts'
+import {
+  backupId,
+  OCCUPIED,
+  occupied,
+  removeLostControlPlanes,
+  type RestoreRequest,
+  UPLOADED,
+} from './restore-state.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const UPLOAD_TIMEOUT_MS = 20 * 60_000
@@ -158,9 +165,9 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
       remedy: `See /etc/rancher/k3s/k3s.yaml on ${target.machine}.`,
       retry: 'later',
     })
-  await keepCredentials(admin, step, lan, context)
+  await saveCredentials(admin, step, lan, context)
   progress('the API answers')
-  await removeLostPlanes(lan, target.machine)
+  await removeLostControlPlanes(lan, target.machine)
   await awaitAddress(step, lan, context)
   const finished = await lan.remote.run(
     target,

@@ -1,5 +1,5 @@
 import type { Keystore } from '../keystore.ts'
-import { clusterFolder } from '../lan/file-keys.ts'
+import { clusterDirectory } from '../lan/file-keys.ts'
 import { CLUSTER_FILES, SITE_FILES } from './backup-folder.ts'
 import type { BackupContents } from './archive.ts'
 
@@ -18,8 +18,8 @@ export interface RestoredKeys {
  * @param repository - Id under which the cluster is kept from now on.
  */
 export function restoreKeys(keys: Keystore, repository: string, { manifest, keystore }: BackupContents): RestoredKeys {
-  const before = `${clusterFolder(manifest.repository, manifest.cluster)}/`
-  const after = `${clusterFolder(repository, manifest.cluster)}/`
+  const before = `${clusterDirectory(manifest.repository, manifest.cluster)}/`
+  const after = `${clusterDirectory(repository, manifest.cluster)}/`
   const textOf = (content: Uint8Array): string => Buffer.from(content).toString('utf8')
   // What was to replace a key that was replaced since has been in use, or was given up.
   const replaced = ['age-key', 'deploy-key'].filter((key) => {

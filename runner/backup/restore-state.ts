@@ -87,7 +87,7 @@ export function occupied({ target, cluster }: Pick<RestoreStep, 'target' | 'clus
 }
 
 /** The restored datastore knows one server; one that the backup knew beside it has to join as a new one. */
-export async function removeLostPlanes(lan: Lan, first: string): Promise<void> {
+export async function removeLostControlPlanes(lan: Lan, first: string): Promise<void> {
   const kube = await lan.kube()
   for (const { metadata } of await kube.list('v1', 'Node'))
     if (metadata.name !== first && 'node-role.kubernetes.io/control-plane' in (metadata.labels ?? {}))

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { Problem } from '../../src/core/problem.ts'
-import { NOT_OURS } from '../actions/fence.ts'
+import { NOT_OWNED } from '../actions/fence.ts'
 
 /** How the datastore of a cluster is saved on one of its control planes. */
 export interface SnapshotSource {
@@ -51,7 +51,7 @@ set -eu
 umask 077
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 owner=$(cat /var/lib/slipway/cluster 2>/dev/null || true)
-if [ "$owner" != "$MARK" ]; then echo "$owner" >&2; exit ${NOT_OURS}; fi
+if [ "$owner" != "$MARK" ]; then echo "$owner" >&2; exit ${NOT_OWNED}; fi
 now=$(date +%s)
 for old in ${folders.map((folder) => `${folder}/slipway-*`).join(' ')}; do
   [ ! -f "$old" ] || [ $((now - $(stat -c %Y "$old"))) -lt 3600 ] || rm -f "$old"

@@ -121,7 +121,7 @@ export async function takeBackup(
         revision,
         snapshotBytes: bytes,
         recipients: [...recipients],
-        ...authorityOf(lan),
+        ...clusterCaDigest(lan),
       },
       sealed,
     )
@@ -134,7 +134,7 @@ export async function takeBackup(
 }
 
 /** Which cluster a backup is of: another one may have had the same name. */
-export function authorityOf({ keys }: Lan): Pick<BackupRecord, 'authority'> {
+export function clusterCaDigest({ keys }: Lan): Pick<BackupRecord, 'authority'> {
   const kubeconfig = keys.kubeconfig()
   return kubeconfig === undefined ? {} : { authority: caCertHash(kubeconfig) }
 }

@@ -16,7 +16,7 @@ for file in /var/lib/rancher/k3s/server/tls/server-ca.crt /var/lib/rancher/k3s/a
 done
 `
 
-/** Says whose mark a machine carries, and whose node it is: {@link markIn} and {@link trustsOthers} read it. Changes nothing. */
+/** Says whose mark a machine carries, and whose node it is: {@link markIn} and {@link trustsAnotherCa} read it. Changes nothing. */
 export const LOOK_FOR_OWNER = `
 echo "mark=$(cat /var/lib/slipway/cluster 2>/dev/null)"
 ${AUTHORITY}
@@ -36,7 +36,7 @@ export function markIn(said: string): string {
  * reset by hand leaves our mark there. Nobody can tell without credentials of the cluster.
  * @param said - What {@link AUTHORITY} printed.
  */
-export function trustsOthers(said: string, { keys }: Pick<Lan, 'keys'>): boolean {
+export function trustsAnotherCa(said: string, { keys }: Pick<Lan, 'keys'>): boolean {
   const trusted = [...said.matchAll(/^trusted=(.*)$/gm)].map(([, line]) => line).join('')
   const seen = [
     ...[...said.matchAll(/^authority=(.*)$/gm)].map(([, data = '']) => bodyOf(Buffer.from(data, 'base64').toString())),

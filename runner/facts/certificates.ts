@@ -44,13 +44,13 @@ fi
 `
 
 /** Day on which the first of them expires, `2027-11-21`. What cannot be read as a certificate is passed over. */
-export function certificatesUntil(stdout: string, kubeconfig?: string): string | undefined {
+export function earliestCertificateExpiry(stdout: string, kubeconfig?: string): string | undefined {
   const own = /^ *client-certificate-data: *(\S+)$/m.exec(kubeconfig ?? '')?.[1]
   return firstEnd([...printed(stdout, 'cert'), ...(own === undefined ? [] : [own])])
 }
 
 /** The same of the authorities. */
-export function authoritiesUntil(stdout: string): string | undefined {
+export function earliestCaExpiry(stdout: string): string | undefined {
   return firstEnd(printed(stdout, 'ca'))
 }
 

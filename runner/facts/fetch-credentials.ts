@@ -15,7 +15,7 @@ cat /etc/rancher/k3s/k3s.yaml
 `
 
 /** Whether a machine is in the cluster, by what its host says. */
-export function isWithin(host: HostFacts | undefined): boolean {
+export function isClusterMember(host: HostFacts | undefined): boolean {
   return host?.kubeadm === 'this-cluster' && host.joining !== true
 }
 
@@ -28,7 +28,7 @@ export async function fetchCredentials(lan: Lan, hosts: ReadonlyMap<string, Host
   const { machines, kubernetes, endpoint } = lan.spec
   const isK3s = kubernetes.distribution === 'k3s'
   for (const machine of machines) {
-    if (machine.role !== 'control-plane' || !isWithin(hosts.get(machine.name))) continue
+    if (machine.role !== 'control-plane' || !isClusterMember(hosts.get(machine.name))) continue
     const { stdout } = await lan.remote
       .run(targetOf(machine, lan), isK3s ? K3S : KUBEADM, {}, { timeoutMs: LOOK_TIMEOUT_MS })
       .catch((error: unknown) => {

@@ -5,7 +5,7 @@ import { runningVersions } from '../../src/core/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { bucketAddress } from '../accept/backup-policy.ts'
 import type { Lan } from '../lan/lan.ts'
-import { fetchCredentials, isWithin } from './fetch-credentials.ts'
+import { fetchCredentials, isClusterMember } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
 import { renewK3sCredentials } from './k3s-credentials.ts'
@@ -74,7 +74,7 @@ async function clusterFacts(
   if (lan.keys.kubeconfig() === undefined) {
     const hosts = await looked
     await fetchCredentials(lan, hosts)
-    if (lan.keys.kubeconfig() === undefined && [...hosts.values()].some(isWithin)) return { apiSilent: true }
+    if (lan.keys.kubeconfig() === undefined && [...hosts.values()].some(isClusterMember)) return { apiSilent: true }
   }
   return await kubeFacts(lan).catch((error: unknown) => {
     if (error instanceof Problem && error.retry !== 'never')

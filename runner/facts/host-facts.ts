@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { AUTHORITY_ENDS_WITHIN_DAYS, daysUntil } from '../../src/core/certificates.ts'
+import { CA_EXPIRY_WARNING_DAYS, daysUntil } from '../../src/core/certificates.ts'
 import type { HostFacts } from '../../src/core/facts.ts'
 import { assertFormat, FORMAT_PROBLEMS } from '../../src/core/format-version.ts'
 import { KUBE_VIP_MANIFEST } from '../../src/core/kube-vip.ts'
@@ -17,8 +17,8 @@ import { FOREIGN_K3S } from '../actions/k3s/foreign.ts'
 import { TAILNET_STATE } from '../actions/k3s/tailnet-state.ts'
 import { AGENT_TOKEN_FILE } from '../actions/k3s/tokens.ts'
 import type { Lan } from '../lan/lan.ts'
-import { AUTHORITY, trustsOthers } from './authority.ts'
-import { authoritiesUntil, CERTIFICATES, certificatesUntil } from './certificates.ts'
+import { AUTHORITY, trustsAnotherCa } from './authority.ts'
+import { earliestCaExpiry, CERTIFICATES, earliestCertificateExpiry } from './certificates.ts'
 
 /** A login and a few files; a laptop that is asleep does not answer later either. */
 const LOOK_TIMEOUT_MS = 30_000
@@ -87,7 +87,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     const { address, port, user } = target
     // What the spec keeps is reset when it joins; what is to go may be another cluster's by now.
     const goes = !spec.machines.includes(machine) || spec.lifecycle === 'destroy'
-    const isTheirs = goes && trustsOthers(result.stdout, lan)
+    const isTheirs = goes && trustsAnotherCa(result.stdout, lan)
     const disks = mountedDisks(result.stdout)
     const said = readLook(result.stdout, isTheirs ? undefined : ownerMark(spec, machine.name))
     // Another cluster's state is never read or changed, so its format does not matter.
@@ -144,11 +144,11 @@ function certificates(
   now: number,
 ): Pick<HostFacts, 'certificatesUntil' | 'authoritiesUntil'> {
   // A machine that was installed anew has none of its own; what the runner keeps says nothing about it.
-  const until = stdout.includes('\ncert=') ? certificatesUntil(stdout, kubeconfig) : undefined
-  const authorities = authoritiesUntil(stdout)
+  const until = stdout.includes('\ncert=') ? earliestCertificateExpiry(stdout, kubeconfig) : undefined
+  const authorities = earliestCaExpiry(stdout)
   return {
     ...(until === undefined ? {} : { certificatesUntil: until }),
-    ...(authorities === undefined || daysUntil(authorities, now) > AUTHORITY_ENDS_WITHIN_DAYS
+    ...(authorities === undefined || daysUntil(authorities, now) > CA_EXPIRY_WARNING_DAYS
       ? {}
       : { authoritiesUntil: authorities }),
   }

@@ -5,7 +5,7 @@ import { addressOf, atServer } from '../actions/k3s/start-k3s.ts'
 import { targetOf } from '../actions/kubeadm/target.ts'
 import { readKubeconfig } from '../lan/kubeconfig.ts'
 import type { Lan } from '../lan/lan.ts'
-import { certificatesUntil } from './certificates.ts'
+import { earliestCertificateExpiry } from './certificates.ts'
 
 /** What has fewer days left K3s renews when it starts. @see https://docs.k3s.io/cli/certificate */
 const RENEWED_BEFORE_DAYS = 120
@@ -25,7 +25,7 @@ export async function renewK3sCredentials(lan: Lan): Promise<void> {
   const { spec, keys, clock, remote } = lan
   const kept = keys.kubeconfig()
   if (spec.kubernetes.distribution !== 'k3s' || kept === undefined) return
-  const until = certificatesUntil('', kept)
+  const until = earliestCertificateExpiry('', kept)
   if (until === undefined || daysUntil(until, clock.now()) > RENEWED_BEFORE_DAYS) return
   for (const machine of spec.machines.filter(({ role }) => role === 'control-plane')) {
     const { stdout } = await remote
@@ -43,9 +43,9 @@ export async function renewK3sCredentials(lan: Lan): Promise<void> {
  * @param admin - The server's own kubeconfig, for use on itself.
  */
 export function takeOverCredentials(admin: string, { spec, keys }: Pick<Lan, 'spec' | 'keys'>): boolean {
-  const until = certificatesUntil('', admin)
+  const until = earliestCertificateExpiry('', admin)
   const kept = keys.kubeconfig()
-  if (until === undefined || until <= (certificatesUntil('', kept) ?? '')) return false
+  if (until === undefined || until <= (earliestCertificateExpiry('', kept) ?? '')) return false
   keys.recordKubeconfig(atServer(admin, kept === undefined ? addressOf(spec.endpoint) : readKubeconfig(kept).server))
   return true
 }

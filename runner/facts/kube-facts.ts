@@ -14,7 +14,7 @@ import type { Lan } from '../lan/lan.ts'
 import { cniVersion } from './cni-version.ts'
 import { engineStatus } from './engine-status.ts'
 import { localVolumes } from './local-volumes.ts'
-import { FLANNEL, madeWith } from './made-with.ts'
+import { FLANNEL, immutableSettings } from './made-with.ts'
 
 /** What a kubelet says of itself may be anything; one odd node must not make the facts of all others unusable. */
 const MAX_VERSION = 60
@@ -56,7 +56,7 @@ export async function kubeFacts(
           return [name, { ...nodeFacts(node, planes.get(name)), ...(own === undefined ? {} : { volumes: own }) }]
         }),
       ),
-      made: { ...(await madeWith(kube, nodes)), ...endpointOf(lan) },
+      made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
       ...(await cniVersion(kube, lan.spec.network.cni.kind)),
       components,
     },

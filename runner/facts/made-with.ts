@@ -22,7 +22,7 @@ type Made = NonNullable<KubernetesFacts['made']>
  * What a cluster was made with and keeps. kubeadm writes it down; of others, the addresses that they gave away tell.
  * @see https://kubernetes.io/docs/reference/setup-tools/kubeadm/implementation-details/#save-the-kubeadm-clusterconfiguration-in-a-configmap-for-later-reference
  */
-export async function madeWith(kube: KubeApi, nodes: readonly KubeObject[]): Promise<Made> {
+export async function immutableSettings(kube: KubeApi, nodes: readonly KubeObject[]): Promise<Made> {
   const config = dataOf(await kube.get(configMap('kubeadm-config')))['ClusterConfiguration']
   if (config !== undefined) {
     const kubelet = dataOf(await kube.get(configMap('kubelet-config')))['kubelet']

@@ -6,8 +6,8 @@ import { imageKey } from '../../src/core/planning/proxmox.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec, VirtualMachine } from '../../src/core/spec/cluster-spec.ts'
 import { bootDisk, coresOf, memoryMiB, ownedDisks } from '../actions/proxmox/disk.ts'
-import { isMaking } from '../actions/proxmox/making.ts'
-import { isAppearing } from '../actions/proxmox/own-vm.ts'
+import { isCreatingVm } from '../actions/proxmox/making.ts'
+import { isBeingCreated } from '../actions/proxmox/own-vm.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from '../lan/proxmox-api.ts'
 import { templateFacts } from './template-facts.ts'
@@ -50,12 +50,12 @@ export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<Proxmox
         if (unread.has(machine.vmid)) continue
         const vm = present.find(({ vmid }) => vmid === machine.vmid)
         // Whose it is shows when it is made.
-        if (vm !== undefined && isAppearing(vm)) continue
+        if (vm !== undefined && isBeingCreated(vm)) continue
         // It may have left the pool that the token sees: a restore from a backup does that. Or somebody else's VM has its id,
         // for which the end of a cluster does not wait.
         const asks = spec.lifecycle !== 'destroy' || lan.keys.hostKey(machine.name) !== undefined
         if (vm === undefined && asks && (await api.isTaken(machine.vmid))) {
-          if (await isMaking(api, machine.node, machine.vmid, spec.providers[machine.provider]?.template)) continue
+          if (await isCreatingVm(api, machine.node, machine.vmid, spec.providers[machine.provider]?.template)) continue
           hidden.add(machine.name)
         }
         vms.set(machine.name, vm && vmFacts(spec, connection, machine, vm))

@@ -10,7 +10,7 @@ const KEEP_ALIVE_MS = 30_000
  * never asked for through a proxy: there its loopback addresses would mean the proxy's own.
  * @param proxy - `socks5://host:port`, with user and password where the proxy asks for them.
  */
-export function dialler(proxy?: string): Dial {
+export function createDialer(proxy?: string): Dial {
   const open = proxy === undefined ? direct : throughProxy(new URL(proxy))
   return async (host, port, { timeoutMs }) => {
     const socket = await (isLoopback(bare(host)) ? direct : open)(host, port, timeoutMs)

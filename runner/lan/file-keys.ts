@@ -23,7 +23,7 @@ function newK3sToken(): string {
 }
 
 /** Folder of a cluster's keys in the keystore. */
-export function clusterFolder(repository: string, cluster: string): string {
+export function clusterDirectory(repository: string, cluster: string): string {
   return `clusters/${repository}/${cluster}`
 }
 
@@ -37,7 +37,7 @@ export function siteKey(keys: Keystore): Promise<SshKeyPair> {
  * or was before it.
  */
 export function deployKeyFile(keys: Keystore, repository: string, cluster: string, which?: 'next' | 'old'): string {
-  return keys.path(`${clusterFolder(repository, cluster)}/deploy-key${which === undefined ? '' : `.${which}`}`)
+  return keys.path(`${clusterDirectory(repository, cluster)}/deploy-key${which === undefined ? '' : `.${which}`}`)
 }
 
 const NEXT = 'deploy-key.next'
@@ -60,7 +60,7 @@ export function fileLanKeys(
   clock: Clock,
   keyType: KeyType = DEFAULT_KEY_TYPE,
 ): LanKeys {
-  const folder = clusterFolder(repository, cluster)
+  const folder = clusterDirectory(repository, cluster)
   const line = (name: string): string | undefined => keys.read(`${folder}/${name}`)?.trim()
   const write = (name: string, text: string): void => keys.write(`${folder}/${name}`, text)
   const hostKeyName = (machine: string): string => `host-keys/${machine}`

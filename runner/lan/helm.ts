@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Problem } from '../../src/core/problem.ts'
-import { runProgram } from '../program.ts'
+import { runCommand } from '../program.ts'
 
 /** Rendering takes seconds, a download from a registry perhaps a minute. */
 const HELM_TIMEOUT_MS = 180_000
@@ -90,7 +90,7 @@ async function run(
       remedy,
       retry: 'later',
     })
-  const ended = await runProgram(program, args, {
+  const ended = await runCommand(program, args, {
     env: environment(folder),
     cwd: folder,
     input: text,

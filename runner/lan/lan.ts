@@ -1,7 +1,7 @@
 import type { GitopsEngine } from '../../src/core/engine.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { Clock } from '../../src/seams/clock.ts'
-import type { BackupFolder } from '../backup/backup-folder.ts'
+import type { BackupDirectory } from '../backup/backup-folder.ts'
 import type { Buckets } from './buckets.ts'
 import type { KubeApi } from './kube-api.ts'
 import type { LanKeys } from './keys.ts'
@@ -34,7 +34,7 @@ export interface Lan {
   kube(): Promise<KubeApi>
   readonly sources: Sources
   readonly keys: LanKeys
-  readonly backups: BackupFolder
+  readonly backups: BackupDirectory
   readonly buckets: Buckets
   readonly engine: GitopsEngine
   readonly forge: {

@@ -9,8 +9,8 @@ import { readIdentity } from '../identity.ts'
 import type { Keystore } from '../keystore.ts'
 import { systemClock } from '../system-clock.ts'
 import { s3Buckets } from './buckets.ts'
-import { dialler } from './dial.ts'
-import { clusterFolder, deployKeyFile, fileLanKeys } from './file-keys.ts'
+import { createDialer } from './dial.ts'
+import { clusterDirectory, deployKeyFile, fileLanKeys } from './file-keys.ts'
 import type { KubeApi } from './kube-api.ts'
 import type { Lan } from './lan.ts'
 import { proxmoxClient } from './proxmox-client.ts'
@@ -39,7 +39,7 @@ export async function openLan(
   clock: Clock = systemClock,
 ): Promise<Lan & AsyncDisposable> {
   const { repository, spec, fence } = input
-  const dial = dialler(config.proxy)
+  const dial = createDialer(config.proxy)
   const lanKeys = fileLanKeys(keys, repository, spec.name, clock, spec.gitops.keyType)
   const remote = sshRemote(dial, lanKeys)
   const hypervisors = new Map<string, ReturnType<typeof proxmoxClient>>()
@@ -94,7 +94,7 @@ export async function openLan(
       async probeDeployKey(which) {
         if (which === undefined) await lanKeys.deployKey()
         if (which === 'next') await lanKeys.nextDeployKey()
-        const knownHosts = `${clusterFolder(repository, spec.name)}/known_hosts`
+        const knownHosts = `${clusterDirectory(repository, spec.name)}/known_hosts`
         const { knownHosts: lines } = spec.gitops.repository
         keys.write(knownHosts, lines.map((line) => `${line}\n`).join(''))
         const file = deployKeyFile(keys, repository, spec.name, which)

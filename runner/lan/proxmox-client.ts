@@ -28,7 +28,7 @@ const MAX_VMS = 1_000
 const PARALLEL_READS = 4
 
 /** An answer that says no, or a request that was never answered (status 0). */
-export class ProxmoxRefusal extends Problem {
+export class ProxmoxApiError extends Problem {
   readonly status: number
   constructor(connection: string, status: number, what: string, cause?: unknown) {
     super(
@@ -112,7 +112,7 @@ export function proxmoxClient(
         throw new Problem({ ...error.toJSON(), remedy: certificateRemedy(name) }, { cause: error })
       if (error instanceof Problem || signal?.aborted === true) throw error
       const why = error instanceof Error ? error.message : String(error)
-      throw new ProxmoxRefusal(name, 0, `${method} ${plain(path)}: ${redact(why)}`, error)
+      throw new ProxmoxApiError(name, 0, `${method} ${plain(path)}: ${redact(why)}`, error)
     }
   }
 
@@ -140,7 +140,7 @@ export function proxmoxClient(
         return await call('GET', path, undefined, signal)
       } catch (error) {
         const wait = QUESTION_WAITS_MS[attempt]
-        if (!(error instanceof ProxmoxRefusal) || !isWorthAsking(error) || wait === undefined) throw error
+        if (!(error instanceof ProxmoxApiError) || !isWorthAsking(error) || wait === undefined) throw error
         await clock.sleep(wait, signal)
       }
     }
@@ -165,7 +165,7 @@ export function proxmoxClient(
       const answer = await get(`/nodes/${node}/${kind}/${vmid}/${what}`)
       return isRecord(answer) ? answer : {}
     } catch (error) {
-      if (error instanceof ProxmoxRefusal && /does not exist/.test(error.what)) return undefined
+      if (error instanceof ProxmoxApiError && /does not exist/.test(error.what)) return undefined
       throw error
     }
   }
@@ -182,7 +182,7 @@ export function proxmoxClient(
     for (let poll = FIRST_POLL_MS; ; poll = Math.min(poll * 1.5, LAST_POLL_MS)) {
       const status = await get(`${path}/status`, options.signal).catch((error: unknown) => {
         const young = clock.now() - started < UNKNOWN_TASK_MS
-        if (young && error instanceof ProxmoxRefusal && /no such task/.test(error.what)) return {}
+        if (young && error instanceof ProxmoxApiError && /no such task/.test(error.what)) return {}
         throw error
       })
       const { status: state, exitstatus } = isRecord(status) ? status : {}
@@ -242,7 +242,7 @@ export function proxmoxClient(
             return
           } catch (error) {
             // The node that we ask answers, and has not reached the one that it hands the request on to.
-            if (!(error instanceof ProxmoxRefusal) || error.status === 0 || error.retry !== 'now') throw error
+            if (!(error instanceof ProxmoxApiError) || error.status === 0 || error.retry !== 'now') throw error
           }
         }
         unread.set(row.vmid, row.node)
@@ -258,7 +258,7 @@ export function proxmoxClient(
         await get(`/cluster/nextid?vmid=${vmid}`)
         return false
       } catch (error) {
-        if (error instanceof ProxmoxRefusal && error.status === 400) return true
+        if (error instanceof ProxmoxApiError && error.status === 400) return true
         throw error
       }
     },
@@ -322,7 +322,7 @@ function certificateRemedy(connection: string): string {
 }
 
 /** Questions are harmless; they are asked again unless the answer will stay the same. */
-function isWorthAsking(error: ProxmoxRefusal): boolean {
+function isWorthAsking(error: ProxmoxApiError): boolean {
   return error.retry === 'now' && !/does not exist|no such task/.test(error.what)
 }
 
@@ -356,14 +356,14 @@ function trustOf({ tls }: ProxmoxConnection): ServerTrust {
   }
 }
 
-function refusal(name: string, method: string, path: string, { status, reason, body }: Answer): ProxmoxRefusal {
+function refusal(name: string, method: string, path: string, { status, reason, body }: Answer): ProxmoxApiError {
   const { message, errors } = body
   const fields = isRecord(errors)
     ? Object.entries(errors).map(([field, text]) => `${field}: ${String(text).trim()}`)
     : []
   const said = typeof message === 'string' && message.trim() !== '' ? message.trim() : reason
   const words = [said || `HTTP ${status}`, ...fields].join('; ')
-  return new ProxmoxRefusal(name, status, `${method} ${plain(path)}: ${redactStart(words, 1_000)}`)
+  return new ProxmoxApiError(name, status, `${method} ${plain(path)}: ${redactStart(words, 1_000)}`)
 }
 
 function plain(path: string): string {

@@ -2,7 +2,7 @@ import { clusterFile } from '../../src/core/layout.ts'
 import { Problem } from '../../src/core/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
-import { RotationOrder, type SignedRotation } from '../../src/core/wire.ts'
+import { RotationTaskRequest, type SignedRotation } from '../../src/core/wire.ts'
 import { rotationText, verifySignature } from '../../src/secrets/signing.ts'
 import { appliedCommit, type Acceptance } from '../accept/accept-job.ts'
 import { siteProblems } from '../accept/policy.ts'
@@ -14,9 +14,9 @@ import { repositoryOf, type RunnerIdentity } from '../identity.ts'
 const SAME_AS = ['register-deploy-key', 'point-engine'] as const
 
 /** The order inside a signed rotation, once its signature is proved. @throws Problem `runner.job-signature` */
-export async function openRotation(signed: SignedRotation, appKey: string): Promise<RotationOrder> {
+export async function verifyRotationRequest(signed: SignedRotation, appKey: string): Promise<RotationTaskRequest> {
   if (await verifySignature(appKey, rotationText(signed.fence, signed.order), signed.signature))
-    return RotationOrder.parse(JSON.parse(signed.order))
+    return RotationTaskRequest.parse(JSON.parse(signed.order))
   throw refused(
     'runner.job-signature',
     'the rotation is not signed by the app that this runner was enrolled with',
@@ -30,7 +30,7 @@ export async function openRotation(signed: SignedRotation, appKey: string): Prom
  * @throws Problem with what was refused and where to allow it.
  */
 export async function acceptRotation(
-  order: RotationOrder,
+  order: RotationTaskRequest,
   { identity, config, keys, mirror: mirrorOf, now }: Omit<Acceptance, 'archive'>,
 ): Promise<ClusterSpec> {
   const { repository, cluster } = order
@@ -43,7 +43,7 @@ export async function acceptRotation(
       `this runner was not enrolled for repository ${repository}`,
       'Enrol it with a token for that repository.',
     )
-  needSteps(config)
+  assertStepsAllowed(config)
   const commit = appliedCommit(keys, repository, cluster)
   const file = clusterFile(cluster)
   const text = commit === undefined ? undefined : await mirrorOf(repository).readFile(commit, file)
@@ -62,7 +62,7 @@ export async function acceptRotation(
 }
 
 /** @throws Problem `runner.denied` where `runner.yaml` does not allow what a rotation does */
-export function needSteps({ allow, file }: RunnerConfig): void {
+export function assertStepsAllowed({ allow, file }: RunnerConfig): void {
   const denied = SAME_AS.filter((kind) => allow.steps !== 'all' && !allow.steps.includes(kind))
   if (denied.length > 0)
     throw refused(

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { changedByHand, credentialsOf } from '../../src/blueprint/credentials.ts'
+import { needsManualRotation, credentialsOf } from '../../src/blueprint/credentials.ts'
 import type { KubeObject } from '../../src/core/component.ts'
 import { isRecord, statusOf } from '../../src/core/conditions.ts'
-import type { CredentialAct } from '../../src/core/credential-rotation.ts'
+import type { CredentialAction } from '../../src/core/credential-rotation.ts'
 import { Problem } from '../../src/core/problem.ts'
 import { secretSelection } from '../../src/core/sealed-secret.ts'
 import type { RotationResult } from '../../src/core/wire.ts'
@@ -21,7 +21,7 @@ import {
 } from '../../src/secrets/sops/index.ts'
 import type { GitMirror } from '../git-mirror.ts'
 import type { Lan } from '../lan/lan.ts'
-import { lookForApplied } from './rotate-identity.ts'
+import { checkApplied } from './rotate-identity.ts'
 
 const CONFIG = '.sops.yaml'
 /** Bytes of chance in what nobody has to know. */
@@ -34,7 +34,7 @@ const LOOK_AGAIN_MS = 1_000
 
 /** One act of a credential's rotation, as the app asks for it. */
 export interface CredentialTask {
-  readonly act: CredentialAct
+  readonly act: CredentialAction
   /** Of the rotation. */
   readonly id: string
   readonly component: string
@@ -58,7 +58,7 @@ export async function rotateCredential(task: CredentialTask, lan: Lan): Promise<
       `${asked.join(', ')} of ${task.component} is given by a person, so nobody can make it anew`,
       `Change it by hand: slipway secrets set, in ${declared[0]?.file ?? ''}.`,
     )
-  if (declared.some(changedByHand))
+  if (declared.some(needsManualRotation))
     throw refused(
       `nobody here knows what reads the credential of ${task.component}`,
       `Change it by hand: slipway secrets set, in ${declared[0]?.file ?? ''}; then restart what reads it.`,
@@ -144,7 +144,7 @@ async function restartReaders(task: CredentialTask, declared: Declared, lan: Lan
   const { mirror, commit = '', signal } = task
   const until = lan.clock.now() + LOOK_FOR_MS
   for (;;) {
-    const look = await lookForApplied(commit, mirror, lan)
+    const look = await checkApplied(commit, mirror, lan)
     // What was merged may have been changed or sealed anew since; what counts is what the cluster should have by now.
     const missing = look.applied === undefined ? look.missing : await notThere(look.applied, declared, mirror, lan)
     const waiting = missing ?? (await restart(task, declared, lan))

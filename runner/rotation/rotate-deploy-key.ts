@@ -1,9 +1,9 @@
 import { Problem } from '../../src/core/problem.ts'
-import type { RunnerAct } from '../../src/core/rotation.ts'
+import type { RunnerAction } from '../../src/core/rotation.ts'
 import type { RotationResult } from '../../src/core/wire.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
-import { giveCredentials } from '../actions/gitops/give-credentials.ts'
-import { ask } from '../actions/gitops/nudge.ts'
+import { applyEngineCredentials } from '../actions/gitops/give-credentials.ts'
+import { sendFetchRequests } from '../actions/gitops/nudge.ts'
 import { awaitAccess } from '../actions/gitops/probe.ts'
 import { writeRecord } from '../actions/gitops/record.ts'
 import type { Lan } from '../lan/lan.ts'
@@ -22,7 +22,7 @@ export type DeployKeyResult = Extract<
 
 /** One act of a rotation, as the app asks for it. */
 export interface RotationTask {
-  readonly act: RunnerAct
+  readonly act: RunnerAction
   /** Of the rotation, `mint` only. */
   readonly id?: string
   /** Fingerprint of the new key, once there is one. */
@@ -71,10 +71,10 @@ async function deliver(fingerprint: string, signal: AbortSignal, lan: Lan): Prom
   await mustBeInUse(fingerprint, lan)
   lan.keys.recordRegisteredKey(fingerprint)
   const kube = await lan.kube()
-  await giveCredentials(lan, kube, { sops: lan.spec.gitops.secrets.sops, signal })
+  await applyEngineCredentials(lan, kube, { sops: lan.spec.gitops.secrets.sops, signal })
   await writeRecord(kube, { 'engine.key': fingerprint })
   const stamp = new Date(lan.clock.now()).toISOString()
-  await ask(lan.engine.nudge(lan.spec, stamp), lan, kube, signal)
+  await sendFetchRequests(lan.engine.nudge(lan.spec, stamp), lan, kube, signal)
   return { kind: 'delivered', stamp }
 }
 
@@ -83,7 +83,7 @@ async function verify(fingerprint: string, stamp: string, signal: AbortSignal, l
   const kube = await lan.kube()
   const until = lan.clock.now() + LOOK_FOR_MS
   if (lan.clock.now() > Date.parse(stamp) + ASK_AGAIN_MS)
-    await ask(lan.engine.nudge(lan.spec, stamp), lan, kube, signal)
+    await sendFetchRequests(lan.engine.nudge(lan.spec, stamp), lan, kube, signal)
   for (;;) {
     const objects = await Promise.all(lan.engine.watched(lan.spec).map((ref) => kube.get(ref)))
     const fetch = lan.engine.readFetch(

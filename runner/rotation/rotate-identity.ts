@@ -1,9 +1,9 @@
-import type { IdentityAct } from '../../src/core/identity-rotation.ts'
+import type { IdentityAction } from '../../src/core/identity-rotation.ts'
 import { Problem } from '../../src/core/problem.ts'
-import { MAX_SEALED_CHARACTERS, MAX_SEALED_FILES, type RotationResult } from '../../src/core/wire.ts'
+import { MAX_ENCRYPTED_CHARACTERS, MAX_ENCRYPTED_FILES, type RotationResult } from '../../src/core/wire.ts'
 import { formatOf, inspectFile, parseIdentities, rotateFile } from '../../src/secrets/sops/index.ts'
 import { ageRecipient } from '../../src/secrets/age.ts'
-import { giveCredentials } from '../actions/gitops/give-credentials.ts'
+import { applyEngineCredentials } from '../actions/gitops/give-credentials.ts'
 import { type GitMirror, MAX_FILE_BYTES } from '../git-mirror.ts'
 import type { Lan } from '../lan/lan.ts'
 
@@ -18,7 +18,7 @@ const AGE_ARMOR = '-----BEGIN AGE ENCRYPTED FILE-----'
 
 /** One act of the rotation of a cluster's age identity, as the app asks for it. */
 export interface IdentityTask {
-  readonly act: IdentityAct
+  readonly act: IdentityAction
   /** Of the rotation, where an app keeps it. */
   readonly id?: string
   readonly old?: string
@@ -46,7 +46,7 @@ export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<Rota
       const { id: rotation, mirror } = task
       const isSealed = (recipient: string): Promise<boolean> => isSealedAtTip(mirror, recipient)
       const fresh = await lan.keys.nextAgeKey(rotation === undefined ? undefined : { rotation, isSealed })
-      await giveCredentials(lan, await lan.kube(), { sops: true, signal: task.signal })
+      await applyEngineCredentials(lan, await lan.kube(), { sops: true, signal: task.signal })
       return { kind: 'identity-added', old: (await lan.keys.ageKey()).recipient, fresh: fresh.recipient }
     }
     case 'seal-anew':
@@ -61,7 +61,7 @@ export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<Rota
       // The look that found nothing may be days old: the app, the forge or this runner could have been away.
       if (own.length > 1 && (await isSealedAtTip(task.mirror, old))) return { kind: 'stale' }
       await lan.keys.switchAgeKey()
-      await giveCredentials(lan, await lan.kube(), {
+      await applyEngineCredentials(lan, await lan.kube(), {
         sops: true,
         signal: task.signal,
         keeps: async (recipient) => recipient !== old && (await isSealedAtTip(task.mirror, recipient)),
@@ -91,10 +91,10 @@ async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
     if (changed === undefined) continue
     files[path] = changed
     characters += changed.length
-    if (Object.keys(files).length > MAX_SEALED_FILES || characters > MAX_SEALED_CHARACTERS)
+    if (Object.keys(files).length > MAX_ENCRYPTED_FILES || characters > MAX_ENCRYPTED_CHARACTERS)
       throw new Problem({
         code: 'rotation.too-many-files',
-        what: `more than ${MAX_SEALED_FILES} files or ${MAX_SEALED_CHARACTERS} characters are sealed to ${lan.spec.name}`,
+        what: `more than ${MAX_ENCRYPTED_FILES} files or ${MAX_ENCRYPTED_CHARACTERS} characters are sealed to ${lan.spec.name}`,
         remedy: 'Add the new recipient and take the old one away by hand: slipway secrets updatekeys.',
         retry: 'later',
       })
@@ -160,7 +160,7 @@ async function awaitApplied(task: IdentityTask, lan: Lan): Promise<RotationResul
   if (await isSealedAtTip(mirror, old)) return { kind: 'stale' }
   const until = lan.clock.now() + LOOK_FOR_MS
   for (;;) {
-    const look = await lookForApplied(commit, mirror, lan)
+    const look = await checkApplied(commit, mirror, lan)
     if (look.applied !== undefined) return { kind: 'applied' }
     if (lan.clock.now() > until) return { kind: 'waiting', ...(look.missing === '' ? {} : { message: look.missing }) }
     await lan.clock.sleep(LOOK_AGAIN_MS, signal)
@@ -178,14 +178,14 @@ async function isSealedAtTip(mirror: GitMirror, recipient: string): Promise<bool
 }
 
 /** Whether an engine has come as far as a commit. */
-export type AppliedLook =
+export type AppliedStatus =
   /** The commit that it has applied and opened, with the one that was looked for in its history. */
   | { readonly applied: string }
   /** What is missing yet, in the engine's words where it has any. */
   | { readonly applied?: undefined; readonly missing: string }
 
 /** Looks once whether the engine has applied a commit and opened what is sealed in it. */
-export async function lookForApplied(commit: string, mirror: GitMirror, lan: Lan): Promise<AppliedLook> {
+export async function checkApplied(commit: string, mirror: GitMirror, lan: Lan): Promise<AppliedStatus> {
   const kube = await lan.kube()
   const objects = await Promise.all(lan.engine.watched(lan.spec).map((ref) => kube.get(ref)))
   const status = lan.engine.readStatus(objects.filter((object) => object !== undefined))

@@ -1,6 +1,6 @@
-import { CREDENTIAL_ACTS, type CredentialAct } from '../../src/core/credential-rotation.ts'
-import { IDENTITY_ACTS, type IdentityAct } from '../../src/core/identity-rotation.ts'
-import type { RotationOrder, RotationResult } from '../../src/core/wire.ts'
+import { CREDENTIAL_ACTIONS, type CredentialAction } from '../../src/core/credential-rotation.ts'
+import { IDENTITY_ACTIONS, type IdentityAction } from '../../src/core/identity-rotation.ts'
+import type { RotationTaskRequest, RotationResult } from '../../src/core/wire.ts'
 import type { GitMirror } from '../git-mirror.ts'
 import type { Lan } from '../lan/lan.ts'
 import { rotateCredential } from './rotate-credential.ts'
@@ -8,14 +8,14 @@ import { rotateDeployKey } from './rotate-deploy-key.ts'
 import { rotateIdentity } from './rotate-identity.ts'
 
 /** What an act of a rotation needs beside the LAN. */
-export interface RotationHands {
+export interface RotationContext {
   /** The runner's own copy of the repository. */
   readonly mirror: GitMirror
   readonly signal: AbortSignal
 }
 
 /** Performs one act, of whichever key. @throws Problem that says what keeps it from going on */
-export function rotate(order: RotationOrder, hands: RotationHands, lan: Lan): Promise<RotationResult> {
+export function rotate(order: RotationTaskRequest, hands: RotationContext, lan: Lan): Promise<RotationResult> {
   const { id, act, fingerprint, stamp, old, fresh, commit, component = '' } = order
   const { mirror, signal } = hands
   if (isIdentityAct(act))
@@ -45,10 +45,10 @@ export function rotate(order: RotationOrder, hands: RotationHands, lan: Lan): Pr
   )
 }
 
-function isIdentityAct(act: RotationOrder['act']): act is IdentityAct {
-  return IDENTITY_ACTS.some((known) => known === act)
+function isIdentityAct(act: RotationTaskRequest['act']): act is IdentityAction {
+  return IDENTITY_ACTIONS.some((known) => known === act)
 }
 
-function isCredentialAct(act: RotationOrder['act']): act is CredentialAct {
-  return CREDENTIAL_ACTS.some((known) => known === act)
+function isCredentialAct(act: RotationTaskRequest['act']): act is CredentialAction {
+  return CREDENTIAL_ACTIONS.some((known) => known === act)
 }

@@ -4,7 +4,7 @@ import { BUSYBOX } from '../../templates/components/busybox.ts'
 
 /** What a look into a cluster puts there for its time; nothing else is in this namespace. */
 export const NAMESPACE = 'slipway-verify'
-export const ANSWER = 'answer'
+export const RESPONSE_TEXT = 'answer'
 const PORT = 8080
 /** K3s' servicelb takes the port of a Service on the nodes themselves, where Traefik has the usual ones. */
 export const OUTSIDE_PORT = 18_080
@@ -12,12 +12,12 @@ export const OUTSIDE_PORT = 18_080
 const LARGE_KIB = 256
 
 const everywhere = [{ operator: 'Exists' }]
-const labels = { app: ANSWER }
+const labels = { app: RESPONSE_TEXT }
 const small = { requests: { cpu: '5m', memory: '8Mi' } }
 
 /** A web server on every node that says which one it is, and the names by which it is reached. */
 export function servers(outside: boolean): readonly KubeObject[] {
-  const metadata = { name: ANSWER, namespace: NAMESPACE }
+  const metadata = { name: RESPONSE_TEXT, namespace: NAMESPACE }
   const service = (name: string, type: string, port: number): KubeObject => ({
     apiVersion: 'v1',
     kind: 'Service',
@@ -40,7 +40,7 @@ export function servers(outside: boolean): readonly KubeObject[] {
             terminationGracePeriodSeconds: 1,
             containers: [
               {
-                name: ANSWER,
+                name: RESPONSE_TEXT,
                 image: BUSYBOX,
                 command: ['sh', '-c', SERVE],
                 env: [{ name: 'NODE', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } }],
@@ -52,7 +52,7 @@ export function servers(outside: boolean): readonly KubeObject[] {
         },
       },
     },
-    service(ANSWER, 'ClusterIP', 80),
+    service(RESPONSE_TEXT, 'ClusterIP', 80),
     ...(outside ? [service('outside', 'LoadBalancer', OUTSIDE_PORT)] : []),
   ]
 }
@@ -68,7 +68,7 @@ while true; do sleep 3600 & wait; done`
  * A pod on a node that asks all servers, and says at its end whom it did not reach.
  * @param targets - Address of the server on each node.
  */
-export function asker(
+export function clientPod(
   { network, components: { cephfs } }: Pick<ClusterSpec, 'network' | 'components'>,
   node: string,
   at: number,
@@ -90,7 +90,7 @@ export function asker(
           command: ['sh', '-c', ASK],
           env: [
             { name: 'TARGETS', value: [...targets].map(([name, address]) => `${name}=${address}`).join(' ') },
-            { name: 'SERVICE', value: `${ANSWER}.${NAMESPACE}.svc.${network.dnsDomain}` },
+            { name: 'SERVICE', value: `${RESPONSE_TEXT}.${NAMESPACE}.svc.${network.dnsDomain}` },
             ...(cephfs === undefined
               ? []
               : [

@@ -1,13 +1,13 @@
 import type { KubeObject } from '../../src/core/component.ts'
 import { conditionOf, isRecord, shortMessage, statusOf, text } from '../../src/core/conditions.ts'
 import type { Finding } from '../../src/core/finding.ts'
-import { offeredGpus } from '../../src/core/gpus.ts'
+import { allocatableGpus } from '../../src/core/gpus.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { addressGiver } from '../../src/core/spec/exposure.ts'
+import { loadBalancerProvider } from '../../src/core/spec/exposure.ts'
 import { componentsOf } from '../../templates/components/index.ts'
 import type { KubeApi } from '../lan/kube-api.ts'
 import type { Lan } from '../lan/lan.ts'
-import { ANSWER, asker, NAMESPACE, OUTSIDE_PORT, servers, volume } from './objects.ts'
+import { RESPONSE_TEXT, clientPod, NAMESPACE, OUTSIDE_PORT, servers, volume } from './objects.ts'
 
 const POD = { apiVersion: 'v1', kind: 'Pod', namespace: NAMESPACE } as const
 const GPU = 'nvidia.com/gpu'
@@ -45,7 +45,7 @@ export async function verifyCluster(given: Verification): Promise<void> {
   ])
     found(finding)
   await clear(kube, given)
-  const giver = addressGiver(lan.spec)
+  const giver = loadBalancerProvider(lan.spec)
   try {
     progress('starting a small pod on every node')
     await kube.apply(servers(giver !== undefined), { signal: given.signal })
@@ -79,7 +79,7 @@ function gpuFindings(spec: ClusterSpec, nodes: readonly KubeObject[]): readonly 
     const node = nodes.find(({ metadata }) => metadata.name === machine.name)
     const allocatable = node === undefined ? {} : statusOf(node)['allocatable']
     const offered = isRecord(allocatable) ? Number(allocatable[GPU] ?? 0) : 0
-    const wanted = offeredGpus(machine, spec.components['gpu-operator']?.timeSlicing)
+    const wanted = allocatableGpus(machine, spec.components['gpu-operator']?.timeSlicing)
     return { name: machine.name, offered, wanted, well: offered > 0 && (wanted === undefined || offered === wanted) }
   })
   const wrong = seen.filter(({ well }) => !well)
@@ -139,7 +139,7 @@ async function started(kube: KubeApi, given: Verification): Promise<ReadonlyMap<
     const nodes = (await kube.list('v1', 'Node'))
       .filter((node) => conditionOf(node, 'Ready')?.status === 'True')
       .map(({ metadata }) => metadata.name)
-    pods = await kube.list('v1', 'Pod', { namespace: NAMESPACE, labelSelector: `app=${ANSWER}` })
+    pods = await kube.list('v1', 'Pod', { namespace: NAMESPACE, labelSelector: `app=${RESPONSE_TEXT}` })
     const running = pods.filter((pod) => conditionOf(pod, 'Ready')?.status === 'True')
     const on = new Map(running.map((pod) => [nodeOf(pod), text(statusOf(pod)['podIP'])]))
     return nodes.length > 0 && nodes.every((name) => on.has(name)) ? on : undefined
@@ -163,7 +163,7 @@ async function asked(
   given.progress('each asks all others')
   const names = [...addresses.keys()].toSorted()
   await kube.apply(
-    names.map((name, at) => asker(given.lan.spec, name, at, addresses)),
+    names.map((name, at) => clientPod(given.lan.spec, name, at, addresses)),
     { signal: given.signal },
   )
   const said = new Map<string, string>()
@@ -257,7 +257,7 @@ async function volumeFinding(kube: KubeApi, given: Verification): Promise<Findin
 async function outsideFinding(
   kube: KubeApi,
   given: Verification,
-  giver: ReturnType<typeof addressGiver>,
+  giver: ReturnType<typeof loadBalancerProvider>,
 ): Promise<Finding> {
   const about = 'addresses for the LAN'
   if (giver === undefined) return { about, state: 'not-looked-at', what: 'nothing in the spec gives Services any' }

@@ -1,5 +1,5 @@
 import { type Bundle, type BundleChange, bundleChanges, isSeeded } from '../core/bundle.ts'
-import { gitopsFolder } from '../core/layout.ts'
+import { gitopsDirectory } from '../core/layout.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
 import { type ClusterTree, gitBlobId } from './cluster-tree.ts'
@@ -24,7 +24,7 @@ export async function bundleDifference(
   rendered: Bundle,
   seed: Bundle = new Map(),
 ): Promise<BundleDifference> {
-  const folder = `${gitopsFolder({ name: tree.cluster })}/`
+  const folder = `${gitopsDirectory({ name: tree.cluster })}/`
   const emptyApps = await emptyFolderOf(app, repo, commit, tree, seed)
   const there = {
     apps: emptyApps === undefined,

@@ -16,7 +16,7 @@ interface Kept {
  * @param options - What holds for the document from then on, by its next value where that matters.
  * @returns The document as it is afterwards, and whether this call changed it.
  */
-export async function changeDocument<T>(
+export async function updateDocument<T>(
   store: Store,
   key: string,
   change: (now: T | undefined) => T | undefined,

@@ -4,16 +4,16 @@ import { LEASE_MS, noProgress } from '../core/job.ts'
 import { PLANNER } from '../core/plan.ts'
 import type { PollRequest, SignedJob } from '../core/wire.ts'
 import { after, type App } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
   type JobDocument,
   keys,
-  KEEP_MS,
+  RETENTION_MS,
   type RunnerDocument,
 } from './documents.ts'
-import { showSoon } from './publish.ts'
+import { schedulePublish } from './publish.ts'
 import { jobText } from '../secrets/signing.ts'
 
 export type Claim =
@@ -59,7 +59,7 @@ export async function claimJob(
   }
 
   const until = after(now, LEASE_MS)
-  const taken = await changeDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
+  const taken = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
     if (!current || current.job !== id || held(current, runner.id, now)) return undefined
     const fence = nextFence(current.fence, Date.parse(now))
     return { ...current, fence, lease: { job: id, runner: runner.id, fence, until } }
@@ -67,7 +67,7 @@ export async function claimJob(
   const lease = taken.document?.value.lease
   if (!taken.changed || !lease) return { outcome: 'nothing' }
 
-  const started = await changeDocument<JobDocument>(
+  const started = await updateDocument<JobDocument>(
     app.store,
     keys.job(id),
     (current) => {
@@ -91,13 +91,14 @@ export async function claimJob(
         },
       }
     },
-    { expiresAt: after(now, KEEP_MS) },
+    { expiresAt: after(now, RETENTION_MS) },
   )
   const given = started.document?.value
   if (!started.changed || !given) return { outcome: 'nothing' }
   app.log.info('job given', { job: id, cluster: name, runner: runner.id, fence: lease.fence })
-  await showSoon(app, { repo, kind: 'deployment', cluster: name })
-  if (given.job.order.pull !== undefined) await showSoon(app, { repo, kind: 'run', number: given.job.order.pull })
+  await schedulePublish(app, { repo, kind: 'deployment', cluster: name })
+  if (given.job.order.pull !== undefined)
+    await schedulePublish(app, { repo, kind: 'run', number: given.job.order.pull })
 
   const order = canonical(given.job.order)
   const signature = await app.signer.sign(jobText(lease.fence, order))

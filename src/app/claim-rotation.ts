@@ -1,13 +1,13 @@
 import { canonical } from '../core/canonical.ts'
-import { credentialAct, type CredentialRotation } from '../core/credential-rotation.ts'
+import { nextCredentialAction, type CredentialRotation } from '../core/credential-rotation.ts'
 import { nextFence } from '../core/fence.ts'
-import { identityMove, type IdentityRotation } from '../core/identity-rotation.ts'
-import { moveOf, type Rotation } from '../core/rotation.ts'
-import type { RotationOrder, SignedRotation } from '../core/wire.ts'
+import { nextIdentityAction, type IdentityRotation } from '../core/identity-rotation.ts'
+import { nextAction, type Rotation } from '../core/rotation.ts'
+import type { RotationTaskRequest, SignedRotation } from '../core/wire.ts'
 import { rotationText } from '../secrets/signing.ts'
 import { after, type App } from './app.ts'
-import { changeDocument } from './change-document.ts'
-import { type ClusterDocument, type KeptRotation, keys, type RunnerDocument } from './documents.ts'
+import { updateDocument } from './change-document.ts'
+import { type ClusterDocument, type StoredRotation, keys, type RunnerDocument } from './documents.ts'
 import { rotationOf } from './rotate.ts'
 import { credentialRotations } from './rotate-credential.ts'
 import { isPaused } from './rotation-document.ts'
@@ -39,7 +39,7 @@ export async function claimRotation(
 
   const until = after(now, ROTATION_LEASE_MS)
   const job = rotationLease(task.id)
-  const taken = await changeDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
+  const taken = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
     if (!current || (current.lease !== undefined && current.lease.runner !== runner.id && current.lease.until > now))
       return undefined
     const fence = nextFence(current.fence, Date.parse(now))
@@ -47,7 +47,7 @@ export async function claimRotation(
   })
   const lease = taken.document?.value.lease
   if (!taken.changed || lease?.job !== job) return undefined
-  const order: RotationOrder = {
+  const order: RotationTaskRequest = {
     repository: repo.id,
     cluster: name,
     ...task,
@@ -58,11 +58,11 @@ export async function claimRotation(
 }
 
 /** The part of an order that depends on the rotation. */
-type Task = Omit<RotationOrder, 'repository' | 'cluster' | 'expiresAt'>
+type Task = Omit<RotationTaskRequest, 'repository' | 'cluster' | 'expiresAt'>
 
 /** What this runner could do for a rotation now, if anything. */
 function taskOf<R>(
-  document: KeptRotation<R> | undefined,
+  document: StoredRotation<R> | undefined,
   next: (rotation: R) => Task | undefined,
   runner: RunnerDocument,
   now: string,
@@ -72,7 +72,7 @@ function taskOf<R>(
 }
 
 function deployKeyTask(rotation: Rotation): Task | undefined {
-  const move = moveOf(rotation)
+  const move = nextAction(rotation)
   if (move.by !== 'runner') return undefined
   return {
     id: rotation.id,
@@ -83,14 +83,14 @@ function deployKeyTask(rotation: Rotation): Task | undefined {
 }
 
 function credentialTask(rotation: CredentialRotation): Task | undefined {
-  const act = credentialAct(rotation)
+  const act = nextCredentialAction(rotation)
   if (act === undefined) return undefined
   const { id, component } = rotation
   return { id, act, component, ...(rotation.state === 'merged' && { commit: rotation.commit }) }
 }
 
 function identityTask(rotation: IdentityRotation): Task | undefined {
-  const move = identityMove(rotation)
+  const move = nextIdentityAction(rotation)
   if (move.by !== 'runner') return undefined
   return {
     id: rotation.id,

@@ -6,7 +6,7 @@ import { parseClusterSpec } from '../core/spec/parse.ts'
 import type { RepoInfo } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
 import { type ClusterTree, clusterTrees } from './cluster-tree.ts'
-import { lastingProblem } from './lasting-problem.ts'
+import { permanentProblem } from './lasting-problem.ts'
 
 /** The cluster files of a commit. */
 interface ClustersAt {
@@ -104,7 +104,7 @@ async function clusterTexts(
     texts = await forgeOf(app, info).readFiles(info, commit, names.map(clusterFile))
   } catch (error) {
     // A file that cannot be read is a problem of the pull that brings it.
-    lastingProblem(error)
+    permanentProblem(error)
     return []
   }
   return names.map((cluster) => {

@@ -2,20 +2,20 @@ import { canonical, digest } from '../core/canonical.ts'
 import { Problem } from '../core/problem.ts'
 import type { RepoInfo, RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { updateDocument, listAll } from './change-document.ts'
 import { type ClusterTree, clusterTrees } from './cluster-tree.ts'
 import {
   type BranchDocument,
   type ClusterDocument,
   keys,
-  KEEP_MS,
-  type PullDocument,
-  type Wanted,
+  RETENTION_MS,
+  type PullRequestDocument,
+  type DesiredState,
 } from './documents.ts'
-import { followBundles } from './follow-bundles.ts'
+import { syncBundles } from './follow-bundles.ts'
 import { readPolicy } from './policy.ts'
-import { showSoon } from './publish.ts'
-import { settleCluster } from './settle-cluster.ts'
+import { schedulePublish } from './publish.ts'
+import { reconcileCluster } from './settle-cluster.ts'
 
 /** Pulls that are asked about when finding where a change came from; more merges without a job are unheard of. */
 const CANDIDATES = 10
@@ -30,7 +30,7 @@ const TURNS = 5
  * A change is taken to come from the merged pull whose planned cluster file, or what the merge made of it, is the very
  * file that is now on the branch; without such a pull it was never reviewed, and waits for a person.
  */
-export async function considerBranch(app: App, repo: RepoRef): Promise<void> {
+export async function syncDefaultBranch(app: App, repo: RepoRef): Promise<void> {
   for (let turn = 0; turn < TURNS; turn += 1) {
     if (await considerOnce(app, repo)) return
   }
@@ -91,13 +91,13 @@ async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
   }
   if (!settled) return false
   if (failures.length === 0) {
-    await changeDocument<BranchDocument>(app.store, keys.branch(repo), (current) =>
+    await updateDocument<BranchDocument>(app.store, keys.branch(repo), (current) =>
       current?.commit !== seen?.commit || current?.commit === head
         ? undefined
         : { commit: head, ...(policy && { policy }) },
     )
   }
-  await followBundles(app, info, head)
+  await syncBundles(app, info, head)
   // The others have what they need; the branch is looked at again for this one.
   if (failures.length > 0) throw failures[0]
   return true
@@ -110,7 +110,7 @@ interface Look {
   readonly tree: ClusterTree
   readonly specBlob: string
   /** Where the commit that was looked at last had another policy. */
-  readonly newPolicy: Wanted['newPolicy'] | undefined
+  readonly newPolicy: DesiredState['newPolicy'] | undefined
   /** Commits of before are no longer on the branch. */
   readonly rewritten: boolean
   readonly firstLook: boolean
@@ -131,7 +131,7 @@ async function considerCluster(app: App, look: Look): Promise<boolean> {
   const { cluster } = tree
   const key = keys.cluster(repo, cluster)
   const same = before?.wanted?.specBlob === specBlob && !before.orphaned
-  let pushedOver: readonly PullDocument[] = []
+  let pushedOver: readonly PullRequestDocument[] = []
   if (!same || before.wanted?.pull === undefined) {
     const pulls = await pullsWithoutJob(app, info, cluster, specBlob)
     const origin = await originOf(app, info, pulls, cluster, specBlob)
@@ -140,12 +140,12 @@ async function considerCluster(app: App, look: Look): Promise<boolean> {
     )
     if (origin?.pull !== undefined) for (const { number } of others) await hold(app, repo, cluster, number, origin.pull)
     if (!same || origin !== undefined) {
-      const { changed } = await changeDocument<ClusterDocument>(app.store, key, (now) => {
+      const { changed } = await updateDocument<ClusterDocument>(app.store, key, (now) => {
         if (!unmoved(before, now)) return undefined
         const old = now?.wanted
         const newPolicy = same ? old?.newPolicy : look.newPolicy
         const asked = same && old !== undefined && old.asked > 0 ? old.asked : (old?.asked ?? 0) + 1
-        const wanted: Wanted = {
+        const wanted: DesiredState = {
           commit: head,
           specBlob,
           ...origin,
@@ -158,8 +158,8 @@ async function considerCluster(app: App, look: Look): Promise<boolean> {
     }
     if (origin === undefined) pushedOver = others
   }
-  await settleCluster(app, repo, cluster)
-  for (const { number } of pushedOver) await showSoon(app, { repo, kind: 'run', number })
+  await reconcileCluster(app, repo, cluster)
+  for (const { number } of pushedOver) await schedulePublish(app, { repo, kind: 'run', number })
   return true
 }
 
@@ -170,7 +170,7 @@ async function movedToTip(
 ): Promise<ClusterDocument | undefined> {
   if (before?.wanted?.specBlob !== specBlob) return before
   const { commit } = before.wanted
-  const moved = await changeDocument<ClusterDocument>(app.store, keys.cluster(info, tree.cluster), (now) =>
+  const moved = await updateDocument<ClusterDocument>(app.store, keys.cluster(info, tree.cluster), (now) =>
     now?.wanted?.commit === commit ? { ...now, wanted: { ...now.wanted, commit: head } } : undefined,
   )
   return moved.changed ? moved.document?.value : before
@@ -182,8 +182,8 @@ async function pullsWithoutJob(
   info: RepoInfo,
   cluster: string,
   specBlob: string,
-): Promise<readonly PullDocument[]> {
-  return (await listAll<PullDocument>(app.store, keys.pulls(info)))
+): Promise<readonly PullRequestDocument[]> {
+  return (await listAll<PullRequestDocument>(app.store, keys.pulls(info)))
     .map(({ value }) => value)
     .filter(({ jobs, heldBy = {}, state }) => state !== 'closed' && !(cluster in jobs) && !(cluster in heldBy))
     .filter(
@@ -196,23 +196,23 @@ async function pullsWithoutJob(
 
 /** A merge that got no job before another one came says whose job has its change. */
 async function hold(app: App, repo: RepoRef, cluster: string, number: number, by: number): Promise<void> {
-  await changeDocument<PullDocument>(
+  await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, number),
     (now) => (now ? { ...now, heldBy: { ...now.heldBy, [cluster]: by } } : undefined),
-    { expiresAt: after(await app.store.now(), KEEP_MS) },
+    { expiresAt: after(await app.store.now(), RETENTION_MS) },
   )
-  await showSoon(app, { repo, kind: 'run', number })
+  await schedulePublish(app, { repo, kind: 'run', number })
 }
 
 /** The merged pull that brought this very file, with what was reviewed on it. */
 async function originOf(
   app: App,
   info: RepoInfo,
-  pulls: readonly PullDocument[],
+  pulls: readonly PullRequestDocument[],
   cluster: string,
   specBlob: string,
-): Promise<Pick<Wanted, 'pull' | 'review'> | undefined> {
+): Promise<Pick<DesiredState, 'pull' | 'review'> | undefined> {
   const forge = forgeOf(app, info)
   for (const candidate of pulls) {
     const now = await forge.pull({ forge: info.forge, id: info.id }, candidate.number)
@@ -233,12 +233,12 @@ async function originOf(
 async function orphan(app: App, before: ClusterDocument): Promise<boolean> {
   const { repo, cluster } = before
   if (!before.orphaned) {
-    const { changed } = await changeDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (now) =>
+    const { changed } = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (now) =>
       now && unmoved(before, now) ? { ...now, orphaned: true } : undefined,
     )
     if (!changed) return false
     app.log.info('cluster file left the default branch', { repo: repo.id, cluster })
   }
-  await settleCluster(app, repo, cluster)
+  await reconcileCluster(app, repo, cluster)
   return true
 }

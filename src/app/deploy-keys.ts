@@ -4,7 +4,7 @@ import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { sshFingerprint } from '../secrets/ssh-key.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { type DeployKeysDocument, keys } from './documents.ts'
 
 /**
@@ -34,17 +34,17 @@ export async function recordedKeys(
 }
 
 /** The kind of the key in use, and the one that the spec asks for. */
-export interface OtherKeyType {
+export interface KeyTypeMismatch {
   readonly present: KeyType
   readonly wanted: KeyType
 }
 
 /** Set when a cluster's newest registered key is of another kind than its spec asks for. */
-export async function keyTypeBeside(
+export async function keyTypeMismatch(
   app: Pick<App, 'store'>,
   repo: RepoRef,
   spec: ClusterSpec,
-): Promise<OtherKeyType | undefined> {
+): Promise<KeyTypeMismatch | undefined> {
   const newest = (await recordedKeys(app, repo, spec.name)).at(-1)
   const present = newest && keyTypeOf(newest.publicKey)
   const wanted = spec.gitops.keyType ?? DEFAULT_KEY_TYPE
@@ -76,7 +76,7 @@ export async function adoptDeployKey(
 
 /** Takes a key that is gone from the forge off the record. */
 export async function forgetDeployKey(app: App, repo: RepoRef, cluster: string, id: string): Promise<void> {
-  await changeDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) =>
+  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) =>
     now?.keys.some((key) => key.id === id) === true
       ? { ...now, keys: now.keys.filter((key) => key.id !== id) }
       : undefined,
@@ -85,7 +85,7 @@ export async function forgetDeployKey(app: App, repo: RepoRef, cluster: string, 
 
 async function note(app: App, repo: RepoRef, cluster: string, key: RecordedKey): Promise<RecordedKey> {
   let kept = key
-  await changeDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) => {
+  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) => {
     const known = now?.keys.find(({ id, fingerprint }) => id === key.id && fingerprint === key.fingerprint)
     kept = known ?? key
     if (known) return undefined

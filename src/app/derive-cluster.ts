@@ -12,7 +12,7 @@ import { parseClusterSpec } from '../core/spec/parse.ts'
 import type { RepoInfo } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
 import type { FactsDocument } from './documents.ts'
-import { lastingProblem } from './lasting-problem.ts'
+import { permanentProblem } from './lasting-problem.ts'
 
 /** What one cluster file at one commit means, with given facts. Parts that could not be worked out are absent. */
 export interface Derived {
@@ -42,7 +42,7 @@ export async function deriveCluster(
   try {
     text = (await forgeOf(app, info).readFiles(info, commit, [file])).get(file)
   } catch (error) {
-    return { ...base, problems: [lastingProblem(error)] }
+    return { ...base, problems: [permanentProblem(error)] }
   }
   if (text === undefined) {
     const what = `${file} is not there at ${commit.slice(0, 7)}`

@@ -3,7 +3,7 @@ import type { Facts } from '../core/facts.ts'
 import { IMPACTS } from '../core/step.ts'
 import { StoredProblem } from '../core/stored.ts'
 import { FactsJson } from '../core/wire.ts'
-import type { Check, ForgeEvent, OwnToken } from '../seams/forge.ts'
+import type { Check, ForgeEvent, AppToken } from '../seams/forge.ts'
 
 // Schemas for values that documents embed but other modules define. The compiler checks them against those types.
 
@@ -33,7 +33,7 @@ export const StoredEvent: z.ZodType<ForgeEvent> = z.discriminatedUnion('kind', [
   Event.extend({ kind: z.literal('ping') }),
 ])
 
-export const StoredOwnToken: z.ZodType<OwnToken> = z.object({
+export const StoredOwnToken: z.ZodType<AppToken> = z.object({
   name: z.string(),
   createdAt: z.string().exactOptional(),
   expiresAt: z.string().exactOptional(),

@@ -37,7 +37,7 @@ const Review = PlanOutline.extend({ factsHash: z.string().exactOptional() })
 export type Review = Infer<typeof Review>
 
 /** What Slipway last reported on a pull request. `pull/<forge>/<repository>/<number>` */
-const PullDocument = z.object({
+const PullRequestDocument = z.object({
   repo: StoredRepo,
   number: z.int(),
   state: z.enum(['open', 'closed', 'merged']),
@@ -62,15 +62,15 @@ const PullDocument = z.object({
   /** The reply to the last comment command. */
   answer: z.object({ text: z.string(), at: Timestamp, to: z.string() }).exactOptional(),
 })
-export type PullDocument = Infer<typeof PullDocument>
+export type PullRequestDocument = Infer<typeof PullRequestDocument>
 
 /** The check of a merge queue commit. `queued/<forge>/<repository>/<commit>` */
-const QueuedDocument = z.object({ check: StoredCheck })
-export type QueuedDocument = Infer<typeof QueuedDocument>
+const MergeQueueDocument = z.object({ check: StoredCheck })
+export type MergeQueueDocument = Infer<typeof MergeQueueDocument>
 
 /** An index entry for an open pull request that is not from a fork; every poll reads these. `open-pull/…` */
-const OpenPullDocument = z.object({ number: z.int(), plannedAt: Timestamp, clusters: Names })
-export type OpenPullDocument = Infer<typeof OpenPullDocument>
+const OpenPullRequestDocument = z.object({ number: z.int(), plannedAt: Timestamp, clusters: Names })
+export type OpenPullRequestDocument = Infer<typeof OpenPullRequestDocument>
 
 /** Approvals given after the merge. They cover this plan and later ones that are no riskier. */
 const Approval = z.object({
@@ -87,7 +87,7 @@ const Approval = z.object({
 export type Approval = Infer<typeof Approval>
 
 /** The desired state of a cluster on the default branch. */
-const Wanted = z.object({
+const DesiredState = z.object({
   commit: z.string(),
   specBlob: z.string(),
   /** The merged pull request, if the change came from one. */
@@ -108,13 +108,13 @@ const Wanted = z.object({
    */
   look: z.object({ since: Timestamp, only: z.boolean() }).exactOptional(),
 })
-export type Wanted = Infer<typeof Wanted>
+export type DesiredState = Infer<typeof DesiredState>
 
 /** A cluster's desired state, job and lease. `cluster/<forge>/<repository>/<cluster>` */
 const ClusterDocument = z.object({
   repo: StoredRepo,
   cluster: z.string(),
-  wanted: Wanted.exactOptional(),
+  wanted: DesiredState.exactOptional(),
   /** The newest job. */
   job: z.string().exactOptional(),
   /** `asked` of the newest job, which outlives the job's own document. */
@@ -135,7 +135,7 @@ const ClusterDocument = z.object({
 })
 export type ClusterDocument = Infer<typeof ClusterDocument>
 
-export type KeptPlan = Infer<typeof StoredPlan>
+export type StoredPlan = Infer<typeof StoredPlan>
 
 /** `job/<id>` */
 const JobDocument = z.object({
@@ -159,12 +159,12 @@ const JobDocument = z.object({
 export type JobDocument = Infer<typeof JobDocument>
 
 /** Step durations of a cluster. `pace/<forge>/<repository>/<cluster>` */
-const PaceDocument = z.object({
+const StepDurationsDocument = z.object({
   pace: z.record(z.string(), z.array(z.number())),
   /** The newest jobs that were counted; a runner may report the end of a job twice. */
   jobs: Names,
 })
-export type PaceDocument = Infer<typeof PaceDocument>
+export type StepDurationsDocument = Infer<typeof StepDurationsDocument>
 
 /** A redacted chunk of a run's output. `log/<job>/<number>` */
 const LogDocument = z.object({ text: z.string() })
@@ -190,7 +190,7 @@ const RotationEnvelope = z.object({
 })
 
 /** A stored rotation of any kind. */
-export type KeptRotation<R> = Infer<typeof RotationEnvelope> & { readonly rotation: R }
+export type StoredRotation<R> = Infer<typeof RotationEnvelope> & { readonly rotation: R }
 
 /** The current or last rotation of a cluster's deploy key. `rotation/<forge>/<repository>/<cluster>` */
 const RotationDocument = RotationEnvelope.extend({ rotation: Rotation })
@@ -223,8 +223,8 @@ const CredentialsDocument = z.object({ head: z.string(), credentials: z.array(Kn
 export type CredentialsDocument = Infer<typeof CredentialsDocument>
 
 /** The forge's description of the app's own token. `own-token/<forge>` */
-const OwnTokenDocument = z.object({ forge: StoredForgeName, token: StoredOwnToken })
-export type OwnTokenDocument = Infer<typeof OwnTokenDocument>
+const AppTokenDocument = z.object({ forge: StoredForgeName, token: StoredOwnToken })
+export type AppTokenDocument = Infer<typeof AppTokenDocument>
 
 /** The rotation schedule of the default branch's policy, as last read. `policy/<forge>/<repository>` */
 const PolicyDocument = z.object({ repo: StoredRepo, rotation: Policy.unwrap().shape.rotation })
@@ -320,17 +320,17 @@ export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
     command: CommandDocument,
     'comments-read': CommentsReadDocument,
     'merges-read': MergesReadDocument,
-    pull: PullDocument,
-    'open-pull': OpenPullDocument,
-    queued: QueuedDocument,
+    pull: PullRequestDocument,
+    'open-pull': OpenPullRequestDocument,
+    queued: MergeQueueDocument,
     cluster: ClusterDocument,
     job: JobDocument,
     log: LogDocument,
     facts: FactsDocument,
-    pace: PaceDocument,
+    pace: StepDurationsDocument,
     'facts-asked': TimestampDocument,
     'deploy-keys': DeployKeysDocument,
-    'own-token': OwnTokenDocument,
+    'own-token': AppTokenDocument,
     recipient: RecipientDocument,
     credentials: CredentialsDocument,
     policy: PolicyDocument,
@@ -348,7 +348,7 @@ export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
 )
 
 /** How long jobs, their output and closed pulls are kept. */
-export const KEEP_MS = 90 * 24 * 3_600_000
+export const RETENTION_MS = 90 * 24 * 3_600_000
 
 /** The parts of a plan that a person approves. */
 export function reviewOf(plan: Plan, factsHash: string | undefined): Review {

@@ -1,10 +1,10 @@
 import { sha256Hex } from '../core/canonical.ts'
 import { keyTypeOf } from '../core/key-type.ts'
 import { Problem } from '../core/problem.ts'
-import { type EnrollAnswer, type EnrollRequest, type RepositoryOffer, WIRE } from '../core/wire.ts'
+import { type EnrollResponse, type EnrollRequest, type RepositoryOffer, WIRE } from '../core/wire.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { keys, type RunnerDocument, type TokenDocument } from './documents.ts'
 import { isPublicKey } from '../secrets/signing.ts'
 
@@ -50,7 +50,7 @@ export async function createToken(
  * Takes a runner in: remembers its signing key, registers its read-only Git key, tells it where to work. The same
  * runner may repeat the request when the answer was lost; anybody else finds the token used.
  */
-export async function enrollRunner(app: App, token: string, request: EnrollRequest): Promise<EnrollAnswer> {
+export async function enrollRunner(app: App, token: string, request: EnrollRequest): Promise<EnrollResponse> {
   const hash = sha256Hex(token)
   await checkSigningKey(request.signingKey)
   checkGitKey(request.gitKey)
@@ -81,7 +81,7 @@ export async function enrollRunner(app: App, token: string, request: EnrollReque
     })
   }
   // Last, so that nothing counts on a key that a forge did not take.
-  const { document } = await changeDocument<RunnerDocument>(app.store, keys.runner(request.name), (known) => {
+  const { document } = await updateDocument<RunnerDocument>(app.store, keys.runner(request.name), (known) => {
     needFree(known, request)
     const others = known?.revoked === undefined ? (known?.repositories ?? []) : []
     const before = known?.revoked === undefined ? (known?.gitKeys ?? []) : []
@@ -109,7 +109,7 @@ export async function enrollRunner(app: App, token: string, request: EnrollReque
 /** Takes a runner's right to ask away. Its deploy key stays at the forge: removing it is a person's decision there. */
 export async function revokeRunner(app: Pick<App, 'store'>, id: string): Promise<boolean> {
   const now = await app.store.now()
-  const { changed } = await changeDocument<RunnerDocument>(app.store, keys.runner(id), (known) =>
+  const { changed } = await updateDocument<RunnerDocument>(app.store, keys.runner(id), (known) =>
     known && known.revoked === undefined ? { ...known, revoked: now } : undefined,
   )
   return changed

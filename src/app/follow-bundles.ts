@@ -2,11 +2,11 @@ import { digest } from '../core/canonical.ts'
 import { Problem } from '../core/problem.ts'
 import type { RepoInfo } from '../seams/forge.ts'
 import { after, type App, forgeOf, isDue } from './app.ts'
-import { changeDocument, forEachDocument } from './change-document.ts'
+import { updateDocument, forEachDocument } from './change-document.ts'
 import { type ClusterTree, clusterTrees } from './cluster-tree.ts'
 import { type ClusterDocument, type JobDocument, keys } from './documents.ts'
-import { offerBundle } from './offer-bundle.ts'
-import { settleCluster } from './settle-cluster.ts'
+import { openBundlePullRequest } from './offer-bundle.ts'
+import { reconcileCluster } from './settle-cluster.ts'
 
 /** Between two attempts at one bundle: the next sweep tries again, later ones more and more seldom. */
 const FIRST_WAIT_MS = 240_000
@@ -16,7 +16,7 @@ const LONGEST_WAIT_MS = 3_600_000
  * Offers a bundle to each cluster whose folder has changed since it was last looked at, or the address where the GitOps
  * engine reads it. Trouble with one keeps no other waiting: it is logged, and tried again by a later sweep.
  */
-export async function followBundles(app: App, info: RepoInfo, head: string): Promise<void> {
+export async function syncBundles(app: App, info: RepoInfo, head: string): Promise<void> {
   const trees = clusterTrees(await forgeOf(app, info).listFiles(info, head, 'clusters/'))
   await forEachDocument<ClusterDocument>(app.store, keys.clusters(info), async (cluster) => {
     const tree = trees.get(cluster.cluster)
@@ -42,12 +42,12 @@ async function followBundle(
   try {
     // What was there before Slipway was is left alone until it changes.
     const isNew = before.tree === undefined && before.wanted?.asked === 0
-    const isThere = isNew || (await offerBundle(app, info, head, tree))
+    const isThere = isNew || (await openBundlePullRequest(app, info, head, tree))
     // Until the branch has the right bundle, that would point the engine back.
     const follows = isThere ? address : (before.follows ?? address)
     const moved = before.follows !== undefined && before.follows !== follows
     const asks = moved && (await hasRun(app, before))
-    const { changed } = await changeDocument<ClusterDocument>(app.store, key, (current) => {
+    const { changed } = await updateDocument<ClusterDocument>(app.store, key, (current) => {
       // Somebody else's look was faster.
       if (current?.wanted === undefined || current.tree !== before.tree) return undefined
       if (current.wanted.specBlob !== tree.specBlob) return undefined
@@ -60,7 +60,7 @@ async function followBundle(
         wanted: asks ? { ...wanted, commit: head, asked: wanted.asked + 1 } : wanted,
       }
     })
-    if (changed && moved) await settleCluster(app, info, tree.cluster)
+    if (changed && moved) await reconcileCluster(app, info, tree.cluster)
   } catch (error) {
     // The next cluster would get the same answer.
     if (error instanceof Problem && error.code === 'forge.rate-limited') throw error
@@ -68,7 +68,7 @@ async function followBundle(
     const attempts = (trouble?.attempts ?? 0) + 1
     const notBefore = after(now, Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** (attempts - 1)))
     const bundleTrouble = { tree: seen, attempts, notBefore }
-    await changeDocument<ClusterDocument>(app.store, key, (current) =>
+    await updateDocument<ClusterDocument>(app.store, key, (current) =>
       current !== undefined && current.tree === before.tree ? { ...current, bundleTrouble } : undefined,
     )
   }

@@ -8,11 +8,11 @@ import { clusterChange } from '../core/report/plan-summary.ts'
 import { addedRisk } from '../core/risk.ts'
 import type { MaintenanceWindow } from '../core/spec/cluster-spec.ts'
 import { durationSeconds } from '../core/spec/notation.ts'
-import type { Review, Wanted } from './documents.ts'
-import type { PolicyNow } from './policy.ts'
+import type { Review, DesiredState } from './documents.ts'
+import type { LoadedPolicy } from './policy.ts'
 
 /** Whether a merged plan may run now, and if not, why. */
-export type Judgement = ({ readonly run: true } | { readonly run: false; readonly why: ProblemFields }) & {
+export type PolicyDecision = ({ readonly run: true } | { readonly run: false; readonly why: ProblemFields }) & {
   /** When time alone makes this another one: a wait ends, or a window closes. */
   readonly turnsAt?: Instant
 }
@@ -29,13 +29,13 @@ const WORK_NAMED = 20
  * as well.
  * @param window - Hours that a merge has to keep to, if any. People who ask for a plan are awake.
  */
-export function judge(
-  rules: PolicyNow,
-  wanted: Wanted,
+export function evaluatePolicy(
+  rules: LoadedPolicy,
+  wanted: DesiredState,
   plan: Plan,
   now: Instant,
   window: MaintenanceWindow | undefined,
-): Judgement {
+): PolicyDecision {
   const verdict = judgeBy(rules, wanted, plan, now, window)
   const before = rules.policy && policyBefore(wanted, rules.policy)
   if (!rules.policy || !before) return verdict
@@ -46,17 +46,17 @@ export function judge(
 }
 
 /** The policy from before a merge that brought the one of now. Once yet another is merged, that one alone counts. */
-export function policyBefore({ newPolicy }: Wanted, now: Policy): Policy | undefined {
+export function policyBefore({ newPolicy }: DesiredState, now: Policy): Policy | undefined {
   return newPolicy?.digest === digest(now) ? newPolicy.before : undefined
 }
 
 function judgeBy(
-  rules: PolicyNow,
-  wanted: Wanted,
+  rules: LoadedPolicy,
+  wanted: DesiredState,
   plan: Plan,
   now: Instant,
   window: MaintenanceWindow | undefined,
-): Judgement {
+): PolicyDecision {
   const { policy } = rules
   if (!policy) {
     return wait('policy.unreadable', 'the policy on the default branch cannot be read, so nothing is allowed', {
@@ -96,7 +96,7 @@ function judgeBy(
   return window === undefined ? { run: true } : judgeHour(window, now)
 }
 
-function judgeHour(window: MaintenanceWindow, now: Instant): Judgement {
+function judgeHour(window: MaintenanceWindow, now: Instant): PolicyDecision {
   const state = windowAt(window, Date.parse(now))
   if (state.open) return { run: true, turnsAt: new Date(state.until).toISOString() }
   const from = new Date(state.from).toISOString()
@@ -108,9 +108,9 @@ function judgeHour(window: MaintenanceWindow, now: Instant): Judgement {
 
 const apply = { remedy: 'Comment "/slipway apply" to run the plan as it is now.' }
 
-function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan, now: Instant): Judgement {
+function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan, now: Instant): PolicyDecision {
   const { approvals, coolingOff } = policy.destroy
-  const ends = endsCluster(plan)
+  const ends = destroysCluster(plan)
   const people = ends ? asked.filter(({ word }) => word === 'destroy') : asked
   const missing = approvals - people.length
   if (missing > 0) {
@@ -135,14 +135,14 @@ function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan
 }
 
 /** Whether a plan is the end of its whole cluster. */
-export function endsCluster({ destroys }: Pick<Review, 'destroys'>): boolean {
+export function destroysCluster({ destroys }: Pick<Review, 'destroys'>): boolean {
   return destroys.some(({ kind }) => kind === 'cluster')
 }
 
-type Approved = NonNullable<Wanted['approval']>['people'][number]
+type Approved = NonNullable<DesiredState['approval']>['people'][number]
 
 /** Who asked for this plan, or for one that was no better. */
-function approvers({ approval }: Wanted, plan: Plan): readonly Approved[] {
+function approvers({ approval }: DesiredState, plan: Plan): readonly Approved[] {
   if (!approval) return []
   const same = approval.plan.digest === plan.digest || addedRisk(approval.plan, plan).length === 0
   return same ? approval.people : []
@@ -165,6 +165,6 @@ function work(plan: Plan): string {
   return `${all.slice(0, WORK_NAMED).join('; ')}${more}`
 }
 
-function wait(code: string, what: string, rest: Pick<ProblemFields, 'where' | 'remedy'>): Judgement {
+function wait(code: string, what: string, rest: Pick<ProblemFields, 'where' | 'remedy'>): PolicyDecision {
   return { run: false, why: { code, what, ...rest, retry: 'later' } }
 }

@@ -1,19 +1,19 @@
-import { paceAfter } from '../core/pace.ts'
+import { updateDurations } from '../core/pace.ts'
 import type { App } from './app.ts'
-import { changeDocument } from './change-document.ts'
-import { type JobDocument, keys, type PaceDocument } from './documents.ts'
+import { updateDocument } from './change-document.ts'
+import { type JobDocument, keys, type StepDurationsDocument } from './documents.ts'
 
 /** Runs that are remembered as counted: far more than can end before one of them is told again. */
 const REMEMBERED = 20
 
 /** Counts what the steps of an ended run took, once, for the estimates of later plans. */
-export async function keepPace(app: App, { repo, job, plan }: JobDocument): Promise<void> {
+export async function recordStepDurations(app: App, { repo, job, plan }: JobDocument): Promise<void> {
   const { id, cluster } = job.order
   if (!('progress' in job) || plan === undefined || job.progress.done.length === 0) return
   const { progress } = job
-  await changeDocument<PaceDocument>(app.store, keys.pace(repo, cluster), (now = { pace: {}, jobs: [] }) =>
+  await updateDocument<StepDurationsDocument>(app.store, keys.pace(repo, cluster), (now = { pace: {}, jobs: [] }) =>
     now.jobs.includes(id)
       ? undefined
-      : { pace: paceAfter(now.pace, progress, plan.steps), jobs: [...now.jobs, id].slice(-REMEMBERED) },
+      : { pace: updateDurations(now.pace, progress, plan.steps), jobs: [...now.jobs, id].slice(-REMEMBERED) },
   )
 }

@@ -14,7 +14,7 @@ import {
   type FactsDocument,
   type IdentityRotationDocument,
   keys,
-  type OwnTokenDocument,
+  type AppTokenDocument,
   type PolicyDocument,
   type RecipientDocument,
   type RotationDocument,
@@ -94,9 +94,9 @@ async function runnerKeyRow(runner: string, publicKey: string, since: string): P
 }
 
 /** The app's own credentials at the forges of the clusters that it knows, or at one forge. */
-export async function ownKeyRows(app: Pick<App, 'store'>, forge?: ForgeName): Promise<readonly KeyRow[]> {
+export async function appTokenRows(app: Pick<App, 'store'>, forge?: ForgeName): Promise<readonly KeyRow[]> {
   const cluster = 'the app itself'
-  const tokens = (await listAll<OwnTokenDocument>(app.store, 'own-token/'))
+  const tokens = (await listAll<AppTokenDocument>(app.store, 'own-token/'))
     .filter(({ value }) => forge === undefined || value.forge === forge)
     .map(({ value: { forge: at, token } }): KeyRow => ({
       cluster,

@@ -1,7 +1,7 @@
 import { readCommands } from '../core/command.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { type CommentsReadDocument, keys } from './documents.ts'
 import { HANDLING_MS } from './receive-webhook.ts'
 import { runCommand } from './run-command.ts'
@@ -38,5 +38,5 @@ export async function runMissedCommands(app: App, repo: RepoRef): Promise<void> 
     // The next sweep looks from the same moment.
     if (failed) return
   }
-  await changeDocument<CommentsReadDocument>(app.store, key, () => ({ until }))
+  await updateDocument<CommentsReadDocument>(app.store, key, () => ({ until }))
 }

@@ -1,11 +1,11 @@
 import { componentsOf } from '../../templates/components/index.ts'
-import { changedByHand, credentialsOf } from '../blueprint/credentials.ts'
+import { needsManualRotation, credentialsOf } from '../blueprint/credentials.ts'
 import type { Instant } from '../core/facts.ts'
 import { clusterFile } from '../core/layout.ts'
 import { parseClusterSpec } from '../core/spec/parse.ts'
 import type { RepoInfo, RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { type CredentialsDocument, keys, type KnownCredential } from './documents.ts'
 
 /**
@@ -13,7 +13,7 @@ import { type CredentialsDocument, keys, type KnownCredential } from './document
  * every file that it declares is there. Looks into the repository only when its default branch has moved.
  * @param head - Commit at the tip of the default branch.
  */
-export async function noteCredentials(
+export async function recordCredentials(
   app: App,
   info: RepoInfo,
   cluster: string,
@@ -26,7 +26,7 @@ export async function noteCredentials(
   // A file that cannot be read says nothing about what is on the cluster.
   if (seen === undefined) return noted?.credentials ?? []
   const since = await app.store.now()
-  const { document } = await changeDocument<CredentialsDocument>(app.store, key, (now) => ({
+  const { document } = await updateDocument<CredentialsDocument>(app.store, key, (now) => ({
     head,
     credentials: seen.map(
       (one) => now?.credentials.find(({ component }) => component === one.component) ?? { ...one, since },
@@ -36,14 +36,14 @@ export async function noteCredentials(
 }
 
 /** Notes that a component's credential was replaced: its age is known after the replacement is forgotten, too. */
-export async function noteReplaced(
+export async function recordCredentialRotated(
   app: Pick<App, 'store'>,
   repo: RepoRef,
   cluster: string,
   component: string,
   at: Instant,
 ): Promise<void> {
-  await changeDocument<CredentialsDocument>(
+  await updateDocument<CredentialsDocument>(
     app.store,
     keys.credentials(repo, cluster),
     (now) =>
@@ -77,6 +77,6 @@ async function look(
     .filter(({ places }) => places.every((place) => present.has(place.file)))
     .map(({ component, places }) => ({
       component,
-      givenByPerson: places.some(changedByHand),
+      givenByPerson: places.some(needsManualRotation),
     }))
 }

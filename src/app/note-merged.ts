@@ -1,15 +1,15 @@
-import type { Pull, RepoRef } from '../seams/forge.ts'
+import type { PullRequest, RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { affectedClusters, type ClusterTree, clusterTrees } from './cluster-tree.ts'
-import { keys, KEEP_MS, type PullDocument } from './documents.ts'
+import { keys, RETENTION_MS, type PullRequestDocument } from './documents.ts'
 import { CHECK } from './plan-pull.ts'
 
 /**
  * Writes down a pull that was merged before its last commit could be planned: which clusters it touches, and that nobody
  * reviewed any of it. Its run has a place to be told then, and people can ask for it there.
  */
-export async function noteMerged(app: App, repo: RepoRef, pull: Pull): Promise<void> {
+export async function recordMerged(app: App, repo: RepoRef, pull: PullRequest): Promise<void> {
   const forge = forgeOf(app, repo)
   const { number, head, fork, baseBranch, baseCommit } = pull
   if (baseBranch !== (await forge.repository(repo)).defaultBranch) return
@@ -23,7 +23,7 @@ export async function noteMerged(app: App, repo: RepoRef, pull: Pull): Promise<v
     .filter(({ was, is }) => was !== undefined || is !== undefined)
   const plannedAt = await app.store.now()
   const title = 'merged before it was planned'
-  const document: PullDocument = {
+  const document: PullRequestDocument = {
     repo: { forge: repo.forge, id: repo.id },
     number,
     state: 'merged',
@@ -36,10 +36,10 @@ export async function noteMerged(app: App, repo: RepoRef, pull: Pull): Promise<v
     reviews: {},
     jobs: {},
   }
-  await changeDocument<PullDocument>(
+  await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, number),
     (now) => (now?.head === head ? undefined : { ...now, ...document, jobs: now?.jobs ?? {} }),
-    { expiresAt: after(plannedAt, KEEP_MS) },
+    { expiresAt: after(plannedAt, RETENTION_MS) },
   )
 }

@@ -1,6 +1,6 @@
 import type { Bundle } from '../core/bundle.ts'
 import { canonical } from '../core/canonical.ts'
-import { gitopsFolder } from '../core/layout.ts'
+import { gitopsDirectory } from '../core/layout.ts'
 import type { RepoInfo } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
 import { bundleDifference } from './bundle-difference.ts'
@@ -14,7 +14,12 @@ import { readPolicy } from './policy.ts'
  * fork, to whose branch nothing was committed, or after an edit by hand. The default branch itself is never written.
  * @returns Whether the default branch has the bundle already.
  */
-export async function offerBundle(app: App, info: RepoInfo, head: string, tree: ClusterTree): Promise<boolean> {
+export async function openBundlePullRequest(
+  app: App,
+  info: RepoInfo,
+  head: string,
+  tree: ClusterTree,
+): Promise<boolean> {
   const forge = forgeOf(app, info)
   const { cluster } = tree
   const { bundle, seed } = await deriveWithFacts(app, info, head, cluster)
@@ -88,7 +93,7 @@ async function isOffered(
 }
 
 function specAndBundle({ cluster, specBlob, files }: ClusterTree): string {
-  const folder = `${gitopsFolder({ name: cluster })}/`
+  const folder = `${gitopsDirectory({ name: cluster })}/`
   return canonical([specBlob ?? null, Object.fromEntries([...files].filter(([path]) => path.startsWith(folder)))])
 }
 

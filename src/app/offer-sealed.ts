@@ -1,5 +1,5 @@
 import { credentialsOf } from '../blueprint/credentials.ts'
-import { withFresh } from '../core/identity-rotation.ts'
+import { replaceRecipient } from '../core/identity-rotation.ts'
 import { Problem } from '../core/problem.ts'
 import {
   auditFile,
@@ -18,7 +18,7 @@ import { missingBundle } from './offer-bundle.ts'
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
 
 /** What a runner sealed anew, and for whom. */
-export interface Sealed {
+export interface ReencryptedFiles {
   readonly id: string
   readonly cluster: string
   readonly old: string
@@ -35,7 +35,11 @@ export interface Sealed {
  * @returns The pull, or `undefined` when the branch has moved on: the runner is asked again.
  * @throws Problem `rotation.files` that names the file.
  */
-export async function offerSealed(app: App, repo: RepoRef, sealed: Sealed): Promise<number | undefined> {
+export async function openReencryptionPullRequest(
+  app: App,
+  repo: RepoRef,
+  sealed: ReencryptedFiles,
+): Promise<number | undefined> {
   const { cluster, id, commit, files } = sealed
   return openSealedPull(app, repo, {
     cluster,
@@ -54,10 +58,10 @@ export async function offerSealed(app: App, repo: RepoRef, sealed: Sealed): Prom
  * @returns The pull, or `undefined` when the branch has moved on: the runner is asked again.
  * @throws Problem `rotation.files` that names the file.
  */
-export async function offerCredential(
+export async function openCredentialPullRequest(
   app: App,
   repo: RepoRef,
-  sealed: Pick<Sealed, 'id' | 'cluster' | 'commit' | 'files'> & { readonly component: string },
+  sealed: Pick<ReencryptedFiles, 'id' | 'cluster' | 'commit' | 'files'> & { readonly component: string },
 ): Promise<number | undefined> {
   const { cluster, component, id, commit, files } = sealed
   const { spec } = await deriveCluster(app, await forgeOf(app, repo).repository(repo), commit, cluster, undefined)
@@ -119,7 +123,7 @@ async function openSealedPull(
 /** Enough of an id for a branch of its own. */
 const shortId = (id: string): string => id.replace(/[^A-Za-z0-9]/g, '').slice(0, 8)
 
-function bodyOf({ cluster, old, fresh, files }: Sealed): string {
+function bodyOf({ cluster, old, fresh, files }: ReencryptedFiles): string {
   const count = Object.keys(files).length
   return [
     `The cluster \`${cluster}\` has a new age identity beside its old one. This pull seals ${count === 1 ? 'the file' : `the ${count} files`} that it opens to the new one, with new data keys; the values are the same.`,
@@ -129,7 +133,7 @@ function bodyOf({ cluster, old, fresh, files }: Sealed): string {
   ].join('\n\n')
 }
 
-function check(sealed: Sealed, before: ReadonlyMap<string, string>): void {
+function check(sealed: ReencryptedFiles, before: ReadonlyMap<string, string>): void {
   const { files, old, fresh } = sealed
   const configs = Object.entries(files).flatMap(([path, text]) => (CONFIG.test(path) ? [configAt(path, text)] : []))
   for (const [path, text] of Object.entries(files)) {
@@ -141,7 +145,7 @@ function check(sealed: Sealed, before: ReadonlyMap<string, string>): void {
     }
     const options = { file: path, format: formatOf(path) }
     const recipients = inspectFile(was, options).keyGroups.map(({ age }) => age.map(({ recipient }) => recipient))
-    const wanted = recipients.map((group) => withFresh(group, sealed))
+    const wanted = recipients.map((group) => replaceRecipient(group, sealed))
     if (!recipients.flat().includes(old)) throw wrong(path, 'was not sealed to the old recipient')
     const now = inspectFile(text, options).keyGroups.map(({ age }) => age.map(({ recipient }) => recipient))
     if (sorted(now) !== sorted(wanted)) throw wrong(path, 'is sealed to other recipients than before')

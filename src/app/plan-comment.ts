@@ -1,25 +1,25 @@
-import { backupState, backupWords } from '../core/backup-state.ts'
-import { bundle, type BundleChange, emptyAppsWords } from '../core/bundle.ts'
-import { keyTypeWords } from '../core/key-type.ts'
-import { disturbs, windowWords } from '../core/maintenance-window.ts'
-import type { Pace } from '../core/pace.ts'
+import { backupState, describeBackup } from '../core/backup-state.ts'
+import { bundle, type BundleChange, emptyAppsWarning } from '../core/bundle.ts'
+import { describeKeyType } from '../core/key-type.ts'
+import { disruptsNodes, describeWindow } from '../core/maintenance-window.ts'
+import type { StepDurations } from '../core/pace.ts'
 import { stricter, whyMergeWaits } from '../core/policy.ts'
 import { fit } from '../core/report/fit.ts'
 import { type Next, reportPlan } from '../core/report/plan.ts'
-import type { Pull } from '../seams/forge.ts'
+import type { PullRequest } from '../seams/forge.ts'
 import type { Derived } from './derive-cluster.ts'
-import type { OtherKeyType } from './deploy-keys.ts'
-import type { PolicyNow } from './policy.ts'
+import type { KeyTypeMismatch } from './deploy-keys.ts'
+import type { LoadedPolicy } from './policy.ts'
 
 /** One cluster that a pull touches. */
-export type PullCluster = { readonly cluster: string } & (
+export type AffectedCluster = { readonly cluster: string } & (
   | {
       readonly kind: 'planned'
       readonly derived: Derived
       /** What steps took at this cluster before; nothing for a pull from a fork. */
-      readonly pace: Pace
+      readonly pace: StepDurations
       /** The deploy key in use is of another kind than the spec asks for. */
-      readonly otherKeyType?: OtherKeyType
+      readonly otherKeyType?: KeyTypeMismatch
       /** What the pull does to the bundle, from where it parted from the default branch. */
       readonly bundleChanges: readonly BundleChange[]
       /** Bundle files that its head still lacks. */
@@ -40,13 +40,13 @@ export type PullCluster = { readonly cluster: string } & (
 
 /** The plan comment of a pull, from what was derived and what the policy says of it. */
 export function planComment(input: {
-  readonly pull: Pull
-  readonly clusters: readonly PullCluster[]
+  readonly pull: PullRequest
+  readonly clusters: readonly AffectedCluster[]
   /** Markdown about sealed files and the policy, and why nothing was planned: empty when there is nothing to say. */
   readonly first: string
-  readonly rules: PolicyNow
+  readonly rules: LoadedPolicy
   /** The policy that the pull would bring, where it changes it: its plans are held to both. */
-  readonly brought: PolicyNow | undefined
+  readonly brought: LoadedPolicy | undefined
   /** Commit that brought the bundle onto the pull's branch. */
   readonly bundleCommit: string | undefined
   readonly docsUrl: string | undefined
@@ -113,27 +113,27 @@ function warningsOf({
   unsealed,
   leftSealed,
   changedClasses,
-}: Extract<PullCluster, { readonly kind: 'planned' }>): { readonly warnings?: readonly string[] } {
+}: Extract<AffectedCluster, { readonly kind: 'planned' }>): { readonly warnings?: readonly string[] } {
   const state = spec === undefined || facts === undefined ? undefined : backupState(spec, facts.facts)
   const warnings = [
-    ...(emptyApps === undefined ? [] : [emptyAppsWords(emptyApps)]),
+    ...(emptyApps === undefined ? [] : [emptyAppsWarning(emptyApps)]),
     ...(unsealed === undefined ? [] : [unsealed]),
     ...(leftSealed === undefined ? [] : [leftSealed]),
     ...(changedClasses === undefined ? [] : [changedClasses]),
-    ...(state !== undefined && (state.overdue || state.uncopied) ? [backupWords(state)] : []),
+    ...(state !== undefined && (state.overdue || state.uncopied) ? [describeBackup(state)] : []),
     ...(otherKeyType === undefined
       ? []
       : [
-          `The deploy key stays ${keyTypeWords(otherKeyType.present)} until it is replaced; comment \`/slipway rotate keys ${cluster}\` after the merge for one of ${keyTypeWords(otherKeyType.wanted)}`,
+          `The deploy key stays ${describeKeyType(otherKeyType.present)} until it is replaced; comment \`/slipway rotate keys ${cluster}\` after the merge for one of ${describeKeyType(otherKeyType.wanted)}`,
         ]),
   ]
   return warnings.length === 0 ? {} : { warnings }
 }
 
 function nextOf(
-  pull: Pull,
-  { policy }: PolicyNow,
-  brought: PolicyNow | undefined,
+  pull: PullRequest,
+  { policy }: LoadedPolicy,
+  brought: LoadedPolicy | undefined,
   { plan, spec, facts }: Derived,
 ): Next {
   if (pull.fork) return { kind: 'fork' }
@@ -145,6 +145,6 @@ function nextOf(
   }
   const why = whyMergeWaits(rules, plan)
   if (why !== undefined) return { kind: 'merge-then-apply', why }
-  const window = facts && disturbs(plan, facts.facts) ? spec?.upgrades.window : undefined
-  return { kind: 'merge', ...(window && { window: windowWords(window) }) }
+  const window = facts && disruptsNodes(plan, facts.facts) ? spec?.upgrades.window : undefined
+  return { kind: 'merge', ...(window && { window: describeWindow(window) }) }
 }

@@ -1,34 +1,34 @@
 import { clusterMisnamed, misnamedClusterFile } from '../core/layout.ts'
 import { type FileProblem, Problem, type ProblemFields } from '../core/problem.ts'
-import { leftCredentialWords, missingCredentialWords } from '../core/sealed-secret.ts'
-import { changedClassWords } from '../core/storage-class.ts'
+import { orphanedCredentialWarnings, missingCredentialWarnings } from '../core/sealed-secret.ts'
+import { storageClassWarnings } from '../core/storage-class.ts'
 import { reportPolicyChange } from '../core/report/policy.ts'
 import { problemList, reportProblems } from '../core/report/problem.ts'
 import { reportSecrets, type SecretsReview } from '../core/report/secrets.ts'
-import type { Check, Pull, RepoInfo, RepoRef } from '../seams/forge.ts'
+import type { Check, PullRequest, RepoInfo, RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { type BundleDifference, bundleDifference } from './bundle-difference.ts'
 import { clusterCollisions } from './cluster-collisions.ts'
 import { affectedClusters, type ClusterTree, clusterTrees } from './cluster-tree.ts'
-import { keyTypeBeside } from './deploy-keys.ts'
+import { keyTypeMismatch } from './deploy-keys.ts'
 import { type Derived, deriveCluster } from './derive-cluster.ts'
 import { deriveMerged } from './derive-merged.ts'
 import {
   type FactsDocument,
   keys,
-  KEEP_MS,
-  type OpenPullDocument,
-  type PaceDocument,
-  type PullDocument,
+  RETENTION_MS,
+  type OpenPullRequestDocument,
+  type StepDurationsDocument,
+  type PullRequestDocument,
   type Review,
   reviewOf,
 } from './documents.ts'
-import { lastingProblem } from './lasting-problem.ts'
+import { permanentProblem } from './lasting-problem.ts'
 import { bundleMessage } from './offer-bundle.ts'
-import { planComment, type PullCluster } from './plan-comment.ts'
-import { policyOfPull, type PolicyNow, readPolicy } from './policy.ts'
-import { showSoon } from './publish.ts'
+import { planComment, type AffectedCluster } from './plan-comment.ts'
+import { proposedPolicy, type LoadedPolicy, readPolicy } from './policy.ts'
+import { schedulePublish } from './publish.ts'
 import { reviewSecrets } from './review-secrets.ts'
 
 /** Name of the check on every pull; a branch protection rule can require it. */
@@ -50,18 +50,23 @@ const MAX_CLUSTERS = 50
  * Plans an open pull: what would happen to each cluster that it touches, as one comment and one check, and the bundle
  * as a commit on its branch. A pull from a fork is planned from its text alone: no facts, no runner, no commit.
  */
-export async function planPull(app: App, repo: RepoRef, number: number, options: PlanOptions = {}): Promise<void> {
+export async function planPullRequest(
+  app: App,
+  repo: RepoRef,
+  number: number,
+  options: PlanOptions = {},
+): Promise<void> {
   const forge = forgeOf(app, repo)
   let committed: string | undefined
   for (let turn = 0; turn < TURNS; turn += 1) {
     const key = keys.pull(repo, number)
-    const before = await app.store.get<PullDocument>(key)
+    const before = await app.store.get<PullRequestDocument>(key)
     const found = await forge.pull(repo, number)
     if (!found || found.state !== 'open') return
     // The forge may need a moment to see a commit that was just made.
-    const pull: Pull = committed === undefined ? found : { ...found, head: committed }
+    const pull: PullRequest = committed === undefined ? found : { ...found, head: committed }
     if (before?.value.head === pull.head && before.value.state === 'open' && !options.afresh && !committed) {
-      return showSoon(app, { repo, kind: 'plan', number })
+      return schedulePublish(app, { repo, kind: 'plan', number })
     }
     const info = await forge.repository(repo)
     if (pull.baseBranch !== info.defaultBranch) return
@@ -83,14 +88,14 @@ export async function planPull(app: App, repo: RepoRef, number: number, options:
     const made = await documentOf(app, info, { ...pull, head }, planned, before?.value, committed)
     const { asked } = options
     const document = asked === undefined ? made : { ...made, check: { ...made.check, asked } }
-    const expiresAt = after(document.plannedAt, KEEP_MS)
+    const expiresAt = after(document.plannedAt, RETENTION_MS)
     if ((await app.store.put(key, document, before?.version, { expiresAt })) === undefined) continue
     if (!pull.fork) {
       const { plannedAt } = document
-      const open: OpenPullDocument = { number, plannedAt, clusters: Object.keys(document.clusters) }
-      await changeDocument<OpenPullDocument>(app.store, keys.openPull(repo, number), () => open, { expiresAt })
+      const open: OpenPullRequestDocument = { number, plannedAt, clusters: Object.keys(document.clusters) }
+      await updateDocument<OpenPullRequestDocument>(app.store, keys.openPull(repo, number), () => open, { expiresAt })
     }
-    return showSoon(app, { repo, kind: 'plan', number })
+    return schedulePublish(app, { repo, kind: 'plan', number })
   }
   app.log.warn('a pull moved while it was planned', { repo: repo.id, number })
 }
@@ -103,10 +108,10 @@ export interface PlanOptions {
 }
 
 /** What is planned of a pull, or of several that a merge queue made one commit of. */
-type Proposed = Pick<Pull, 'head' | 'baseBranch' | 'fork'>
+type Proposed = Pick<PullRequest, 'head' | 'baseBranch' | 'fork'>
 
 interface PlannedClusters {
-  readonly clusters: readonly PullCluster[]
+  readonly clusters: readonly AffectedCluster[]
   readonly trees: ReadonlyMap<string, ClusterTree>
   /** Clusters of which the pull changes the file itself. */
   readonly changes: readonly string[]
@@ -115,9 +120,9 @@ interface PlannedClusters {
 }
 
 interface PlannedHead extends PlannedClusters {
-  readonly policy: PolicyNow
+  readonly policy: LoadedPolicy
   /** The policy that the pull would bring, where it changes it. */
-  readonly brought: PolicyNow | undefined
+  readonly brought: LoadedPolicy | undefined
   readonly secrets: SecretsReview
   /** Why no cluster was planned at all. */
   readonly unplanned?: FileProblem
@@ -126,7 +131,7 @@ interface PlannedHead extends PlannedClusters {
 }
 
 /** Commits what the pull's branch lacks, on top of exactly the head that was planned. */
-function commitBundles(app: App, pull: Pull, { clusters, toCommit }: PlannedHead): Promise<string | undefined> {
+function commitBundles(app: App, pull: PullRequest, { clusters, toCommit }: PlannedHead): Promise<string | undefined> {
   const names = clusters.flatMap((entry) =>
     entry.kind === 'planned' && entry.missing.length > 0 ? [entry.cluster] : [],
   )
@@ -135,7 +140,7 @@ function commitBundles(app: App, pull: Pull, { clusters, toCommit }: PlannedHead
 }
 
 /** Rules for branches and commits may keep the app from writing; the plan is shown all the same. Whatever may pass is thrown on. */
-function refusedCommit(pull: Pull, error: unknown): ProblemFields {
+function refusedCommit(pull: PullRequest, error: unknown): ProblemFields {
   if (!(error instanceof Problem) || !['forge.refused', 'forge.forbidden'].includes(error.code)) throw error
   return {
     code: error.code,
@@ -148,7 +153,7 @@ function refusedCommit(pull: Pull, error: unknown): ProblemFields {
 
 /** The same plans after that commit: it brought bundles and nothing that a plan is made of. */
 export function withBundles(planned: PlannedHead): PlannedHead {
-  const clusters = planned.clusters.map((entry): PullCluster => {
+  const clusters = planned.clusters.map((entry): AffectedCluster => {
     return entry.kind === 'planned' && entry.derived.problems.length === 0 ? { ...entry, missing: [] } : entry
   })
   return { ...planned, clusters, toCommit: new Map() }
@@ -157,12 +162,12 @@ export function withBundles(planned: PlannedHead): PlannedHead {
 export async function planHead(app: App, info: RepoInfo, pull: Proposed): Promise<PlannedHead> {
   const base = await forgeOf(app, info).branchHead(info, pull.baseBranch)
   const policy = await readPolicy(app, info, base)
-  const brought = await policyOfPull(app, info, { base, head: pull.head }, policy)
+  const brought = await proposedPolicy(app, info, { base, head: pull.head }, policy)
   const secrets = await reviewSecrets(app, info, pull, base)
   try {
     return { ...(await planClusters(app, info, pull, base, policy)), policy, brought, secrets }
   } catch (error) {
-    const unplanned = onTop(lastingProblem(error), CLUSTERS)
+    const unplanned = onTop(permanentProblem(error), CLUSTERS)
     return { clusters: [], trees: new Map(), changes: [], toCommit: new Map(), policy, brought, secrets, unplanned }
   }
 }
@@ -175,7 +180,7 @@ async function planClusters(
   info: RepoInfo,
   pull: Proposed,
   base: string | undefined,
-  policy: PolicyNow,
+  policy: LoadedPolicy,
 ): Promise<PlannedClusters> {
   const forge = forgeOf(app, info)
   const parted = base === undefined ? undefined : await forge.mergeBase(info, base, pull.head)
@@ -189,7 +194,7 @@ async function planClusters(
       ? before
       : clusterTrees(await forge.listFiles(info, base, 'clusters/'))
 
-  const clusters: PullCluster[] = []
+  const clusters: AffectedCluster[] = []
   const toCommit = new Map<string, string | null>()
   const affected = affectedClusters(before, trees)
   if (affected.length > MAX_CLUSTERS) throw tooManyClusters(affected.length)
@@ -214,7 +219,9 @@ async function planClusters(
       continue
     }
     const facts = pull.fork ? undefined : (await app.store.get<FactsDocument>(keys.facts(info, cluster)))?.value
-    const pace = pull.fork ? undefined : (await app.store.get<PaceDocument>(keys.pace(info, cluster)))?.value.pace
+    const pace = pull.fork
+      ? undefined
+      : (await app.store.get<StepDurationsDocument>(keys.pace(info, cluster)))?.value.pace
     let derived = await deriveCluster(app, info, pull.head, cluster, facts)
     const { bundle, seed } = derived
     const tip = tips.get(cluster)?.specBlob
@@ -234,13 +241,15 @@ async function planClusters(
       sinceBase = bundle && (await bundleDifference(app, info, parted ?? pull.head, old, bundle))
     } catch (error) {
       const { plan: _, ...rest } = derived
-      derived = { ...rest, problems: [...derived.problems, lastingProblem(error)] }
+      derived = { ...rest, problems: [...derived.problems, permanentProblem(error)] }
     }
     const bundleChanges = sinceBase?.changes ?? []
     const missing = difference?.changes ?? []
-    const otherKeyType = pull.fork || !derived.spec ? undefined : await keyTypeBeside(app, info, derived.spec)
+    const otherKeyType = pull.fork || !derived.spec ? undefined : await keyTypeMismatch(app, info, derived.spec)
     const unsealed =
-      derived.spec && derived.components && missingCredentialWords(derived.spec, derived.components, tree.files.keys())
+      derived.spec &&
+      derived.components &&
+      missingCredentialWarnings(derived.spec, derived.components, tree.files.keys())
     const old = before.get(cluster)?.specBlob
     const parent =
       parted === undefined || old === undefined || old === tree.specBlob
@@ -249,8 +258,8 @@ async function planClusters(
     const components = derived.components &&
       parent?.components && { before: parent.components, now: derived.components }
     const leftSealed =
-      derived.spec && components && leftCredentialWords(derived.spec, components, new Set(tree.files.keys()))
-    const changedClasses = components && changedClassWords(components)
+      derived.spec && components && orphanedCredentialWarnings(derived.spec, components, new Set(tree.files.keys()))
+    const changedClasses = components && storageClassWarnings(components)
     clusters.push({
       kind: 'planned',
       cluster,
@@ -284,11 +293,11 @@ function tooManyClusters(count: number): Problem {
 async function documentOf(
   app: App,
   info: RepoInfo,
-  pull: Pull,
+  pull: PullRequest,
   planned: PlannedHead,
-  before: PullDocument | undefined,
+  before: PullRequestDocument | undefined,
   committed: string | undefined,
-): Promise<PullDocument> {
+): Promise<PullRequestDocument> {
   const { clusters, trees, changes, policy, brought, secrets, unplanned, uncommitted } = planned
   const bundleCommit = committed ?? (before?.head === pull.head ? before.bundleCommit : undefined)
   const reviews: Record<string, Review> = {}

@@ -1,14 +1,14 @@
 import type { Check, RepoInfo, RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { keys, KEEP_MS, type QueuedDocument } from './documents.ts'
+import { keys, RETENTION_MS, type MergeQueueDocument } from './documents.ts'
 import { checkOf, planHead, withBundles } from './plan-pull.ts'
-import { showSoon } from './publish.ts'
+import { schedulePublish } from './publish.ts'
 
 /**
  * Checks a commit that a merge queue made, as a pull is checked: pulls that are right by themselves may not be so together.
  * The queue waits for it, and takes out what fails.
  */
-export async function planQueued(
+export async function planMergeQueueCommit(
   app: App,
   repo: RepoRef,
   { branch, commit }: { readonly branch: string; readonly commit: string },
@@ -17,20 +17,20 @@ export async function planQueued(
   if ((await app.store.get(key)) === undefined) {
     const info = await forgeOf(app, repo).repository(repo)
     if (branch !== info.defaultBranch) return
-    const document: QueuedDocument = { check: await queuedCheck(app, info, commit) }
-    await app.store.put(key, document, undefined, { expiresAt: after(await app.store.now(), KEEP_MS) })
+    const document: MergeQueueDocument = { check: await queuedCheck(app, info, commit) }
+    await app.store.put(key, document, undefined, { expiresAt: after(await app.store.now(), RETENTION_MS) })
   }
-  return showSoon(app, { repo, kind: 'queued', commit })
+  return schedulePublish(app, { repo, kind: 'queued', commit })
 }
 
 /** Checks such a commit once more, if it is one. @param asked - See {@link Check}. */
-export async function planQueuedAgain(app: App, repo: RepoRef, commit: string, asked: string): Promise<void> {
-  const stored = await app.store.get<QueuedDocument>(keys.queued(repo, commit))
+export async function replanMergeQueueCommit(app: App, repo: RepoRef, commit: string, asked: string): Promise<void> {
+  const stored = await app.store.get<MergeQueueDocument>(keys.queued(repo, commit))
   if (stored === undefined) return
   const info = await forgeOf(app, repo).repository(repo)
-  const document: QueuedDocument = { check: { ...(await queuedCheck(app, info, commit)), asked } }
-  await app.store.put(stored.key, document, stored.version, { expiresAt: after(await app.store.now(), KEEP_MS) })
-  return showSoon(app, { repo, kind: 'queued', commit })
+  const document: MergeQueueDocument = { check: { ...(await queuedCheck(app, info, commit)), asked } }
+  await app.store.put(stored.key, document, stored.version, { expiresAt: after(await app.store.now(), RETENTION_MS) })
+  return schedulePublish(app, { repo, kind: 'queued', commit })
 }
 
 async function queuedCheck(app: App, info: RepoInfo, commit: string): Promise<Check> {

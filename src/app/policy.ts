@@ -3,10 +3,10 @@ import { parsePolicy, type Policy } from '../core/policy.ts'
 import type { FileProblem, ProblemFields } from '../core/problem.ts'
 import type { RepoInfo } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
-import { lastingProblem } from './lasting-problem.ts'
+import { permanentProblem } from './lasting-problem.ts'
 
 /** The repository's rules, or what is wrong with them: rules that cannot be read allow nothing. */
-export interface PolicyNow {
+export interface LoadedPolicy {
   readonly policy?: Policy
   readonly problems: readonly FileProblem[]
   /** The file as it is, when there is one. */
@@ -14,7 +14,7 @@ export interface PolicyNow {
 }
 
 /** Reads the policy at the tip of the default branch, or at another commit. */
-export async function readPolicy(app: App, info: RepoInfo, commit?: string): Promise<PolicyNow> {
+export async function readPolicy(app: App, info: RepoInfo, commit?: string): Promise<LoadedPolicy> {
   const forge = forgeOf(app, info)
   const head = commit ?? (await forge.branchHead(info, info.defaultBranch))
   try {
@@ -22,24 +22,24 @@ export async function readPolicy(app: App, info: RepoInfo, commit?: string): Pro
     const text = files?.get(POLICY_FILE)
     return { ...parsePolicy(text, POLICY_FILE), ...(text === undefined ? {} : { text }) }
   } catch (error) {
-    return { problems: [atTop(lastingProblem(error))] }
+    return { problems: [atTop(permanentProblem(error))] }
   }
 }
 
 const atTop = (problem: ProblemFields): FileProblem => ({ ...problem, file: POLICY_FILE, line: 1, column: 1 })
 
 /** Whether two commits have the same policy. */
-function isSame(one: PolicyNow, other: PolicyNow): boolean {
+function isSame(one: LoadedPolicy, other: LoadedPolicy): boolean {
   return one.text === other.text && (one.text !== undefined || one.problems.length === other.problems.length)
 }
 
 /** The policy that a pull would bring; `undefined` when it leaves the policy alone. */
-export async function policyOfPull(
+export async function proposedPolicy(
   app: App,
   info: RepoInfo,
   commits: { readonly base: string | undefined; readonly head: string },
-  now: PolicyNow,
-): Promise<PolicyNow | undefined> {
+  now: LoadedPolicy,
+): Promise<LoadedPolicy | undefined> {
   const { base, head } = commits
   const brought = await readPolicy(app, info, head)
   if (isSame(brought, now)) return undefined

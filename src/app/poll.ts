@@ -1,7 +1,7 @@
-import type { PollAnswer, PollRequest, SignedJob, SignedRotation } from '../core/wire.ts'
+import type { PollResponse, PollRequest, SignedJob, SignedRotation } from '../core/wire.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App } from './app.ts'
-import { changeDocument, forEachDocument, listAll } from './change-document.ts'
+import { updateDocument, forEachDocument, listAll } from './change-document.ts'
 import { claimJob } from './claim-job.ts'
 import { claimRotation } from './claim-rotation.ts'
 import {
@@ -9,11 +9,11 @@ import {
   type FactsDocument,
   type JobDocument,
   keys,
-  type OpenPullDocument,
+  type OpenPullRequestDocument,
   type RunnerDocument,
 } from './documents.ts'
 import { plannerMismatch } from './planner-mismatch.ts'
-import { runnersFor, runnersOf } from './runners-for.ts'
+import { eligibleRunners, enrolledRunners } from './runners-for.ts'
 
 /** How soon a runner asks again: at once while something goes on, seldom otherwise; each costs a few reads. */
 const PACE_BUSY_MS = 1_000
@@ -41,7 +41,7 @@ const FACTS_WANTED = 50
 const SEEN_PRECISION_MS = 10_000
 
 /** Answers a runner that asks what to do. */
-export async function poll(app: App, runner: RunnerDocument, request: PollRequest): Promise<PollAnswer> {
+export async function poll(app: App, runner: RunnerDocument, request: PollRequest): Promise<PollResponse> {
   await noteSeen(app, runner, request)
   const now = await app.store.now()
   const wanted: { repository: string; cluster: string; commit: string }[] = []
@@ -52,16 +52,16 @@ export async function poll(app: App, runner: RunnerDocument, request: PollReques
   let busy = !request.idle
 
   for (const repo of runner.repositories) {
-    const pulls = (await listAll<OpenPullDocument>(app.store, keys.openPulls(repo))).map(({ value }) => value)
+    const pulls = (await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo))).map(({ value }) => value)
     const changed = new Set(pulls.flatMap((pull) => pull.clusters))
     if (pulls.some(({ plannedAt }) => after(plannedAt, PULL_ATTENTION_MS) > now)) busy = true
-    const runners = await runnersOf(app, repo)
+    const runners = await enrolledRunners(app, repo)
     await forEachDocument<ClusterDocument>(app.store, keys.clusters(repo), async (cluster) => {
       const current = cluster.job && (await app.store.get<JobDocument>(keys.job(cluster.job)))?.value.job
       const state = current ? current.state : undefined
       // A job may wait days for an outdated runner, which need not poll faster meanwhile.
       if (mismatch === undefined && (state === 'queued' || state === 'running')) busy = true
-      const forOthers = !runnersFor(runners, cluster.cluster, now).some(({ id }) => id === runner.id)
+      const forOthers = !eligibleRunners(runners, cluster.cluster, now).some(({ id }) => id === runner.id)
       let factsWanted = false
       if (request.idle && !job && !forOthers) {
         const claim = await claimJob(app, cluster, runner, request)
@@ -106,7 +106,7 @@ function stale(facts: FactsDocument | undefined, now: string, ageMs: number): bo
 
 async function noteSeen(app: App, runner: RunnerDocument, request: PollRequest): Promise<void> {
   const now = await app.store.now()
-  await changeDocument<RunnerDocument>(app.store, keys.runner(runner.id), (known) => {
+  await updateDocument<RunnerDocument>(app.store, keys.runner(runner.id), (known) => {
     if (!known) return undefined
     const recent = known.lastSeen !== undefined && after(known.lastSeen, SEEN_PRECISION_MS) > now
     const { version, planners, clusters = ['*'] } = request

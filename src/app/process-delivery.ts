@@ -2,11 +2,11 @@ import type { Instant } from '../core/facts.ts'
 import { Problem } from '../core/problem.ts'
 import type { ForgeEvent, RepoRef } from '../seams/forge.ts'
 import { after, type App } from './app.ts'
-import { considerBranch } from './consider-branch.ts'
+import { syncDefaultBranch } from './consider-branch.ts'
 import { listAll } from './change-document.ts'
-import { type DeliveryDocument, type InboxDocument, keys, type PullDocument } from './documents.ts'
-import { followPull } from './follow-pull.ts'
-import { planQueued, planQueuedAgain } from './plan-queued.ts'
+import { type DeliveryDocument, type InboxDocument, keys, type PullRequestDocument } from './documents.ts'
+import { syncPullRequest } from './follow-pull.ts'
+import { planMergeQueueCommit, replanMergeQueueCommit } from './plan-queued.ts'
 import { runCommand } from './run-command.ts'
 
 /** Attempts at one delivery, with waits from half a minute to half an hour between them: about two hours in all. */
@@ -53,12 +53,12 @@ async function checkAgain(
   { repo, commit, delivery, ...event }: Extract<ForgeEvent, { kind: 'check-rerequested' }>,
 ): Promise<void> {
   const number = event.number ?? (await pullAt(app, repo, commit))
-  if (number === undefined) return planQueuedAgain(app, repo, commit, delivery)
-  return followPull(app, repo, number, { afresh: true, asked: delivery })
+  if (number === undefined) return replanMergeQueueCommit(app, repo, commit, delivery)
+  return syncPullRequest(app, repo, number, { afresh: true, asked: delivery })
 }
 
 async function pullAt(app: App, repo: RepoRef, commit: string): Promise<number | undefined> {
-  const pulls = await listAll<PullDocument>(app.store, keys.pulls(repo))
+  const pulls = await listAll<PullRequestDocument>(app.store, keys.pulls(repo))
   return pulls.find(({ value }) => value.state === 'open' && value.head === commit)?.value.number
 }
 
@@ -67,15 +67,15 @@ async function actOn(app: App, event: ForgeEvent, receivedAt: Instant): Promise<
     case 'ping':
       return
     case 'pull-changed':
-      return followPull(app, event.repo, event.number)
+      return syncPullRequest(app, event.repo, event.number)
     case 'comment-added':
       return runCommand(app, event.repo, event.number, event.commentId, receivedAt)
     case 'branch-pushed':
-      return considerBranch(app, event.repo)
+      return syncDefaultBranch(app, event.repo)
     case 'check-rerequested':
       return checkAgain(app, event)
     case 'merge-queued':
-      return planQueued(app, event.repo, event)
+      return planMergeQueueCommit(app, event.repo, event)
     default:
       return event satisfies never
   }

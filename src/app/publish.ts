@@ -1,18 +1,18 @@
 import { digest } from '../core/canonical.ts'
 import type { Job } from '../core/job.ts'
 import { Problem } from '../core/problem.ts'
-import { silentSince } from '../core/report/silence.ts'
+import { offlineSince } from '../core/report/silence.ts'
 import type { DeploymentState } from '../seams/forge.ts'
 import { after, type App, forgeOf, isDue } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { updateDocument, listAll } from './change-document.ts'
 import {
   type ClusterDocument,
   type DirtyDocument,
   type JobDocument,
   keys,
-  KEEP_MS,
-  type PullDocument,
-  type QueuedDocument,
+  RETENTION_MS,
+  type PullRequestDocument,
+  type MergeQueueDocument,
   type ShownDocument,
   type Subject,
 } from './documents.ts'
@@ -42,8 +42,8 @@ const path = (subject: Subject): string => {
 }
 
 /** Notes that a subject changed and shows it soon. The note survives a crash; the sweep finds it. */
-export async function showSoon(app: App, subject: Subject): Promise<void> {
-  await changeDocument<DirtyDocument>(app.store, `dirty/${path(subject)}`, () => ({ subject }))
+export async function schedulePublish(app: App, subject: Subject): Promise<void> {
+  await updateDocument<DirtyDocument>(app.store, `dirty/${path(subject)}`, () => ({ subject }))
   app.defer('publish', () => publish(app, subject))
 }
 
@@ -78,7 +78,7 @@ export async function publish(
   for (let round = 0; round < rounds; round += 1) {
     if (app.stopping.aborted || (await app.store.get(dirtyKey)) === undefined) return
     const now = await app.store.now()
-    const taken = await changeDocument<ShownDocument>(app.store, shownKey, (shown) =>
+    const taken = await updateDocument<ShownDocument>(app.store, shownKey, (shown) =>
       (shown?.writer && !mine(shown) && !isDue(shown.writer.until, now)) ||
       (shown?.trouble && !isDue(shown.trouble.notBefore, now))
         ? undefined
@@ -93,14 +93,14 @@ export async function publish(
       if (dirty) {
         const parts = await show(app, subject, shown.parts).catch(async (error: unknown) => {
           const trouble = troubleAfter(error, shown.trouble?.attempts ?? 0, await app.store.now())
-          const kept = await changeDocument<ShownDocument>(app.store, shownKey, (current) =>
+          const kept = await updateDocument<ShownDocument>(app.store, shownKey, (current) =>
             current && mine(current) ? { ...current, trouble } : undefined,
           )
           if (kept.changed && trouble.attempts === 0) await app.store.delete(dirtyKey, dirty.version)
           throw error
         })
         const at = await app.store.now()
-        const kept = await changeDocument<ShownDocument>(app.store, shownKey, (current) => {
+        const kept = await updateDocument<ShownDocument>(app.store, shownKey, (current) => {
           if (!current || !mine(current)) return undefined
           const { trouble: _, ...rest } = current
           return { ...rest, parts, at }
@@ -108,7 +108,7 @@ export async function publish(
         if (kept.changed) await app.store.delete(dirtyKey, dirty.version)
       }
     } finally {
-      await changeDocument<ShownDocument>(
+      await updateDocument<ShownDocument>(
         app.store,
         shownKey,
         (current) => {
@@ -116,7 +116,7 @@ export async function publish(
           const { writer: _, ...rest } = current
           return rest
         },
-        { expiresAt: after(now, KEEP_MS) },
+        { expiresAt: after(now, RETENTION_MS) },
       )
     }
   }
@@ -166,11 +166,11 @@ async function show(
     return parts
   }
   if (subject.kind === 'queued') {
-    const queued = (await app.store.get<QueuedDocument>(keys.queued(subject.repo, subject.commit)))?.value
+    const queued = (await app.store.get<MergeQueueDocument>(keys.queued(subject.repo, subject.commit)))?.value
     if (queued) await once('check', queued.check, () => forge.upsertCheck(subject.repo, undefined, queued.check))
     return parts
   }
-  const pull = (await app.store.get<PullDocument>(keys.pull(subject.repo, subject.number)))?.value
+  const pull = (await app.store.get<PullRequestDocument>(keys.pull(subject.repo, subject.number)))?.value
   if (!pull) return parts
   if (subject.kind === 'run') {
     const markdown = await runComment(app, pull, forge.commentLimit)
@@ -217,7 +217,7 @@ function describe(job: Job, now: number): string {
     case 'stopped':
       return job.problem.what.slice(0, 140)
     case 'running':
-      return silentSince(job, now) === undefined
+      return offlineSince(job, now) === undefined
         ? `running on ${job.runner}`
         : `running, but runner ${job.runner} has fallen silent`
     case 'queued':

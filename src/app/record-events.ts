@@ -1,16 +1,23 @@
 import { advance, type Job, LEASE_MS } from '../core/job.ts'
 import type { ProblemFields } from '../core/problem.ts'
 import type { RunEvent } from '../core/run-event.ts'
-import type { EventsAnswer, EventsRequest } from '../core/wire.ts'
+import type { EventsResponse, EventsRequest } from '../core/wire.ts'
 import { redact, redactValue } from '../secrets/redact.ts'
 import { after, type App } from './app.ts'
-import { changeDocument } from './change-document.ts'
-import { type ClusterDocument, type JobDocument, keys, KEEP_MS, type LogDocument, type Subject } from './documents.ts'
-import { freeCluster } from './free-cluster.ts'
-import { keepPace } from './keep-pace.ts'
-import { showSoon } from './publish.ts'
-import { settleCluster } from './settle-cluster.ts'
-import { keepFacts } from './upload-facts.ts'
+import { updateDocument } from './change-document.ts'
+import {
+  type ClusterDocument,
+  type JobDocument,
+  keys,
+  RETENTION_MS,
+  type LogDocument,
+  type Subject,
+} from './documents.ts'
+import { releaseCluster } from './free-cluster.ts'
+import { recordStepDurations } from './keep-pace.ts'
+import { schedulePublish } from './publish.ts'
+import { reconcileCluster } from './settle-cluster.ts'
+import { storeFacts } from './upload-facts.ts'
 
 /** Output kept of one job: a cluster's first run prints well under 1 MB, a loop that went wrong prints for ever. */
 const LOG_CHARACTERS = 4_000_000
@@ -32,7 +39,7 @@ export async function recordEvents(
   runner: string,
   id: string,
   request: EventsRequest,
-): Promise<EventsAnswer> {
+): Promise<EventsResponse> {
   const key = keys.job(id)
   const stored = (await app.store.get<JobDocument>(key))?.value
   // A job's id stands in links on pulls, so knowing it proves nothing.
@@ -43,8 +50,8 @@ export async function recordEvents(
     // What was printed last may follow the end.
     const log = await keepOutput(app, stored, request)
     if (log !== stored.log) {
-      const expiresAt = after(await app.store.now(), KEEP_MS)
-      await changeDocument<JobDocument>(app.store, key, (current) => current && { ...current, log }, { expiresAt })
+      const expiresAt = after(await app.store.now(), RETENTION_MS)
+      await updateDocument<JobDocument>(app.store, key, (current) => current && { ...current, log }, { expiresAt })
     }
     // The answer to the end of the run was lost, and with it perhaps what follows from it.
     if (answer.lease === 'held') await finishJob(app, stored, cleanEvents(request))
@@ -55,7 +62,7 @@ export async function recordEvents(
 
   const now = await app.store.now()
   const until = after(now, LEASE_MS)
-  const lease = await changeDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) =>
+  const lease = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) =>
     current?.lease?.job === id && current.lease.fence === request.fence && current.lease.runner === runner
       ? { ...current, lease: { ...current.lease, until } }
       : undefined,
@@ -65,7 +72,7 @@ export async function recordEvents(
   const log = await keepOutput(app, stored, request)
   const events = cleanEvents(request)
   const fresh = events.filter((event) => event.seq > job.progress.lastSeq)
-  const { document } = await changeDocument<JobDocument>(
+  const { document } = await updateDocument<JobDocument>(
     app.store,
     key,
     (current) => {
@@ -75,12 +82,12 @@ export async function recordEvents(
       const since = next.state === 'running' ? current.since : now
       return { ...current, log, job: next, since }
     },
-    { expiresAt: after(now, KEEP_MS) },
+    { expiresAt: after(now, RETENTION_MS) },
   )
   const next = document?.value
   if (!next || next.fence !== request.fence) return lost(job.progress.lastSeq)
   if (next.job.state === 'running') {
-    if (fresh.length > 0) for (const subject of subjectsOf(next)) await showSoon(app, subject)
+    if (fresh.length > 0) for (const subject of subjectsOf(next)) await schedulePublish(app, subject)
     return {
       lease: 'held',
       leaseUntil: until,
@@ -98,15 +105,15 @@ async function finishJob(app: App, document: JobDocument, events: readonly RunEv
   const { cluster, id } = job.order
   const finished = events.find((event) => event.kind === 'finished')
   if (finished?.kind === 'finished' && finished.facts?.cluster === cluster && document.runner) {
-    await keepFacts(app, repo, document.runner, finished.facts)
+    await storeFacts(app, repo, document.runner, finished.facts)
   }
-  await keepPace(app, document)
-  await freeCluster(app, document)
+  await recordStepDurations(app, document)
+  await releaseCluster(app, document)
   app.log.info('job over', { job: id, cluster, state: job.state, fence })
   for (const subject of subjectsOf(document)) {
-    await showSoon(app, subject)
+    await schedulePublish(app, subject)
   }
-  app.defer('settle', () => settleCluster(app, repo, cluster))
+  app.defer('settle', () => reconcileCluster(app, repo, cluster))
 }
 
 function subjectsOf({ job, repo }: JobDocument): readonly Subject[] {
@@ -179,8 +186,8 @@ async function keepOutput(app: App, { job, log }: JobDocument, request: EventsRe
   if (!request.log) return log
   const key = (chunk: number): string => `${keys.logs(job.order.id)}${String(chunk).padStart(8, '0')}`
   const text = redact(request.log)
-  const expiresAt = after(await app.store.now(), KEEP_MS)
-  await changeDocument<LogDocument>(app.store, key(log.chunks), () => ({ text }), { expiresAt })
+  const expiresAt = after(await app.store.now(), RETENTION_MS)
+  await updateDocument<LogDocument>(app.store, key(log.chunks), () => ({ text }), { expiresAt })
   const chunks = log.chunks + 1
   let { characters, dropped, droppedChunks = 0 } = log
   characters += text.length
@@ -198,12 +205,12 @@ async function keepOutput(app: App, { job, log }: JobDocument, request: EventsRe
   return { chunks, characters, dropped, droppedChunks }
 }
 
-function lost(acknowledged: number): EventsAnswer {
+function lost(acknowledged: number): EventsResponse {
   return { lease: 'lost', cancel: false, acknowledged }
 }
 
 /** The report that ended a job may be repeated when its answer was lost; anything newer comes too late. */
-function over(job: Job, request: EventsRequest): EventsAnswer {
+function over(job: Job, request: EventsRequest): EventsResponse {
   const lastSeq = 'progress' in job ? job.progress.lastSeq : 0
   const repeated = request.events.length > 0 && request.events.every((event) => event.seq <= lastSeq)
   return { lease: repeated ? 'held' : 'lost', cancel: job.state === 'cancelled', acknowledged: lastSeq }

@@ -8,13 +8,13 @@ import { redact, redactValue } from '../secrets/redact.ts'
 import { sshFingerprint } from '../secrets/ssh-key.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { rotationLease } from './claim-rotation.ts'
 import { type ClusterDocument, keys, type RunnerDocument } from './documents.ts'
-import { offerCredential, offerSealed } from './offer-sealed.ts'
-import { follow, rotationOf, settleRotation, stumble } from './rotate.ts'
-import { credentialRotations, followCredential, stumbleCredential } from './rotate-credential.ts'
-import { followIdentity, identityRotationOf, stumbleIdentity } from './rotate-identity.ts'
+import { openCredentialPullRequest, openReencryptionPullRequest } from './offer-sealed.ts'
+import { applyDeployKeyEvent, rotationOf, reconcileRotation, recordDeployKeyFailure } from './rotate.ts'
+import { credentialRotations, applyCredentialEvent, recordCredentialFailure } from './rotate-credential.ts'
+import { applyIdentityEvent, identityRotationOf, recordIdentityFailure } from './rotate-identity.ts'
 import { repositoryOf } from './upload-facts.ts'
 
 /** An engine that has not fetched for this long after the switch needs a person; both keys stay valid. */
@@ -49,12 +49,12 @@ export async function recordRotation(
   if (deployKey?.rotation.id === id) await recordDeployKey(app, repo, deployKey.rotation, result)
   if (credential !== undefined) await recordCredential(app, repo, credential.rotation, result)
   if (identity?.rotation.id === id) await recordIdentity(app, repo, identity.rotation, result)
-  await changeDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) => {
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) => {
     if (current?.lease?.job !== rotationLease(id) || current.lease.fence !== fence) return undefined
     const { lease: _, ...rest } = current
     return rest
   })
-  await settleRotation(app, repo, cluster)
+  await reconcileRotation(app, repo, cluster)
   return {}
 }
 
@@ -71,13 +71,13 @@ async function recordDeployKey(
     case 'delivered':
     case 'fetched':
     case 'forgotten':
-      return follow(app, repo, cluster, await eventOf(result, rotation, at))
+      return applyDeployKeyEvent(app, repo, cluster, await eventOf(result, rotation, at))
     case 'trouble':
       // Wire and core say the same; an absent member and an `undefined` one are the same in JSON.
-      return stumble(app, repo, cluster, redactValue(result.problem) as ProblemFields)
+      return recordDeployKeyFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
     case 'waiting':
       if (rotation.state === 'delivered' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
-        await stumble(app, repo, cluster, notFetched(rotation, result.message))
+        await recordDeployKeyFailure(app, repo, cluster, notFetched(rotation, result.message))
       return
     case 'identity-added':
     case 'sealed':
@@ -101,17 +101,17 @@ async function recordIdentity(
   const at = await app.store.now()
   switch (result.kind) {
     case 'identity-added':
-      return followIdentity(app, repo, cluster, { kind: 'delivered', old: result.old, fresh: result.fresh, at })
+      return applyIdentityEvent(app, repo, cluster, { kind: 'delivered', old: result.old, fresh: result.fresh, at })
     case 'sealed': {
       if (rotation.state !== 'delivered') return
       const { old, fresh } = rotation
       try {
         const { commit, files } = result
-        const pull = await offerSealed(app, repo, { id, cluster, old, fresh, commit, files })
-        if (pull !== undefined) await followIdentity(app, repo, cluster, { kind: 'offered', pull, at })
+        const pull = await openReencryptionPullRequest(app, repo, { id, cluster, old, fresh, commit, files })
+        if (pull !== undefined) await applyIdentityEvent(app, repo, cluster, { kind: 'offered', pull, at })
       } catch (error) {
         if (!(error instanceof Problem)) throw error
-        await stumbleIdentity(app, repo, cluster, error.toJSON())
+        await recordIdentityFailure(app, repo, cluster, error.toJSON())
       }
       return
     }
@@ -119,12 +119,12 @@ async function recordIdentity(
     case 'stale':
     case 'applied':
     case 'forgotten':
-      return followIdentity(app, repo, cluster, { kind: result.kind, at })
+      return applyIdentityEvent(app, repo, cluster, { kind: result.kind, at })
     case 'trouble':
-      return stumbleIdentity(app, repo, cluster, redactValue(result.problem) as ProblemFields)
+      return recordIdentityFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
     case 'waiting':
       if (rotation.state === 'merged' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
-        await stumbleIdentity(app, repo, cluster, notApplied(rotation, result.message))
+        await recordIdentityFailure(app, repo, cluster, notApplied(rotation, result.message))
       return
     case 'minted':
     case 'delivered':
@@ -149,20 +149,20 @@ async function recordCredential(
       if (rotation.state !== 'asked') return
       try {
         const { commit, files } = result
-        const pull = await offerCredential(app, repo, { id, cluster, component, commit, files })
-        if (pull !== undefined) await followCredential(app, repo, rotation, { kind: 'offered', pull, at })
+        const pull = await openCredentialPullRequest(app, repo, { id, cluster, component, commit, files })
+        if (pull !== undefined) await applyCredentialEvent(app, repo, rotation, { kind: 'offered', pull, at })
       } catch (error) {
         if (!(error instanceof Problem)) throw error
-        await stumbleCredential(app, repo, rotation, error.toJSON())
+        await recordCredentialFailure(app, repo, rotation, error.toJSON())
       }
       return
     case 'restarted':
-      return followCredential(app, repo, rotation, { kind: 'restarted', at })
+      return applyCredentialEvent(app, repo, rotation, { kind: 'restarted', at })
     case 'trouble':
-      return stumbleCredential(app, repo, rotation, redactValue(result.problem) as ProblemFields)
+      return recordCredentialFailure(app, repo, rotation, redactValue(result.problem) as ProblemFields)
     case 'waiting':
       if (rotation.state === 'merged' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
-        await stumbleCredential(app, repo, rotation, {
+        await recordCredentialFailure(app, repo, rotation, {
           code: 'rotation.not-restarted',
           what: `the new credential of ${component} is merged and not in use in ${cluster} yet; ${redact(result.message ?? 'nothing newer was said')}`,
           remedy: 'See that the engine and the component run; it goes on by itself.',

@@ -14,7 +14,7 @@ export async function registerDeployKey(
   runner: RunnerDocument,
   request: DeployKeyRequest,
 ): Promise<{ readonly id: string; readonly readOnly: true }> {
-  const job = await needLease(app, runner, request, 'registering')
+  const job = await assertLease(app, runner, request, 'registering')
   if (keyTypeOf(request.publicKey) === undefined) {
     throw new Problem({
       code: 'run.deploy-key',
@@ -31,7 +31,7 @@ export async function registerDeployKey(
  * The running job of a runner that holds its cluster's lease.
  * @param doing - `registering`, `removing`
  */
-export async function needLease(
+export async function assertLease(
   app: App,
   runner: RunnerDocument,
   request: { readonly job: string; readonly fence: number; readonly cluster: string },

@@ -3,8 +3,8 @@ import { type App, forgeOf } from './app.ts'
 import { adoptDeployKey, forgetDeployKey, recordedKeys } from './deploy-keys.ts'
 import type { RunnerDocument } from './documents.ts'
 import { endRotations } from './end-rotations.ts'
-import { needLease } from './register-deploy-key.ts'
-import { sharer } from './rotate.ts'
+import { assertLease } from './register-deploy-key.ts'
+import { clusterSharingKey } from './rotate.ts'
 
 /**
  * Removes the deploy keys of a cluster that ends, for the runner that holds the cluster's lease: the one that it names,
@@ -14,12 +14,13 @@ import { sharer } from './rotate.ts'
  */
 export async function removeDeployKey(app: App, runner: RunnerDocument, request: DeployKeyRemoval): Promise<void> {
   const { cluster } = request
-  const { repo } = await needLease(app, runner, request, 'removing')
+  const { repo } = await assertLease(app, runner, request, 'removing')
   // First, so that it registers nothing more.
   await endRotations(app, repo, cluster)
   await adoptDeployKey(app, repo, cluster, request.fingerprint)
   for (const key of await recordedKeys(app, repo, cluster)) {
-    if ((await sharer(app, repo, cluster, key)) === undefined) await forgeOf(app, repo).removeDeployKey(repo, key)
+    if ((await clusterSharingKey(app, repo, cluster, key)) === undefined)
+      await forgeOf(app, repo).removeDeployKey(repo, key)
     await forgetDeployKey(app, repo, cluster, key.id)
   }
 }

@@ -1,6 +1,6 @@
 import type { FileProblem } from '../core/problem.ts'
 import { Problem } from '../core/problem.ts'
-import { NOTHING_SECRET, type SecretsReview } from '../core/report/secrets.ts'
+import { EMPTY_SECRETS_REVIEW, type SecretsReview } from '../core/report/secrets.ts'
 import {
   auditFile,
   brief,
@@ -15,10 +15,10 @@ import {
   findPlaintextSecret,
   type ConfigFile,
 } from '../secrets/sops/index.ts'
-import type { Pull, RepoInfo } from '../seams/forge.ts'
+import type { PullRequest, RepoInfo } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
 import { type FactsDocument, keys } from './documents.ts'
-import { lastingProblem } from './lasting-problem.ts'
+import { permanentProblem } from './lasting-problem.ts'
 import { identityRotationOf } from './rotate-identity.ts'
 
 const CONFIG = '.sops.yaml'
@@ -42,22 +42,22 @@ const CLUSTER = /^clusters\/([^/]+)\//
 export async function reviewSecrets(
   app: App,
   info: RepoInfo,
-  pull: Pick<Pull, 'head' | 'fork'>,
+  pull: Pick<PullRequest, 'head' | 'fork'>,
   base: string | undefined,
 ): Promise<SecretsReview> {
-  if (base === undefined) return NOTHING_SECRET
+  if (base === undefined) return EMPTY_SECRETS_REVIEW
   try {
     return await reviewChange(app, info, pull, base)
   } catch (error) {
     // Nothing, or not everything, was looked at, so nothing passes.
-    return { ...NOTHING_SECRET, problems: [{ ...lastingProblem(error), file: CONFIG, line: 1, column: 1 }] }
+    return { ...EMPTY_SECRETS_REVIEW, problems: [{ ...permanentProblem(error), file: CONFIG, line: 1, column: 1 }] }
   }
 }
 
 async function reviewChange(
   app: App,
   info: RepoInfo,
-  pull: Pick<Pull, 'head' | 'fork'>,
+  pull: Pick<PullRequest, 'head' | 'fork'>,
   base: string,
 ): Promise<SecretsReview> {
   const forge = forgeOf(app, info)
@@ -177,7 +177,7 @@ async function configAt(
   try {
     text = (await forgeOf(app, info).readFiles(info, commit, [CONFIG])).get(CONFIG)
   } catch (error) {
-    problems?.push({ ...lastingProblem(error), file: CONFIG, line: 1, column: 1 })
+    problems?.push({ ...permanentProblem(error), file: CONFIG, line: 1, column: 1 })
   }
   if (text === undefined) return undefined
   try {
@@ -206,7 +206,7 @@ async function textOf(
       retry: 'never',
     })
   } catch (error) {
-    problems.push({ ...lastingProblem(error), file, line: 1, column: 1 })
+    problems.push({ ...permanentProblem(error), file, line: 1, column: 1 })
     return undefined
   }
 }

@@ -2,7 +2,7 @@ import type { ProblemFields } from '../core/problem.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
-import { askRotation, rotationOf } from './rotate.ts'
+import { requestRotation, rotationOf } from './rotate.ts'
 
 /** What became of a key that somebody took away. */
 export type Revoked =
@@ -13,7 +13,7 @@ export type Revoked =
 /**
  * Takes the deploy key that a cluster uses away from the forge and starts its replacement, and says whether it is gone.
  * @param fingerprint - Of the key that the person confirmed.
- * @throws Problem as {@link askRotation}
+ * @throws Problem as {@link requestRotation}
  */
 export async function revokeDeployKey(
   app: App,
@@ -22,7 +22,7 @@ export async function revokeDeployKey(
   fingerprint: string,
   cause: Extract<Cause, { kind: 'compromise' }>,
 ): Promise<Revoked> {
-  await askRotation(app, repo, cluster, cause)
+  await requestRotation(app, repo, cluster, cause)
   const rotation = (await rotationOf(app, repo, cluster))?.rotation
   if (rotation?.oldGone && rotation.old.some((key) => key.fingerprint === fingerprint)) return { gone: true }
   const problem = rotation?.trouble?.problem

@@ -3,7 +3,7 @@ import { credentialSince } from '../core/report/key-board.ts'
 import { dueAt } from '../core/rotation.ts'
 import type { RepoInfo, RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
-import { changeDocument, forEachDocument } from './change-document.ts'
+import { updateDocument, forEachDocument } from './change-document.ts'
 import { adoptDeployKey } from './deploy-keys.ts'
 import {
   type ClusterDocument,
@@ -12,22 +12,22 @@ import {
   type PolicyDocument,
   type RecipientDocument,
 } from './documents.ts'
-import { noteCredentials } from './note-credentials.ts'
+import { recordCredentials } from './note-credentials.ts'
 import { readPolicy } from './policy.ts'
-import { askRotation, keyInUse } from './rotate.ts'
-import { askCredentialRotation, credentialRotations } from './rotate-credential.ts'
-import { askIdentityRotation, identityRotationOf } from './rotate-identity.ts'
+import { requestRotation, keyInUse } from './rotate.ts'
+import { requestCredentialRotation, credentialRotations } from './rotate-credential.ts'
+import { requestIdentityRotation, identityRotationOf } from './rotate-identity.ts'
 
 /**
  * Starts the replacement of keys that are older than the policy of the default branch lets them become. A policy that
  * cannot be read starts nothing.
  */
-export async function rotateByCalendar(app: App, info: RepoInfo, head: string): Promise<void> {
+export async function startScheduledRotations(app: App, info: RepoInfo, head: string): Promise<void> {
   const { policy } = await readPolicy(app, info, head)
   if (!policy) return
   const { rotation } = policy
   const repo = { forge: info.forge, id: info.id }
-  await changeDocument<PolicyDocument>(app.store, keys.policy(repo), (now) =>
+  await updateDocument<PolicyDocument>(app.store, keys.policy(repo), (now) =>
     JSON.stringify(now?.rotation) === JSON.stringify(rotation) ? undefined : { repo, rotation },
   )
   const now = await app.store.now()
@@ -40,7 +40,7 @@ export async function rotateByCalendar(app: App, info: RepoInfo, head: string): 
       const key = await adoptDeployKey(app, repo, cluster, (await keyInUse(app, repo, cluster)).fingerprint)
       const every = rotation.deployKeys
       if (key === undefined || every === undefined || dueAt(key.registeredAt, every) > now) return
-      await askRotation(app, repo, cluster, { kind: 'calendar', every })
+      await requestRotation(app, repo, cluster, { kind: 'calendar', every })
     } catch (error) {
       if (!(error instanceof Problem)) throw error
       // A cluster that is not there yet has no key, and is no news.
@@ -55,7 +55,7 @@ async function identityByCalendar(app: App, repo: RepoRef, cluster: string, ever
   const recipient = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value.facts.gitops?.recipient
   if (recipient === undefined) return
   const now = await app.store.now()
-  const { document } = await changeDocument<RecipientDocument>(app.store, keys.recipient(repo, cluster), (known) =>
+  const { document } = await updateDocument<RecipientDocument>(app.store, keys.recipient(repo, cluster), (known) =>
     known?.recipient === recipient ? undefined : { recipient, since: now },
   )
   if (every === undefined || document === undefined || dueAt(document.value.since, every) > now) return
@@ -63,7 +63,7 @@ async function identityByCalendar(app: App, repo: RepoRef, cluster: string, ever
   const going = await identityRotationOf(app, repo, cluster)
   if (going !== undefined && going.rotation.state !== 'done') return
   try {
-    await askIdentityRotation(app, repo, cluster, { kind: 'calendar', every })
+    await requestIdentityRotation(app, repo, cluster, { kind: 'calendar', every })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     app.log.warn('an identity is due and cannot be replaced', { cluster, problem: error.what })
@@ -78,7 +78,7 @@ async function credentialsByCalendar(
   head: string,
   every: string | undefined,
 ): Promise<void> {
-  const known = await noteCredentials(app, info, cluster, head)
+  const known = await recordCredentials(app, info, cluster, head)
   if (every === undefined) return
   const now = await app.store.now()
   const repo = { forge: info.forge, id: info.id }
@@ -88,7 +88,7 @@ async function credentialsByCalendar(
     const going = last !== undefined && last.state !== 'done'
     if (givenByPerson || going || dueAt(credentialSince(since, last), every) > now) continue
     try {
-      await askCredentialRotation(app, repo, cluster, component, { kind: 'calendar', every })
+      await requestCredentialRotation(app, repo, cluster, component, { kind: 'calendar', every })
     } catch (error) {
       if (!(error instanceof Problem)) throw error
       app.log.warn('a credential is due and cannot be replaced', { cluster, component, problem: error.what })

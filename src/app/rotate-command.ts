@@ -1,16 +1,16 @@
 import type { Command } from '../core/command.ts'
 import { Problem } from '../core/problem.ts'
 import { inlineCode, plainText } from '../core/report/escape.ts'
-import { identityWords } from '../core/report/identity-rotation.ts'
-import { pullMark } from '../core/report/pull-mark.ts'
-import { rotationWords } from '../core/report/rotation.ts'
-import { shortFingerprint, whatRevokingBreaks } from '../core/rotation.ts'
+import { describeIdentityRotation } from '../core/report/identity-rotation.ts'
+import { pullRequestPrefix } from '../core/report/pull-mark.ts'
+import { describeRotation } from '../core/report/rotation.ts'
+import { shortFingerprint, revocationImpact } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
 import { revokeDeployKey } from './revoke-deploy-key.ts'
-import { askRotation, keyInUse, rotationOf } from './rotate.ts'
-import { askCredentialRotation } from './rotate-credential.ts'
-import { askIdentityRotation, identityRotationOf } from './rotate-identity.ts'
+import { requestRotation, keyInUse, rotationOf } from './rotate.ts'
+import { requestCredentialRotation } from './rotate-credential.ts'
+import { requestIdentityRotation, identityRotationOf } from './rotate-identity.ts'
 
 /** Starts the replacement of a cluster's deploy key, and says how it stands. */
 export async function rotateKeys(
@@ -21,9 +21,9 @@ export async function rotateKeys(
   login: string,
 ): Promise<string> {
   return told(cluster, async () => {
-    await askRotation(app, repo, cluster, { kind: 'person', login, pull })
+    await requestRotation(app, repo, cluster, { kind: 'person', login, pull })
     const document = await rotationOf(app, repo, cluster)
-    return document ? rotationWords(document.rotation) : 'nothing was asked of it yet.'
+    return document ? describeRotation(document.rotation) : 'nothing was asked of it yet.'
   })
 }
 
@@ -36,9 +36,11 @@ export async function rotateSecrets(
   login: string,
 ): Promise<string> {
   return told(cluster, async () => {
-    await askIdentityRotation(app, repo, cluster, { kind: 'person', login, pull })
+    await requestIdentityRotation(app, repo, cluster, { kind: 'person', login, pull })
     const document = await identityRotationOf(app, repo, cluster)
-    return document ? identityWords(document.rotation, pullMark(repo.forge)) : 'nothing was asked of it yet.'
+    return document
+      ? describeIdentityRotation(document.rotation, pullRequestPrefix(repo.forge))
+      : 'nothing was asked of it yet.'
   })
 }
 
@@ -52,7 +54,7 @@ export async function rotateComponent(
   login: string,
 ): Promise<string> {
   return told(cluster, async () => {
-    const asked = await askCredentialRotation(app, repo, cluster, component, { kind: 'person', login, pull })
+    const asked = await requestCredentialRotation(app, repo, cluster, component, { kind: 'person', login, pull })
     return asked === 'started'
       ? `a new credential for ${inlineCode(component)} comes as a pull.`
       : `the credential of ${inlineCode(component)} is being replaced already.`
@@ -77,7 +79,7 @@ export async function revokeKeys(
     if (confirm === undefined)
       return [
         'taking its deploy key away at once has these effects:\n',
-        ...whatRevokingBreaks(cluster).map((line) => `- ${plainText(line)}`),
+        ...revocationImpact(cluster).map((line) => `- ${plainText(line)}`),
         `\nComment \`/slipway revoke keys ${cluster} ${code}\` to do it. \`/slipway rotate keys ${cluster}\` replaces the key without a gap.`,
       ].join('\n')
     if (confirm !== code)

@@ -4,20 +4,20 @@ import { Problem, type ProblemFields } from '../core/problem.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
-import { changeDocument, forEachDocument, listAll } from './change-document.ts'
+import { updateDocument, forEachDocument, listAll } from './change-document.ts'
 import { deriveCluster } from './derive-cluster.ts'
 import { type ClusterDocument, type CredentialRotationDocument, type FactsDocument, keys } from './documents.ts'
-import { noteReplaced } from './note-credentials.ts'
+import { recordCredentialRotated } from './note-credentials.ts'
 import { checkRotatable } from './rotate.ts'
 import {
-  askedFor,
-  followRotation,
+  requestedRotation,
+  applyRotationEvent,
   isPaused,
   pauseRotation,
   type RotationKind,
-  stumbleRotation,
+  recordRotationFailure,
 } from './rotation-document.ts'
-import { LOOK_AT_PULL_MS, pullNow } from './watch-pull.ts'
+import { PULL_REQUEST_POLL_MS, pullRequestStatus } from './watch-pull.ts'
 
 const kindOf = (component: string): RotationKind<CredentialRotation, CredentialEvent> => ({
   key: (repo, cluster) => keys.credentialRotation(repo, cluster, component),
@@ -29,7 +29,7 @@ const kindOf = (component: string): RotationKind<CredentialRotation, CredentialE
  * that was closed.
  * @throws Problem `rotation.no-credential`, `rotation.no-cluster` or `rotation.no-runner`
  */
-export async function askCredentialRotation(
+export async function requestCredentialRotation(
   app: App,
   repo: RepoRef,
   cluster: string,
@@ -51,14 +51,17 @@ export async function askCredentialRotation(
   const id = app.random.id()
   const askedAt = await app.store.now()
   const rotation: CredentialRotation = { id, cluster, component, cause, askedAt, state: 'asked' }
-  const { document } = await changeDocument<CredentialRotationDocument>(
+  const { document } = await updateDocument<CredentialRotationDocument>(
     app.store,
     keys.credentialRotation(repo, cluster, component),
-    (now) => askedFor(now, { repo, rotation, runner: facts.runner, notBefore: askedAt }),
+    (now) => requestedRotation(now, { repo, rotation, runner: facts.runner, notBefore: askedAt }),
   )
   const [going] = (await credentialRotations(app, repo, cluster)).filter((one) => one.rotation.component === component)
-  if (going?.rotation.state === 'offered' && (await pullNow(app, repo, going.rotation.pull)).state === 'closed')
-    await followCredential(app, repo, going.rotation, { kind: 'stale', at: askedAt })
+  if (
+    going?.rotation.state === 'offered' &&
+    (await pullRequestStatus(app, repo, going.rotation.pull)).state === 'closed'
+  )
+    await applyCredentialEvent(app, repo, going.rotation, { kind: 'stale', at: askedAt })
   return document?.value.rotation.id === id ? 'started' : 'going-on'
 }
 
@@ -76,21 +79,25 @@ const isOffered = ({ state }: CredentialRotation): boolean => state === 'offered
 /** Looks whether the pull of a rotation was merged. Repeating it changes nothing. */
 async function settleCredential(app: App, { repo, rotation, notBefore }: CredentialRotationDocument): Promise<void> {
   if (rotation.state !== 'offered' || isPaused({ notBefore }, await app.store.now())) return
-  const pull = await pullNow(app, repo, rotation.pull)
+  const pull = await pullRequestStatus(app, repo, rotation.pull)
   const at = await app.store.now()
-  if (pull.state === 'merged') await followCredential(app, repo, rotation, { kind: 'merged', commit: pull.commit, at })
+  if (pull.state === 'merged')
+    await applyCredentialEvent(app, repo, rotation, { kind: 'merged', commit: pull.commit, at })
   else if (pull.state === 'closed')
-    await stumbleCredential(app, repo, rotation, {
+    await recordCredentialFailure(app, repo, rotation, {
       code: 'rotation.pull-closed',
       what: `pull ${rotation.pull}, with the new credential of ${rotation.component}, was closed`,
       remedy: `Reopen and merge it, or comment \`/slipway rotate credentials ${rotation.component}\` for another one.`,
       retry: 'later',
     })
-  else await pauseRotation(app, kindOf(rotation.component), repo, rotation.cluster, LOOK_AT_PULL_MS, isOffered)
+  else await pauseRotation(app, kindOf(rotation.component), repo, rotation.cluster, PULL_REQUEST_POLL_MS, isOffered)
 }
 
 /** Goes on with every rotation that waits for its pull; those of one pull at once. */
-export async function settleCredentials(app: App, merged?: { readonly repo: RepoRef; readonly pull: number }) {
+export async function reconcileCredentialRotations(
+  app: App,
+  merged?: { readonly repo: RepoRef; readonly pull: number },
+) {
   await forEachDocument<CredentialRotationDocument>(app.store, 'credential-rotation/', async (value) => {
     const { rotation, repo } = value
     if (merged === undefined) await settleCredential(app, value)
@@ -99,21 +106,21 @@ export async function settleCredentials(app: App, merged?: { readonly repo: Repo
   })
 }
 
-export async function followCredential(
+export async function applyCredentialEvent(
   app: App,
   repo: RepoRef,
   { cluster, component }: CredentialRotation,
   event: CredentialEvent,
 ): Promise<void> {
-  if (event.kind === 'restarted') await noteReplaced(app, repo, cluster, component, event.at)
-  return followRotation(app, kindOf(component), repo, cluster, event)
+  if (event.kind === 'restarted') await recordCredentialRotated(app, repo, cluster, component, event.at)
+  return applyRotationEvent(app, kindOf(component), repo, cluster, event)
 }
 
-export function stumbleCredential(
+export function recordCredentialFailure(
   app: App,
   repo: RepoRef,
   { cluster, component }: CredentialRotation,
   why: ProblemFields,
 ): Promise<void> {
-  return stumbleRotation(app, kindOf(component), repo, cluster, why)
+  return recordRotationFailure(app, kindOf(component), repo, cluster, why)
 }

@@ -3,18 +3,18 @@ import { Problem, type ProblemFields } from '../core/problem.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
-import { changeDocument, forEachDocument, listAll } from './change-document.ts'
+import { updateDocument, forEachDocument, listAll } from './change-document.ts'
 import { type FactsDocument, type IdentityRotationDocument, keys } from './documents.ts'
 import { checkRotatable } from './rotate.ts'
 import {
-  askedFor,
-  followRotation,
+  requestedRotation,
+  applyRotationEvent,
   isPaused,
   pauseRotation,
   type RotationKind,
-  stumbleRotation,
+  recordRotationFailure,
 } from './rotation-document.ts'
-import { LOOK_AT_PULL_MS, pullNow } from './watch-pull.ts'
+import { PULL_REQUEST_POLL_MS, pullRequestStatus } from './watch-pull.ts'
 
 const KIND: RotationKind<IdentityRotation, IdentityEvent> = { key: keys.identityRotation, advance: advanceIdentity }
 
@@ -23,7 +23,7 @@ const KIND: RotationKind<IdentityRotation, IdentityEvent> = { key: keys.identity
  * that was closed. One whose identities its runner has no more can never end, and is begun anew.
  * @throws Problem `rotation.no-identity`, `rotation.no-cluster` or `rotation.no-runner`
  */
-export async function askIdentityRotation(
+export async function requestIdentityRotation(
   app: App,
   repo: RepoRef,
   cluster: string,
@@ -41,18 +41,18 @@ export async function askIdentityRotation(
   const id = app.random.id()
   const askedAt = await app.store.now()
   const rotation: IdentityRotation = { id, cluster, cause, askedAt, state: 'asked' }
-  const { document } = await changeDocument<IdentityRotationDocument>(
+  const { document } = await updateDocument<IdentityRotationDocument>(
     app.store,
     keys.identityRotation(repo, cluster),
     (now) => {
       const fresh = { repo, rotation, runner: facts.runner, notBefore: askedAt }
-      return now?.rotation.trouble?.problem.code === 'rotation.other-identity' ? fresh : askedFor(now, fresh)
+      return now?.rotation.trouble?.problem.code === 'rotation.other-identity' ? fresh : requestedRotation(now, fresh)
     },
   )
   const going = await identityRotationOf(app, repo, cluster)
   if (going?.rotation.state === 'offered') {
-    const pull = await pullNow(app, repo, going.rotation.pull)
-    if (pull.state === 'closed') await followIdentity(app, repo, cluster, { kind: 'stale', at: askedAt })
+    const pull = await pullRequestStatus(app, repo, going.rotation.pull)
+    if (pull.state === 'closed') await applyIdentityEvent(app, repo, cluster, { kind: 'stale', at: askedAt })
   }
   return document?.value.rotation.id === id ? 'started' : 'going-on'
 }
@@ -66,49 +66,49 @@ export async function identityRotationOf(
 }
 
 /** Looks whether the pull of a rotation was merged. Repeating it changes nothing. */
-export async function settleIdentity(app: App, repo: RepoRef, cluster: string): Promise<void> {
+export async function reconcileIdentityRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
   const document = await identityRotationOf(app, repo, cluster)
   if (document?.rotation.state !== 'offered' || isPaused(document, await app.store.now())) return
   const { pull: number } = document.rotation
-  const pull = await pullNow(app, repo, number)
+  const pull = await pullRequestStatus(app, repo, number)
   const at = await app.store.now()
   // Somebody may have asked for another pull while the forge was asked about this one.
   const { rotation: now } = (await identityRotationOf(app, repo, cluster)) ?? {}
   if (now?.state !== 'offered' || now.pull !== number) return
   if (pull.state === 'merged') {
-    await followIdentity(app, repo, cluster, { kind: 'merged', commit: pull.commit, at })
+    await applyIdentityEvent(app, repo, cluster, { kind: 'merged', commit: pull.commit, at })
   } else if (pull.state === 'closed') {
-    await stumbleIdentity(app, repo, cluster, {
+    await recordIdentityFailure(app, repo, cluster, {
       code: 'rotation.pull-closed',
       what: `pull ${number}, which seals the secrets of ${cluster} to its new identity, was closed`,
       remedy: `Reopen and merge it, or comment \`/slipway rotate secrets ${cluster}\` for another one.`,
       retry: 'later',
     })
-  } else await pauseRotation(app, KIND, repo, cluster, LOOK_AT_PULL_MS, isOffered)
+  } else await pauseRotation(app, KIND, repo, cluster, PULL_REQUEST_POLL_MS, isOffered)
 }
 
 /** Goes on with every rotation that waits for its pull. */
-export async function settleIdentities(app: App): Promise<void> {
+export async function reconcileIdentityRotations(app: App): Promise<void> {
   await forEachDocument<IdentityRotationDocument>(app.store, 'identity-rotation/', async (value) => {
-    await settleIdentity(app, value.repo, value.rotation.cluster)
+    await reconcileIdentityRotation(app, value.repo, value.rotation.cluster)
   })
 }
 
 /** A pull was merged or closed: the rotation that waits for it, if one does, need not wait any longer. */
-export async function settleIdentityOf(app: App, repo: RepoRef, pull: number): Promise<void> {
+export async function reconcileIdentityForPullRequest(app: App, repo: RepoRef, pull: number): Promise<void> {
   for (const { value } of await listAll<IdentityRotationDocument>(app.store, keys.identityRotations(repo))) {
     if (value.rotation.state !== 'offered' || value.rotation.pull !== pull) continue
     await pauseRotation(app, KIND, repo, value.rotation.cluster, 0, isOffered)
-    await settleIdentity(app, repo, value.rotation.cluster)
+    await reconcileIdentityRotation(app, repo, value.rotation.cluster)
   }
 }
 
 const isOffered = ({ state }: IdentityRotation): boolean => state === 'offered'
 
-export function followIdentity(app: App, repo: RepoRef, cluster: string, event: IdentityEvent): Promise<void> {
-  return followRotation(app, KIND, repo, cluster, event)
+export function applyIdentityEvent(app: App, repo: RepoRef, cluster: string, event: IdentityEvent): Promise<void> {
+  return applyRotationEvent(app, KIND, repo, cluster, event)
 }
 
-export function stumbleIdentity(app: App, repo: RepoRef, cluster: string, why: ProblemFields): Promise<void> {
-  return stumbleRotation(app, KIND, repo, cluster, why)
+export function recordIdentityFailure(app: App, repo: RepoRef, cluster: string, why: ProblemFields): Promise<void> {
+  return recordRotationFailure(app, KIND, repo, cluster, why)
 }

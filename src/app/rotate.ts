@@ -2,15 +2,15 @@ import { Problem, type ProblemFields } from '../core/problem.ts'
 import {
   advanceRotation,
   type Cause,
-  isOver,
-  moveOf,
+  isFinished,
+  nextAction,
   type RecordedKey,
   type Rotation,
   type RotationEvent,
 } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
-import { changeDocument, forEachDocument, listAll } from './change-document.ts'
+import { updateDocument, forEachDocument, listAll } from './change-document.ts'
 import { adoptDeployKey, forgetDeployKey, recordDeployKey, recordedKeys } from './deploy-keys.ts'
 import {
   type ClusterDocument,
@@ -19,12 +19,12 @@ import {
   type RotationDocument,
   type RunnerDocument,
 } from './documents.ts'
-import { followRotation, isPaused, type RotationKind, stumbleRotation } from './rotation-document.ts'
+import { applyRotationEvent, isPaused, type RotationKind, recordRotationFailure } from './rotation-document.ts'
 
 /** States that the app itself moves a rotation through in one go; each needs one turn. */
 const TURNS = 6
 
-export type Asked = 'started' | 'going-on' | 'hurried'
+export type RotationRequest = 'started' | 'going-on' | 'hurried'
 
 /**
  * Starts the replacement of a cluster's deploy key; one that goes on is left to go on, or hurried when the old key is in
@@ -32,14 +32,19 @@ export type Asked = 'started' | 'going-on' | 'hurried'
  * record is an old one then.
  * @throws Problem `rotation.no-cluster`, `rotation.no-key` or `rotation.no-runner`.
  */
-export async function askRotation(app: App, repo: RepoRef, cluster: string, cause: Cause): Promise<Asked> {
+export async function requestRotation(
+  app: App,
+  repo: RepoRef,
+  cluster: string,
+  cause: Cause,
+): Promise<RotationRequest> {
   const inUse = await keyInUse(app, repo, cluster)
   await checkRotatable(app, repo, cluster, inUse.runner)
   const going = await rotationOf(app, repo, cluster)
-  if (going && !isOver(going.rotation) && !isPast(going, inUse, cause)) {
+  if (going && !isFinished(going.rotation) && !isPast(going, inUse, cause)) {
     if (cause.kind !== 'compromise' || going.rotation.cause.kind === 'compromise') return 'going-on'
-    await follow(app, repo, cluster, { kind: 'compromised', cause })
-    await settleRotation(app, repo, cluster)
+    await applyDeployKeyEvent(app, repo, cluster, { kind: 'compromised', cause })
+    await reconcileRotation(app, repo, cluster)
     return 'hurried'
   }
   if (!(await adoptDeployKey(app, repo, cluster, inUse.fingerprint)))
@@ -51,8 +56,8 @@ export async function askRotation(app: App, repo: RepoRef, cluster: string, caus
   const old = await recordedKeys(app, repo, cluster)
   const id = app.random.id()
   const askedAt = await app.store.now()
-  const { changed } = await changeDocument<RotationDocument>(app.store, keys.rotation(repo, cluster), (now) =>
-    now && !isOver(now.rotation) && now.rotation.id !== going?.rotation.id
+  const { changed } = await updateDocument<RotationDocument>(app.store, keys.rotation(repo, cluster), (now) =>
+    now && !isFinished(now.rotation) && now.rotation.id !== going?.rotation.id
       ? undefined
       : {
           repo,
@@ -63,7 +68,7 @@ export async function askRotation(app: App, repo: RepoRef, cluster: string, caus
   )
   if (!changed) return 'going-on'
   app.log.info('rotation asked', { cluster, cause: cause.kind })
-  await settleRotation(app, repo, cluster)
+  await reconcileRotation(app, repo, cluster)
   return 'started'
 }
 
@@ -134,40 +139,40 @@ export async function rotationOf(
  * Does what is the app's part of a rotation now, if anything is. Repeating it changes nothing; what does not go is told
  * in the rotation and tried again later, with every key as it was.
  */
-export async function settleRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
+export async function reconcileRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
   for (let turn = 0; turn < TURNS; turn += 1) {
     const document = await rotationOf(app, repo, cluster)
     if (!document) return
-    const move = moveOf(document.rotation)
+    const move = nextAction(document.rotation)
     if (move.by !== 'app' || isPaused(document, await app.store.now())) break
     try {
       const event = move.act === 'register' ? await register(app, document) : await removeOld(app, document)
-      await follow(app, repo, cluster, event)
+      await applyDeployKeyEvent(app, repo, cluster, event)
     } catch (error) {
       if (!(error instanceof Problem)) throw error
-      await stumble(app, repo, cluster, error.toJSON())
+      await recordDeployKeyFailure(app, repo, cluster, error.toJSON())
       break
     }
   }
 }
 
 /** Goes on with every rotation of which a crash or a refusal has left the app's part undone. */
-export async function settleRotations(app: App): Promise<void> {
+export async function reconcileRotations(app: App): Promise<void> {
   await forEachDocument<RotationDocument>(app.store, 'rotation/', async (value) => {
-    if (!isOver(value.rotation)) await settleRotation(app, value.repo, value.rotation.cluster)
+    if (!isFinished(value.rotation)) await reconcileRotation(app, value.repo, value.rotation.cluster)
   })
 }
 
 const KIND: RotationKind<Rotation, RotationEvent> = { key: keys.rotation, advance: advanceRotation }
 
 /** Takes what happened into the rotation, and shows it. */
-export function follow(app: App, repo: RepoRef, cluster: string, event: RotationEvent): Promise<void> {
-  return followRotation(app, KIND, repo, cluster, event)
+export function applyDeployKeyEvent(app: App, repo: RepoRef, cluster: string, event: RotationEvent): Promise<void> {
+  return applyRotationEvent(app, KIND, repo, cluster, event)
 }
 
 /** Says what keeps a rotation from going on, and waits a while before the next try. */
-export function stumble(app: App, repo: RepoRef, cluster: string, why: ProblemFields): Promise<void> {
-  return stumbleRotation(app, KIND, repo, cluster, why)
+export function recordDeployKeyFailure(app: App, repo: RepoRef, cluster: string, why: ProblemFields): Promise<void> {
+  return recordRotationFailure(app, KIND, repo, cluster, why)
 }
 
 async function register(app: App, { repo, rotation }: RotationDocument): Promise<RotationEvent> {
@@ -179,7 +184,7 @@ async function removeOld(app: App, { repo, rotation }: RotationDocument): Promis
   const { cluster } = rotation
   for (const key of rotation.old) {
     if (key.fingerprint === freshOf(rotation)) continue
-    const other = await sharer(app, repo, cluster, key)
+    const other = await clusterSharingKey(app, repo, cluster, key)
     if (other !== undefined)
       throw problem(
         'rotation.key-shared',
@@ -197,7 +202,12 @@ const freshOf = (rotation: Rotation): string | undefined =>
   'fresh' in rotation ? rotation.fresh.fingerprint : undefined
 
 /** Another cluster of the repository that was seen with the same key. */
-export async function sharer(app: App, repo: RepoRef, cluster: string, key: RecordedKey): Promise<string | undefined> {
+export async function clusterSharingKey(
+  app: App,
+  repo: RepoRef,
+  cluster: string,
+  key: RecordedKey,
+): Promise<string | undefined> {
   for (const { value } of await listAll<ClusterDocument>(app.store, keys.clusters(repo))) {
     if (value.cluster === cluster) continue
     const facts = (await app.store.get<FactsDocument>(keys.facts(repo, value.cluster)))?.value.facts

@@ -3,17 +3,17 @@ import type { ProblemFields } from '../core/problem.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App, isDue } from './app.ts'
-import { changeDocument } from './change-document.ts'
-import { KEEP_MS, type KeptRotation } from './documents.ts'
-import { showSoon } from './publish.ts'
-import { LOOK_AT_PULL_MS } from './watch-pull.ts'
+import { updateDocument } from './change-document.ts'
+import { RETENTION_MS, type StoredRotation } from './documents.ts'
+import { schedulePublish } from './publish.ts'
+import { PULL_REQUEST_POLL_MS } from './watch-pull.ts'
 
 /** Between two tries of what did not go: long enough to spare the forge, short enough to go on within a minute. */
 export const ROTATION_RETRY_MS = 30_000
 
 /** Whether nobody shall try to go on with a rotation yet. */
-export function isPaused({ notBefore }: Pick<KeptRotation<unknown>, 'notBefore'>, now: Instant): boolean {
-  return !isDue(notBefore, now, Math.max(ROTATION_RETRY_MS, LOOK_AT_PULL_MS))
+export function isPaused({ notBefore }: Pick<StoredRotation<unknown>, 'notBefore'>, now: Instant): boolean {
+  return !isDue(notBefore, now, Math.max(ROTATION_RETRY_MS, PULL_REQUEST_POLL_MS))
 }
 
 /** One kind of rotation: where it is kept, and its pure transition. */
@@ -35,7 +35,7 @@ interface Known {
 }
 
 /** Takes what happened into a rotation, and shows it. */
-export async function followRotation<R extends Known, E extends { readonly kind: string }>(
+export async function applyRotationEvent<R extends Known, E extends { readonly kind: string }>(
   app: App,
   kind: RotationKind<R, E>,
   repo: RepoRef,
@@ -43,7 +43,7 @@ export async function followRotation<R extends Known, E extends { readonly kind:
   event: E | Trouble,
 ): Promise<void> {
   const at = await app.store.now()
-  const { document, changed } = await changeDocument<KeptRotation<R>>(
+  const { document, changed } = await updateDocument<StoredRotation<R>>(
     app.store,
     kind.key(repo, cluster),
     (now) => {
@@ -52,24 +52,24 @@ export async function followRotation<R extends Known, E extends { readonly kind:
       return rotation === now.rotation ? undefined : { ...now, rotation, notBefore: at }
     },
     // What goes on is never forgotten; what is over stays on the board for as long as jobs do.
-    (next) => (next.rotation.state === 'done' ? { expiresAt: after(at, KEEP_MS) } : undefined),
+    (next) => (next.rotation.state === 'done' ? { expiresAt: after(at, RETENTION_MS) } : undefined),
   )
   if (!changed || !document) return
   const { rotation } = document.value
   app.log.info('rotation', { cluster, state: rotation.state, event: event.kind })
   const pull = rotation.cause.kind === 'calendar' ? undefined : rotation.cause.pull
-  if (pull !== undefined) await showSoon(app, { repo, kind: 'run', number: pull })
+  if (pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: pull })
 }
 
 /** Says what keeps a rotation from going on, and waits a while before the next try. */
-export async function stumbleRotation<R extends Known, E extends { readonly kind: string }>(
+export async function recordRotationFailure<R extends Known, E extends { readonly kind: string }>(
   app: App,
   kind: RotationKind<R, E>,
   repo: RepoRef,
   cluster: string,
   why: ProblemFields,
 ): Promise<void> {
-  await followRotation(app, kind, repo, cluster, { kind: 'trouble', problem: why, at: await app.store.now() })
+  await applyRotationEvent(app, kind, repo, cluster, { kind: 'trouble', problem: why, at: await app.store.now() })
   // Whoever asked for it again since then has taken the trouble away.
   await pauseRotation(app, kind, repo, cluster, ROTATION_RETRY_MS, ({ trouble }) => trouble !== undefined)
 }
@@ -79,10 +79,10 @@ export async function stumbleRotation<R extends Known, E extends { readonly kind
  * has the cluster's keys now, when the one that had them was replaced.
  * @returns `undefined` when nothing changes.
  */
-export function askedFor<R extends Known>(
-  now: KeptRotation<R> | undefined,
-  fresh: KeptRotation<R>,
-): KeptRotation<R> | undefined {
+export function requestedRotation<R extends Known>(
+  now: StoredRotation<R> | undefined,
+  fresh: StoredRotation<R>,
+): StoredRotation<R> | undefined {
   if (now === undefined || now.rotation.state === 'done') return fresh
   return now.runner === fresh.runner ? undefined : { ...now, runner: fresh.runner, notBefore: fresh.notBefore }
 }
@@ -100,7 +100,7 @@ export async function pauseRotation<R extends Known, E>(
   holds: (rotation: R) => boolean,
 ): Promise<void> {
   const at = await app.store.now()
-  await changeDocument<KeptRotation<R>>(app.store, kind.key(repo, cluster), (now) =>
+  await updateDocument<StoredRotation<R>>(app.store, kind.key(repo, cluster), (now) =>
     now && now.rotation.state !== 'done' && holds(now.rotation) ? { ...now, notBefore: after(at, ms) } : undefined,
   )
 }

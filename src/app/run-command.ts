@@ -2,28 +2,28 @@ import { mayApply, type Policy } from '../core/policy.ts'
 import { inlineCode, plainText } from '../core/report/escape.ts'
 import { type Command, readCommands } from '../core/command.ts'
 import type { Job } from '../core/job.ts'
-import { pullMark } from '../core/report/pull-mark.ts'
-import { clock, silentSince } from '../core/report/silence.ts'
+import { pullRequestPrefix } from '../core/report/pull-mark.ts'
+import { formatTime, offlineSince } from '../core/report/silence.ts'
 import { readPolicy } from './policy.ts'
 import type { Instant } from '../core/facts.ts'
 import type { Permission, RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import {
   type Approval,
   type ClusterDocument,
   type CommandDocument,
   type JobDocument,
   keys,
-  KEEP_MS,
-  type KeptPlan,
-  type PullDocument,
+  RETENTION_MS,
+  type StoredPlan,
+  type PullRequestDocument,
 } from './documents.ts'
-import { followPull } from './follow-pull.ts'
-import { endsCluster, policyBefore } from './judge.ts'
-import { showSoon } from './publish.ts'
+import { syncPullRequest } from './follow-pull.ts'
+import { destroysCluster, policyBefore } from './judge.ts'
+import { schedulePublish } from './publish.ts'
 import { revokeKeys, rotateComponent, rotateKeys, rotateSecrets } from './rotate-command.ts'
-import { LOOKING, settleCluster } from './settle-cluster.ts'
+import { AWAITING_FACTS, reconcileCluster } from './settle-cluster.ts'
 
 /** GitLab tells of a changed comment and of one that somebody reacted to in the same way. */
 const EDITED =
@@ -58,7 +58,7 @@ export async function runCommand(
 
   // The command may be the first that is heard of its pull.
   const pullKey = keys.pull(repo, number)
-  if ((await app.store.get(pullKey)) === undefined) await followPull(app, repo, number)
+  if ((await app.store.get(pullKey)) === undefined) await syncPullRequest(app, repo, number)
   if ((await app.store.get(pullKey)) === undefined) {
     app.log.info('a command on a pull that is not followed', { repo: repo.id, number })
     return
@@ -68,7 +68,7 @@ export async function runCommand(
   const note = async (begun?: readonly string[]): Promise<Instant> => {
     const at = await app.store.now()
     const document: CommandDocument = { at, ...(begun && { begun }) }
-    await changeDocument<CommandDocument>(app.store, key, () => document, { expiresAt: after(at, KEEP_MS) })
+    await updateDocument<CommandDocument>(app.store, key, () => document, { expiresAt: after(at, RETENTION_MS) })
     return at
   }
   const { policy } = await readPolicy(app, await forge.repository(repo))
@@ -85,7 +85,7 @@ export async function runCommand(
   }
   const now = await app.store.now()
   const text = answers.filter((answer) => answer !== '').join('\n\n')
-  await changeDocument<PullDocument>(
+  await updateDocument<PullRequestDocument>(
     app.store,
     pullKey,
     (pull) => {
@@ -93,10 +93,10 @@ export async function runCommand(
       const { answer: _, ...rest } = pull
       return text === '' ? rest : { ...rest, answer: { text, at: now, to: comment.author } }
     },
-    { expiresAt: after(now, KEEP_MS) },
+    { expiresAt: after(now, RETENTION_MS) },
   )
   await note()
-  await showSoon(app, { repo, kind: 'run', number })
+  await schedulePublish(app, { repo, kind: 'run', number })
 }
 
 async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): Promise<readonly string[]> {
@@ -108,10 +108,10 @@ async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): 
   }
   if (command.kind === 'revoke') return [await revokeKeys(app, repo, number, command, author)]
   if (command.kind === 'plan' && (await forgeOf(app, repo).pull(repo, number))?.state !== 'merged') {
-    await followPull(app, repo, number, { afresh: true })
+    await syncPullRequest(app, repo, number, { afresh: true })
     return []
   }
-  const pull = (await app.store.get<PullDocument>(keys.pull(repo, number)))?.value
+  const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
   const touched = Object.keys(pull?.clusters ?? {})
   const named = command.kind === 'destroy' ? [command.cluster] : command.clusters
   const names = named.length > 0 ? named : touched
@@ -189,10 +189,10 @@ function stoppedSince({ cancelledAt }: ClusterDocument, receivedAt: Instant, now
 }
 
 function runningAlready(job: Extract<Job, { state: 'running' }>, now: Instant): string {
-  const since = silentSince(job, Date.parse(now))
+  const since = offlineSince(job, Date.parse(now))
   if (since === undefined) return 'is running already.'
   const runner = inlineCode(job.runner)
-  return `is with runner ${runner}, of which there was no word since ${clock(since, Date.parse(now))}. Start that runner again, or \`/slipway cancel\` and then \`/slipway apply\`.`
+  return `is with runner ${runner}, of which there was no word since ${formatTime(since, Date.parse(now))}. Start that runner again, or \`/slipway cancel\` and then \`/slipway apply\`.`
 }
 
 /**
@@ -207,14 +207,14 @@ async function apply(
   word: 'apply' | 'destroy',
 ): Promise<string> {
   const waits = stored?.job.state === 'waiting'
-  const ends = stored?.plan !== undefined && endsCluster(stored.plan)
+  const ends = stored?.plan !== undefined && destroysCluster(stored.plan)
   if (word === 'destroy' && !ends)
     return 'is not to be destroyed. Merge a pull that says `lifecycle: destroy` in its file first.'
   if (stored?.job.state === 'succeeded' && stored.asked === cluster.wanted?.asked)
     return 'has nothing left to do as far as is known; `/slipway plan` looks again.'
   const from = stored?.plan && stored.job.order.pull
   if (from !== undefined && from !== pull)
-    return `the plan is that of ${pullMark(cluster.repo.forge)}${from}, so nothing was started: read it there, and comment \`/slipway ${ends ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
+    return `the plan is that of ${pullRequestPrefix(cluster.repo.forge)}${from}, so nothing was started: read it there, and comment \`/slipway ${ends ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
   if (waits && stored.plan !== undefined && receivedAt < stored.since && !(await neverShown(app, stored, receivedAt)))
     return 'has another plan since you wrote that, so nothing was started: read it, and comment again.'
   if (word === 'apply' && waits && ends)
@@ -223,7 +223,7 @@ async function apply(
   if (before && !mayApply(before, login, level))
     return `the policy from before this merge, which brought another, does not let ${inlineCode(login)} do that.`
   const at = await app.store.now()
-  await changeDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (now) => {
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (now) => {
     if (!now?.wanted || now.job !== cluster.job || now.cancelledAt !== cluster.cancelledAt) return undefined
     const { wanted } = now
     const approval =
@@ -231,10 +231,10 @@ async function apply(
     const asked = waits ? wanted.asked : wanted.asked + 1
     return { ...now, wanted: { ...wanted, asked, ...(approval && { approval }) } }
   })
-  await settleCluster(app, cluster.repo, cluster.cluster)
+  await reconcileCluster(app, cluster.repo, cluster.cluster)
   const settled = await newestJob(app, cluster)
   // What stands in the way may have been settled since the machines were looked at.
-  if (settled?.job.state === 'waiting' && settled.plan === undefined && settled.job.why.code !== LOOKING.code) {
+  if (settled?.job.state === 'waiting' && settled.plan === undefined && settled.job.why.code !== AWAITING_FACTS.code) {
     const current = (await app.store.get<ClusterDocument>(keys.cluster(cluster.repo, cluster.cluster)))?.value
     if (current !== undefined) await askToLook(app, current, false)
   }
@@ -249,7 +249,7 @@ async function apply(
 async function neverShown(app: App, { repo, job, plan }: JobDocument, receivedAt: Instant): Promise<boolean> {
   const { pull: number } = job.order
   if (number === undefined || plan?.destroys.length !== 0) return false
-  const pull = (await app.store.get<PullDocument>(keys.pull(repo, number)))?.value
+  const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
   return pull !== undefined && pull.comment === undefined && receivedAt <= pull.plannedAt
 }
 
@@ -267,25 +267,25 @@ async function lookAgain(app: App, cluster: ClusterDocument, stored: JobDocument
     return describe(stored)
   await askToLook(app, cluster, true)
   const pull = cluster.wanted?.pull
-  return `is looked at again; what is left to do is said ${pull === undefined ? 'by `/slipway status`' : `in the comment of its run, on ${pullMark(cluster.repo.forge)}${pull}`}.`
+  return `is looked at again; what is left to do is said ${pull === undefined ? 'by `/slipway status`' : `in the comment of its run, on ${pullRequestPrefix(cluster.repo.forge)}${pull}`}.`
 }
 
 /** Nothing is decided before there are facts of a later moment than this. @param only - What is found waits for a person. */
 async function askToLook(app: App, { repo, cluster, job }: ClusterDocument, only: boolean): Promise<void> {
   const since = await app.store.now()
-  await changeDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (now) => {
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (now) => {
     if (!now?.wanted || now.job !== job) return undefined
     if (!only) return { ...now, wanted: { ...now.wanted, look: { since, only: now.wanted.look?.only ?? false } } }
     const { approval: _, ...wanted } = now.wanted
     return { ...now, wanted: { ...wanted, asked: wanted.asked + 1, look: { since, only } } }
   })
-  await settleCluster(app, repo, cluster)
+  await reconcileCluster(app, repo, cluster)
 }
 
 /** One more person for a plan; a word for another plan does not count for this one. */
 function approve(
   before: Approval | undefined,
-  { digest, machines, destroys }: KeptPlan,
+  { digest, machines, destroys }: StoredPlan,
   person: Approval['people'][number],
 ): Approval {
   const others = before?.plan.digest === digest ? before.people : []
@@ -306,7 +306,7 @@ async function cancel(
   { author: by, receivedAt }: Said,
 ): Promise<string> {
   const at = await app.store.now()
-  await changeDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) =>
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) =>
     !current || stoppedSince(current, receivedAt, at) ? undefined : { ...current, cancelledAt: receivedAt },
   )
   const id = cluster.job
@@ -314,13 +314,13 @@ async function cancel(
     return 'nothing is waiting or running.'
   }
   // Whoever starts it again needs everybody's word again.
-  await changeDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) => {
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) => {
     if (current?.wanted?.approval === undefined) return undefined
     const { approval: _, ...wanted } = current.wanted
     return { ...current, wanted }
   })
   const now = await app.store.now()
-  const { document } = await changeDocument<JobDocument>(
+  const { document } = await updateDocument<JobDocument>(
     app.store,
     keys.job(id),
     (current) => {
@@ -332,13 +332,13 @@ async function cancel(
       const progress = { lastSeq: 0, total: 0, done: [], running: [], failed: [] }
       return { ...current, since: now, job: { order: job.order, state: 'cancelled', by, progress } }
     },
-    { expiresAt: after(now, KEEP_MS) },
+    { expiresAt: after(now, RETENTION_MS) },
   )
-  await showSoon(app, { repo: cluster.repo, kind: 'deployment', cluster: cluster.cluster })
+  await schedulePublish(app, { repo: cluster.repo, kind: 'deployment', cluster: cluster.cluster })
   const stopping = document?.value.job
   if (stopping?.state === 'running' && stopping.leaseUntil <= now) {
     // Nobody is there to stop it.
-    await settleCluster(app, cluster.repo, cluster.cluster)
+    await reconcileCluster(app, cluster.repo, cluster.cluster)
     return `is given up: runner ${inlineCode(stopping.runner)} had fallen silent. What was done stands.`
   }
   return stopping?.state === 'running'

@@ -1,9 +1,9 @@
-import type { Behind } from '../core/report/behind.ts'
+import type { QueuedChange } from '../core/report/behind.ts'
 import type { KeyRow } from '../core/report/key-board.ts'
 import { reportRun } from '../core/report/run.ts'
 import { credentialSection } from '../core/report/credential-rotation.ts'
-import { identitySection, offeredBy } from '../core/report/identity-rotation.ts'
-import { pullMark } from '../core/report/pull-mark.ts'
+import { identitySection, rotationPullRequest } from '../core/report/identity-rotation.ts'
+import { pullRequestPrefix } from '../core/report/pull-mark.ts'
 import { rotationSection } from '../core/report/rotation.ts'
 import type { Cause } from '../core/rotation.ts'
 import type { App } from './app.ts'
@@ -12,16 +12,16 @@ import {
   type FactsDocument,
   type JobDocument,
   keys,
-  type PaceDocument,
-  type PullDocument,
+  type StepDurationsDocument,
+  type PullRequestDocument,
 } from './documents.ts'
-import { keyStatus, ownKeyRows, runnerKeyRows } from './key-status.ts'
+import { keyStatus, appTokenRows, runnerKeyRows } from './key-status.ts'
 import { plannerMismatch } from './planner-mismatch.ts'
-import { runnersFor, runnersOf } from './runners-for.ts'
+import { eligibleRunners, enrolledRunners } from './runners-for.ts'
 
 /** The run comment of a pull: its jobs and the answer to the last command; `undefined` before there is either. */
-export async function runComment(app: App, pull: PullDocument, limit: number): Promise<string | undefined> {
-  const enrolled = await runnersOf(app, pull.repo)
+export async function runComment(app: App, pull: PullRequestDocument, limit: number): Promise<string | undefined> {
+  const enrolled = await enrolledRunners(app, pull.repo)
   const now = await app.store.now()
   const runs = []
   for (const [cluster, id] of Object.entries(pull.jobs)) {
@@ -29,8 +29,8 @@ export async function runComment(app: App, pull: PullDocument, limit: number): P
     if (!document) continue
     const { job, plan } = document
     const facts = (await app.store.get<FactsDocument>(keys.facts(pull.repo, cluster)))?.value.facts
-    const pace = (await app.store.get<PaceDocument>(keys.pace(pull.repo, cluster)))?.value.pace
-    const runners = runnersFor(enrolled, cluster, now)
+    const pace = (await app.store.get<StepDurationsDocument>(keys.pace(pull.repo, cluster)))?.value.pace
+    const runners = eligibleRunners(enrolled, cluster, now)
     const runnerSeen = runners
       .flatMap(({ lastSeen }) => (lastSeen === undefined ? [] : [lastSeen]))
       .sort((a, b) => (a < b ? -1 : 1))
@@ -54,25 +54,25 @@ export async function runComment(app: App, pull: PullDocument, limit: number): P
   const behind = await clustersBehind(app, pull)
   if (runs.length === 0 && behind.length === 0 && keyParts.rotations.length === 0 && answer === undefined)
     return undefined
-  const mark = pullMark(pull.repo.forge)
+  const mark = pullRequestPrefix(pull.repo.forge)
   return reportRun({ runs, behind, ...keyParts, ...(answer && { answer }), mark, now: app.clock.now(), limit })
 }
 
 /** Replacements of keys that this pull asked for, with the board of the clusters that it is about. */
 async function keySections(
   app: App,
-  pull: PullDocument,
+  pull: PullRequestDocument,
 ): Promise<{ readonly rotations: readonly string[]; readonly keys: readonly KeyRow[] }> {
   const all = await keyStatus(app, pull.repo)
   const ours = ({ cause }: { readonly cause: Cause }): boolean =>
     cause.kind !== 'calendar' && cause.pull === pull.number
-  const mark = pullMark(pull.repo.forge)
+  const mark = pullRequestPrefix(pull.repo.forge)
   const sections = all.flatMap(({ cluster, rotation, identityRotation, credentialRotations }) => [
     ...credentialRotations
       .filter((one) => ours(one) || ('pull' in one && one.pull === pull.number))
       .map((one) => ({ cluster, text: credentialSection(one, mark) })),
     ...(rotation && ours(rotation) ? [{ cluster, text: rotationSection(rotation) }] : []),
-    ...(identityRotation && (ours(identityRotation) || offeredBy(identityRotation) === pull.number)
+    ...(identityRotation && (ours(identityRotation) || rotationPullRequest(identityRotation) === pull.number)
       ? [{ cluster, text: identitySection(identityRotation, mark) }]
       : []),
   ])
@@ -83,14 +83,14 @@ async function keySections(
     keys:
       board.length === 0
         ? []
-        : [...board, ...(await runnerKeyRows(app, pull.repo)), ...(await ownKeyRows(app, pull.repo.forge))],
+        : [...board, ...(await runnerKeyRows(app, pull.repo)), ...(await appTokenRows(app, pull.repo.forge))],
   }
 }
 
 /** Clusters that a merged pull changes and that another run keeps waiting. */
-async function clustersBehind(app: App, pull: PullDocument): Promise<readonly Behind[]> {
+async function clustersBehind(app: App, pull: PullRequestDocument): Promise<readonly QueuedChange[]> {
   if (pull.state !== 'merged') return []
-  const behind: Behind[] = []
+  const behind: QueuedChange[] = []
   for (const cluster of Object.keys(pull.clusters).filter((name) => pull.jobs[name] === undefined)) {
     const by = pull.heldBy?.[cluster]
     if (by !== undefined) {

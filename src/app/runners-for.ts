@@ -4,7 +4,7 @@ import { listAll } from './change-document.ts'
 import type { RunnerDocument } from './documents.ts'
 
 /** Runners that are enrolled for a repository and not revoked. */
-export async function runnersOf(app: App, repo: RepoRef): Promise<readonly RunnerDocument[]> {
+export async function enrolledRunners(app: App, repo: RepoRef): Promise<readonly RunnerDocument[]> {
   return (await listAll<RunnerDocument>(app.store, 'runner/'))
     .map(({ value }) => value)
     .filter(({ revoked, repositories }) => {
@@ -19,7 +19,7 @@ const AWAY_MS = 4 * 24 * 3_600_000
  * Those of them that may work for a cluster and are there: whose `runner.yaml` names it, and who have not told yet. Else those
  * that name it and will be back; where that is nobody, all of them, since the refusal of one says what to allow.
  */
-export function runnersFor(
+export function eligibleRunners(
   runners: readonly RunnerDocument[],
   cluster: string,
   now: string,

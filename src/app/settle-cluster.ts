@@ -1,12 +1,12 @@
 import { digest } from '../core/canonical.ts'
 import { type Instant, noFacts } from '../core/facts.ts'
-import { type Job, type JobOrder, noProgress, PLANNED_SILENT, VERSIONS_CHANGED } from '../core/job.ts'
-import { disturbs } from '../core/maintenance-window.ts'
+import { type Job, type JobRequest, noProgress, PLANNED_WHILE_UNREACHABLE, VERSIONS_CHANGED } from '../core/job.ts'
+import { disruptsNodes } from '../core/maintenance-window.ts'
 import { PLANNER } from '../core/plan.ts'
 import type { ProblemFields } from '../core/problem.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { after, type App, forgeOf } from './app.ts'
-import { changeDocument } from './change-document.ts'
+import { updateDocument } from './change-document.ts'
 import { mergedCollisions } from './cluster-collisions.ts'
 import { deriveCluster } from './derive-cluster.ts'
 import {
@@ -14,16 +14,16 @@ import {
   type FactsDocument,
   type JobDocument,
   keys,
-  KEEP_MS,
-  type KeptPlan,
-  type PullDocument,
-  type Wanted,
+  RETENTION_MS,
+  type StoredPlan,
+  type PullRequestDocument,
+  type DesiredState,
 } from './documents.ts'
-import { judge } from './judge.ts'
+import { evaluatePolicy } from './judge.ts'
 import { readPolicy } from './policy.ts'
-import { showSoon } from './publish.ts'
-import { freeCluster } from './free-cluster.ts'
-import { runnersFor, runnersOf } from './runners-for.ts'
+import { schedulePublish } from './publish.ts'
+import { releaseCluster } from './free-cluster.ts'
+import { eligibleRunners, enrolledRunners } from './runners-for.ts'
 
 /** How long a queued job may wait for a runner: over a long weekend, not over a holiday after which plans are stale. */
 export const JOB_EXPIRY_MS = 4 * 24 * 3_600_000
@@ -37,7 +37,7 @@ const TURNS = 10
  * @param options.unlessDecided - Leave a decision alone that was made from the same request and facts. The sweep asks
  *   this way, since deciding reads from the forge; a policy that changed comes with a push, which decides again.
  */
-export async function settleCluster(
+export async function reconcileCluster(
   app: App,
   repo: RepoRef,
   cluster: string,
@@ -77,7 +77,7 @@ async function settleOnce(
     }
   }
   if (current && document.lease?.job === current.value.job.order.id && document.lease.until <= now) {
-    await freeCluster(app, current.value)
+    await releaseCluster(app, current.value)
   }
   const open = job?.state === 'queued' || job?.state === 'waiting' || job?.state === 'running'
   if (document.orphaned || document.wanted === undefined) {
@@ -146,7 +146,7 @@ async function settleOnce(
     log: { chunks: 0, characters: 0, dropped: 0 },
     since: now,
   }
-  await changeDocument<JobDocument>(app.store, keys.job(newId), () => made, { expiresAt: after(now, KEEP_MS) })
+  await updateDocument<JobDocument>(app.store, keys.job(newId), () => made, { expiresAt: after(now, RETENTION_MS) })
   if (current && open) {
     const superseded: Job = { order: current.value.job.order, state: 'superseded', byJob: newId }
     if ((await replaceJob(app, current.value, superseded, now)) === 'again') {
@@ -187,12 +187,14 @@ async function otherEyes(
  */
 async function needsNewPlanner(app: App, { repo, cluster }: ClusterDocument, job: Job, now: Instant): Promise<boolean> {
   if (job.order.planner === PLANNER) return false
-  return runnersFor(await runnersOf(app, repo), cluster, now).some(({ planners }) => planners?.includes(PLANNER))
+  return eligibleRunners(await enrolledRunners(app, repo), cluster, now).some(({ planners }) =>
+    planners?.includes(PLANNER),
+  )
 }
 
 /** A runner left a plan alone because its facts were outdated, and has uploaded new ones: that makes another job. */
 async function answersSince(app: App, { repo, cluster }: ClusterDocument, job: Job): Promise<boolean> {
-  if (job.state !== 'stopped' || ![PLANNED_SILENT, VERSIONS_CHANGED].includes(job.problem.code)) return false
+  if (job.state !== 'stopped' || ![PLANNED_WHILE_UNREACHABLE, VERSIONS_CHANGED].includes(job.problem.code)) return false
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   return facts !== undefined && facts.hash !== job.order.factsHash
 }
@@ -200,21 +202,21 @@ async function answersSince(app: App, { repo, cluster }: ClusterDocument, job: J
 /** The pull of a later merge says what it waits for. */
 async function showBehind(app: App, { repo, wanted }: ClusterDocument, ahead: JobDocument): Promise<void> {
   if (wanted?.pull === undefined || wanted.asked <= ahead.asked || wanted.pull === ahead.job.order.pull) return
-  await showSoon(app, { repo, kind: 'run', number: wanted.pull })
+  await schedulePublish(app, { repo, kind: 'run', number: wanted.pull })
 }
 
 interface Decision {
-  readonly order: JobOrder
+  readonly order: JobRequest
   /** The job, once its order has its id and times. */
-  readonly job: (order: JobOrder) => Job
-  readonly plan?: KeptPlan
+  readonly job: (order: JobRequest) => Job
+  readonly plan?: StoredPlan
   readonly turnsAt?: Instant
 }
 
 interface Request {
   readonly repo: RepoRef
   readonly cluster: string
-  readonly wanted: Wanted
+  readonly wanted: DesiredState
   readonly facts: FactsDocument | undefined
   /** A runner has had it already. */
   readonly begun: boolean
@@ -225,7 +227,7 @@ async function decide(app: App, { repo, cluster, wanted, facts, begun }: Request
   const forge = forgeOf(app, repo)
   const info = await forge.repository(repo)
   const derived = await deriveCluster(app, info, wanted.commit, cluster, facts)
-  const order: JobOrder = {
+  const order: JobRequest = {
     id: '',
     repository: repo.id,
     cluster,
@@ -238,7 +240,7 @@ async function decide(app: App, { repo, cluster, wanted, facts, begun }: Request
     expiresAt: after(now, JOB_EXPIRY_MS),
   }
   if (wanted.look !== undefined && !(facts !== undefined && facts.receivedAt >= wanted.look.since))
-    return { order, job: (to) => ({ order: to, state: 'waiting', why: LOOKING }) }
+    return { order, job: (to) => ({ order: to, state: 'waiting', why: AWAITING_FACTS }) }
   const { plan, spec } = derived
   if (!plan || !spec) {
     const [first] = derived.problems
@@ -255,8 +257,8 @@ async function decide(app: App, { repo, cluster, wanted, facts, begun }: Request
     : await mergedCollisions(app, info, { cluster, commit: wanted.commit, facts: facts?.facts ?? noFacts(cluster) })
   if (taken !== undefined) return { order, plan: kept, job: (to) => ({ order: to, state: 'waiting', why: taken }) }
   const policy = await readPolicy(app, info)
-  const disturbing = !begun && facts !== undefined && disturbs(plan, facts.facts)
-  const verdict = judge(policy, wanted, plan, now, disturbing ? spec.upgrades.window : undefined)
+  const disturbing = !begun && facts !== undefined && disruptsNodes(plan, facts.facts)
+  const verdict = evaluatePolicy(policy, wanted, plan, now, disturbing ? spec.upgrades.window : undefined)
   const { turnsAt } = verdict
   const decision = { order, plan: kept, ...(turnsAt === undefined ? {} : { turnsAt }) }
   if (verdict.run) return { ...decision, job: (to) => ({ order: to, state: 'queued' }) }
@@ -264,7 +266,7 @@ async function decide(app: App, { repo, cluster, wanted, facts, begun }: Request
 }
 
 /** A job that waits for facts from after the moment when somebody asked for another look. */
-export const LOOKING: ProblemFields = {
+export const AWAITING_FACTS: ProblemFields = {
   code: 'plan.looking',
   what: 'a runner is asked to look at it',
   remedy: 'Nothing to do. If this stays: start a runner that is enrolled for this repository.',
@@ -272,7 +274,7 @@ export const LOOKING: ProblemFields = {
 }
 
 /** Contents of steps stay out: they are large, and the runner derives them itself. */
-function keptPlan(plan: NonNullable<Awaited<ReturnType<typeof deriveCluster>>['plan']>): KeptPlan {
+function keptPlan(plan: NonNullable<Awaited<ReturnType<typeof deriveCluster>>['plan']>): StoredPlan {
   return { ...plan, steps: plan.steps.map(({ step, ...rest }) => ({ ...rest, kind: step.kind })) }
 }
 
@@ -283,7 +285,7 @@ async function replaceJob(
   job: Job,
   now: Instant,
   decision?: {
-    readonly plan: KeptPlan | undefined
+    readonly plan: StoredPlan | undefined
     readonly decidedFrom: string
     readonly turnsAt: Instant | undefined
   },
@@ -293,7 +295,7 @@ async function replaceJob(
   const same = decidedFrom === before.decidedFrom && turnsAt === before.turnsAt
   if (same && JSON.stringify(job) === JSON.stringify(before.job)) return 'settled'
   let next: JobDocument = before
-  const { changed } = await changeDocument<JobDocument>(
+  const { changed } = await updateDocument<JobDocument>(
     app.store,
     keys.job(job.order.id),
     (current) => {
@@ -311,31 +313,31 @@ async function replaceJob(
       }
       return next
     },
-    { expiresAt: after(now, KEEP_MS) },
+    { expiresAt: after(now, RETENTION_MS) },
   )
   if (changed) await showJob(app, next)
   return 'again'
 }
 
 async function showJob(app: App, { repo, job }: JobDocument): Promise<void> {
-  await showSoon(app, { repo, kind: 'deployment', cluster: job.order.cluster })
-  if (job.order.pull !== undefined) await showSoon(app, { repo, kind: 'run', number: job.order.pull })
+  await schedulePublish(app, { repo, kind: 'deployment', cluster: job.order.cluster })
+  if (job.order.pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: job.order.pull })
 }
 
 /** Lets the pull know its job, so that its comment shows it. */
 async function linkToPull(app: App, { repo, job }: JobDocument): Promise<void> {
   const { pull, cluster, id } = job.order
   if (pull === undefined) return
-  const { changed } = await changeDocument<PullDocument>(
+  const { changed } = await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, pull),
     (now) => (now && now.jobs[cluster] !== id ? { ...now, jobs: { ...now.jobs, [cluster]: id } } : undefined),
-    { expiresAt: after(await app.store.now(), KEEP_MS) },
+    { expiresAt: after(await app.store.now(), RETENTION_MS) },
   )
-  if (changed) await showSoon(app, { repo, kind: 'run', number: pull })
+  if (changed) await schedulePublish(app, { repo, kind: 'run', number: pull })
 }
 
-function expired(order: JobOrder): ProblemFields {
+function expired(order: JobRequest): ProblemFields {
   return {
     code: 'job.expired',
     what: `no runner took the job for ${order.cluster} before ${order.expiresAt}`,

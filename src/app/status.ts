@@ -1,6 +1,6 @@
 import type { Job } from '../core/job.ts'
 import type { Instant } from '../core/facts.ts'
-import { silentSince } from '../core/report/silence.ts'
+import { offlineSince } from '../core/report/silence.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import type { App } from './app.ts'
 import { forEachDocument, listAll } from './change-document.ts'
@@ -25,7 +25,7 @@ export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly C
   await forEachDocument<ClusterDocument>(app.store, 'cluster/', async (value) => {
     const job = value.job === undefined ? undefined : await app.store.get<JobDocument>(keys.job(value.job))
     const facts = (await app.store.get<FactsDocument>(keys.facts(value.repo, value.cluster)))?.value
-    const silent = job?.value.job.state === 'running' ? silentSince(job.value.job, now) : undefined
+    const silent = job?.value.job.state === 'running' ? offlineSince(job.value.job, now) : undefined
     found.push({
       repo: value.repo,
       cluster: value.cluster,

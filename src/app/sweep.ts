@@ -1,29 +1,29 @@
 import type { Forge, RepoInfo } from '../seams/forge.ts'
 import { after, type App, forgeOf, isDue } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
-import { considerBranch } from './consider-branch.ts'
+import { updateDocument, listAll } from './change-document.ts'
+import { syncDefaultBranch } from './consider-branch.ts'
 import {
   type BranchDocument,
   type ClusterDocument,
   type InboxDocument,
   type JobDocument,
   keys,
-  type OwnTokenDocument,
-  type PullDocument,
+  type AppTokenDocument,
+  type PullRequestDocument,
   type TimestampDocument,
 } from './documents.ts'
-import { followBundles } from './follow-bundles.ts'
-import { followPull } from './follow-pull.ts'
+import { syncBundles } from './follow-bundles.ts'
+import { syncPullRequest } from './follow-pull.ts'
 import { runMissedCommands } from './missed-commands.ts'
-import { followMissedMerges } from './missed-merges.ts'
-import { planQueued } from './plan-queued.ts'
+import { syncMissedMerges } from './missed-merges.ts'
+import { planMergeQueueCommit } from './plan-queued.ts'
 import { processDelivery } from './process-delivery.ts'
-import { publishAll, showSoon } from './publish.ts'
-import { rotateByCalendar } from './rotate-by-calendar.ts'
-import { settleRotations } from './rotate.ts'
-import { settleCredentials } from './rotate-credential.ts'
-import { settleIdentities } from './rotate-identity.ts'
-import { settleCluster } from './settle-cluster.ts'
+import { publishAll, schedulePublish } from './publish.ts'
+import { startScheduledRotations } from './rotate-by-calendar.ts'
+import { reconcileRotations } from './rotate.ts'
+import { reconcileCredentialRotations } from './rotate-credential.ts'
+import { reconcileIdentityRotations } from './rotate-identity.ts'
+import { reconcileCluster } from './settle-cluster.ts'
 
 /** How often the forges are asked whether a webhook was lost: a change is noticed within five minutes at worst. */
 export const FORGE_SWEEP_MS = 240_000
@@ -47,13 +47,13 @@ export async function sweep(
   }
   for (const { value } of await listAll<ClusterDocument>(app.store, 'cluster/')) {
     await guarded(app, 'cluster', async () => {
-      await settleCluster(app, value.repo, value.cluster, { unlessDecided: options.replan !== true })
+      await reconcileCluster(app, value.repo, value.cluster, { unlessDecided: options.replan !== true })
       await showAgain(app, value, now)
     })
   }
-  await guarded(app, 'rotations', () => settleRotations(app))
-  await guarded(app, 'identity rotations', () => settleIdentities(app))
-  await guarded(app, 'credential rotations', () => settleCredentials(app))
+  await guarded(app, 'rotations', () => reconcileRotations(app))
+  await guarded(app, 'identity rotations', () => reconcileIdentityRotations(app))
+  await guarded(app, 'credential rotations', () => reconcileCredentialRotations(app))
   if (await forgesAreDue(app, now, options.forges ?? false)) {
     for (const forge of app.forges.values()) {
       await guarded(app, `token for ${forge.name}`, () => noteOwnToken(app, forge))
@@ -75,13 +75,13 @@ async function showAgain(app: App, { repo, cluster, job: id }: ClusterDocument, 
   if (!document) return
   const silent = document.job.state === 'running' && document.job.leaseUntil <= now
   if (document.job.state !== 'queued' && !silent && after(document.since, SHOW_AGAIN_MS) < now) return
-  await showSoon(app, { repo, kind: 'deployment', cluster })
+  await schedulePublish(app, { repo, kind: 'deployment', cluster })
   const { pull } = document.job.order
-  if (pull !== undefined) await showSoon(app, { repo, kind: 'run', number: pull })
+  if (pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: pull })
 }
 
 async function forgesAreDue(app: App, now: string, always: boolean): Promise<boolean> {
-  const { changed } = await changeDocument<TimestampDocument>(app.store, 'sweep/forges', (last) =>
+  const { changed } = await updateDocument<TimestampDocument>(app.store, 'sweep/forges', (last) =>
     always || !last || isDue(after(last.at, FORGE_SWEEP_MS), now, FORGE_SWEEP_MS) ? { at: now } : undefined,
   )
   return changed
@@ -91,7 +91,7 @@ async function forgesAreDue(app: App, now: string, always: boolean): Promise<boo
 async function noteOwnToken(app: App, forge: Forge): Promise<void> {
   const token = await forge.ownToken?.()
   if (token === undefined) return
-  await changeDocument<OwnTokenDocument>(app.store, keys.ownToken(forge.name), (now) =>
+  await updateDocument<AppTokenDocument>(app.store, keys.ownToken(forge.name), (now) =>
     JSON.stringify(now?.token) === JSON.stringify(token) ? undefined : { forge: forge.name, token },
   )
 }
@@ -100,10 +100,10 @@ async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
   const forge = forgeOf(app, info)
   // A pull is anybody's: one that cannot be followed must not keep the branch from being looked at.
   const follow = (number: number): Promise<void> =>
-    guarded(app, `${info.fullName}#${number}`, () => followPull(app, info, number))
+    guarded(app, `${info.fullName}#${number}`, () => syncPullRequest(app, info, number))
   const open = await forge.openPulls(info)
   const known = new Map(
-    (await listAll<PullDocument>(app.store, keys.pulls(info))).map(({ value }) => [value.number, value]),
+    (await listAll<PullRequestDocument>(app.store, keys.pulls(info))).map(({ value }) => [value.number, value]),
   )
   for (const pull of open) {
     const document = known.get(pull.number)
@@ -115,21 +115,21 @@ async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
   }
   // Only open pulls are ever queued.
   if (open.length > 0) await guarded(app, `merge queue of ${info.fullName}`, () => sweepMergeQueue(app, info))
-  await guarded(app, `merges of ${info.fullName}`, () => followMissedMerges(app, info))
+  await guarded(app, `merges of ${info.fullName}`, () => syncMissedMerges(app, info))
   await guarded(app, `commands of ${info.fullName}`, () => runMissedCommands(app, info))
   const head = await forge.branchHead(info, info.defaultBranch)
   const seen = (await app.store.get<BranchDocument>(keys.branch(info)))?.value
   if (head === undefined) return
   await guarded(app, `branch of ${info.fullName}`, () =>
-    head === seen?.commit ? followBundles(app, info, head) : considerBranch(app, info),
+    head === seen?.commit ? syncBundles(app, info, head) : syncDefaultBranch(app, info),
   )
-  await rotateByCalendar(app, info, head)
+  await startScheduledRotations(app, info, head)
 }
 
 async function sweepMergeQueue(app: App, info: RepoInfo): Promise<void> {
   const branch = info.defaultBranch
   for (const commit of (await forgeOf(app, info).mergeQueue?.(info, branch)) ?? [])
-    await guarded(app, `${commit} in the merge queue`, () => planQueued(app, info, { branch, commit }))
+    await guarded(app, `${commit} in the merge queue`, () => planMergeQueueCommit(app, info, { branch, commit }))
 }
 
 /** One repository, pull or cluster in trouble must not keep the others from being looked at. */

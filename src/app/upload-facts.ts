@@ -5,17 +5,17 @@ import { CLOCK_SKEW_MS } from '../core/wire.ts'
 import type { RepoRef } from '../seams/forge.ts'
 import { redact } from '../secrets/redact.ts'
 import type { App } from './app.ts'
-import { changeDocument, listAll } from './change-document.ts'
+import { updateDocument, listAll } from './change-document.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
   type JobDocument,
   keys,
-  type OpenPullDocument,
+  type OpenPullRequestDocument,
   type RunnerDocument,
 } from './documents.ts'
-import { planPull } from './plan-pull.ts'
-import { LOOKING, settleCluster } from './settle-cluster.ts'
+import { planPullRequest } from './plan-pull.ts'
+import { AWAITING_FACTS, reconcileCluster } from './settle-cluster.ts'
 
 /** The runner's repository with this id. @throws Problem `runner.repository` */
 export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
@@ -32,7 +32,7 @@ export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
 /** Keeps what a runner saw of a cluster, and plans again what depends on it. */
 export async function uploadFacts(app: App, runner: RunnerDocument, repository: string, facts: Facts): Promise<void> {
   const repo = repositoryOf(runner, repository)
-  const changed = await keepFacts(app, repo, runner.id, facts)
+  const changed = await storeFacts(app, repo, runner.id, facts)
   if (changed || (await isAwaited(app, repo, facts.cluster)))
     app.defer('plan with new facts', () => planWithNewFacts(app, repo, facts.cluster))
 }
@@ -41,19 +41,19 @@ export async function uploadFacts(app: App, runner: RunnerDocument, repository: 
 async function isAwaited(app: App, repo: RepoRef, cluster: string): Promise<boolean> {
   const job = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.job
   const state = job === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(job)))?.value.job
-  return state?.state === 'waiting' && state.why.code === LOOKING.code
+  return state?.state === 'waiting' && state.why.code === AWAITING_FACTS.code
 }
 
 /**
  * Keeps the newest facts of a cluster.
  * @returns Whether they say something else than before, their time aside.
  */
-export async function keepFacts(app: App, repo: RepoRef, runner: string, facts: Facts): Promise<boolean> {
+export async function storeFacts(app: App, repo: RepoRef, runner: string, facts: Facts): Promise<boolean> {
   const receivedAt = await app.store.now()
   const hash = digest(facts)
   const clean = withCleanStatus(facts)
   let changed = false
-  await changeDocument<FactsDocument>(app.store, keys.facts(repo, facts.cluster), (known) => {
+  await updateDocument<FactsDocument>(app.store, keys.facts(repo, facts.cluster), (known) => {
     // An upload that took long must not hide a newer one of the same runner; nor one of a clock that was ahead all others.
     const sane = known !== undefined && Date.parse(known.facts.takenAt) <= Date.parse(receivedAt) + CLOCK_SKEW_MS
     if (sane && known.runner === runner && known.facts.takenAt > facts.takenAt) return undefined
@@ -75,9 +75,9 @@ function content(facts: Facts): string {
 }
 
 async function planWithNewFacts(app: App, repo: RepoRef, cluster: string): Promise<void> {
-  if (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster))) await settleCluster(app, repo, cluster)
+  if (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster))) await reconcileCluster(app, repo, cluster)
   // Pulls from forks are not among these: what they are told must not depend on facts.
-  for (const { value: pull } of await listAll<OpenPullDocument>(app.store, keys.openPulls(repo))) {
-    if (pull.clusters.includes(cluster)) await planPull(app, repo, pull.number, { afresh: true })
+  for (const { value: pull } of await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo))) {
+    if (pull.clusters.includes(cluster)) await planPullRequest(app, repo, pull.number, { afresh: true })
   }
 }

@@ -2,10 +2,10 @@ import type { RepoRef } from '../seams/forge.ts'
 import { type App, forgeOf } from './app.ts'
 
 /** Between two looks at a pull that waits for its merge; its webhook asks at once. */
-export const LOOK_AT_PULL_MS = 60_000
+export const PULL_REQUEST_POLL_MS = 60_000
 
 /** How a pull of ours stands: what waits for it goes on with the commit of its merge. */
-export async function pullNow(
+export async function pullRequestStatus(
   app: App,
   repo: RepoRef,
   number: number,

@@ -1,6 +1,6 @@
 import { componentsOf } from '../../templates/components/index.ts'
 import type { Component } from '../core/component.ts'
-import { type PlacedCredential, sealedSecretFile } from '../core/sealed-secret.ts'
+import { type PlacedCredential, encryptedSecretFile } from '../core/sealed-secret.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 
 /** Credentials that a component of a cluster declares, each with the sealed file where it stands. */
@@ -14,14 +14,17 @@ export function credentialsOf(
       (one.credentials ?? []).map((credential) => ({
         ...credential,
         namespace: one.namespace,
-        file: sealedSecretFile(spec, { ...credential, namespace: one.namespace }),
+        file: encryptedSecretFile(spec, { ...credential, namespace: one.namespace }),
         component: one,
       })),
     )
 }
 
 /** Whether only a person can replace it: one that was asked for, or that is read by pods of which nothing is known here. */
-export function changedByHand({ keys, component: { source } }: ReturnType<typeof credentialsOf>[number]): boolean {
+export function needsManualRotation({
+  keys,
+  component: { source },
+}: ReturnType<typeof credentialsOf>[number]): boolean {
   const knowsReaders = source.from === 'objects' && source.objects.some(({ kind }) => kind === 'Deployment')
   return !knowsReaders || keys.some(({ from }) => from === 'asked')
 }

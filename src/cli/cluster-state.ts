@@ -1,5 +1,5 @@
 import type { Facts } from '../core/facts.ts'
-import { certificatesLast } from '../core/report/certificates.ts'
+import { certificateExpiry } from '../core/report/certificates.ts'
 import { visible } from '../core/report/escape.ts'
 import { table } from './table.ts'
 
@@ -10,7 +10,7 @@ export function clusterState(facts: Facts): string {
   const { kubernetes, gitops } = facts
   if (kubernetes === undefined) return `${facts.cluster}: no Kubernetes answers\n`
   const nodes = Object.entries(kubernetes.nodes).sort(([a], [b]) => (a < b ? -1 : 1))
-  const certificates = certificatesLast(facts)
+  const certificates = certificateExpiry(facts)
   const lines = [
     `${facts.cluster}: Kubernetes ${visible(kubernetes.version)}\n`,
     table([

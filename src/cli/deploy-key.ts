@@ -1,4 +1,4 @@
-import { NOT_LET_IN } from '../../runner/actions/gitops/probe.ts'
+import { ACCESS_DENIED_CODES } from '../../runner/actions/gitops/probe.ts'
 import type { Lan } from '../../runner/lan/lan.ts'
 import { Problem } from '../core/problem.ts'
 import type { RemoteAddress } from '../forge/local/remote-address.ts'
@@ -106,7 +106,7 @@ function answerFor(lan: AtForge['lan'], which?: 'next' | 'old'): Promise<'let in
   return lan.forge.probeDeployKey(which).then(
     () => 'let in',
     (error: unknown) => {
-      if (!(error instanceof Problem) || !NOT_LET_IN.has(error.code)) throw error
+      if (!(error instanceof Problem) || !ACCESS_DENIED_CODES.has(error.code)) throw error
       return error.code === 'git.refused' ? 'refused' : 'none'
     },
   )

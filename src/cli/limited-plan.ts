@@ -1,5 +1,5 @@
 import { digest } from '../core/canonical.ts'
-import { type Plan, sealPlan } from '../core/plan.ts'
+import { type Plan, finalizePlan } from '../core/plan.ts'
 import { Problem } from '../core/problem.ts'
 import type { StepId } from '../core/step.ts'
 
@@ -25,7 +25,7 @@ export function limitedPlan(plan: Plan, machines: readonly string[]): Plan {
   const steps = plan.steps.filter(({ id }) => wanted.has(id))
   const touched = new Set(steps.map(({ machine }) => machine))
   const left = new Set(plan.machines.map(({ machine }) => machine).filter((name) => !touched.has(name)))
-  return sealPlan({
+  return finalizePlan({
     cluster: plan.cluster,
     // The whole plan's digest stands for the spec: a part of a plan is made of that plan.
     specDigest: digest({ whole: plan.digest, machines }),

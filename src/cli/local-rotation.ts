@@ -1,5 +1,5 @@
 import type { Keystore } from '../../runner/keystore.ts'
-import { clusterFolder } from '../../runner/lan/file-keys.ts'
+import { clusterDirectory } from '../../runner/lan/file-keys.ts'
 import type { Lan } from '../../runner/lan/lan.ts'
 import { rotateDeployKey } from '../../runner/rotation/rotate-deploy-key.ts'
 import { readStateDocument } from '../../runner/state-document.ts'
@@ -10,8 +10,8 @@ import { Problem } from '../core/problem.ts'
 import {
   advanceRotation,
   deployKeyTitle,
-  isOver,
-  moveOf,
+  isFinished,
+  nextAction,
   type RecordedKey,
   Rotation,
   type RotationEvent,
@@ -35,10 +35,10 @@ export interface LocalRotation extends AtForge {
  */
 export async function rotateFromHere(hands: LocalRotation): Promise<Rotation> {
   const { keys, lan, signal } = hands
-  const file = `${clusterFolder(lan.repository, lan.spec.name)}/rotation.json`
+  const file = `${clusterDirectory(lan.repository, lan.spec.name)}/rotation.json`
   let rotation: Rotation = readStateDocument(keys, file, Rotation) ?? (await begin(lan))
   let told: Rotation['state'] | undefined
-  while (!isOver(rotation)) {
+  while (!isFinished(rotation)) {
     signal.throwIfAborted()
     keys.write(file, `${JSON.stringify(rotation)}\n`)
     if (rotation.state !== told) hands.reached(rotation)
@@ -79,7 +79,7 @@ async function nextEvent(rotation: Rotation, hands: LocalRotation): Promise<Rota
     await awaitDeployKey(hands, key, 'next')
     return { kind: 'registered', key }
   }
-  const move = moveOf(rotation)
+  const move = nextAction(rotation)
   if (move.by !== 'runner') {
     for (const { fingerprint } of old) await awaitRemoval(hands, fingerprint)
     return { kind: 'old-removed', at: now(lan) }

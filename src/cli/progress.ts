@@ -1,7 +1,7 @@
 import type { Plan } from '../core/plan.ts'
 import type { ProblemFields } from '../core/problem.ts'
 import { shorten, visible } from '../core/report/escape.ts'
-import { stepWords } from '../core/report/step-words.ts'
+import { stepLabels } from '../core/report/step-words.ts'
 import type { RunEvent } from '../core/run-event.ts'
 import type { PlannedStep, StepId } from '../core/step.ts'
 
@@ -44,7 +44,7 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
   let drawn = 0
 
   const line = (sign: string, place: string, id: StepId, words: string, time: string): string => {
-    const { target } = stepWords(id)
+    const { target } = stepLabels(id)
     const machine = steps.get(id)?.machine
     const said = visible(machine === undefined && target !== plan.cluster ? `${target} ${words}` : words).replaceAll(
       '\n',
@@ -58,7 +58,7 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
   const live = (ms = 0): readonly string[] =>
     [...running].flatMap(([id, { since, text }]) => {
       if (screen.now() - since < ms) return []
-      const { doing } = stepWords(id)
+      const { doing } = stepLabels(id)
       return line('◐', '', id, text === undefined ? doing : `${doing}: ${text}`, elapsed(screen.now() - since))
     })
   const draw = (finished: readonly string[]): void => {
@@ -93,7 +93,7 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
         case 'step-done': {
           running.delete(event.step)
           ended += 1
-          const { done } = stepWords(event.step)
+          const { done } = stepLabels(event.step)
           if (event.outcome === 'away')
             return draw([
               line('○', `${ended}/${plan.steps.length}`, event.step, 'left for another time: it is away', ''),

@@ -1,5 +1,5 @@
 import type { Keystore } from '../../runner/keystore.ts'
-import { clusterFolder } from '../../runner/lan/file-keys.ts'
+import { clusterDirectory } from '../../runner/lan/file-keys.ts'
 import { holderText, lockFile } from '../../runner/process-lock.ts'
 import { nextFence } from '../core/fence.ts'
 import { Problem } from '../core/problem.ts'
@@ -17,7 +17,7 @@ export interface WriterLock extends Disposable {
  * @throws Problem `apply.busy`
  */
 export function lockWriter(keys: Keystore, cluster: string, now: number): WriterLock {
-  const name = `${clusterFolder(LOCAL.id, cluster)}/lock`
+  const name = `${clusterDirectory(LOCAL.id, cluster)}/lock`
   const database = lockFile(keys, name)
   if (database === undefined)
     throw new Problem({

@@ -42,15 +42,15 @@ export function isBackupDue(schedule: string, newest: Instant | undefined, now: 
 }
 
 /** One line about it for people, without an end mark. */
-export function backupWords(state: BackupState): string {
+export function describeBackup(state: BackupState): string {
   const { newest, overdue, due, uncopied, copied } = state
-  const last = newest === undefined ? 'no backup yet' : `newest backup of ${minute(newest)}`
+  const last = newest === undefined ? 'no backup yet' : `newest backup of ${formatMinute(newest)}`
   if (uncopied)
-    return `${last}, which is not in the bucket: ${copied === undefined ? 'none is' : `the newest there is of ${minute(copied)}`}`
-  return overdue ? `${last}, one has been due since ${minute(due)}` : last
+    return `${last}, which is not in the bucket: ${copied === undefined ? 'none is' : `the newest there is of ${formatMinute(copied)}`}`
+  return overdue ? `${last}, one has been due since ${formatMinute(due)}` : last
 }
 
 /** `2026-11-21 12:00 UTC` */
-export function minute(instant: Instant): string {
+export function formatMinute(instant: Instant): string {
   return `${instant.slice(0, 10)} ${instant.slice(11, 16)} UTC`
 }

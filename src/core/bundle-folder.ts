@@ -12,7 +12,7 @@ export function versionOf(component: Component): string {
 }
 
 /** Whether a component makes namespaces and nothing else, each only where there is none: what others say of one counts. */
-export function makesNamespaces({ source }: Component): boolean {
+export function createsOnlyNamespaces({ source }: Component): boolean {
   return source.from === 'objects' && source.objects.every(({ kind }) => kind === 'Namespace')
 }
 
@@ -47,7 +47,7 @@ function kept(object: KubeObject): KubeObject {
  * A kustomize folder for manifests, which every engine reads alike: our own objects as one file beside it, or upstream's
  * file by its URL. Charts and folders of the repository need none.
  */
-export function kustomizeFolder(component: Component, folder: string): Readonly<Record<string, string>> {
+export function kustomizeDirectory(component: Component, folder: string): Readonly<Record<string, string>> {
   const { source } = component
   const kustomization = (resources: readonly string[]): string =>
     yamlDocument({

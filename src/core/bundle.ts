@@ -32,6 +32,6 @@ export function isSeeded(there: { readonly apps: boolean; readonly bundle: boole
 }
 
 /** What a reader should know of an `apps` folder that holds nothing and gets no seed, without an end mark. */
-export function emptyAppsWords(folder: string): string {
+export function emptyAppsWarning(folder: string): string {
   return `\`${folder}\` holds no files: the GitOps engine will report an error and leave what runs as it is; put your manifests there before you merge`
 }

@@ -7,7 +7,7 @@
 export const RENEW_BEFORE_DAYS = 30
 
 /** Authorities last ten years and nothing renews them: what they sign from then on would outlive them. */
-export const AUTHORITY_ENDS_WITHIN_DAYS = 365
+export const CA_EXPIRY_WARNING_DAYS = 365
 
 const DAY_MS = 86_400_000
 

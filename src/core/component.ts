@@ -13,7 +13,7 @@ export interface KubeObject {
 }
 
 /** Namespaces that every cluster has. */
-export const GIVEN_NAMESPACES: ReadonlySet<string> = new Set([
+export const BUILT_IN_NAMESPACES: ReadonlySet<string> = new Set([
   'default',
   'kube-system',
   'kube-public',

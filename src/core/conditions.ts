@@ -32,7 +32,7 @@ export function shortMessage(message: string): string {
 }
 
 /** A message of an object that is not in order yet; nothing where its controller has said none. */
-export function said(message = ''): { readonly message?: string } {
+export function messageField(message = ''): { readonly message?: string } {
   return message.trim() === '' ? {} : { message: shortMessage(message) }
 }
 

@@ -30,11 +30,11 @@ export type CredentialEvent =
   | { readonly kind: 'restarted'; readonly at: Instant }
   | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
 
-export const CREDENTIAL_ACTS = ['seal-credential', 'restart-readers'] as const
-export type CredentialAct = (typeof CREDENTIAL_ACTS)[number]
+export const CREDENTIAL_ACTIONS = ['seal-credential', 'restart-readers'] as const
+export type CredentialAction = (typeof CREDENTIAL_ACTIONS)[number]
 
 /** What the runner has to do next; the app watches the pull in between. */
-export function credentialAct({ state }: CredentialRotation): CredentialAct | undefined {
+export function nextCredentialAction({ state }: CredentialRotation): CredentialAction | undefined {
   switch (state) {
     case 'asked':
       return 'seal-credential'

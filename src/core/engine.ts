@@ -12,7 +12,7 @@ export interface EngineKeys {
 }
 
 /** An object to read when asking how far the engine has got. */
-export interface Watched {
+export interface WatchedObject {
   readonly apiVersion: string
   readonly kind: string
   readonly namespace: string
@@ -23,7 +23,7 @@ export type MergePatch = Readonly<Record<string, unknown>>
 
 /** A change of an object by which its controller is asked to look at the repository now. */
 export interface FetchRequest {
-  readonly target: Watched
+  readonly target: WatchedObject
   /** A merge patch, of the object as it is now where that matters. */
   readonly patch: MergePatch | ((live: KubeObject | undefined) => MergePatch)
   /**
@@ -40,17 +40,17 @@ export type EngineFetch =
   | { readonly state: 'failed'; readonly message: string }
 
 /** Whether an object has opened the sealed files that it stands for, and of which commit where it tells. */
-export interface Opened {
+export interface DecryptionStatus {
   readonly opened: boolean
   readonly commit?: string
   readonly message?: string
 }
 
 /** A kind of object that has a part in opening sealed files; `undefined` from `read` for one that has none. */
-export interface Opener {
+export interface Decryptor {
   readonly apiVersion: string
   readonly kind: string
-  readonly read: (object: KubeObject, spec: ClusterSpec) => Opened | undefined
+  readonly read: (object: KubeObject, spec: ClusterSpec) => DecryptionStatus | undefined
 }
 
 /** What Flux, Argo CD and Fleet each say in their own dialect. Pure: spec and components in, data out. */
@@ -65,9 +65,9 @@ export interface GitopsEngine {
   /** The files under `clusters/<name>/gitops/`. */
   render(spec: ClusterSpec, components: readonly Component[]): Bundle
   /** Objects whose status tells how far it has got. */
-  readonly watched: (spec: ClusterSpec) => readonly Watched[]
+  readonly watched: (spec: ClusterSpec) => readonly WatchedObject[]
   /** Objects by which the engine tells how each component of its own fares; one that fails is not seen in `watched`. */
-  watchedComponents(components: readonly Component[]): readonly Watched[]
+  watchedComponents(components: readonly Component[]): readonly WatchedObject[]
   /**
    * Reads the status of those objects as the real controllers write it: what is watched has to be ready, and none of the
    * components may have failed.
@@ -89,5 +89,5 @@ export interface GitopsEngine {
    */
   readFetch(objects: readonly KubeObject[], stamp: string): EngineFetch
   /** Kinds of objects that bring the repository's sealed files onto the cluster and open them there. */
-  readonly openers: readonly Opener[]
+  readonly openers: readonly Decryptor[]
 }

@@ -1,4 +1,4 @@
-import { besideEtcd, kindOf, type Pace, type TimedStep, usualSeconds } from './pace.ts'
+import { usesEtcd, kindOf, type StepDurations, type TimedStep, medianSeconds } from './pace.ts'
 import type { PlannedStep, StepId, StepKind } from './step.ts'
 
 /**
@@ -67,7 +67,7 @@ export interface Estimate {
  * Plays the plan through as a runner would: each step as early as it may start.
  * @param pace - What such steps took here before; the planning values above count for the others.
  */
-export function estimate(plan: { readonly steps: readonly StepOutline[] }, pace: Pace = {}): Estimate {
+export function estimate(plan: { readonly steps: readonly StepOutline[] }, pace: StepDurations = {}): Estimate {
   const runs = new Map<StepId, { readonly start: number; readonly end: number; readonly behind?: StepId }>()
   const lanes = new Map<string, { end: number; id?: StepId }[]>()
   for (const step of plan.steps) {
@@ -79,7 +79,7 @@ export function estimate(plan: { readonly steps: readonly StepOutline[] }, pace:
     for (const id of step.after) wait(runs.get(id)?.end ?? 0, id)
     const taken = step.uses.map((resource) => freest(lanes, resource))
     for (const lane of taken) wait(lane.end, lane.id)
-    const end = start + (usualSeconds(pace, step) ?? secondsOf(step))
+    const end = start + (medianSeconds(pace, step) ?? secondsOf(step))
     for (const lane of taken) Object.assign(lane, { end, id: step.id })
     runs.set(step.id, { start, end, ...(behind === undefined ? {} : { behind }) })
   }
@@ -91,12 +91,16 @@ export function estimate(plan: { readonly steps: readonly StepOutline[] }, pace:
 }
 
 /** What is left when some steps are done; those that run count in full. */
-export function estimateLeft(steps: readonly StepOutline[], done: ReadonlySet<StepId>, pace?: Pace): number {
+export function estimateRemaining(
+  steps: readonly StepOutline[],
+  done: ReadonlySet<StepId>,
+  pace?: StepDurations,
+): number {
   return estimate({ steps: steps.filter(({ id }) => !done.has(id)) }, pace).seconds
 }
 
 /** `about 14 minutes`, `less than a minute`, `about 2 hours`: no more exact than the values behind it. */
-export function roughly(seconds: number): string {
+export function formatEstimate(seconds: number): string {
   if (seconds < 50) return 'less than a minute'
   const minutes = Math.round(seconds / 60)
   if (minutes < 90) return `about ${minutes} minute${minutes === 1 ? '' : 's'}`
@@ -106,7 +110,7 @@ export function roughly(seconds: number): string {
 function secondsOf(step: TimedStep): number {
   const kind = kindOf(step)
   if (!Object.hasOwn(SECONDS, kind)) return UNKNOWN_SECONDS
-  return (besideEtcd(step) ? SECONDS_BESIDE_ETCD[kind as StepKind] : undefined) ?? SECONDS[kind as StepKind]
+  return (usesEtcd(step) ? SECONDS_BESIDE_ETCD[kind as StepKind] : undefined) ?? SECONDS[kind as StepKind]
 }
 
 /** For a kind that a newer runner knows. */

@@ -1,5 +1,5 @@
 import type { Addon } from './catalogue.ts'
-import type { EngineName, Role, UpdatesWanted } from './spec/cluster-spec.ts'
+import type { EngineName, Role, OsUpdatePolicy } from './spec/cluster-spec.ts'
 
 /** UTC, ISO 8601 with milliseconds: `2026-11-21T12:00:00.000Z`. */
 export type Instant = string
@@ -141,7 +141,7 @@ export interface HostFacts {
 /** Updates that wait on a machine. */
 export interface UpdateFacts {
   /** Which were looked for. */
-  readonly which: UpdatesWanted
+  readonly which: OsUpdatePolicy
   /** Installed packages that have a newer version, as apt orders them; a hundred at most. */
   readonly packages: readonly string[]
   /** What was installed before needs a restart that has not been. */

@@ -391,7 +391,7 @@ const GATES: Readonly<Record<string, FeatureGates>> = {
 /** Each stands for all gates of a stage. */
 const GROUPS = ['AllAlpha', 'AllBeta']
 
-export interface RefusedGate {
+export interface InvalidGate {
   /** The one that the spec names. */
   readonly gate: string
   readonly what: string
@@ -399,14 +399,14 @@ export interface RefusedGate {
 }
 
 /** Gates with which a kubelet of this minor would not start; of a minor that has no list here nothing is known. */
-export function refusedGates(minor: string, wanted: Readonly<Record<string, boolean>>): readonly RefusedGate[] {
+export function invalidGates(minor: string, wanted: Readonly<Record<string, boolean>>): readonly InvalidGate[] {
   const gates = GATES[minor]
   if (gates === undefined) return []
   const [on, off, lockedOn, lockedOff] = [gates.on, gates.off, gates.lockedOn, gates.lockedOff].map((text) =>
     text.trim().split(/\s+/),
   ) as [string[], string[], string[], string[]]
   const all = [...on, ...off, ...lockedOn, ...lockedOff, ...GROUPS]
-  const single = Object.entries(wanted).flatMap(([gate, value]): readonly RefusedGate[] => {
+  const single = Object.entries(wanted).flatMap(([gate, value]): readonly InvalidGate[] => {
     if (!all.includes(gate)) {
       const meant = didYouMean(gate, all)
       const what = `Kubernetes ${minor} has no feature gate "${gate}"`

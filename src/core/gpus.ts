@@ -15,12 +15,12 @@ export function labelsOf({ labels, gpus }: Machine): Readonly<Record<string, str
 }
 
 /** Whether the GPU operator installs a machine's driver. */
-export function byOperator<M extends Machine>(machine: M): machine is M & Required<Pick<M, 'gpus'>> {
+export function usesOperatorDriver<M extends Machine>(machine: M): machine is M & Required<Pick<M, 'gpus'>> {
   return machine.gpus?.driver === 'operator'
 }
 
 /** GPUs that pods may ask a machine for in all; absent when the spec leaves their number open. */
-export function offeredGpus({ gpus }: Machine, sharedByDefault = 1): number | undefined {
+export function allocatableGpus({ gpus }: Machine, sharedByDefault = 1): number | undefined {
   if (gpus === undefined || gpus.count === 'all') return undefined
   return gpus.count * (gpus.sharing?.timeSlicing ?? sharedByDefault)
 }

@@ -40,15 +40,15 @@ export type IdentityEvent =
   | { readonly kind: 'forgotten'; readonly at: Instant }
   | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
 
-export const IDENTITY_ACTS = ['add-identity', 'seal-anew', 'await-applied', 'drop-identity'] as const
-export type IdentityAct = (typeof IDENTITY_ACTS)[number]
+export const IDENTITY_ACTIONS = ['add-identity', 'seal-anew', 'await-applied', 'drop-identity'] as const
+export type IdentityAction = (typeof IDENTITY_ACTIONS)[number]
 
-export type IdentityMove =
+export type NextIdentityAction =
   | { readonly by: 'app'; readonly act: 'watch-pull' }
-  | { readonly by: 'runner'; readonly act: IdentityAct }
+  | { readonly by: 'runner'; readonly act: IdentityAction }
   | { readonly by: 'nobody' }
 
-export function identityMove({ state }: IdentityRotation): IdentityMove {
+export function nextIdentityAction({ state }: IdentityRotation): NextIdentityAction {
   switch (state) {
     case 'asked':
       return { by: 'runner', act: 'add-identity' }
@@ -107,7 +107,7 @@ export function advanceIdentity(rotation: IdentityRotation, event: IdentityEvent
 }
 
 /** A sealed file's recipients after the change, in their order. */
-export function withFresh(
+export function replaceRecipient(
   recipients: readonly string[],
   { old, fresh }: { readonly old: string; readonly fresh: string },
 ): readonly string[] {

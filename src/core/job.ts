@@ -4,7 +4,7 @@ import type { StepId } from './step.ts'
 import { type Infer, StoredProblem, Timestamp } from './stored.ts'
 
 /** The request that a runner receives. It fetches everything else from Git and computes the plan itself. */
-const JobOrder = z.object({
+const JobRequest = z.object({
   id: z.string(),
   /** The forge's numeric repository ID, as text. */
   repository: z.string(),
@@ -21,13 +21,13 @@ const JobOrder = z.object({
   /** No runner may start the job after this time. */
   expiresAt: Timestamp,
 })
-export type JobOrder = Infer<typeof JobOrder>
+export type JobRequest = Infer<typeof JobRequest>
 
 /**
  * Code of a refusal: the API was silent when this was planned, and answers now. Nobody has to ask again, since the app plans
  * anew from what the runner has seen.
  */
-export const PLANNED_SILENT = 'runner.planned-silent'
+export const PLANNED_WHILE_UNREACHABLE = 'runner.planned-silent'
 /** The runner refused a job because a bare version resolves differently now. The app plans again. */
 export const VERSIONS_CHANGED = 'runner.versions-changed'
 
@@ -44,10 +44,10 @@ export type Progress = Infer<typeof Progress>
 
 /** The states of a job. */
 export const Job = z.discriminatedUnion('state', [
-  z.object({ order: JobOrder, state: z.literal('waiting'), why: StoredProblem }),
-  z.object({ order: JobOrder, state: z.literal('queued') }),
+  z.object({ order: JobRequest, state: z.literal('waiting'), why: StoredProblem }),
+  z.object({ order: JobRequest, state: z.literal('queued') }),
   z.object({
-    order: JobOrder,
+    order: JobRequest,
     state: z.literal('running'),
     runner: z.string(),
     fence: z.int(),
@@ -55,10 +55,10 @@ export const Job = z.discriminatedUnion('state', [
     progress: Progress,
     cancelAsked: z.boolean(),
   }),
-  z.object({ order: JobOrder, state: z.literal('stopped'), problem: StoredProblem, progress: Progress }),
-  z.object({ order: JobOrder, state: z.literal('succeeded'), progress: Progress, notes: z.array(z.string()) }),
-  z.object({ order: JobOrder, state: z.literal('cancelled'), by: z.string(), progress: Progress }),
-  z.object({ order: JobOrder, state: z.literal('superseded'), byJob: z.string() }),
+  z.object({ order: JobRequest, state: z.literal('stopped'), problem: StoredProblem, progress: Progress }),
+  z.object({ order: JobRequest, state: z.literal('succeeded'), progress: Progress, notes: z.array(z.string()) }),
+  z.object({ order: JobRequest, state: z.literal('cancelled'), by: z.string(), progress: Progress }),
+  z.object({ order: JobRequest, state: z.literal('superseded'), byJob: z.string() }),
 ])
 export type Job = Infer<typeof Job>
 

@@ -21,6 +21,6 @@ export function keyTypeOf(publicKey: string): KeyType | undefined {
 }
 
 /** A kind in words for people. */
-export function keyTypeWords(type: KeyType): string {
+export function describeKeyType(type: KeyType): string {
   return type === 'rsa-4096' ? 'RSA 4096' : 'Ed25519'
 }

@@ -16,7 +16,7 @@ export function compareVersions(a: KubernetesVersion, b: KubernetesVersion): num
 }
 
 /** `v1.36.3` → `1.36.3` */
-export function bare(version: string): string {
+export function bareVersion(version: string): string {
   return version.startsWith('v') ? version.slice(1) : version
 }
 
@@ -27,5 +27,5 @@ export function newestVersion(versions: readonly string[]): string | undefined {
     return version === undefined ? [] : [{ text, version, build: Number(/\+k3s([0-9]+)$/.exec(text)?.[1] ?? 0) }]
   })
   const [newest] = parsed.toSorted((a, b) => compareVersions(b.version, a.version) || b.build - a.build)
-  return newest === undefined ? undefined : bare(newest.text)
+  return newest === undefined ? undefined : bareVersion(newest.text)
 }

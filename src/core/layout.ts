@@ -4,7 +4,7 @@ import type { ClusterSpec } from './spec/cluster-spec.ts'
 /** Where things are in a user's repository. All paths are relative to its root. */
 export const clusterFile = (name: string): string => `clusters/${name}/cluster.yaml`
 /** Generated, committed by Slipway, followed by the engine. */
-export const gitopsFolder = (spec: Pick<ClusterSpec, 'name'>): string => `clusters/${spec.name}/gitops`
+export const gitopsDirectory = (spec: Pick<ClusterSpec, 'name'>): string => `clusters/${spec.name}/gitops`
 /** Policy, read from the default branch only. */
 export const POLICY_FILE = 'slipway.policy.yaml'
 /** For editors: the first line of a cluster file and of the policy names them. */

@@ -8,7 +8,7 @@ const DAY_MS = 24 * 60 * MINUTE_MS
 const WEEK = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'] as const
 
 /** Whether a plan takes away machines that work now, if only for a moment: what a window is for. */
-export function disturbs({ machines }: Pick<Plan, 'machines'>, facts: Facts): boolean {
+export function disruptsNodes({ machines }: Pick<Plan, 'machines'>, facts: Facts): boolean {
   const least = IMPACTS.indexOf('restart')
   const works = (machine: string): boolean =>
     facts.kubernetes?.nodes[machine]?.ready === true && facts.machines[machine]?.host?.reachable !== false
@@ -36,7 +36,7 @@ export function windowAt(
 }
 
 /** `from 22:30 to 04:00 UTC on fri, sat` */
-export function windowWords({ days, from, to }: MaintenanceWindow): string {
+export function describeWindow({ days, from, to }: MaintenanceWindow): string {
   return `from ${from} to ${to} UTC${days.length === WEEK.length ? '' : ` on ${days.join(', ')}`}`
 }
 

@@ -1,7 +1,7 @@
 import type { Blueprint } from './blueprint.ts'
 import type { Facts } from './facts.ts'
-import { digestSpec, sealPlan, type MachineImpact, type Plan } from './plan.ts'
-import { planCertificates, planEnded } from './planning/certificates.ts'
+import { digestSpec, finalizePlan, type MachineImpact, type Plan } from './plan.ts'
+import { planCertificates, planExpiredCertificates } from './planning/certificates.ts'
 import { planComponents } from './planning/component.ts'
 import { planDestruction } from './planning/destroy.ts'
 import { PlanDraft } from './planning/draft.ts'
@@ -11,17 +11,23 @@ import { planKubeVip } from './planning/kube-vip.ts'
 import { planAwait, planInit, planJoins, planLabels } from './planning/kubeadm.ts'
 import { planMounts } from './planning/mounts.ts'
 import { planNotes } from './planning/notes.ts'
-import { planProxmox, size } from './planning/proxmox.ts'
-import { refusals } from './planning/refusal.ts'
-import { renameRefusals } from './planning/renamed.ts'
+import { planProxmox, describeSize } from './planning/proxmox.ts'
+import { preflight } from './planning/refusal.ts'
+import { checkRenames } from './planning/renamed.ts'
 import { destructions, planRebuilds, planRemovals } from './planning/removal.ts'
 import { planTailnet } from './planning/tailnet.ts'
 import { planFirstUpdates } from './planning/updates.ts'
 import { planUpgrades } from './planning/upgrade.ts'
-import { isMember, situation, stayingTogether, type MachineView, type Situation } from './planning/situation.ts'
+import {
+  isMember,
+  createPlanContext,
+  withoutRemovals,
+  type MachineView,
+  type PlanContext,
+} from './planning/situation.ts'
 import type { ProblemFields } from './problem.ts'
 import type { ClusterSpec } from './spec/cluster-spec.ts'
-import { worse, type Impact, type PlannedStep, type StepKind } from './step.ts'
+import { moreDisruptive, type Impact, type PlannedStep, type StepKind } from './step.ts'
 
 /**
  * Compares what is wanted with what was seen and says what has to be done. Facts of a cluster that nobody has seen
@@ -33,17 +39,17 @@ export function planCluster(
   blueprint: Blueprint,
   facts: Facts,
 ): { readonly plan?: Plan; readonly problems: readonly ProblemFields[] } {
-  const seen = situation(spec, blueprint, facts)
+  const seen = createPlanContext(spec, blueprint, facts)
   if (spec.lifecycle === 'destroy') return planDestruction(seen)
-  const now = facts.apiSilent === true ? stayingTogether(seen) : seen
-  const renamed = renameRefusals(seen)
+  const now = facts.apiSilent === true ? withoutRemovals(seen) : seen
+  const renamed = checkRenames(seen)
   // Whatever else is wrong with such a machine comes of that.
-  const others = refusals(now).filter(({ where }) => !renamed.some((one) => one.where === where))
+  const others = preflight(now).filter(({ where }) => !renamed.some((one) => one.where === where))
   const problems = [...renamed, ...others]
   if (problems.length > 0) return { problems }
 
   const draft = new PlanDraft()
-  planEnded(now, draft)
+  planExpiredCertificates(now, draft)
   // What else there is to do is known when the API answers again; until then nothing is made, and nobody leaves.
   if (draft.steps.length > 0) return { plan: sealed({ ...now, leaving: [] }, draft), problems: [] }
   planRebuilds(now, draft)
@@ -66,9 +72,9 @@ export function planCluster(
   return { plan: sealed(now, draft), problems: [] }
 }
 
-function sealed(now: Situation, { steps }: PlanDraft): Plan {
+function sealed(now: PlanContext, { steps }: PlanDraft): Plan {
   const notes = planNotes(now)
-  return sealPlan({
+  return finalizePlan({
     cluster: now.spec.name,
     specDigest: digestSpec(now.spec),
     steps,
@@ -79,7 +85,7 @@ function sealed(now: Situation, { steps }: PlanDraft): Plan {
 }
 
 /** One line per machine: those of the spec in its order, then those that leave. */
-function impacts({ machines, leaving }: Situation, steps: readonly PlannedStep[]): readonly MachineImpact[] {
+function impacts({ machines, leaving }: PlanContext, steps: readonly PlannedStep[]): readonly MachineImpact[] {
   const stepsOf = (name: string) => steps.filter(({ machine }) => machine === name)
   const names = [...new Set(leaving.map(({ name }) => name))]
   return [
@@ -110,7 +116,7 @@ function impactOf(view: MachineView, steps: readonly PlannedStep[]): MachineImpa
   const summary =
     machine.kind === 'host'
       ? `existing machine at ${machine.address}: takes this name; swap and automatic updates are switched off`
-      : `${what} on ${machine.node}: ${size(machine)}`
+      : `${what} on ${machine.node}: ${describeSize(machine)}`
   return { machine: machine.name, change: 'joins', impact, summary }
 }
 
@@ -133,5 +139,5 @@ function renewalSummary(steps: readonly PlannedStep[]): string | undefined {
 }
 
 function gravest(steps: readonly PlannedStep[]): Impact {
-  return steps.reduce<Impact>((impact, step) => worse(impact, step.impact), 'nothing')
+  return steps.reduce<Impact>((impact, step) => moreDisruptive(impact, step.impact), 'nothing')
 }

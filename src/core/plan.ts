@@ -52,7 +52,7 @@ export function digestSpec(spec: ClusterSpec): string {
 }
 
 /** Puts the parts of a plan together and seals them with their digest. */
-export function sealPlan(parts: Omit<Plan, 'planner' | 'digest'> & { readonly specDigest: string }): Plan {
+export function finalizePlan(parts: Omit<Plan, 'planner' | 'digest'> & { readonly specDigest: string }): Plan {
   const { specDigest, ...plan } = parts
   return {
     planner: PLANNER,

@@ -5,7 +5,7 @@ import { didYouMean } from './spec/edit-distance.ts'
 import { readBySchema } from './spec/schema-problem.ts'
 import { days, dnsLabel, duration, durationSeconds } from './spec/notation.ts'
 import { readSource, type SourceText } from './spec/source-text.ts'
-import { IMPACTS, type Impact, worse } from './step.ts'
+import { IMPACTS, type Impact, moreDisruptive } from './step.ts'
 import type { Infer } from './stored.ts'
 
 /**
@@ -161,7 +161,10 @@ export function whyMergeWaits(
   if (plan.destroys.length > 0) return 'it destroys something'
   if (onMerge === 'never') return 'the policy lets no plan run on merge alone'
   if (protectedClusters.includes(plan.cluster)) return `the policy protects ${plan.cluster}`
-  const gravest = [...plan.machines, ...plan.steps].reduce<Impact>((so, { impact }) => worse(so, impact), 'nothing')
+  const gravest = [...plan.machines, ...plan.steps].reduce<Impact>(
+    (so, { impact }) => moreDisruptive(so, impact),
+    'nothing',
+  )
   if (gravest === 'data-loss' || IMPACTS.indexOf(gravest) > IMPACTS.indexOf(onMerge))
     return `its gravest impact is ${gravest}, and the policy lets merges run up to ${onMerge}`
   return undefined

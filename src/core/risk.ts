@@ -1,5 +1,5 @@
 import type { Destruction, Plan } from './plan.ts'
-import { IMPACTS, type Impact, type StepKind, worse } from './step.ts'
+import { IMPACTS, type Impact, type StepKind, moreDisruptive } from './step.ts'
 
 /** A destruction as it was reviewed. Format version 1 stored no fingerprint, so those reviews cover no destruction. */
 type ReviewedDestruction = Pick<Destruction, 'kind' | 'name'> & { readonly fingerprint?: string }
@@ -46,5 +46,5 @@ function upgrades({ steps }: Plan, machine: string): boolean {
  */
 function agreedImpact(before: Plan['machines'][number] | undefined): Impact {
   if (before === undefined) return 'nothing'
-  return before.change === 'joins' ? worse(before.impact, 'drain') : before.impact
+  return before.change === 'joins' ? moreDisruptive(before.impact, 'drain') : before.impact
 }

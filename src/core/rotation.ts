@@ -31,8 +31,8 @@ const Cause = z.discriminatedUnion('kind', [
 export type Cause = Infer<typeof Cause>
 
 /** The last error of a rotation, and when it first occurred. */
-const Trouble = z.object({ problem: StoredProblem, since: Timestamp })
-export type Trouble = Infer<typeof Trouble>
+const RotationFailure = z.object({ problem: StoredProblem, since: Timestamp })
+export type RotationFailure = Infer<typeof RotationFailure>
 
 /** The fields that every kind of rotation has. */
 export const RotationBase = z.object({
@@ -41,7 +41,7 @@ export const RotationBase = z.object({
   cause: Cause,
   askedAt: Timestamp,
   /** Cleared by the next transition. */
-  trouble: Trouble.exactOptional(),
+  trouble: RotationFailure.exactOptional(),
 })
 
 const RotationState = z.discriminatedUnion('state', [
@@ -82,16 +82,16 @@ export type RotationEvent =
   | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
 
 /** Who has to do what next. */
-export type Move =
+export type NextAction =
   | { readonly by: 'app'; readonly act: 'register' | 'remove-old' }
-  | { readonly by: 'runner'; readonly act: RunnerAct }
+  | { readonly by: 'runner'; readonly act: RunnerAction }
   | { readonly by: 'nobody' }
 
 /** `mint` makes the pair, `deliver` gives it to the cluster, `verify` looks for a fetch, `forget` drops the old half. */
-export const RUNNER_ACTS = ['mint', 'deliver', 'verify', 'forget'] as const
-export type RunnerAct = (typeof RUNNER_ACTS)[number]
+export const RUNNER_ACTIONS = ['mint', 'deliver', 'verify', 'forget'] as const
+export type RunnerAction = (typeof RUNNER_ACTIONS)[number]
 
-export function moveOf(rotation: Rotation): Move {
+export function nextAction(rotation: Rotation): NextAction {
   // A key in wrong hands goes first, whatever stops working by that.
   if (rotation.cause.kind === 'compromise' && !rotation.oldGone) return { by: 'app', act: 'remove-old' }
   switch (rotation.state) {
@@ -150,9 +150,9 @@ export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotat
         ? { ...base, state: 'done', fresh: rotation.fresh, at: event.at }
         : rotation
     case 'compromised':
-      return isOver(rotation) || cause.kind === 'compromise' ? rotation : { ...rotation, cause: event.cause }
+      return isFinished(rotation) || cause.kind === 'compromise' ? rotation : { ...rotation, cause: event.cause }
     case 'trouble': {
-      if (isOver(rotation)) return rotation
+      if (isFinished(rotation)) return rotation
       const { trouble } = rotation
       if (trouble?.problem.code === event.problem.code && trouble.problem.what === event.problem.what) return rotation
       return { ...rotation, trouble: { problem: event.problem, since: trouble?.since ?? event.at } }
@@ -162,7 +162,7 @@ export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotat
   }
 }
 
-export function isOver(rotation: Rotation): boolean {
+export function isFinished(rotation: Rotation): boolean {
   return rotation.state === 'done'
 }
 
@@ -187,7 +187,7 @@ export function dueAt(since: Instant, every: string): Instant {
 }
 
 /** What stops working when the old key is removed before the cluster has another one. */
-export function whatRevokingBreaks(cluster: string): readonly string[] {
+export function revocationImpact(cluster: string): readonly string[] {
   return [
     `${cluster} fetches nothing from its repository until the new key is delivered: usually a minute, as long as the runner is up.`,
     'What runs goes on running; merges reach it only after that.',

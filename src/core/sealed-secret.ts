@@ -10,7 +10,7 @@ export interface PlacedCredential extends Credential {
 }
 
 /** Where a sealed Secret stands: among the user's own manifests, which every engine follows. */
-export function sealedSecretFile(
+export function encryptedSecretFile(
   spec: Pick<ClusterSpec, 'gitops'>,
   { namespace, secret }: Pick<PlacedCredential, 'namespace' | 'secret'>,
 ): string {
@@ -25,14 +25,14 @@ export function missingCredentials(
 ): readonly PlacedCredential[] {
   return components
     .flatMap(({ namespace, credentials = [] }) => credentials.map((credential) => ({ ...credential, namespace })))
-    .filter((credential) => !present.has(sealedSecretFile(spec, credential)))
+    .filter((credential) => !present.has(encryptedSecretFile(spec, credential)))
 }
 
 /**
  * What a reader should know of credentials that the repository does not hold yet, without an end mark; nothing where the
  * folder of the user's manifests was not looked into.
  */
-export function missingCredentialWords(
+export function missingCredentialWarnings(
   spec: Pick<ClusterSpec, 'name' | 'gitops'>,
   components: readonly Component[],
   files: Iterable<string>,
@@ -54,13 +54,13 @@ export function missingCredentialWords(
  * the namespace goes too; then an engine applies nothing of their folder. Components that keep data stay on the cluster, and
  * go on reading theirs.
  */
-export function leftCredentialWords(
+export function orphanedCredentialWarnings(
   spec: Pick<ClusterSpec, 'gitops'>,
   components: { readonly before: readonly Component[]; readonly now: readonly Component[] },
   present: ReadonlySet<string>,
 ): string | undefined {
   const filesOf = (list: readonly Component[]): readonly string[] =>
-    missingCredentials(spec, list, new Set()).map((credential) => sealedSecretFile(spec, credential))
+    missingCredentials(spec, list, new Set()).map((credential) => encryptedSecretFile(spec, credential))
   const needed = new Set(filesOf(components.now))
   const left = filesOf(components.before.filter(({ stateful }) => !stateful)).filter(
     (file) => present.has(file) && !needed.has(file),
@@ -84,7 +84,7 @@ export function secretManifest(
 }
 
 /** What is said of sealed files and a cluster that has no identity to open them. */
-export function opensNone({ name }: Pick<ClusterSpec, 'name'>): ProblemFields {
+export function decryptionDisabledMessage({ name }: Pick<ClusterSpec, 'name'>): ProblemFields {
   return {
     code: 'secrets.not-opened',
     what: `${name} opens no sealed files`,
@@ -94,9 +94,12 @@ export function opensNone({ name }: Pick<ClusterSpec, 'name'>): ProblemFields {
 }
 
 /** What is wrong with a sealed file that the engine of a cluster would apply as it is. */
-export function neverOpened(spec: Pick<ClusterSpec, 'name' | 'gitops'>, file: string): FileProblem | undefined {
+export function undecryptableProblem(
+  spec: Pick<ClusterSpec, 'name' | 'gitops'>,
+  file: string,
+): FileProblem | undefined {
   if (spec.gitops.secrets.sops || !file.startsWith(`${spec.gitops.apps}/`)) return undefined
-  return { ...opensNone(spec), file, line: 1, column: 1 }
+  return { ...decryptionDisabledMessage(spec), file, line: 1, column: 1 }
 }
 
 /** What of such a manifest is encrypted, so that the rest can be read and built. */

@@ -1,6 +1,6 @@
 import type { KubeObject } from './component.ts'
 import { shortMessage, statusOf, text } from './conditions.ts'
-import type { Opened } from './engine.ts'
+import type { DecryptionStatus } from './engine.ts'
 
 /**
  * Engines that do not decrypt SOPS files themselves leave it to sops-secrets-operator, which turns a `SopsSecret` of the
@@ -37,9 +37,9 @@ export function sopsOperatorIdentity(identities: string): readonly KubeObject[] 
 export const SOPS_OPERATOR_KIND = { apiVersion: 'isindir.github.com/v1alpha3', kind: 'SopsSecret' } as const
 
 /** How the operator says that it has opened a `SopsSecret`: one word, and anything else when it could not. */
-export const sopsOperatorOpener = {
+export const sopsOperatorDecryptor = {
   ...SOPS_OPERATOR_KIND,
-  read(object: KubeObject): Opened {
+  read(object: KubeObject): DecryptionStatus {
     const said = text(statusOf(object)['message'])
     return said === 'Healthy' ? { opened: true } : { opened: false, ...(said && { message: shortMessage(said) }) }
   },

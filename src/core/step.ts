@@ -39,6 +39,6 @@ export interface PlannedStep {
 }
 
 /** The graver of two impacts. */
-export function worse(a: Impact, b: Impact): Impact {
+export function moreDisruptive(a: Impact, b: Impact): Impact {
   return IMPACTS.indexOf(a) >= IMPACTS.indexOf(b) ? a : b
 }

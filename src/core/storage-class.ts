@@ -7,7 +7,7 @@ const FIXED = ['provisioner', 'parameters', 'reclaimPolicy', 'volumeBindingMode'
  * What a reader should know of storage classes that a change gives other settings, without an end mark: Kubernetes refuses
  * those, and the engine tries for ever.
  */
-export function changedClassWords(components: {
+export function storageClassWarnings(components: {
   readonly before: readonly Component[]
   readonly now: readonly Component[]
 }): string | undefined {

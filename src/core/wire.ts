@@ -1,12 +1,12 @@
 import * as z from 'zod'
-import { CREDENTIAL_ACTS } from './credential-rotation.ts'
-import { IDENTITY_ACTS } from './identity-rotation.ts'
-import { RUNNER_ACTS } from './rotation.ts'
+import { CREDENTIAL_ACTIONS } from './credential-rotation.ts'
+import { IDENTITY_ACTIONS } from './identity-rotation.ts'
+import { RUNNER_ACTIONS } from './rotation.ts'
 
 /**
  * What runner and app say to each other: JSON over HTTPS, always asked by the runner. Every request but the first
  * carries `slipway-runner`, `slipway-time`, `slipway-nonce` and `slipway-signature` headers: Ed25519 by the runner's
- * key over {@link signedText}. Answers carry `slipway-signature` by the app's key over {@link answerText}.
+ * key over {@link signedText}. Answers carry `slipway-signature` by the app's key over {@link signedResponseText}.
  */
 export const WIRE = 1
 
@@ -24,7 +24,7 @@ export function signedText(request: {
 }
 
 /** An answer is bound to the nonce of its request, so that none can be replayed for another. */
-export function answerText(answer: {
+export function signedResponseText(answer: {
   readonly nonce: string
   readonly status: number
   readonly bodySha256: string
@@ -67,7 +67,7 @@ export const EnrollRequest = z.strictObject({
   /** Read-only deploy key for the runner's own fetches, `ssh-ed25519 AAAA…`. */
   gitKey: z.string().max(1000),
 })
-export const EnrollAnswer = z.strictObject({
+export const EnrollResponse = z.strictObject({
   wire: z.literal(WIRE),
   runner: z.string(),
   /** Ed25519 public key of the app, SPKI DER in base64: pinned by the runner from now on. */
@@ -75,9 +75,9 @@ export const EnrollAnswer = z.strictObject({
   repositories: z.array(RepositoryOffer).max(100),
 })
 export type EnrollRequest = z.infer<typeof EnrollRequest>
-export type EnrollAnswer = z.infer<typeof EnrollAnswer>
+export type EnrollResponse = z.infer<typeof EnrollResponse>
 
-export const JobOrder = z.strictObject({
+export const JobRequest = z.strictObject({
   id: z.string().max(100),
   repository: RepositoryId,
   cluster: ClusterName,
@@ -92,7 +92,7 @@ export const JobOrder = z.strictObject({
 
 /** A job as signed by the app: the signature covers exactly the bytes of `order`. */
 export const SignedJob = z.strictObject({
-  /** Canonical JSON of the {@link JobOrder}. */
+  /** Canonical JSON of the {@link JobRequest}. */
   order: z.string().max(10_000),
   fence: z.int().positive(),
   leaseUntil: InstantText,
@@ -102,14 +102,14 @@ export const SignedJob = z.strictObject({
 export type SignedJob = z.infer<typeof SignedJob>
 
 /** Sealed files in one report, and their characters: a cluster has a few dozen of a few thousand. */
-export const MAX_SEALED_FILES = 300
-export const MAX_SEALED_CHARACTERS = 4_000_000
+export const MAX_ENCRYPTED_FILES = 300
+export const MAX_ENCRYPTED_CHARACTERS = 4_000_000
 
-const Act = z.enum([...RUNNER_ACTS, ...IDENTITY_ACTS, ...CREDENTIAL_ACTS])
+const Act = z.enum([...RUNNER_ACTIONS, ...IDENTITY_ACTIONS, ...CREDENTIAL_ACTIONS])
 const Recipient = z.string().regex(/^age1[a-z0-9]{1,2100}$/)
 
 /** One act of a key's rotation, for the runner that keeps the cluster's keys. */
-export const RotationOrder = z.strictObject({
+export const RotationTaskRequest = z.strictObject({
   id: z.string().max(100),
   repository: RepositoryId,
   cluster: ClusterName,
@@ -127,11 +127,11 @@ export const RotationOrder = z.strictObject({
   component: z.string().max(63).optional(),
   expiresAt: InstantText,
 })
-export type RotationOrder = z.infer<typeof RotationOrder>
+export type RotationTaskRequest = z.infer<typeof RotationTaskRequest>
 
 /** A rotation's act as signed by the app: the signature covers exactly the bytes of `order`. */
 export const SignedRotation = z.strictObject({
-  /** Canonical JSON of the {@link RotationOrder}. */
+  /** Canonical JSON of the {@link RotationTaskRequest}. */
   order: z.string().max(10_000),
   fence: z.int().positive(),
   /** Ed25519 by the app's key over `slipway-rotation-1\n<fence>\n<order>`, base64. */
@@ -151,7 +151,7 @@ export const PollRequest = z.strictObject({
   /** Clusters that its `runner.yaml` names, or `*`; missing from runners that do not tell. */
   clusters: z.array(z.string()).optional(),
 })
-export const PollAnswer = z.strictObject({
+export const PollResponse = z.strictObject({
   job: SignedJob.optional(),
   /** Never beside a job. */
   rotation: SignedRotation.optional(),
@@ -163,7 +163,7 @@ export const PollAnswer = z.strictObject({
   note: ShortText.optional(),
 })
 export type PollRequest = z.infer<typeof PollRequest>
-export type PollAnswer = z.infer<typeof PollAnswer>
+export type PollResponse = z.infer<typeof PollResponse>
 
 const Retry = z.enum(['now', 'later', 'never'])
 export const ProblemJson = z.strictObject({
@@ -386,14 +386,14 @@ export const EventsRequest = z.strictObject({
   log: z.string().max(200_000).optional(),
 })
 /** `lost`: the lease is somebody else's or the job is over; the runner must stop at once, before its next effect. */
-export const EventsAnswer = z.strictObject({
+export const EventsResponse = z.strictObject({
   lease: z.enum(['held', 'lost']),
   leaseUntil: InstantText.optional(),
   cancel: z.boolean(),
   acknowledged: z.int(),
 })
 export type EventsRequest = z.infer<typeof EventsRequest>
-export type EventsAnswer = z.infer<typeof EventsAnswer>
+export type EventsResponse = z.infer<typeof EventsResponse>
 
 /** `POST /runner/v1/deploy-keys`: a public key to register read-only for a cluster's engine. */
 export const DeployKeyRequest = z.strictObject({
@@ -412,7 +412,7 @@ export const DeployKeyRemoval = z.strictObject({
   fingerprint: z.string().max(100),
 })
 export type DeployKeyRemoval = z.infer<typeof DeployKeyRemoval>
-export const DeployKeyAnswer = z.strictObject({ id: z.string(), readOnly: z.literal(true) })
+export const DeployKeyResponse = z.strictObject({ id: z.string(), readOnly: z.literal(true) })
 
 export const RotationResult = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('minted'), publicKey: z.string().max(1000) }),
@@ -428,7 +428,7 @@ export const RotationResult = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('sealed'),
     commit: Commit,
-    files: z.record(z.string().min(1).max(500), z.string().max(MAX_SEALED_CHARACTERS)),
+    files: z.record(z.string().min(1).max(500), z.string().max(MAX_ENCRYPTED_CHARACTERS)),
   }),
   z.strictObject({ kind: z.literal('applied') }),
   /** What reads the credential was restarted and is there again. */
@@ -451,4 +451,4 @@ export const RotationReport = z.strictObject({
 export type RotationReport = z.infer<typeof RotationReport>
 
 /** Every refusal: HTTP status 4xx or 5xx with this body. */
-export const ErrorAnswer = z.strictObject({ problem: ProblemJson })
+export const ErrorResponse = z.strictObject({ problem: ProblemJson })

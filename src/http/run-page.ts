@@ -5,9 +5,9 @@ import { type JobDocument, keys, type LogDocument } from '../app/documents.ts'
 import type { Job, Progress } from '../core/job.ts'
 import type { ProblemFields } from '../core/problem.ts'
 import { age } from '../core/report/plan.ts'
-import { pullMark } from '../core/report/pull-mark.ts'
-import { clock, silentSince } from '../core/report/silence.ts'
-import { stepWords } from '../core/report/step-words.ts'
+import { pullRequestPrefix } from '../core/report/pull-mark.ts'
+import { formatTime, offlineSince } from '../core/report/silence.ts'
+import { stepLabels } from '../core/report/step-words.ts'
 import { type Markup, page } from './page.ts'
 
 /** Ids of jobs are 120 random bits or more: who has the link was shown it on the pull. */
@@ -26,10 +26,10 @@ export async function runPage(app: App, id: string): Promise<Markup | undefined>
   const [sign, state, look] = STATES[job.state]
   const progress = 'progress' in job ? job.progress : undefined
   const about = [
-    ...(order.pull === undefined ? [] : [html`pull ${pullMark(stored.repo.forge)}${order.pull}`]),
+    ...(order.pull === undefined ? [] : [html`pull ${pullRequestPrefix(stored.repo.forge)}${order.pull}`]),
     html`commit <code title="${order.commit}">${order.commit.slice(0, 7)}</code>`,
     html`plan <code>${order.planDigest.slice(0, 8)}</code>`,
-    html`${state} since <time datetime="${stored.since}">${clock(stored.since, now)}</time>`,
+    html`${state} since <time datetime="${stored.since}">${formatTime(stored.since, now)}</time>`,
   ]
   return page(
     `${order.cluster}: ${state} · Slipway`,
@@ -73,7 +73,7 @@ function steps(plan: NonNullable<JobDocument['plan']>, progress: Progress | unde
         const [sign, how] = row(id)
         return html`<tr title="${id}">
           <td>${sign}</td>
-          <td><code>${stepWords(id).target}</code></td>
+          <td><code>${stepLabels(id).target}</code></td>
           <td>${summary}</td>
           <td class="quiet">${how}</td>
         </tr>`
@@ -90,9 +90,9 @@ function told(job: Job, now: number): Markup {
       return html`<p class="lead">It waits for a runner.</p>`
     case 'running': {
       const done = `${job.progress.done.length} of ${job.progress.total} steps done`
-      const since = silentSince(job, now)
+      const since = offlineSince(job, now)
       return html`<p class="lead">
-        ${since === undefined ? `Runs on ${job.runner}: ${done}.` : `No word from runner ${job.runner} since ${clock(since, now)}: ${done} by then.`}
+        ${since === undefined ? `Runs on ${job.runner}: ${done}.` : `No word from runner ${job.runner} since ${formatTime(since, now)}: ${done} by then.`}
       </p>`
     }
     case 'stopped':

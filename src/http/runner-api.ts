@@ -4,7 +4,7 @@ import type { App } from '../app/app.ts'
 import type { RunnerDocument } from '../app/documents.ts'
 import { enrollRunner } from '../app/enroll-runner.ts'
 import { poll } from '../app/poll.ts'
-import { problemAnswer } from '../app/problem-answer.ts'
+import { problemResponse } from '../app/problem-answer.ts'
 import { recordEvents } from '../app/record-events.ts'
 import { recordRotation } from '../app/record-rotation.ts'
 import { removeDeployKey } from '../app/remove-deploy-key.ts'
@@ -14,7 +14,7 @@ import { verifyRequest } from '../app/verify-request.ts'
 import type { Facts } from '../core/facts.ts'
 import { Problem } from '../core/problem.ts'
 import {
-  answerText,
+  signedResponseText,
   DeployKeyRemoval,
   DeployKeyRequest,
   EnrollRequest,
@@ -115,7 +115,7 @@ async function answered(app: App, c: Context, work: () => Promise<unknown>): Pro
   try {
     value = await work()
   } catch (error) {
-    const problem = problemAnswer(error)
+    const problem = problemResponse(error)
     status = error instanceof Problem ? (STATUS[problem.code] ?? (problem.retry === 'never' ? 400 : 503)) : 500
     if (!(error instanceof Problem)) app.log.error('answering a runner', { path: c.req.path, error })
     value = { problem }
@@ -125,7 +125,7 @@ async function answered(app: App, c: Context, work: () => Promise<unknown>): Pro
   const headers: Record<string, string> = { 'content-type': 'application/json', 'cache-control': 'no-store' }
   if (/^[A-Za-z0-9_-]{1,128}$/.test(nonce)) {
     const bodySha256 = await sha256(new TextEncoder().encode(body))
-    headers['slipway-signature'] = await app.signer.sign(answerText({ nonce, status, bodySha256 }))
+    headers['slipway-signature'] = await app.signer.sign(signedResponseText({ nonce, status, bodySha256 }))
   }
   return c.body(body, status, headers)
 }

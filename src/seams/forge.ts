@@ -18,7 +18,7 @@ export interface RepoInfo extends RepoRef {
 }
 
 /** Text of one pull or merge request as it is now; always re-read, never taken from a webhook. */
-export interface Pull {
+export interface PullRequest {
   readonly repo: RepoRef
   readonly number: number
   readonly title: string
@@ -71,7 +71,7 @@ export interface DeployKey {
   readonly createdAt?: string
 }
 
-export interface PullComment {
+export interface PullRequestComment {
   readonly id: string
   readonly author: string
   readonly authorIsBot: boolean
@@ -80,7 +80,7 @@ export interface PullComment {
 }
 
 /** A comment as a listing has it: on which pull, and when it was written (UTC, ISO 8601). */
-export interface ListedComment extends PullComment {
+export interface ListedComment extends PullRequestComment {
   readonly number: number
   readonly writtenAt: string
 }
@@ -123,11 +123,11 @@ export interface ForgeReader {
   mergeQueue?(repo: RepoRef, branch: string): Promise<readonly string[]>
   /** Paths that `head` added or changed since it parted from `base`, in order; what it removed is left out. */
   changedFiles(repo: RepoRef, base: string, head: string): Promise<readonly string[]>
-  pull(repo: RepoRef, number: number): Promise<Pull | undefined>
-  openPulls(repo: RepoRef): Promise<readonly Pull[]>
+  pull(repo: RepoRef, number: number): Promise<PullRequest | undefined>
+  openPulls(repo: RepoRef): Promise<readonly PullRequest[]>
   /** Numbers of the pulls that were merged at or after an instant, in order: of the 100 that changed last. */
   mergedSince(repo: RepoRef, since: string): Promise<readonly number[]>
-  comment(repo: RepoRef, number: number, commentId: string): Promise<PullComment | undefined>
+  comment(repo: RepoRef, number: number, commentId: string): Promise<PullRequestComment | undefined>
   /** Comments on pulls that were written at or after an instant, whatever became of the pull: about 1,000 at most. */
   commentsSince(repo: RepoRef, since: string): Promise<readonly ListedComment[]>
   /** Right of a person at this moment; unknown people and errors that mean "no" give `none`. */
@@ -171,13 +171,13 @@ export interface ForgePublisher {
   openPull(
     repo: RepoRef,
     input: { readonly branch: string; readonly base: string; readonly title: string; readonly body: string },
-  ): Promise<Pull>
+  ): Promise<PullRequest>
   /** Makes a branch at a commit; harmless when it is there already at that commit. */
   createBranch(repo: RepoRef, branch: string, commit: string): Promise<void>
 }
 
 /** The credential by which a forge knows this app: its name and dates, never the credential. */
-export interface OwnToken {
+export interface AppToken {
   readonly name: string
   /** UTC, ISO 8601. */
   readonly createdAt?: string
@@ -189,7 +189,7 @@ export interface ForgeKeys {
   /** Takes a public key for one repository only: GitHub. */
   readonly keysAreForOne?: true
   /** Where that credential is one that expires: GitLab. `undefined` when the forge does not tell. */
-  ownToken?(): Promise<OwnToken | undefined>
+  ownToken?(): Promise<AppToken | undefined>
   deployKeys(repo: RepoRef): Promise<readonly DeployKey[]>
   /**
    * Registers a public key read-only if its blob is not there yet, and returns the registered key.

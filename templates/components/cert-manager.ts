@@ -1,6 +1,6 @@
 import type { Component, KubeObject } from '../../src/core/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { hostServer, issuersOf, SELF_SIGNED } from '../../src/core/spec/exposure.ts'
+import { ingressProvider, issuersOf, SELF_SIGNED } from '../../src/core/spec/exposure.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
 
 type Settings = NonNullable<ClusterSpec['components']['cert-manager']>
@@ -82,7 +82,7 @@ function acmeIssuer(spec: ClusterSpec, issuer: Issuer | undefined): readonly Kub
   const [name] = issuersOf(spec)
   if (issuer?.acme === undefined || name === undefined) return []
   const { dns01, email, acme } = issuer
-  const server = hostServer(spec)
+  const server = ingressProvider(spec)
   const solver =
     dns01 === undefined
       ? { http01: { ingress: { ingressClassName: typeof server === 'object' ? server.ingress : undefined } } }

@@ -1,6 +1,6 @@
 import type { Component, KubeObject } from '../../src/core/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { addressGiver, hostServer, ingressIssuer, issuersOf } from '../../src/core/spec/exposure.ts'
+import { loadBalancerProvider, ingressProvider, ingressIssuer, issuersOf } from '../../src/core/spec/exposure.ts'
 import { engineObjects } from './engine-component.ts'
 
 const NAMESPACE = 'gateway'
@@ -55,7 +55,7 @@ export function gateway(
 
 /** `addresses` asks Cilium's own pool; MetalLB reads what is asked for from the Service, which gets these annotations. */
 function askedAddress(spec: ClusterSpec, address: string): Readonly<Record<string, unknown>> {
-  const giver = addressGiver(spec)
+  const giver = loadBalancerProvider(spec)
   if (giver === 'metallb') return { infrastructure: { annotations: { 'metallb.io/loadBalancerIPs': address } } }
   return giver === 'cilium' ? { addresses: [{ type: 'IPAddress', value: address }] } : {}
 }
@@ -70,7 +70,7 @@ interface Served {
 
 /** Leads a host name to a Service of a component, by the Gateway or by an Ingress with a certificate of its own. */
 export function hostRoute(spec: ClusterSpec, { name, namespace, host, service, port }: Served): readonly Component[] {
-  const server = hostServer(spec)
+  const server = ingressProvider(spec)
   if (server === undefined) return []
   const metadata = { name, namespace }
   const issuer = ingressIssuer(spec)

@@ -1,6 +1,6 @@
 import { gpuDriver } from '../../src/core/catalogue.ts'
 import type { Component } from '../../src/core/component.ts'
-import { byOperator, sharingName } from '../../src/core/gpus.ts'
+import { usesOperatorDriver, sharingName } from '../../src/core/gpus.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { engineChart } from './engine-component.ts'
 
@@ -16,7 +16,7 @@ export function gpuOperator(
   spec: ClusterSpec,
   wanted: NonNullable<ClusterSpec['components']['gpu-operator']>,
 ): Component {
-  const driver = spec.machines.find(byOperator)?.gpus.driverBranch
+  const driver = spec.machines.find(usesOperatorDriver)?.gpus.driverBranch
   return engineChart(spec, 'gpu-operator', {
     name: 'gpu-operator',
     namespace: 'gpu-operator',

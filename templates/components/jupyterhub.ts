@@ -1,6 +1,6 @@
 import type { Component } from '../../src/core/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { isCertified, jupyterHost } from '../../src/core/spec/exposure.ts'
+import { hasCertificate, jupyterHost } from '../../src/core/spec/exposure.ts'
 import { durationSeconds } from '../../src/core/spec/notation.ts'
 import { engineChart } from './engine-component.ts'
 import { hostRoute } from './gateway.ts'
@@ -96,7 +96,7 @@ function authenticator(spec: ClusterSpec, { oauth }: Settings): Readonly<Record<
       token_url: oauth.tokenUrl,
       userdata_url: oauth.userUrl,
       // Behind a proxy the hub would take it for http.
-      oauth_callback_url: `${isCertified(spec, host) ? 'https' : 'http'}://${host}/hub/oauth_callback`,
+      oauth_callback_url: `${hasCertificate(spec, host) ? 'https' : 'http'}://${host}/hub/oauth_callback`,
       username_claim: oauth.nameClaim,
       scope: oauth.scopes,
       // By itself it lets in whoever has been there before, in the list or not.

@@ -1,4 +1,4 @@
-import { type Component, GIVEN_NAMESPACES } from '../../src/core/component.ts'
+import { type Component, BUILT_IN_NAMESPACES } from '../../src/core/component.ts'
 import { engineObjects } from './engine-component.ts'
 
 export const NAMESPACES = 'namespaces'
@@ -32,8 +32,8 @@ function ofObjects({ source }: Component): readonly string[] {
   if (source.from !== 'objects') return []
   return source.objects
     .flatMap(({ metadata }) => metadata.namespace ?? [])
-    .filter((name) => !GIVEN_NAMESPACES.has(name))
+    .filter((name) => !BUILT_IN_NAMESPACES.has(name))
 }
 
 const ofSecrets = ({ namespace, credentials = [] }: Component): readonly string[] =>
-  credentials.length === 0 || GIVEN_NAMESPACES.has(namespace) ? [] : [namespace]
+  credentials.length === 0 || BUILT_IN_NAMESPACES.has(namespace) ? [] : [namespace]

@@ -1,6 +1,6 @@
 import type { Component } from '../../src/core/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { addressGiver } from '../../src/core/spec/exposure.ts'
+import { loadBalancerProvider } from '../../src/core/spec/exposure.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
 
 type Settings = NonNullable<ClusterSpec['components']['traefik']>
@@ -12,7 +12,7 @@ const FIRST_INNER_PORT = 20_000
 /** Traefik by its chart, as the class of Ingresses that name none. */
 export function traefik(spec: ClusterSpec, wanted: Settings): Component {
   const { address, tcp } = wanted
-  const giver = addressGiver(spec)
+  const giver = loadBalancerProvider(spec)
   return engineChart(spec, 'traefik', {
     name: 'traefik',
     namespace: NAMESPACE,
@@ -61,7 +61,10 @@ export function tcpRoutes(spec: ClusterSpec): readonly Component[] {
 }
 
 /** K3s' balancer gives every Service the addresses of its nodes. */
-function askedAddress(giver: ReturnType<typeof addressGiver>, address: string): Readonly<Record<string, string>> {
+function askedAddress(
+  giver: ReturnType<typeof loadBalancerProvider>,
+  address: string,
+): Readonly<Record<string, string>> {
   if (giver === 'metallb') return { 'metallb.io/loadBalancerIPs': address }
   return giver === 'cilium' ? { 'lbipam.cilium.io/ips': address } : {}
 }

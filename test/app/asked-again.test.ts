@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest'
 import { keys, type IdentityRotationDocument } from '../../src/app/documents.ts'
-import { followIdentity, identityRotationOf, settleIdentityOf, stumbleIdentity } from '../../src/app/rotate-identity.ts'
+import {
+  applyIdentityEvent,
+  identityRotationOf,
+  reconcileIdentityForPullRequest,
+  recordIdentityFailure,
+} from '../../src/app/rotate-identity.ts'
 import type { App } from '../../src/app/app.ts'
 import type { IdentityRotation } from '../../src/core/identity-rotation.ts'
 import { type Harness, harness } from './harness.ts'
@@ -31,7 +36,8 @@ async function offered(h: Harness): Promise<void> {
 }
 
 /** Somebody closed the pull and asks for another one, at the worst moment for whoever notices that it is closed. */
-const askAgain = (h: Harness): Promise<void> => followIdentity(h.app, h.forge.repo, 'home', { kind: 'stale', at: AT })
+const askAgain = (h: Harness): Promise<void> =>
+  applyIdentityEvent(h.app, h.forge.repo, 'home', { kind: 'stale', at: AT })
 
 /** What keeps the runner from going on with its next act. */
 async function inTheWay(h: Harness) {
@@ -55,7 +61,7 @@ test('a rotation that is asked for again right after its trouble was noted does 
       return version
     },
   }
-  await stumbleIdentity({ ...h.app, store }, h.forge.repo, 'home', CLOSED)
+  await recordIdentityFailure({ ...h.app, store }, h.forge.repo, 'home', CLOSED)
   expect(asked).toBe(true)
   expect(await inTheWay(h)).toEqual(NOTHING)
 })
@@ -70,6 +76,6 @@ test.each(['closed', 'open'] as const)('nor for a pull that was %s when the forg
       return { state }
     },
   } as unknown as Harness['forge']
-  await settleIdentityOf({ ...h.app, forges: new Map([[h.forge.name, forge]]) }, h.forge.repo, PULL)
+  await reconcileIdentityForPullRequest({ ...h.app, forges: new Map([[h.forge.name, forge]]) }, h.forge.repo, PULL)
   expect(await inTheWay(h)).toEqual(NOTHING)
 })

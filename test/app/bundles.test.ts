@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { missingBundle } from '../../src/app/offer-bundle.ts'
-import { considerBranch } from '../../src/app/consider-branch.ts'
+import { syncDefaultBranch } from '../../src/app/consider-branch.ts'
 import { deriveCluster } from '../../src/app/derive-cluster.ts'
 import { type JobDocument, keys } from '../../src/app/documents.ts'
 import { sweep } from '../../src/app/sweep.ts'
@@ -114,7 +114,7 @@ test('a cluster that cannot be considered keeps no other waiting, and is conside
   // The first question that is asked about a single cluster.
   h.forge.failNext('readFiles', new Problem({ code: 'policy', what: 'the policy is read first', retry: 'never' }))
   h.forge.failNext('readFiles', new Problem({ code: 'forge.unavailable', what: 'no answer', retry: 'now' }))
-  await expect(considerBranch(h.app, h.forge.repo)).rejects.toThrow('no answer')
+  await expect(syncDefaultBranch(h.app, h.forge.repo)).rejects.toThrow('no answer')
   expect(await jobOf(h, 'alpha')).toBeUndefined()
   expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
   await look(h)

@@ -1,9 +1,13 @@
 import { expect, test } from 'vitest'
 import { recordDeployKey } from '../../src/app/deploy-keys.ts'
-import { KEEP_MS, keys as documentKeys } from '../../src/app/documents.ts'
-import { keyStatus, ownKeyRows } from '../../src/app/key-status.ts'
-import { askRotation, rotationOf } from '../../src/app/rotate.ts'
-import { askCredentialRotation, credentialRotations, followCredential } from '../../src/app/rotate-credential.ts'
+import { RETENTION_MS, keys as documentKeys } from '../../src/app/documents.ts'
+import { keyStatus, appTokenRows } from '../../src/app/key-status.ts'
+import { requestRotation, rotationOf } from '../../src/app/rotate.ts'
+import {
+  requestCredentialRotation,
+  credentialRotations,
+  applyCredentialEvent,
+} from '../../src/app/rotate-credential.ts'
 import { identityRotationOf } from '../../src/app/rotate-identity.ts'
 import { sweep } from '../../src/app/sweep.ts'
 import { POLICY_FILE } from '../../src/core/layout.ts'
@@ -74,9 +78,9 @@ test('each kind of key is replaced once it is as old as the policy lets it becom
 
   // From then on it counts from its replacement.
   const at = await h.store.now()
-  await followCredential(h.app, repo, asked!, { kind: 'offered', pull: 9, at })
-  await followCredential(h.app, repo, asked!, { kind: 'merged', commit: 'a'.repeat(40), at })
-  await followCredential(h.app, repo, asked!, { kind: 'restarted', at })
+  await applyCredentialEvent(h.app, repo, asked!, { kind: 'offered', pull: 9, at })
+  await applyCredentialEvent(h.app, repo, asked!, { kind: 'merged', commit: 'a'.repeat(40), at })
+  await applyCredentialEvent(h.app, repo, asked!, { kind: 'restarted', at })
   h.advance(29 * DAY_MS)
   await look(h)
   expect(await credential(h)).toMatchObject({ id: asked?.id, state: 'done' })
@@ -98,16 +102,16 @@ test('a replacement that is over is forgotten in the end, and what it replaced s
   h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
   await look(h)
   h.advance(100 * DAY_MS)
-  await askCredentialRotation(app, forge.repo, 'home', 'valkey', { kind: 'person', login: 'ada' })
+  await requestCredentialRotation(app, forge.repo, 'home', 'valkey', { kind: 'person', login: 'ada' })
   const asked = (await credential(h))!
   const at = await h.store.now()
-  await followCredential(app, forge.repo, asked, { kind: 'offered', pull: 9, at })
-  await followCredential(app, forge.repo, asked, { kind: 'merged', commit: 'a'.repeat(40), at })
-  h.advance(KEEP_MS + 1)
+  await applyCredentialEvent(app, forge.repo, asked, { kind: 'offered', pull: 9, at })
+  await applyCredentialEvent(app, forge.repo, asked, { kind: 'merged', commit: 'a'.repeat(40), at })
+  h.advance(RETENTION_MS + 1)
   expect(await credential(h)).toMatchObject({ state: 'merged' })
-  await followCredential(app, forge.repo, asked, { kind: 'restarted', at: await h.store.now() })
+  await applyCredentialEvent(app, forge.repo, asked, { kind: 'restarted', at: await h.store.now() })
   expect(await credential(h)).toMatchObject({ state: 'done' })
-  h.advance(KEEP_MS + 1)
+  h.advance(RETENTION_MS + 1)
   await look(h)
   expect(await credential(h)).toBeUndefined()
   h.advance(31 * DAY_MS)
@@ -149,7 +153,7 @@ test('the board has everything with its age and its end, in the comment as well'
     undefined,
   )
   const number = await merged(h, { spec: `${h.forge.text(h.forge.head('main'), SPEC)}\n# again\n`, branch: 'again' })
-  await askRotation(h.app, h.forge.repo, 'home', { kind: 'person', login: 'ada', pull: number })
+  await requestRotation(h.app, h.forge.repo, 'home', { kind: 'person', login: 'ada', pull: number })
   await look(h)
   await h.drain()
   const comment = h.forge.comments.get(`${number}/run`)
@@ -162,8 +166,8 @@ test('the board has everything with its age and its end, in the comment as well'
 test('of the key at GitHub is said what is known: it has no end', async () => {
   const h = await harness()
   await lived(h)
-  expect(await ownKeyRows(h.app)).toEqual([
+  expect(await appTokenRows(h.app)).toEqual([
     expect.objectContaining({ what: 'private key of the GitHub App', note: expect.stringContaining('has no end') }),
   ])
-  expect(await ownKeyRows(h.app, 'gitlab')).toEqual([])
+  expect(await appTokenRows(h.app, 'gitlab')).toEqual([])
 })

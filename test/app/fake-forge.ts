@@ -8,7 +8,7 @@ import type {
   ForgeEvent,
   ForgeName,
   Permission,
-  Pull,
+  PullRequest,
   ListedComment,
   RepoInfo,
   RepoRef,
@@ -77,7 +77,7 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
   }
   const commits = new Map<string, Commit>()
   const branches = new Map<string, string>()
-  const pulls = new Map<number, Pull>()
+  const pulls = new Map<number, PullRequest>()
   const mergedAt = new Map<number, string>()
   const said = new Map<string, ListedComment>()
   const failures = new Map<string, Error[]>()

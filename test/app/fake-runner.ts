@@ -3,11 +3,11 @@ import type { Hono } from 'hono'
 import { createToken } from '../../src/app/enroll-runner.ts'
 import { digest } from '../../src/core/canonical.ts'
 import { type Facts, noFacts } from '../../src/core/facts.ts'
-import type { JobOrder } from '../../src/core/job.ts'
+import type { JobRequest } from '../../src/core/job.ts'
 import { PLANNER } from '../../src/core/plan.ts'
 import type { ProblemFields } from '../../src/core/problem.ts'
 import type { RunEvent, RunEventBody } from '../../src/core/run-event.ts'
-import { answerText, type EventsAnswer, type PollAnswer, signedText } from '../../src/core/wire.ts'
+import { signedResponseText, type EventsResponse, type PollResponse, signedText } from '../../src/core/wire.ts'
 import { buildHandler } from '../../src/http/handler.ts'
 import { jobText, newSigningKey, type Signer, signerFrom, verifySignature } from '../../src/secrets/signing.ts'
 import type { Harness } from './harness.ts'
@@ -31,10 +31,10 @@ export interface FakeRunner {
     readonly idle?: boolean
     readonly planners?: readonly number[]
     readonly clusters?: readonly string[]
-  }): Promise<Answer<PollAnswer>>
+  }): Promise<Answer<PollResponse>>
   /** Polls and returns the job, its signature checked. */
-  take(): Promise<{ order: JobOrder; fence: number }>
-  events(job: string, fence: number, events: readonly RunEvent[], log?: string): Promise<Answer<EventsAnswer>>
+  take(): Promise<{ order: JobRequest; fence: number }>
+  events(job: string, fence: number, events: readonly RunEvent[], log?: string): Promise<Answer<EventsResponse>>
   facts(facts: Facts): Promise<Answer<object>>
 }
 
@@ -69,7 +69,7 @@ export async function enrolled(h: Harness, name = 'closet'): Promise<FakeRunner>
       }
       const response = await handler.request(path, { method: 'POST', headers, body: text })
       const answer = await response.text()
-      const signed = answerText({
+      const signed = signedResponseText({
         nonce: headers['slipway-nonce'],
         status: response.status,
         bodySha256: sha256(answer),
@@ -94,7 +94,7 @@ export async function enrolled(h: Harness, name = 'closet'): Promise<FakeRunner>
       const { order, fence, signature } = body.job
       if (!(await verifySignature(appKey, jobText(fence, order), signature)))
         throw new Error('a job that is not signed')
-      return { order: JSON.parse(order) as JobOrder, fence }
+      return { order: JSON.parse(order) as JobRequest, fence }
     },
     events: (job, fence, events, log) =>
       runner.ask(`/runner/v1/jobs/${job}/events`, { fence, events, ...(log === undefined ? {} : { log }) }),

@@ -9,7 +9,7 @@ import type { SimForge } from '../../sim/forge.ts'
 import { simGithub } from '../../sim/github/server.ts'
 import { simGitlab } from '../../sim/gitlab/server.ts'
 import { createToken } from '../../src/app/enroll-runner.ts'
-import type { JobOrder } from '../../src/core/job.ts'
+import type { JobRequest } from '../../src/core/job.ts'
 import { PLANNER } from '../../src/core/plan.ts'
 import { readConfig, secretsOf } from '../../src/entry/config.ts'
 import { jsonLog } from '../../src/entry/log.ts'
@@ -114,7 +114,7 @@ describe.each([
         const answer = await client.poll({ wire: 1, version: '1', planners: [PLANNER], idle: true, facts: {} })
         return answer.job && answer
       })
-      const order = JSON.parse(job!.order) as JobOrder
+      const order = JSON.parse(job!.order) as JobRequest
       expect(order).toMatchObject({ cluster: 'home', pull: number })
       const events = numbered([
         { kind: 'started', runner: 'closet', steps: 1 },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { FactsDocument, RunnerDocument } from '../../src/app/documents.ts'
-import { KEEP_MS, keys } from '../../src/app/documents.ts'
-import { considerBranch } from '../../src/app/consider-branch.ts'
+import { RETENTION_MS, keys } from '../../src/app/documents.ts'
+import { syncDefaultBranch } from '../../src/app/consider-branch.ts'
 import { createToken } from '../../src/app/enroll-runner.ts'
 import { sweep } from '../../src/app/sweep.ts'
 import { emptyFacts, enrolled, GIT_KEY, numbered } from './fake-runner.ts'
@@ -50,7 +50,7 @@ test('a run that is so long over that it is forgotten is not done again', async 
   const { order, fence } = await runner.take()
   await runner.events(order.id, fence, numbered([STARTED, DONE]))
   await h.drain()
-  h.advance(KEEP_MS + 1_000)
+  h.advance(RETENTION_MS + 1_000)
   await sweep(h.app, { forges: true })
   await h.drain()
   expect((await runner.poll()).body.job).toBeUndefined()
@@ -83,7 +83,7 @@ test('cancelling takes the words of those who agreed back', async () => {
 
 test('a slow look at the default branch does not put an older commit over a newer one', async () => {
   const h = await harness()
-  await considerBranch(h.app, h.forge.repo)
+  await syncDefaultBranch(h.app, h.forge.repo)
   const number = await pulled(h)
   h.forge.merge(number)
   const pull = h.forge.pull.bind(h.forge)
@@ -91,11 +91,11 @@ test('a slow look at the default branch does not put an older commit over a newe
   h.forge.pull = async (repo, asked) => {
     if (newer === undefined) {
       newer = h.forge.push('main', { [SPEC]: homeSpec(['w-1', 'w-2']) })
-      await considerBranch(h.app, h.forge.repo)
+      await syncDefaultBranch(h.app, h.forge.repo)
     }
     return pull(repo, asked)
   }
-  await considerBranch(h.app, h.forge.repo)
+  await syncDefaultBranch(h.app, h.forge.repo)
   await h.drain()
   expect(await jobOf(h)).toMatchObject({ order: { commit: newer } })
 })

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { keys } from '../../src/app/documents.ts'
-import { publish, PUBLISH_INTERVAL_MS, showSoon } from '../../src/app/publish.ts'
+import { publish, PUBLISH_INTERVAL_MS, schedulePublish } from '../../src/app/publish.ts'
 import { sweep } from '../../src/app/sweep.ts'
 import { Problem } from '../../src/core/problem.ts'
-import type { CommandAnswer } from '../../src/core/report/run.ts'
+import type { CommandReply } from '../../src/core/report/run.ts'
 import type { RunEvent } from '../../src/core/run-event.ts'
 import { type FakeRunner, enrolled, numbered } from './fake-runner.ts'
 import { type Harness, harness } from './harness.ts'
@@ -56,7 +56,7 @@ test('two writers at once write once', async () => {
     { ...(await h.store.get<object>(keys.pull(h.forge.repo, 1)))!.value, answer: said('new') },
     (await h.store.get(keys.pull(h.forge.repo, 1)))!.version,
   )
-  await showSoon(h.app, subject)
+  await schedulePublish(h.app, subject)
   await Promise.all([publish(h.app, subject), publish(h.app, subject), publish(h.app, subject)])
   await h.drain()
   expect(edits(h) - before).toBe(1)
@@ -77,7 +77,7 @@ test('what the forge refused to show is shown by a later sweep', async () => {
 
 /** Marks the run as changed, as a report does, and sweeps; whether the forge was asked to show it. */
 async function shownAgain(h: Harness): Promise<void> {
-  await showSoon(h.app, { repo: h.forge.repo, kind: 'run', number: 1 })
+  await schedulePublish(h.app, { repo: h.forge.repo, kind: 'run', number: 1 })
   h.crash()
   await sweep(h.app)
 }
@@ -132,19 +132,19 @@ test('a sweep does one round for a subject that changes all the time', async () 
   h.forge.upsertComment = async (...given) => {
     rounds += 1
     // It changes while it is shown.
-    await showSoon(h.app, subject)
+    await schedulePublish(h.app, subject)
     const before = (await h.store.get<object>(keys.pull(h.forge.repo, 1)))!
     await h.store.put(before.key, { ...before.value, answer: said(`change ${rounds}`) }, before.version)
     return upsertComment(...given)
   }
   const pull = (await h.store.get<object>(keys.pull(h.forge.repo, 1)))!
   await h.store.put(pull.key, { ...pull.value, answer: said('change') }, pull.version)
-  await showSoon(h.app, subject)
+  await schedulePublish(h.app, subject)
   h.crash()
   await sweep(h.app)
   expect(rounds).toBe(1)
 })
 
-function said(text: string): CommandAnswer {
+function said(text: string): CommandReply {
   return { text, at: '2026-01-05T20:00:00.000Z', to: 'ada' }
 }

@@ -2,12 +2,12 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import { ROTATION_LEASE_MS } from '../../src/app/claim-rotation.ts'
 import { recordedKeys, recordDeployKey } from '../../src/app/deploy-keys.ts'
 import { revokeRunner } from '../../src/app/enroll-runner.ts'
-import { askRotation, rotationOf } from '../../src/app/rotate.ts'
+import { requestRotation, rotationOf } from '../../src/app/rotate.ts'
 import { Problem, type ProblemFields } from '../../src/core/problem.ts'
 import { type RecordedKey, shortFingerprint } from '../../src/core/rotation.ts'
-import { askIdentityRotation, identityRotationOf } from '../../src/app/rotate-identity.ts'
+import { requestIdentityRotation, identityRotationOf } from '../../src/app/rotate-identity.ts'
 import { sweep } from '../../src/app/sweep.ts'
-import type { RotationOrder, RotationResult } from '../../src/core/wire.ts'
+import type { RotationTaskRequest, RotationResult } from '../../src/core/wire.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { emptyFacts, enrolled, type FakeRunner } from './fake-runner.ts'
@@ -53,7 +53,7 @@ async function acts(result: RotationResult, by = runner): Promise<string> {
   h.advance(31_000)
   const { body } = await by.poll()
   if (body.rotation === undefined) throw new Error(`no act: ${JSON.stringify(body)}`)
-  const { id, act } = JSON.parse(body.rotation.order) as RotationOrder
+  const { id, act } = JSON.parse(body.rotation.order) as RotationTaskRequest
   const report = { id, repository: h.forge.repo.id, cluster: 'home', fence: body.rotation.fence, act, result }
   expect((await by.ask('/runner/v1/rotations', report)).status).toBe(200)
   return act
@@ -73,7 +73,7 @@ async function goesToItsEnd(by = runner): Promise<void> {
   expect(await acts({ kind: 'forgotten' }, by)).toBe('forget')
 }
 
-const ask = (cause: typeof ADA | typeof LEAKED) => askRotation(h.app, h.forge.repo, 'home', cause)
+const ask = (cause: typeof ADA | typeof LEAKED) => requestRotation(h.app, h.forge.repo, 'home', cause)
 const rotation = async () => (await rotationOf(h.app, h.forge.repo, 'home'))?.rotation
 const atForge = () => h.forge.keys.map((key) => key.publicKey).slice(1)
 
@@ -103,7 +103,7 @@ test('a deploy key that somebody removed at the forge is replaced all the same',
 test('a report that is late counts as long as nobody took the cluster since, and once', async () => {
   await ask(ADA)
   const told = async ({ order, fence }: { readonly order: string; readonly fence: number }): Promise<number> => {
-    const { id, act } = JSON.parse(order) as RotationOrder
+    const { id, act } = JSON.parse(order) as RotationTaskRequest
     const result = { kind: 'minted', publicKey: await publicKey() }
     const report = { id, repository: h.forge.repo.id, cluster: 'home', fence, act, result }
     return (await runner.ask('/runner/v1/rotations', report)).status
@@ -254,7 +254,7 @@ async function sees(by: FakeRunner, recipient: string): Promise<void> {
   expect((await by.facts({ ...emptyFacts('home', by.name), gitops } as never)).status).toBe(200)
   await h.drain()
 }
-const askIdentity = () => askIdentityRotation(h.app, h.forge.repo, 'home', ADA)
+const askIdentity = () => requestIdentityRotation(h.app, h.forge.repo, 'home', ADA)
 
 test('the replacement of an identity whose new one was lost begins anew when somebody asks', async () => {
   const [old, lost, fresh] = [await newAgeKey(), await newAgeKey(), await newAgeKey()].map((key) => key.recipient)
@@ -297,7 +297,7 @@ test('the end of a cluster is the end of its replacements, and of every key that
   const gitops = { engine: 'flux', recipient, deployKey: { fingerprint: first.fingerprint, registered: true } }
   await runner.facts({ ...emptyFacts('home'), gitops } as never)
   await ask(ADA)
-  await askIdentityRotation(h.app, h.forge.repo, 'home', ADA)
+  await requestIdentityRotation(h.app, h.forge.repo, 'home', ADA)
   const second = await registered()
   expect(atForge()).toEqual([first.publicKey, second.publicKey])
   const removal = { job: order.id, fence, cluster: 'home', fingerprint: first.fingerprint }

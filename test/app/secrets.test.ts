@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { askIdentityRotation, followIdentity } from '../../src/app/rotate-identity.ts'
+import { requestIdentityRotation, applyIdentityEvent } from '../../src/app/rotate-identity.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { encryptFile, formatOf, type Selection } from '../../src/secrets/sops/index.ts'
 import type { Check } from '../../src/seams/forge.ts'
@@ -241,7 +241,7 @@ describe('who can open it', () => {
     await runner.facts({ ...emptyFacts('home'), gitops } as never)
     const { app, forge } = h
     const by = { kind: 'person', login: 'ada' } as const
-    await askIdentityRotation(app, forge.repo, 'home', by)
+    await requestIdentityRotation(app, forge.repo, 'home', by)
     const file = 'clusters/home/secrets/db.sops.yaml'
     const outcome = async (...recipients: readonly string[]) => {
       const { comment } = await reviewed(h, { [file]: await seal(file, [ada.recipient, ...recipients]) })
@@ -250,10 +250,10 @@ describe('who can open it', () => {
     expect(await outcome()).toBe(true)
     const at = await h.store.now()
     const [old, fresh] = [cluster.recipient, bob.recipient]
-    await followIdentity(app, forge.repo, 'home', { kind: 'delivered', old, fresh, at })
+    await applyIdentityEvent(app, forge.repo, 'home', { kind: 'delivered', old, fresh, at })
     expect([await outcome(), await outcome(old), await outcome(fresh)]).toEqual([true, false, false])
-    await followIdentity(app, forge.repo, 'home', { kind: 'nothing-sealed', at })
-    await followIdentity(app, forge.repo, 'home', { kind: 'forgotten', at })
+    await applyIdentityEvent(app, forge.repo, 'home', { kind: 'nothing-sealed', at })
+    await applyIdentityEvent(app, forge.repo, 'home', { kind: 'forgotten', at })
     expect([await outcome(old), await outcome(fresh)]).toEqual([true, false])
   })
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { considerBranch } from '../../src/app/consider-branch.ts'
+import { syncDefaultBranch } from '../../src/app/consider-branch.ts'
 import { recordDeployKey } from '../../src/app/deploy-keys.ts'
 import { deriveCluster } from '../../src/app/derive-cluster.ts'
-import { followPull } from '../../src/app/follow-pull.ts'
+import { syncPullRequest } from '../../src/app/follow-pull.ts'
 import { receiveWebhook } from '../../src/app/receive-webhook.ts'
 import { sweep } from '../../src/app/sweep.ts'
 import { Problem } from '../../src/core/problem.ts'
@@ -230,7 +230,7 @@ describe('webhooks', () => {
     const h = await harness()
     h.forge.push('add-home', { [SPEC]: homeSpec() })
     const number = h.forge.open('add-home')
-    await Promise.all([1, 2, 3].map(() => followPull(h.app, h.forge.repo, number)))
+    await Promise.all([1, 2, 3].map(() => syncPullRequest(h.app, h.forge.repo, number)))
     await h.drain()
     const head = h.forge.head('add-home')
     expect(h.forge.writes).toEqual(['commit add-home', `comment ${number}/plan`, `check ${head.slice(0, 7)}`])
@@ -463,7 +463,7 @@ test('a merge looked at several times at once is one job that knows its pull', a
   const h = await harness()
   const number = await pulled(h)
   h.forge.merge(number)
-  await Promise.all(Array.from({ length: 6 }, () => considerBranch(h.app, h.forge.repo)))
+  await Promise.all(Array.from({ length: 6 }, () => syncDefaultBranch(h.app, h.forge.repo)))
   await h.drain()
   expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
   const made = h.logged.filter((line) => line.startsWith('info job made'))

@@ -1,4 +1,4 @@
-import { type ClusterDocument, type JobDocument, keys, type PullDocument } from '../../src/app/documents.ts'
+import { type ClusterDocument, type JobDocument, keys, type PullRequestDocument } from '../../src/app/documents.ts'
 import type { Job } from '../../src/core/job.ts'
 import { type Harness, homeSpec } from './harness.ts'
 
@@ -11,8 +11,8 @@ export async function jobOf({ app, forge }: Harness, cluster = 'home'): Promise<
   return id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value.job
 }
 
-export async function pullOf({ app, forge }: Harness, number: number): Promise<PullDocument | undefined> {
-  return (await app.store.get<PullDocument>(keys.pull(forge.repo, number)))?.value
+export async function pullOf({ app, forge }: Harness, number: number): Promise<PullRequestDocument | undefined> {
+  return (await app.store.get<PullRequestDocument>(keys.pull(forge.repo, number)))?.value
 }
 
 /** Opens a pull that adds (or changes) the home cluster, and has it planned. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { changeDocument } from '../../src/app/change-document.ts'
+import { updateDocument } from '../../src/app/change-document.ts'
 import { type ClusterDocument, type JobDocument, keys } from '../../src/app/documents.ts'
 import { runComment } from '../../src/app/run-comment.ts'
 import { clusterStatus } from '../../src/app/status.ts'
@@ -14,7 +14,7 @@ const OLD_DIGEST = '1'.repeat(64)
 
 /** Rewrites the newest job as if another release had planned it. */
 async function plannedBy(h: Harness, planner: number): Promise<void> {
-  await changeDocument<JobDocument>(h.store, keys.job((await jobOf(h))!.order.id), (document) => {
+  await updateDocument<JobDocument>(h.store, keys.job((await jobOf(h))!.order.id), (document) => {
     const { job } = document!
     return { ...document!, job: { ...job, order: { ...job.order, planner, planDigest: OLD_DIGEST } } }
   })
@@ -117,7 +117,7 @@ test('an unknown field survives a rewrite, and an invalid document is never writ
   const h = await harness()
   const key = keys.cluster(h.forge.repo, 'home')
   await overwrite(h, key, { repo: h.forge.repo, cluster: 'home', fence: 0, orphaned: false, extra: 1 })
-  await changeDocument<ClusterDocument>(h.app.store, key, (document) => document && { ...document, fence: 1 })
-  await expect(changeDocument<object>(h.app.store, key, () => ({}))).rejects.toThrow(TypeError)
+  await updateDocument<ClusterDocument>(h.app.store, key, (document) => document && { ...document, fence: 1 })
+  await expect(updateDocument<object>(h.app.store, key, () => ({}))).rejects.toThrow(TypeError)
   expect((await h.store.get(key))?.value).toMatchObject({ fence: 1, extra: 1 })
 })

@@ -8,7 +8,7 @@ import type {
   VmFacts,
 } from '../../src/core/facts.ts'
 import { imageKey } from '../../src/core/planning/proxmox.ts'
-import { own } from '../../src/core/planning/situation.ts'
+import { getOwn } from '../../src/core/planning/situation.ts'
 import { kubeVipDigest } from '../../src/core/kube-vip.ts'
 import type { Step } from '../../src/core/step.ts'
 import type { K3sConfig } from '../../src/core/steps/k3s.ts'
@@ -25,7 +25,7 @@ export function factsAfter(step: Step, facts: Facts): Facts {
   switch (step.kind) {
     case 'fetch-image': {
       const key = imageKey(step.connection, step.node, step.storage)
-      const files = own(facts.images, key) ?? []
+      const files = getOwn(facts.images, key) ?? []
       return files.includes(step.file) ? facts : { ...facts, images: { ...facts.images, [key]: [...files, step.file] } }
     }
     case 'create-vm':
@@ -245,13 +245,13 @@ function joined(
     ...kubernetes,
     nodes: {
       ...kubernetes.nodes,
-      [target.machine]: { ...(own(kubernetes.nodes, target.machine) ?? node), ours: true },
+      [target.machine]: { ...(getOwn(kubernetes.nodes, target.machine) ?? node), ours: true },
     },
   }))
 }
 
 function nodeAddress({ kubernetes }: Facts, machine: string): string | undefined {
-  const address = own(kubernetes?.nodes ?? {}, machine)?.address
+  const address = getOwn(kubernetes?.nodes ?? {}, machine)?.address
   return address === '' ? undefined : address
 }
 
@@ -338,7 +338,7 @@ function labelled(node: NodeFacts, step: Step<'label-node'>): NodeFacts {
 }
 
 function withMachine(facts: Facts, name: string, change: (machine: MachineFacts) => MachineFacts): Facts {
-  return { ...facts, machines: { ...facts.machines, [name]: change(own(facts.machines, name) ?? {}) } }
+  return { ...facts, machines: { ...facts.machines, [name]: change(getOwn(facts.machines, name) ?? {}) } }
 }
 
 /** Its machine was looked at and is not there. */
@@ -391,7 +391,7 @@ function withKubernetes(facts: Facts, change: (kubernetes: KubernetesFacts) => K
 
 function withNode(facts: Facts, name: string, change: (node: NodeFacts) => NodeFacts): Facts {
   return withKubernetes(facts, (kubernetes) => {
-    const node = own(kubernetes.nodes, name)
+    const node = getOwn(kubernetes.nodes, name)
     return node === undefined ? kubernetes : { ...kubernetes, nodes: { ...kubernetes.nodes, [name]: change(node) } }
   })
 }

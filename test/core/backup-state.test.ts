@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { backupState, backupWords, isBackupDue } from '../../src/core/backup-state.ts'
+import { backupState, describeBackup, isBackupDue } from '../../src/core/backup-state.ts'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
 import { reportPlan } from '../../src/core/report/plan.ts'
 import { homeSpec, planOf } from './plan-spec.ts'
@@ -16,7 +16,7 @@ const facts = (takenAt: string, newest?: string): Facts => ({
 })
 const words = (takenAt: string, newest?: string) => {
   const state = backupState({ backup: BACKUP }, facts(takenAt, newest))
-  return state === undefined ? undefined : [state.overdue, backupWords(state)]
+  return state === undefined ? undefined : [state.overdue, describeBackup(state)]
 }
 
 test('a backup is late an hour after its time, and who reads it learns since when', () => {
@@ -44,7 +44,7 @@ test('a bucket that has none since the last time is told, as long as there is a 
     const seen = facts('2026-11-21T13:30:00.000Z', newest)
     const backup = { ...seen.backup!, ...(copied === undefined ? {} : { copied }) }
     const state = backupState({ backup: { etcd: { ...BACKUP.etcd, s3 } } }, { ...seen, backup })!
-    return [state.overdue, state.uncopied, backupWords(state)]
+    return [state.overdue, state.uncopied, describeBackup(state)]
   }
   const taken = '2026-11-21T12:00:10.000Z'
   const last = 'newest backup of 2026-11-21 12:00 UTC'

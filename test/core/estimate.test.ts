@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { estimate, estimateLeft, roughly } from '../../src/core/estimate.ts'
+import { estimate, estimateRemaining, formatEstimate } from '../../src/core/estimate.ts'
 import { homeSpec, planOf, vm } from './plan-spec.ts'
 
 const step = (id: string, after: readonly string[] = [], uses: readonly string[] = []) => ({ id, after, uses })
@@ -31,12 +31,12 @@ test('more workers take hardly longer than one, and what is done counts no more'
   )
   expect(estimate(large).seconds).toBeLessThan(estimate(small).seconds * 1.2)
   const ids = small.steps.map(({ id }) => id)
-  expect(estimateLeft(small.steps, new Set(ids))).toBe(0)
-  expect(estimateLeft(small.steps, new Set(ids.slice(0, 11)))).toBeLessThan(estimate(small).seconds)
+  expect(estimateRemaining(small.steps, new Set(ids))).toBe(0)
+  expect(estimateRemaining(small.steps, new Set(ids.slice(0, 11)))).toBeLessThan(estimate(small).seconds)
 })
 
 test('durations are told no more exactly than they are known', () => {
-  expect([5, 62, 840, 9000].map(roughly)).toEqual([
+  expect([5, 62, 840, 9000].map(formatEstimate)).toEqual([
     'less than a minute',
     'about 1 minute',
     'about 14 minutes',

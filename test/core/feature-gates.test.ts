@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { KUBERNETES } from '../../src/core/catalogue.ts'
-import { refusedGates } from '../../src/core/feature-gates.ts'
+import { invalidGates } from '../../src/core/feature-gates.ts'
 
 test('a gate is refused where the kubelet of that minor would not start with it', () => {
   const whats = (minor: string, wanted: Readonly<Record<string, boolean>>) =>
-    refusedGates(minor, wanted).map(({ gate, what }) => `${gate}: ${what}`)
+    invalidGates(minor, wanted).map(({ gate, what }) => `${gate}: ${what}`)
   expect(whats('1.34', { InPlacePodVerticalScaling: false })).toEqual([])
   expect(whats('1.34', { KubeProxyIPVS: true })).toHaveLength(1)
   expect(whats('1.37', { KubeProxyIPVS: true })).toEqual([])
@@ -23,10 +23,10 @@ test('a gate is refused where the kubelet of that minor would not start with it'
   expect(whats('1.36', { GracefulNodeShutdown: false, GracefulNodeShutdownBasedOnPodPriority: false })).toEqual([
     'GracefulNodeShutdown: feature gate WindowsGracefulNodeShutdown is on and needs GracefulNodeShutdown, which is off',
   ])
-  expect(refusedGates('1.36', { GracefulNodeShutdwon: true })[0]?.remedy).toContain('GracefulNodeShutdown')
+  expect(invalidGates('1.36', { GracefulNodeShutdwon: true })[0]?.remedy).toContain('GracefulNodeShutdown')
 })
 
 test('the gates of every minor that a spec may ask for are known', () => {
   for (const minor of Object.keys(KUBERNETES))
-    expect(refusedGates(minor, { Nonsense: true }).map(({ gate }) => gate)).toEqual(['Nonsense'])
+    expect(invalidGates(minor, { Nonsense: true }).map(({ gate }) => gate)).toEqual(['Nonsense'])
 })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import {
   advanceIdentity,
   type IdentityEvent,
-  identityMove,
+  nextIdentityAction,
   type IdentityRotation,
 } from '../../src/core/identity-rotation.ts'
 
@@ -34,7 +34,7 @@ test('the repository is sealed anew whenever something is sealed to the old reci
   ]) {
     const now = [...before, stale].reduce<IdentityRotation>(advanceIdentity, ASKED)
     expect(now).toMatchObject({ state: 'delivered', old: 'age1old', fresh: 'age1new' })
-    expect(identityMove(now)).toEqual({ by: 'runner', act: 'seal-anew' })
+    expect(nextIdentityAction(now)).toEqual({ by: 'runner', act: 'seal-anew' })
   }
 })
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
-import { disturbs, windowAt } from '../../src/core/maintenance-window.ts'
+import { disruptsNodes, windowAt } from '../../src/core/maintenance-window.ts'
 import { applied, homeSpec, planOf } from './plan-spec.ts'
 
 const WEEK = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'] as const
@@ -26,12 +26,12 @@ test('disturbed is only who works now', () => {
   const spec = homeSpec()
   const newer = { ...spec, kubernetes: { ...spec.kubernetes, version: '1.36.4' } }
   const facts = applied(planOf(spec), noFacts('home'))
-  expect(disturbs(planOf(spec), noFacts('home'))).toBe(false)
-  expect(disturbs(planOf(newer, facts), facts)).toBe(true)
+  expect(disruptsNodes(planOf(spec), noFacts('home'))).toBe(false)
+  expect(disruptsNodes(planOf(newer, facts), facts)).toBe(true)
   const kubernetes = facts.kubernetes!
   const nodes = Object.fromEntries(
     Object.entries(kubernetes.nodes).map(([name, node]) => [name, { ...node, ready: false }]),
   )
   const broken: Facts = { ...facts, kubernetes: { ...kubernetes, nodes } }
-  expect(disturbs(planOf(newer, broken), broken)).toBe(false)
+  expect(disruptsNodes(planOf(newer, broken), broken)).toBe(false)
 })

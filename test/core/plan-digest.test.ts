@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { noFacts } from '../../src/core/facts.ts'
-import { type Plan, sealPlan } from '../../src/core/plan.ts'
+import { type Plan, finalizePlan } from '../../src/core/plan.ts'
 import { addedRisk } from '../../src/core/risk.ts'
 import { applied, homeSpec, planOf } from './plan-spec.ts'
 
@@ -9,7 +9,7 @@ const running = applied(planOf(spec), noFacts('home'))
 const stray = { connection: 'lab', node: 'pve1', vmid: 413, name: 'w-3', disks: [{ volume: 'a', sizeGiB: 40 }] }
 const removal = planOf(spec, { ...running, strays: [stray] })
 
-const digestOf = (plan: Plan): string => sealPlan({ ...plan, specDigest: '' }).digest
+const digestOf = (plan: Plan): string => finalizePlan({ ...plan, specDigest: '' }).digest
 
 function reworded(plan: Plan): Plan {
   const text = 'other words'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { noFacts, type Facts } from '../../src/core/facts.ts'
-import { advance, noProgress, type Job, type JobOrder, type Progress } from '../../src/core/job.ts'
+import { advance, noProgress, type Job, type JobRequest, type Progress } from '../../src/core/job.ts'
 import type { Plan } from '../../src/core/plan.ts'
 import { reportRun, type ClusterRunReport } from '../../src/core/report/run.ts'
 import { applied, homeSpec, planOf } from './plan-spec.ts'
@@ -10,7 +10,7 @@ const plan = planOf(spec)
 const START = Date.parse('2026-11-21T14:00:00.000Z')
 const at = (seconds: number) => new Date(START + seconds * 1000).toISOString()
 
-const order: JobOrder = {
+const order: JobRequest = {
   id: 'job-1',
   repository: '42',
   cluster: 'home',

@@ -4,13 +4,13 @@ import { argocd } from '../../argocd/index.ts'
 import { fleet } from '../../fleet/index.ts'
 import { flux } from '../../flux/index.ts'
 import type { KubeObject } from '../../src/core/component.ts'
-import { ageWords, deployKeyRows } from '../../src/core/report/key-board.ts'
+import { describeKeyAge, deployKeyRows } from '../../src/core/report/key-board.ts'
 import { rotationSection } from '../../src/core/report/rotation.ts'
 import {
   advanceRotation,
   deployKeyTitle,
   dueAt,
-  moveOf,
+  nextAction,
   type RecordedKey,
   type Rotation,
   type RotationEvent,
@@ -50,7 +50,7 @@ describe('the states of a rotation', () => {
   test('are passed one by one, app and runner in turn', () => {
     const moves = EVENTS.map((_, at) => {
       const rotation = after(EVENTS.slice(0, at))
-      const move = moveOf(rotation)
+      const move = nextAction(rotation)
       return `${rotation.state}: ${move.by}${move.by === 'nobody' ? '' : ` ${move.act}`}`
     })
     expect(moves).toEqual([
@@ -62,7 +62,7 @@ describe('the states of a rotation', () => {
       'removed: runner forget',
     ])
     expect(after(EVENTS)).toMatchObject({ state: 'done', oldGone: true, fresh: { id: '2' } })
-    expect(moveOf(after(EVENTS))).toEqual({ by: 'nobody' })
+    expect(nextAction(after(EVENTS))).toEqual({ by: 'nobody' })
   })
 
   test('whatever comes late, twice or out of order, the old key goes only after a fetch with the new one', () => {
@@ -77,7 +77,7 @@ describe('the states of a rotation', () => {
         let verified = false
         let rotation: Rotation = asked
         for (const event of events) {
-          const move = moveOf(rotation)
+          const move = nextAction(rotation)
           const next = advanceRotation(rotation, event)
           verified ||= next.state === 'verified'
           const removes = move.by === 'app' && move.act === 'remove-old'
@@ -97,7 +97,7 @@ describe('the states of a rotation', () => {
         ...EVENTS.slice(0, at),
         { kind: 'compromised', cause: { kind: 'compromise', login: 'ada' } },
       ])
-      expect(moveOf(hurried)).toEqual({ by: 'app', act: 'remove-old' })
+      expect(nextAction(hurried)).toEqual({ by: 'app', act: 'remove-old' })
       const cut = advanceRotation(hurried, { kind: 'old-removed', at: AT })
       expect(cut).toMatchObject({ state: hurried.state, oldGone: true })
       expect(after(EVENTS.slice(at), cut)).toMatchObject({ state: 'done', oldGone: true })
@@ -137,9 +137,9 @@ test('the board names both keys while one is replaced, and when the one in use i
     ['SHA256:key-1', 'old', undefined],
     ['SHA256:key-2', 'in use', '2027-02-19T12:00:00.000Z'],
   ])
-  expect(ageWords(rows[1]!, Date.parse('2026-12-01T12:00:00.000Z'))).toBe('10 days old, due in 80 days')
+  expect(describeKeyAge(rows[1]!, Date.parse('2026-12-01T12:00:00.000Z'))).toBe('10 days old, due in 80 days')
   const [old] = deployKeyRows('home', [key('1')], undefined, '90d')
-  expect(ageWords(old!, Date.parse(AT))).toBe('112 days old, due since 22 days')
+  expect(describeKeyAge(old!, Date.parse(AT))).toBe('112 days old, due since 22 days')
   expect(dueAt(AT, '1d')).toBe('2026-11-22T12:00:00.000Z')
 })
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { planForNow } from '../../runner/accept/plan-for-now.ts'
+import { revalidatePlan } from '../../runner/accept/plan-for-now.ts'
 import type { RunnerConfig } from '../../runner/config.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { planWithFacts, resolveVersions } from '../../src/blueprint/versions.ts'
@@ -89,7 +89,9 @@ describe.each([
   test('makes the runner refuse a plan that assumed the defaults', () => {
     const spec = specOf(bare)
     const job = { spec, blueprint: blueprint(spec), plan: planOf(bare), facts: noFacts('home') }
-    expect(planForNow(job, facts, {} as RunnerConfig)).toMatchObject({ refusal: { code: 'runner.versions-changed' } })
+    expect(revalidatePlan(job, facts, {} as RunnerConfig)).toMatchObject({
+      refusal: { code: 'runner.versions-changed' },
+    })
   })
 })
 

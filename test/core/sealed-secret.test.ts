@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import type { Component } from '../../src/core/component.ts'
 import {
-  leftCredentialWords,
+  orphanedCredentialWarnings,
   missingCredentials,
-  missingCredentialWords,
-  sealedSecretFile,
+  missingCredentialWarnings,
+  encryptedSecretFile,
   secretManifest,
   secretSelection,
 } from '../../src/core/sealed-secret.ts'
@@ -28,7 +28,7 @@ describe('credentials that components declare', () => {
   test('are missing until their file is there', () => {
     const [missing] = missingCredentials(spec('flux'), [dns], new Set())
     expect(missing).toMatchObject({ namespace: 'external-dns', secret: 'dns-token' })
-    const file = sealedSecretFile(spec('flux'), missing!)
+    const file = encryptedSecretFile(spec('flux'), missing!)
     expect(file).toBe('clusters/home/apps/external-dns-dns-token.sops.yaml')
     expect(missingCredentials(spec('flux'), [dns], new Set([file]))).toEqual([])
   })
@@ -36,7 +36,7 @@ describe('credentials that components declare', () => {
   test('are named with the way to them, which begins with an identity where the cluster has none', () => {
     const words = (sops: boolean) => {
       const gitops = { ...spec('flux').gitops, secrets: { sops } }
-      return missingCredentialWords({ name: 'home', gitops }, [dns], [])
+      return missingCredentialWarnings({ name: 'home', gitops }, [dns], [])
     }
     expect(words(true)).toMatch(/does not start before; `slipway secrets new home` makes and seals it$/)
     expect(words(false)).toMatch(
@@ -45,9 +45,9 @@ describe('credentials that components declare', () => {
   })
 
   test('are left behind by what goes, but not by what keeps data and stays', () => {
-    const file = sealedSecretFile(spec('flux'), { namespace: dns.namespace, secret: 'dns-token' })
+    const file = encryptedSecretFile(spec('flux'), { namespace: dns.namespace, secret: 'dns-token' })
     const left = (before: Component) =>
-      leftCredentialWords(spec('flux'), { before: [before], now: [] }, new Set([file]))
+      orphanedCredentialWarnings(spec('flux'), { before: [before], now: [] }, new Set([file]))
     expect(left(dns)).toContain(file)
     expect(left({ ...dns, stateful: true })).toBeUndefined()
   })

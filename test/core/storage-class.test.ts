@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { components } from '../../src/core/spec/document/component-settings.ts'
-import { changedClassWords } from '../../src/core/storage-class.ts'
+import { storageClassWarnings } from '../../src/core/storage-class.ts'
 import { componentsOf } from '../../templates/components/index.ts'
 import { homeSpec } from './plan-spec.ts'
 
@@ -8,7 +8,7 @@ const classes = (wanted: object) => {
   const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'], ...wanted }
   return componentsOf(homeSpec({ components: components.parse({ cephfs }) }))
 }
-const words = (wanted: object) => changedClassWords({ before: classes({}), now: classes(wanted) })
+const words = (wanted: object) => storageClassWarnings({ before: classes({}), now: classes(wanted) })
 
 test('a storage class that is there takes no other settings, which the plan comment says with the way on', () => {
   expect(words({ classes: [{ name: 'cephfs', default: true, reclaim: 'Retain' }] })).toMatch(

@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test, type TestContext } from 'vitest'
-import { nudgeEngine } from '../../runner/actions/gitops/nudge.ts'
+import { requestReconcile } from '../../runner/actions/gitops/nudge.ts'
 import { engineStatus } from '../../runner/facts/engine-status.ts'
 import { systemClock } from '../../runner/system-clock.ts'
 import type { KubeObject } from '../../src/core/component.ts'
@@ -122,7 +122,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       return performance.now() - start
     }
     async function nudge(): Promise<void> {
-      await nudgeEngine(site.lan, await site.lan.kube(), new Date().toISOString())
+      await requestReconcile(site.lan, await site.lan.kube(), new Date().toISOString())
     }
     const push = async (files: Readonly<Record<string, string | null>>): Promise<string> => {
       const commit = await site.push(files)

@@ -2,14 +2,20 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { nudgeEngine } from '../../runner/actions/gitops/nudge.ts'
+import { requestReconcile } from '../../runner/actions/gitops/nudge.ts'
 import { engineStatus } from '../../runner/facts/engine-status.ts'
 import { probeRepository } from '../../runner/git-mirror.ts'
 import { rotateDeployKey } from '../../runner/rotation/rotate-deploy-key.ts'
 import type { Lan } from '../../runner/lan/lan.ts'
 import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/key-type.ts'
-import { advanceRotation, deployKeyTitle, moveOf, type RecordedKey, type Rotation } from '../../src/core/rotation.ts'
-import type { RunnerAct, RotationEvent } from '../../src/core/rotation.ts'
+import {
+  advanceRotation,
+  deployKeyTitle,
+  nextAction,
+  type RecordedKey,
+  type Rotation,
+} from '../../src/core/rotation.ts'
+import type { RunnerAction, RotationEvent } from '../../src/core/rotation.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
 import { type Arrivals, arrivals } from './arrivals.ts'
 import { CLUSTER, type EngineSite } from './engine-site.ts'
@@ -71,7 +77,7 @@ async function rotate(site: EngineSite, type: KeyType): Promise<readonly string[
     state: 'asked',
   }
   for (let turn = 0; turn < TURNS; turn++) {
-    const move = moveOf(rotation)
+    const move = nextAction(rotation)
     if (move.by === 'nobody') return told
     const start = performance.now()
     const event = move.by === 'app' ? await asApp(site, rotation, old) : await asRunner(lan, rotation, move.act)
@@ -91,7 +97,7 @@ async function asApp(site: EngineSite, rotation: Rotation, old: RecordedKey): Pr
   return { kind: 'registered', key: await site.deployKey.register(title, rotation.publicKey) }
 }
 
-async function asRunner(lan: Lan, rotation: Rotation, act: RunnerAct): Promise<RotationEvent | undefined> {
+async function asRunner(lan: Lan, rotation: Rotation, act: RunnerAction): Promise<RotationEvent | undefined> {
   const signal = new AbortController().signal
   const fingerprint = 'fresh' in rotation ? { fingerprint: rotation.fresh.fingerprint } : {}
   const stamp = rotation.state === 'delivered' ? { stamp: rotation.stamp } : {}
@@ -117,7 +123,7 @@ export async function replaceDeployKey(site: EngineSite): Promise<readonly strin
   const other = first === 'ed25519' ? 'rsa-4096' : 'ed25519'
   const arriving = traffic(site, async () => {
     // It looks by itself only every few minutes, and otherwise when the forge calls.
-    if (site.spec.gitops.engine === 'argocd') await nudgeEngine(site.lan, await site.lan.kube(), '')
+    if (site.spec.gitops.engine === 'argocd') await requestReconcile(site.lan, await site.lan.kube(), '')
   })
   await arriving.more(AROUND)
   for (const type of [other, first] as const) {

@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
-import { nudgeEngine } from '../../runner/actions/gitops/nudge.ts'
+import { requestReconcile } from '../../runner/actions/gitops/nudge.ts'
 import { engineStatus } from '../../runner/facts/engine-status.ts'
-import { askIdentityRotation, identityRotationOf } from '../../src/app/rotate-identity.ts'
+import { requestIdentityRotation, identityRotationOf } from '../../src/app/rotate-identity.ts'
 import type { IdentityRotation } from '../../src/core/identity-rotation.ts'
 import { ageRecipient, newAgeKey } from '../../src/secrets/age.ts'
 import {
@@ -129,7 +129,7 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
   const push = async (files: Readonly<Record<string, string | null>>): Promise<void> => {
     await site.push(files)
     // As the forge's webhook would.
-    await nudgeEngine(site.lan, await site.lan.kube(), new Date().toISOString())
+    await requestReconcile(site.lan, await site.lan.kube(), new Date().toISOString())
   }
   await push({
     '.sops.yaml': config,
@@ -148,7 +148,7 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
   const state = async (): Promise<IdentityRotation | undefined> =>
     (await identityRotationOf(app, repo, CLUSTER))?.rotation
   const ask = (): Promise<unknown> =>
-    askIdentityRotation(app, repo, CLUSTER, { kind: 'person', login: 'ada' }).catch(() => undefined)
+    requestIdentityRotation(app, repo, CLUSTER, { kind: 'person', login: 'ada' }).catch(() => undefined)
   await until(
     'the rotation to start',
     async () => {

@@ -6,7 +6,7 @@ import { afterAll, expect, test } from 'vitest'
 import { appClient, enrollAtApp } from '../../runner/app-client.ts'
 import { systemClock } from '../../runner/system-clock.ts'
 import { noFacts } from '../../src/core/facts.ts'
-import { answerText } from '../../src/core/wire.ts'
+import { signedResponseText } from '../../src/core/wire.ts'
 import { newSigningKey, signerFrom } from '../../src/secrets/signing.ts'
 
 const ENROLMENT = { wire: 1, name: 'closet', signingKey: 'AAAA', gitKey: 'ssh-ed25519 AAAA' } as const
@@ -41,7 +41,7 @@ test('an answer without end is cut off, not kept in memory', async () => {
 })
 
 /** Asks somebody who answers `{}` with status 200, and has a signature for it. */
-async function ask(signature: (answer: Parameters<typeof answerText>[0]) => Promise<string>): Promise<void> {
+async function ask(signature: (answer: Parameters<typeof signedResponseText>[0]) => Promise<string>): Promise<void> {
   await using answering = createServer((request, response) => {
     const nonce = String(request.headers['slipway-nonce'])
     void signature({ nonce, status: 200, bodySha256: sha256('{}') }).then((signed) =>
@@ -57,11 +57,11 @@ const sha256 = (text: string): string => createHash('sha256').update(text).diges
 
 test('an answer counts only as the app has signed it, and for the request that it answers', async () => {
   const refused = { code: 'runner.app-signature' }
-  await expect(ask((answer) => ours.sign(answerText(answer)))).resolves.toBeUndefined()
+  await expect(ask((answer) => ours.sign(signedResponseText(answer)))).resolves.toBeUndefined()
   await expect(ask(async () => '')).rejects.toMatchObject(refused)
-  await expect(ask((answer) => stranger.sign(answerText(answer)))).rejects.toMatchObject(refused)
+  await expect(ask((answer) => stranger.sign(signedResponseText(answer)))).rejects.toMatchObject(refused)
   for (const other of [{ nonce: 'of an earlier request' }, { status: 409 }, { bodySha256: sha256('[]') }])
-    await expect(ask((answer) => ours.sign(answerText({ ...answer, ...other })))).rejects.toMatchObject(refused)
+    await expect(ask((answer) => ours.sign(signedResponseText({ ...answer, ...other })))).rejects.toMatchObject(refused)
 })
 
 test.each(['http://app.invalid', 'http://192.0.2.1:8080', 'http://127.0.0.1.invalid', 'ftp://localhost'])(

@@ -7,7 +7,7 @@ import { fileKeystore } from '../../runner/keystore.ts'
 import { type RunnerParts, runnerLoop } from '../../runner/loop.ts'
 import { canonical } from '../../src/core/canonical.ts'
 import { PLANNER } from '../../src/core/plan.ts'
-import { type EventsRequest, type PollAnswer, type RotationOrder, RotationReport } from '../../src/core/wire.ts'
+import { type EventsRequest, type PollResponse, type RotationTaskRequest, RotationReport } from '../../src/core/wire.ts'
 import { jobText, newSigningKey, rotationText, signerFrom } from '../../src/secrets/signing.ts'
 
 let folder: string
@@ -20,7 +20,7 @@ test('a rotation is looked at before facts are gathered, for which its order wou
   const stop = new AbortController()
   let now = Date.parse('2026-11-21T12:00:00.000Z')
   const app = await signerFrom(await newSigningKey())
-  const order: RotationOrder = {
+  const order: RotationTaskRequest = {
     id: 'r1',
     repository: '77',
     cluster: 'home',
@@ -28,7 +28,7 @@ test('a rotation is looked at before facts are gathered, for which its order wou
     expiresAt: new Date(now + 150_000).toISOString(),
   }
   const text = canonical(order)
-  const answer: PollAnswer = {
+  const answer: PollResponse = {
     rotation: { order: text, fence: 1, signature: await app.sign(rotationText(1, text)) },
     factsWanted: [{ repository: '77', cluster: 'home', commit: 'a'.repeat(40) }],
     paceMs: 1_000,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { JobOrder, PollAnswer, RepositoryOffer } from '../../src/core/wire.ts'
+import { JobRequest, PollResponse, RepositoryOffer } from '../../src/core/wire.ts'
 
 const order = {
   id: 'job-1',
@@ -14,13 +14,13 @@ const order = {
 const offer = { repository: '4711', fullName: 'o/n', sshUrl: 'ssh://git@h/o/n.git', branch: 'main', knownHosts: [] }
 
 test('names that become paths on the runner cannot lead elsewhere, whoever sends them', () => {
-  expect(JobOrder.safeParse(order).success).toBe(true)
+  expect(JobRequest.safeParse(order).success).toBe(true)
   expect(RepositoryOffer.safeParse(offer).success).toBe(true)
   for (const name of ['..', '../site', 'a/b', '', '.', 'a\0b']) {
-    expect(JobOrder.safeParse({ ...order, cluster: name }).success).toBe(false)
-    expect(JobOrder.safeParse({ ...order, repository: name }).success).toBe(false)
+    expect(JobRequest.safeParse({ ...order, cluster: name }).success).toBe(false)
+    expect(JobRequest.safeParse({ ...order, repository: name }).success).toBe(false)
     expect(RepositoryOffer.safeParse({ ...offer, repository: name }).success).toBe(false)
     const factsWanted = [{ repository: '4711', cluster: name, commit: order.commit }]
-    expect(PollAnswer.safeParse({ factsWanted, paceMs: 1_000 }).success).toBe(false)
+    expect(PollResponse.safeParse({ factsWanted, paceMs: 1_000 }).success).toBe(false)
   }
 })

@@ -1,4 +1,4 @@
-import { authorityOf, BACKUP_TIMEOUT_MS, takeBackup } from '../../backup/take-backup.ts'
+import { clusterCaDigest, BACKUP_TIMEOUT_MS, takeBackup } from '../../backup/take-backup.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { mebibytes } from '../../backup/backup-folder.ts'
@@ -14,7 +14,7 @@ const SAME_ATTEMPT_MS = 6 * 3_600_000
 export const snapshotEtcd: Action<'snapshot-etcd', Lan> = {
   timeoutMs: BACKUP_TIMEOUT_MS + COPY_TIMEOUT_MS,
   async check(step, lan) {
-    const { authority } = authorityOf(lan)
+    const { authority } = clusterCaDigest(lan)
     const taken = lan.backups
       .list()
       .some(

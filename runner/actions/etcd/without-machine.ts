@@ -9,7 +9,7 @@ import { leaveEtcd } from '../kubeadm/leave-etcd.ts'
  * its Node may have been deleted by hand, or have come after the plan was made.
  * @throws Problem `etcd.quorum`, `etcd.last-member`, `etcd.member-remove`, `etcd.silent`, `k3s.server-stays`.
  */
-export async function etcdWithout(machine: string, lan: Lan, context: ActionContext): Promise<void> {
+export async function assertEtcdSurvivesRemoval(machine: string, lan: Lan, context: ActionContext): Promise<void> {
   if (lan.spec.lifecycle === 'destroy' || lan.keys.kubeconfig() === undefined) return
   if (lan.spec.kubernetes.distribution !== 'k3s') {
     await leaveEtcd(machine, lan, context)

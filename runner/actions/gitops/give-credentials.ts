@@ -4,7 +4,7 @@ import { type AgeKeyPair, ageRecipient } from '../../../src/secrets/age.ts'
 import type { KubeApi } from '../../lan/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
 
-export interface GivenCredentials {
+export interface EngineCredentials {
   /** Whether the engine opens sealed files. */
   readonly sops: boolean
   readonly signal: AbortSignal
@@ -16,10 +16,10 @@ export interface GivenCredentials {
  * Gives the engine its deploy key and the cluster's age identities, in one update of each Secret. An identity that only the
  * cluster has stays there: the repository may be sealed to it.
  */
-export async function giveCredentials(
+export async function applyEngineCredentials(
   lan: Lan,
   kube: KubeApi,
-  { sops, signal, keeps = async () => true }: GivenCredentials,
+  { sops, signal, keeps = async () => true }: EngineCredentials,
 ): Promise<void> {
   if (!sops) return kube.apply(await credentials(lan), { signal })
   const there = await identitiesThere(lan, kube)

@@ -1,4 +1,4 @@
-import { type Component, GIVEN_NAMESPACES, type KubeObject } from '../../../src/core/component.ts'
+import { type Component, BUILT_IN_NAMESPACES, type KubeObject } from '../../../src/core/component.ts'
 import { conditionOf, isRecord, statusOf } from '../../../src/core/conditions.ts'
 import { Problem } from '../../../src/core/problem.ts'
 import type { SourceMirrors } from '../../../src/core/steps/gitops.ts'
@@ -6,7 +6,7 @@ import { taintsOf } from '../../facts/kube-facts.ts'
 import type { ActionContext } from '../../engine/action.ts'
 import type { KubeApi } from '../../lan/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { noteObjects, removeRest } from './inventory.ts'
+import { recordInventory, pruneInventory } from './inventory.ts'
 
 const LOOK_AGAIN_MS = 2_000
 /** How long pods may wait for a node before it is asked why: schedulers answer in seconds, first workers come in minutes. */
@@ -27,14 +27,14 @@ export async function installComponent(
     (object) => object.kind === 'Namespace' && object.metadata.name === component.namespace,
   )
   const namespace: readonly KubeObject[] =
-    GIVEN_NAMESPACES.has(component.namespace) || makesNamespace
+    BUILT_IN_NAMESPACES.has(component.namespace) || makesNamespace
       ? []
       : [{ apiVersion: 'v1', kind: 'Namespace', metadata: { name: component.namespace } }]
   const all = [...namespace, ...objects]
   const kube = await lan.kube()
-  await noteObjects(component, all, kube)
+  await recordInventory(component, all, kube)
   await kube.apply(all, { namespace: component.namespace, signal: context.signal })
-  await removeRest(component, all, kube, context)
+  await pruneInventory(component, all, kube, context)
   return objects
 }
 

@@ -19,7 +19,7 @@ interface Named {
  * Notes on the cluster what a component is about to have, beside what it has had: an apply that is cut off leaves nothing
  * that nobody knows of.
  */
-export async function noteObjects(component: Named, objects: readonly KubeObject[], kube: KubeApi): Promise<void> {
+export async function recordInventory(component: Named, objects: readonly KubeObject[], kube: KubeApi): Promise<void> {
   const noted = (await readRecord(kube)).get(keyOf(component))
   const before = noted === undefined ? await unnoted(component, objects, kube) : linesOf(noted)
   const lines = new Set([...before, ...objects.map((object) => lineOf(object, component.namespace))])
@@ -30,7 +30,7 @@ export async function noteObjects(component: Named, objects: readonly KubeObject
  * Deletes what earlier applies of a component made and `objects` no longer has, the newest first. Left as they are:
  * kinds that hold what others made, and whatever somebody else applies by now, such as the GitOps engine.
  */
-export async function removeRest(
+export async function pruneInventory(
   component: Named,
   objects: readonly KubeObject[],
   kube: KubeApi,

@@ -9,17 +9,17 @@ const LOOK_AGAIN_MS = 200
 const SECOND_MS = 1_000
 
 /** Asks the engine, and those of its components that are there already, to look at the repository now. */
-export async function nudgeEngine(lan: Lan, kube: KubeApi, stamp: string, signal?: AbortSignal): Promise<void> {
+export async function requestReconcile(lan: Lan, kube: KubeApi, stamp: string, signal?: AbortSignal): Promise<void> {
   const { engine, spec } = lan
-  await ask(engine.nudge(spec, stamp), lan, kube, signal)
+  await sendFetchRequests(engine.nudge(spec, stamp), lan, kube, signal)
   const components: FetchRequest[] = []
   for (const request of engine.nudgeComponents(componentsOf(spec)))
     if ((await kube.get(request.target)) !== undefined) components.push(request)
-  await ask(components, lan, kube, signal)
+  await sendFetchRequests(components, lan, kube, signal)
 }
 
 /** Each look that is asked for here begins after the call, whatever was asked for before. */
-export async function ask(
+export async function sendFetchRequests(
   requests: readonly FetchRequest[],
   { clock }: Pick<Lan, 'clock'>,
   kube: KubeApi,

@@ -1,7 +1,7 @@
 import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { giveCredentials, hasIdentities } from './give-credentials.ts'
+import { applyEngineCredentials, hasIdentities } from './give-credentials.ts'
 import { readRecord, writeRecord } from './record.ts'
 
 const TIMEOUT_MS = 5 * 60_000
@@ -18,7 +18,7 @@ export const pointEngine: Action<'point-engine', Lan> = {
   async apply(step, lan, context) {
     const kube = await lan.kube()
     // Secrets first: an engine that finds none reports a failure that a reader would take for a real one.
-    await giveCredentials(lan, kube, { sops: step.ageIdentity, signal: context.signal })
+    await applyEngineCredentials(lan, kube, { sops: step.ageIdentity, signal: context.signal })
     await kube.apply(step.objects, { signal: context.signal })
     await writeRecord(kube, {
       'engine.pointed': step.objectsDigest,

@@ -6,7 +6,7 @@ const PROBE_FOR_MS = 60_000
 const PROBE_AGAIN_MS = 2_000
 
 /** Codes of problems with a key that is not let in, or with nobody there who could say so. */
-export const NOT_LET_IN: ReadonlySet<string> = new Set(['git.refused', 'git.unreachable'])
+export const ACCESS_DENIED_CODES: ReadonlySet<string> = new Set(['git.refused', 'git.unreachable'])
 
 /**
  * Waits until the forge lets a key in that it has just registered.
@@ -22,7 +22,7 @@ export async function awaitAccess(
     try {
       return await lan.forge.probeDeployKey(which)
     } catch (error) {
-      if (!(error instanceof Problem) || !NOT_LET_IN.has(error.code) || lan.clock.now() > until) throw error
+      if (!(error instanceof Problem) || !ACCESS_DENIED_CODES.has(error.code) || lan.clock.now() > until) throw error
       progress('registered; waiting until the forge lets it in')
       await lan.clock.sleep(PROBE_AGAIN_MS, signal)
     }

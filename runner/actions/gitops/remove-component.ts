@@ -1,6 +1,6 @@
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { removeRest } from './inventory.ts'
+import { pruneInventory } from './inventory.ts'
 import { CHANGING, readRecord, writeRecord } from './record.ts'
 
 const TIMEOUT_MS = 5 * 60_000
@@ -14,7 +14,7 @@ export const removeComponent: Action<'remove-component', Lan> = {
     const kube = await lan.kube()
     const key = `component.${step.component}`
     await writeRecord(kube, { [key]: CHANGING })
-    await removeRest({ name: step.component }, [], kube, context)
+    await pruneInventory({ name: step.component }, [], kube, context)
     await writeRecord(kube, { [key]: null })
   },
 }

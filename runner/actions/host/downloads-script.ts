@@ -1,5 +1,5 @@
 /** Exit status when a fetched file is not what its list of sums says. */
-export const WRONG_SUM = 95
+export const CHECKSUM_MISMATCH = 95
 
 /**
  * Fetches files that no package has, each checked before it is put in place and recorded with where it came from. Expects
@@ -27,7 +27,7 @@ while read -r mode path url sums units; do
   # Two hundred megabytes over a home connection.
   fetched "$url" "$path.slipway" 1200 || { rm -f "$path.slipway"; fail "fetching $url"; }
   sum=$(sha256sum "$path.slipway" | cut -d' ' -f1)
-  if [ "$sum" != "$expected" ]; then rm -f "$path.slipway"; fail "$url is not what $sums says" ${WRONG_SUM}; fi
+  if [ "$sum" != "$expected" ]; then rm -f "$path.slipway"; fail "$url is not what $sums says" ${CHECKSUM_MISMATCH}; fi
   chmod "$mode" "$path.slipway"
   # Before it is in place: a run that was cut off must not leave the old one running.
   [ "$units" = - ] || printf '%s\\n' "$units" | tr ',' '\\n' >> "$pending"

@@ -18,7 +18,7 @@ fi
 `
 
 /** The problem with a firewall behind which no cluster comes up, by what {@link OWNERS_FIREWALL} said of it. */
-export function shutOut(said: string, spec: ClusterSpec, name: string): Problem | undefined {
+export function blockingFirewallProblem(said: string, spec: ClusterSpec, name: string): Problem | undefined {
   const machine = spec.machines.find((one) => one.name === name)
   if (machine === undefined) return undefined
   const linesOf = (program: string): readonly string[] =>

@@ -1,4 +1,4 @@
-import { GUARD, NOT_OURS } from '../fence.ts'
+import { GUARD, NOT_OWNED } from '../fence.ts'
 import { FOREIGN_K3S } from '../k3s/foreign.ts'
 import { DOWNLOADS } from './downloads-script.ts'
 import { OWNERS_FIREWALL } from './owners-firewall.ts'
@@ -29,11 +29,11 @@ owner=
 if [ -r /var/lib/slipway/cluster ]; then read -r owner < /var/lib/slipway/cluster; fi
 if [ -z "$owner" ]; then
   for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/admin.conf /etc/kubernetes/manifests/kube-apiserver.yaml; do
-    if [ -e "$file" ]; then echo "kubeadm has been run here before ($file) by somebody else" >&2; exit ${NOT_OURS}; fi
+    if [ -e "$file" ]; then echo "kubeadm has been run here before ($file) by somebody else" >&2; exit ${NOT_OWNED}; fi
   done
 fi
 ${FOREIGN_K3S}
-if foreign_k3s; then exit ${NOT_OURS}; fi
+if foreign_k3s; then exit ${NOT_OWNED}; fi
 # Neither K3s nor a kubelet starts without it, and Raspberry Pi OS disables it.
 if [ -r /sys/fs/cgroup/cgroup.controllers ]; then
   read -r controllers < /sys/fs/cgroup/cgroup.controllers

@@ -7,8 +7,8 @@ import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../lan/remote.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { isJoined, guardK3sRestart } from '../k3s/guard-restart.ts'
-import { WRONG_SUM } from './downloads-script.ts'
-import { shutOut } from './owners-firewall.ts'
+import { CHECKSUM_MISMATCH } from './downloads-script.ts'
+import { blockingFirewallProblem } from './owners-firewall.ts'
 import { KEY_EXPIRED, NO_VERSION, REMOVES_OTHERS } from './packages-script.ts'
 import { CLOCK_WRONG, NO_MEMORY_CGROUP, PREPARATION, RESERVED_ALL } from './preparation-script.ts'
 import { signingKeyExpired } from './signing-key.ts'
@@ -30,7 +30,7 @@ export const prepareHost: Action<'prepare-host', Lan> = {
     if (result.exit === NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
     if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
       throw scriptProblem(step.target.machine, `looking at ${step.target.machine}`, result, HINT)
-    const shut = shutOut(result.stdout, lan.spec, step.target.machine)
+    const shut = blockingFirewallProblem(result.stdout, lan.spec, step.target.machine)
     if (shut !== undefined) throw shut
     return /^needed /m.test(result.stdout) ? 'needed' : 'done'
   },
@@ -84,7 +84,7 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
         "Nothing was installed. Remove it by hand if nobody needs it, or take another machine. Docker's own `docker-ce` can take the place of `docker.io`: it shares containerd.io, and keeps your containers.",
       retry: 'later',
     })
-  if (result.exit === WRONG_SUM)
+  if (result.exit === CHECKSUM_MISMATCH)
     throw new Problem({
       code: 'host.wrong-sum',
       what: `${step.target.machine}: ${result.stderr.trim()}`,
@@ -166,7 +166,7 @@ function parameters(
         fileMode,
         path,
         restarts.join(',') || '-',
-        lastWord(content),
+        escapeLastField(content),
       ]),
     ),
     UNITS: lines(recipe.services.map(({ unit, state }) => [unit, state])),
@@ -191,7 +191,7 @@ function lines(rows: readonly (readonly string[])[]): string {
 }
 
 /** The end of a line that `read` takes apart, as `printf %b` makes the text of it again. */
-export function lastWord(text: string): string {
+export function escapeLastField(text: string): string {
   return text
     .replaceAll('\\', '\\\\')
     .replaceAll('\n', '\\n')

@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/problem.ts'
 import type { Action } from '../../engine/action.ts'
-import { LOOK_FOR_OWNER, markIn, trustsOthers } from '../../facts/authority.ts'
+import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../../facts/authority.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { GUARD } from '../fence.ts'
 import { RESET_K3S } from '../k3s/reset-script.ts'
@@ -64,7 +64,7 @@ export const resetHost: Action<'reset-host', Lan> = {
         retry: 'later',
       })
     // Its owner has used it again since, and a reset by hand leaves our mark there.
-    if (trustsOthers(result.stdout, lan)) return 'done'
+    if (trustsAnotherCa(result.stdout, lan)) return 'done'
     return /^ours=yes$/m.test(result.stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {

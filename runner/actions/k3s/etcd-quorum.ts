@@ -6,7 +6,7 @@ import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { targetOf } from '../kubeadm/target.ts'
-import { awaitQuorum, SETTLED_WITHIN_MS } from '../quorum-gate.ts'
+import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../quorum-gate.ts'
 
 const ASK_TIMEOUT_MS = 60_000
 /** A server that starts anew reads its log and its images first. */
@@ -81,14 +81,18 @@ export async function k3sServers(lan: Lan, context: ActionContext, leaving?: str
  * can go on.
  * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
  */
-export async function requireServers(lan: Lan, context: ActionContext, leaving: string): Promise<readonly K3sServer[]> {
+export async function assertServersHealthy(
+  lan: Lan,
+  context: ActionContext,
+  leaving: string,
+): Promise<readonly K3sServer[]> {
   return await awaitQuorum(
     {
       ask: () => k3sServers(lan, context, leaving),
       troubles: (servers) => servers.flatMap(troubles),
       consequence: `${leaving} is not touched`,
       command: () => LOOK,
-      withinMs: SETTLED_WITHIN_MS,
+      withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
     context,
@@ -100,7 +104,7 @@ export async function requireServers(lan: Lan, context: ActionContext, leaving: 
  * lost one does not keep it in, as long as those that are well are a majority without it.
  * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
  */
-export async function requireRestOfServers(
+export async function assertRemainingServersHealthy(
   lan: Lan,
   context: ActionContext,
   leaving: string,
@@ -116,7 +120,7 @@ export async function requireRestOfServers(
       },
       consequence: 'nothing further is touched',
       command: () => LOOK,
-      withinMs: SETTLED_WITHIN_MS,
+      withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
     context,

@@ -4,7 +4,7 @@ import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { awaitKubelet } from '../kubeadm/kubelet-alive.ts'
 import { scriptProblem } from '../script-problem.ts'
-import { awaitServers, requireServers } from './etcd-quorum.ts'
+import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
 import { K3S_KUBE_VIP } from './kube-vip-script.ts'
 import { OWN_K3S_HOST } from './own-k3s-host.ts'
 
@@ -42,7 +42,7 @@ export async function guardK3sRestart(
     await work()
     return await awaitKubelet(target.machine, lan, context, AGENT_BACK_WITHIN_MS)
   }
-  await requireServers(lan, context, target.machine)
+  await assertServersHealthy(lan, context, target.machine)
   await syncKubeVip('before', step, lan, context)
   await work()
   await syncKubeVip('after', step, lan, context)

@@ -4,7 +4,7 @@ import type { Action, ActionContext } from '../../engine/action.ts'
 import { readKubeconfig } from '../../lan/kubeconfig.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { assertVipFree } from '../free-vip.ts'
-import { refuseSecondCluster } from '../second-cluster.ts'
+import { assertNoExistingCluster } from '../second-cluster.ts'
 import { k3sState } from './k3s-state.ts'
 import { addressOf, START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
 import { initTokens } from './tokens.ts'
@@ -23,7 +23,7 @@ export const initK3s: Action<'init-k3s', Lan> = {
   },
   async apply(step, lan, context) {
     const { joined, marked } = await k3sState(step, lan, context)
-    if (!joined) await refuseSecondCluster(step, marked, lan)
+    if (!joined) await assertNoExistingCluster(step, marked, lan)
     if (!joined && !marked) await assertVipFree(lan)
     const tokens = await initTokens(step, lan, context)
     context.progress('starting the first server')
@@ -35,7 +35,7 @@ export const initK3s: Action<'init-k3s', Lan> = {
         remedy: `See /etc/rancher/k3s/k3s.yaml on ${step.target.machine}.`,
         retry: 'later',
       })
-    await keepCredentials(admin, step, lan, context)
+    await saveCredentials(admin, step, lan, context)
   },
 }
 
@@ -43,7 +43,7 @@ export const initK3s: Action<'init-k3s', Lan> = {
  * Keeps the administrator's credentials once they open the API. Everything that follows dials the cluster's own address: with
  * one that is wrong, and kept, the cluster would count as silent for ever, whatever the file says later.
  */
-export async function keepCredentials(
+export async function saveCredentials(
   admin: string,
   step: Step<'init-k3s'>,
   lan: Lan,

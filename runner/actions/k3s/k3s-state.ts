@@ -2,7 +2,7 @@ import { Problem } from '../../../src/core/problem.ts'
 import type { Step } from '../../../src/core/step.ts'
 import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { NOT_OURS } from '../fence.ts'
+import { NOT_OWNED } from '../fence.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { FOREIGN_K3S } from './foreign.ts'
 import { NODE_ADDRESS } from './node-address.ts'
@@ -14,7 +14,7 @@ const LOOK = `
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 owner=$(cat /var/lib/slipway/cluster 2>/dev/null || true)
 ${FOREIGN_K3S}
-if foreign_k3s; then exit ${NOT_OURS}; fi
+if foreign_k3s; then exit ${NOT_OWNED}; fi
 echo "mark=$owner"
 [ -e /var/lib/slipway/joined ] && echo joined=yes || echo joined=no
 if [ -e /etc/rancher/k3s/k3s.yaml ] && k3s kubectl get --raw /readyz >/dev/null 2>&1; then echo ready=yes; else echo ready=no; fi
@@ -47,8 +47,8 @@ export async function k3sState(
     { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal },
   )
   const said = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
-  const another = result.exit === NOT_OURS ? result.stderr.trim() : `it carries the mark ${said('mark')}`
-  if (result.exit === NOT_OURS || (said('mark') !== '' && said('mark') !== mark))
+  const another = result.exit === NOT_OWNED ? result.stderr.trim() : `it carries the mark ${said('mark')}`
+  if (result.exit === NOT_OWNED || (said('mark') !== '' && said('mark') !== mark))
     throw new Problem({
       code: 'host.another-cluster',
       what: `${machine} (${address}) is part of another cluster: ${another}`,

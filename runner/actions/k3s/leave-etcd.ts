@@ -2,7 +2,7 @@ import { Problem } from '../../../src/core/problem.ts'
 import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { LEAVES_K3S_ETCD } from '../node-mark.ts'
-import { k3sServers, requireRestOfServers } from './etcd-quorum.ts'
+import { k3sServers, assertRemainingServersHealthy } from './etcd-quorum.ts'
 
 /** K3s says so when that is done, with the member's name. */
 const REMOVED = 'etcd.k3s.cattle.io/removed-node-name'
@@ -16,7 +16,7 @@ const LOOK_AGAIN_MS = 2_000
  * @see https://github.com/k3s-io/k3s/blob/master/pkg/etcd/member_controller.go
  */
 export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContext): Promise<void> {
-  const servers = await requireRestOfServers(lan, context, name)
+  const servers = await assertRemainingServersHealthy(lan, context, name)
   if (servers.length === 0)
     throw new Problem({
       code: 'etcd.last-member',

@@ -1,4 +1,4 @@
-import { GUARD, NOT_OURS } from '../fence.ts'
+import { GUARD, NOT_OWNED } from '../fence.ts'
 import { FOREIGN_K3S } from './foreign.ts'
 
 /**
@@ -10,7 +10,7 @@ export const OWN_K3S_HOST = `
 ${GUARD}
 ${FOREIGN_K3S}
 fail() { echo "error: $1" >&2; exit 1; }
-if foreign_k3s; then exit ${NOT_OURS}; fi
+if foreign_k3s; then exit ${NOT_OWNED}; fi
 [ -x /usr/local/bin/k3s ] || fail "/usr/local/bin/k3s is missing; the host is not prepared"
 exec 9> /var/lib/slipway/k3s.lock
 flock -w 600 9 || fail "K3s is still being started on this host"

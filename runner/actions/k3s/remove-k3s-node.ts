@@ -9,7 +9,7 @@ import { HAND_BACK } from '../host/hand-back.ts'
 import { virtualIp } from '../node-network.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { kubeletAlive } from '../kubeadm/kubelet-alive.ts'
-import { requireRestOfServers } from './etcd-quorum.ts'
+import { assertRemainingServersHealthy } from './etcd-quorum.ts'
 import { isK3sServer, leaveK3sEtcd } from './leave-etcd.ts'
 import { RESET_K3S } from './reset-script.ts'
 
@@ -50,7 +50,7 @@ export async function removeK3sNode(step: Step<'remove-node'>, lan: Lan, context
   }
   if (step.target !== undefined) await onHost(step.target, RESET, lan, context)
   await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: step.node })
-  if (server) await requireRestOfServers(lan, context, step.node)
+  if (server) await assertRemainingServersHealthy(lan, context, step.node)
 }
 
 /**

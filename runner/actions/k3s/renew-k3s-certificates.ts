@@ -2,12 +2,12 @@ import { daysUntil, RENEW_BEFORE_DAYS } from '../../../src/core/certificates.ts'
 import { Problem } from '../../../src/core/problem.ts'
 import type { Step } from '../../../src/core/step.ts'
 import type { ActionContext } from '../../engine/action.ts'
-import { CERTIFICATES, certificatesUntil } from '../../facts/certificates.ts'
+import { CERTIFICATES, earliestCertificateExpiry } from '../../facts/certificates.ts'
 import { takeOverCredentials } from '../../facts/k3s-credentials.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { NOT_OURS } from '../fence.ts'
+import { NOT_OWNED } from '../fence.ts'
 import { scriptProblem } from '../script-problem.ts'
-import { awaitServers, requireServers } from './etcd-quorum.ts'
+import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
 import { K3S_KUBE_VIP, KUBE_VIP_PENDING } from './kube-vip-script.ts'
 import { OWN_K3S_HOST } from './own-k3s-host.ts'
 import { RESTART_K3S } from './restart-script.ts'
@@ -37,7 +37,7 @@ const RENEW = `
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ${OWN_K3S_HOST}
-if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OURS}; fi
+if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OWNED}; fi
 ${UNIT}
 ${RESTART_K3S}
 ${K3S_KUBE_VIP}
@@ -62,21 +62,21 @@ export function isK3sRenewal(step: Step<'renew-certificates'>): step is Renewal 
 }
 
 /** Whether K3s runs with certificates that do not expire soon, and no restart of kube-vip is pending. */
-export async function hasLastingCertificates(step: Renewal, lan: Lan, context: ActionContext): Promise<boolean> {
+export async function hasValidCertificates(step: Renewal, lan: Lan, context: ActionContext): Promise<boolean> {
   const { target, k3s } = step
   const limits = { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal }
   const look = await lan.remote.run(target, LOOK, { ROLE: k3s }, limits)
   if (look.exit !== 0)
     throw scriptProblem(target.machine, `looking at the certificates of ${target.machine}`, look, hint(step))
   if (look.stdout.includes('kube-vip=pending\n')) return false
-  return look.stdout.includes('unit=active\n') && isLasting(certificatesUntil(look.stdout), lan)
+  return look.stdout.includes('unit=active\n') && isLasting(earliestCertificateExpiry(look.stdout), lan)
 }
 
 /** Restarts K3s on one machine; a server only while etcd goes on without it. */
 export async function renewK3sCertificates(step: Renewal, lan: Lan, context: ActionContext): Promise<void> {
   const { target, mark, k3s, silent } = step
   const { machine } = target
-  if (k3s === 'server' && silent !== true) await requireServers(lan, context, machine)
+  if (k3s === 'server' && silent !== true) await assertServersHealthy(lan, context, machine)
   context.progress('K3s restarts and renews its certificates')
   const result = await lan.remote.run(
     target,
@@ -87,7 +87,7 @@ export async function renewK3sCertificates(step: Renewal, lan: Lan, context: Act
   const [said = '', admin = ''] = result.stdout.split(`${ADMIN_BEGIN}\n`)
   if (result.exit !== 0)
     throw scriptProblem(machine, `renewing the certificates of ${machine}`, { ...result, stdout: said }, hint(step))
-  const until = certificatesUntil(said)
+  const until = earliestCertificateExpiry(said)
   if (!isLasting(until, lan))
     throw new Problem({
       code: 'k3s.not-renewed',

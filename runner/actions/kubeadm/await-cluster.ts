@@ -7,7 +7,7 @@ import type { Step } from '../../../src/core/step.ts'
 import type { Action } from '../../engine/action.ts'
 import { engineStatus } from '../../facts/engine-status.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { nudgeEngine } from '../gitops/nudge.ts'
+import { requestReconcile } from '../gitops/nudge.ts'
 import { readRecord } from '../gitops/record.ts'
 import { markNodes, unmarked } from '../node-mark.ts'
 
@@ -41,7 +41,7 @@ export const awaitCluster: Action<'await-cluster', Lan> = {
     const kube = await lan.kube()
     let asked = lan.clock.now()
     if ((await readRecord(kube)).get('engine.pointed') !== undefined)
-      await nudgeEngine(lan, kube, String(asked), context.signal)
+      await requestReconcile(lan, kube, String(asked), context.signal)
     let pause = ASK_AGAIN_MS
     let failing: { readonly since: number; readonly seen: number } | undefined
     let before = false
@@ -59,7 +59,7 @@ export const awaitCluster: Action<'await-cluster', Lan> = {
       if (said !== last.said) last = { said, since: now, patience: NOTHING_NEW_MS }
       else if (engine?.state === 'progressing' && now - last.since > last.patience) {
         last = { said, since: now, patience: last.patience * 2 }
-        await nudgeEngine(lan, kube, String(now), context.signal)
+        await requestReconcile(lan, kube, String(now), context.signal)
       }
       if (failing !== undefined && now - failing.seen > TRYING_AGAIN_MS) {
         failing = undefined
@@ -70,7 +70,7 @@ export const awaitCluster: Action<'await-cluster', Lan> = {
         if (now - failing.since > FAILING_FOR_MS) throw new Problem(failure)
         if (lan.engine.keepsFailure(engine) && now - asked > pause) {
           asked = now
-          await nudgeEngine(lan, kube, String(asked), context.signal)
+          await requestReconcile(lan, kube, String(asked), context.signal)
         }
       }
       if (lan.clock.now() > context.deadline - LOOK_AGAIN_MS * 2)

@@ -5,8 +5,8 @@ import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { GUARD, NOT_OURS } from '../fence.ts'
-import { awaitQuorum, SETTLED_WITHIN_MS } from '../quorum-gate.ts'
+import { GUARD, NOT_OWNED } from '../fence.ts'
+import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../quorum-gate.ts'
 import { RUNNING_CONTAINER } from './running-container.ts'
 import { targetOf } from './target.ts'
 
@@ -51,7 +51,7 @@ const REMOVE = `
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ${GUARD}
-if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OURS}; fi
+if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OWNED}; fi
 ${CTL}
 ctl member remove "$MEMBER"
 `
@@ -124,14 +124,14 @@ export async function etcdState(lan: Lan, context: ActionContext, last?: string)
  * was cut off can go on.
  * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
  */
-export async function requireQuorum(lan: Lan, context: ActionContext, leaving: string): Promise<EtcdState> {
+export async function assertQuorum(lan: Lan, context: ActionContext, leaving: string): Promise<EtcdState> {
   return await awaitQuorum(
     {
       ask: () => etcdState(lan, context, leaving),
-      troubles: (state) => troubles(state, leaving),
+      troubles: (state) => quorumBlockers(state, leaving),
       consequence: `${leaving} is not touched`,
       command: (state) => byHand(lan, 'endpoint health --cluster', state, leaving),
-      withinMs: SETTLED_WITHIN_MS,
+      withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
     context,
@@ -142,14 +142,14 @@ export async function requireQuorum(lan: Lan, context: ActionContext, leaving: s
  * The gate before a member leaves etcd for good, and behind it: those that stay have to do without it.
  * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
  */
-export async function requireRest(lan: Lan, context: ActionContext, leaving: string): Promise<EtcdState> {
+export async function assertRemainingQuorum(lan: Lan, context: ActionContext, leaving: string): Promise<EtcdState> {
   return await awaitQuorum(
     {
       ask: () => etcdState(lan, context, leaving),
-      troubles: (state) => restTroubles(state, leaving),
+      troubles: (state) => removalBlockers(state, leaving),
       consequence: 'nothing further is touched',
       command: (state) => byHand(lan, 'endpoint health --cluster', state, leaving),
-      withinMs: SETTLED_WITHIN_MS,
+      withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
     context,
@@ -177,7 +177,7 @@ export async function awaitHealthy(lan: Lan, context: ActionContext, withinMs = 
   await awaitQuorum(
     {
       ask: () => etcdState(lan, context),
-      troubles,
+      troubles: quorumBlockers,
       consequence: 'nothing further is touched',
       command: (state) => byHand(lan, 'endpoint health --cluster', state),
       withinMs,
@@ -229,7 +229,7 @@ function byHand(lan: Lan, question: string, state: EtcdState | undefined, leavin
 }
 
 /** What keeps etcd from doing without `leaving`, in words; empty when nothing does. */
-export function troubles({ members, alarms }: EtcdState, leaving?: string): readonly string[] {
+export function quorumBlockers({ members, alarms }: EtcdState, leaving?: string): readonly string[] {
   const others = members.filter(({ name }) => name !== leaving)
   const healthy = others.filter((member) => member.healthy && !member.learner)
   const answered = healthy.filter(({ leader }) => leader !== undefined)
@@ -247,12 +247,12 @@ export function troubles({ members, alarms }: EtcdState, leaving?: string): read
  * What keeps etcd from letting go of `leaving` for good. A dead member counts against the quorum until it is out, so another dead
  * one does not keep it in, as long as those that answer are a majority without it.
  */
-export function restTroubles(state: EtcdState, leaving: string): readonly string[] {
+export function removalBlockers(state: EtcdState, leaving: string): readonly string[] {
   const others = state.members.filter(({ name, learner }) => name !== leaving && !learner)
   const answering = others.filter(({ healthy }) => healthy)
   const runs = state.members.some(({ name, healthy }) => name === leaving && healthy)
-  if (runs || answering.length * 2 <= others.length) return troubles(state, leaving)
-  return troubles({ ...state, members: answering })
+  if (runs || answering.length * 2 <= others.length) return quorumBlockers(state, leaving)
+  return quorumBlockers({ ...state, members: answering })
 }
 
 function controlPlanes(lan: Lan, except: string | undefined): readonly Machine[] {

@@ -3,7 +3,7 @@ import { Problem } from '../../../src/core/problem.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { assertVipFree } from '../free-vip.ts'
-import { refuseSecondCluster } from '../second-cluster.ts'
+import { assertNoExistingCluster } from '../second-cluster.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { fileList, kubeadmFile } from './files.ts'
 import { hostState } from './host-state.ts'
@@ -50,7 +50,7 @@ export const initControlPlane: Action<'init-control-plane', Lan> = {
   },
   async apply(step, lan, context) {
     const { joined, mark } = await hostState(step.target, step.mark, lan, context)
-    if (!joined) await refuseSecondCluster(step, mark !== '', lan)
+    if (!joined) await assertNoExistingCluster(step, mark !== '', lan)
     if (!joined && mark === '') await assertVipFree(lan)
     const token = bootstrapToken(lan)
     const config = kubeadmFile(

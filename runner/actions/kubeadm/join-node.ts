@@ -8,7 +8,7 @@ import type { Action, ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../lan/remote.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
-import { FENCED, GUARD, NOT_OURS, UNKNOWN_FORMAT } from '../fence.ts'
+import { FENCED, GUARD, NOT_OWNED, UNKNOWN_FORMAT } from '../fence.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { fileList, kubeadmFile } from './files.ts'
 import { hostState } from './host-state.ts'
@@ -107,7 +107,7 @@ export const joinNode: Action<'join-node', Lan> = {
         timeoutMs: TIMEOUT_MS,
         signal: context.signal,
       })
-      if (![0, FENCED, NOT_OURS, UNKNOWN_FORMAT].includes(result.exit)) await forgetBegun(step, lan, context)
+      if (![0, FENCED, NOT_OWNED, UNKNOWN_FORMAT].includes(result.exit)) await forgetBegun(step, lan, context)
       return result
     }
     let result = await join()

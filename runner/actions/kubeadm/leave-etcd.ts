@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/problem.ts'
 import type { ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { etcdState, removeMember, requireRest } from './etcd-quorum.ts'
+import { etcdState, removeMember, assertRemainingQuorum } from './etcd-quorum.ts'
 
 /**
  * Whether etcd counts on a machine. Only etcd knows: a Node may have been deleted, or not be marked as a control plane yet.
@@ -25,7 +25,7 @@ export async function leaveEtcd(
   begins?: () => Promise<void>,
 ): Promise<boolean> {
   if (!(await isEtcdMember(name, lan, context))) return false
-  const { members } = await requireRest(lan, context, name)
+  const { members } = await assertRemainingQuorum(lan, context, name)
   if (members.every((member) => member.name === name))
     throw new Problem({
       code: 'etcd.last-member',

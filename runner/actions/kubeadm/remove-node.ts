@@ -3,7 +3,7 @@ import { ownerMark } from '../../../src/core/owner-mark.ts'
 import type { Step } from '../../../src/core/step.ts'
 import type { SshTarget } from '../../../src/core/steps/host.ts'
 import type { Action, ActionContext } from '../../engine/action.ts'
-import { LOOK_FOR_OWNER, markIn, trustsOthers } from '../../facts/authority.ts'
+import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../../facts/authority.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { GUARD } from '../fence.ts'
 import { isLeaving, markLeaving } from '../node-mark.ts'
@@ -14,7 +14,7 @@ import { virtualIp } from '../node-network.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { RESET_KUBEADM } from './reset-script.ts'
 import { kubeletAlive } from './kubelet-alive.ts'
-import { requireRest } from './etcd-quorum.ts'
+import { assertRemainingQuorum } from './etcd-quorum.ts'
 import { isEtcdMember, leaveEtcd } from './leave-etcd.ts'
 
 const TIMEOUT_MS = 10 * 60_000
@@ -69,7 +69,7 @@ export const removeNode: Action<'remove-node', Lan> = {
         context.progress(`${target.machine} does not answer; its node is removed all the same`)
       }
     }
-    if (left) await requireRest(lan, context, step.node)
+    if (left) await assertRemainingQuorum(lan, context, step.node)
     await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: step.node })
   },
 }
@@ -77,7 +77,7 @@ export const removeNode: Action<'remove-node', Lan> = {
 /** Whether the machine has something of the cluster, though its node is gone. One that does not answer is left as it is. */
 async function isMarked({ target }: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<boolean> {
   const said = target === undefined ? undefined : await look(target, lan, context)
-  if (target === undefined || said === undefined || trustsOthers(said, lan)) return false
+  if (target === undefined || said === undefined || trustsAnotherCa(said, lan)) return false
   return markIn(said) === ownerMark(lan.spec, target.machine)
 }
 
@@ -89,7 +89,7 @@ async function withOwnTarget(
 ): Promise<Step<'remove-node'>> {
   const { target, ...rest } = step
   const said = target === undefined ? undefined : await look(target, lan, context)
-  if (said === undefined || !trustsOthers(said, lan)) return step
+  if (said === undefined || !trustsAnotherCa(said, lan)) return step
   context.progress(`${step.node} is a node of another cluster by now, and stays as it is`)
   return rest
 }

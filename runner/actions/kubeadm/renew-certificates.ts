@@ -1,12 +1,12 @@
 import { daysUntil, RENEW_BEFORE_DAYS } from '../../../src/core/certificates.ts'
 import type { Step } from '../../../src/core/step.ts'
 import type { Action } from '../../engine/action.ts'
-import { CERTIFICATES, certificatesUntil } from '../../facts/certificates.ts'
+import { CERTIFICATES, earliestCertificateExpiry } from '../../facts/certificates.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { GUARD, NOT_OURS } from '../fence.ts'
-import { hasLastingCertificates, isK3sRenewal, renewK3sCertificates } from '../k3s/renew-k3s-certificates.ts'
+import { GUARD, NOT_OWNED } from '../fence.ts'
+import { hasValidCertificates, isK3sRenewal, renewK3sCertificates } from '../k3s/renew-k3s-certificates.ts'
 import { scriptProblem } from '../script-problem.ts'
-import { awaitHealthy, awaitMember, requireQuorum } from './etcd-quorum.ts'
+import { awaitHealthy, awaitMember, assertQuorum } from './etcd-quorum.ts'
 import { ADMIN_BEGIN } from './init-control-plane.ts'
 import { KUBE_VIP } from './kube-vip-script.ts'
 import { KUBELET_CERTIFICATE } from './kubelet-certificate.ts'
@@ -32,7 +32,7 @@ exit 0
 const RENEW = `
 set -eu
 ${GUARD}
-if [ "$owner" != "$MARK" ]; then echo "$owner" >&2; exit ${NOT_OURS}; fi
+if [ "$owner" != "$MARK" ]; then echo "$owner" >&2; exit ${NOT_OWNED}; fi
 exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
 admin=/etc/kubernetes/admin.conf
@@ -78,10 +78,10 @@ cat "$admin"
 export const renewCertificates: Action<'renew-certificates', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
-    if (isK3sRenewal(step)) return (await hasLastingCertificates(step, lan, context)) ? 'done' : 'needed'
+    if (isK3sRenewal(step)) return (await hasValidCertificates(step, lan, context)) ? 'done' : 'needed'
     const look = await lan.remote.run(step.target, LOOK, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
     if (look.exit !== 0) throw failed(step, look, `looking at the certificates of ${step.target.machine}`)
-    const until = certificatesUntil(look.stdout, lan.keys.kubeconfig())
+    const until = earliestCertificateExpiry(look.stdout, lan.keys.kubeconfig())
     const lasting = until !== undefined && daysUntil(until, lan.clock.now()) > RENEW_BEFORE_DAYS
     return lasting && look.stdout.includes('renewing=no') ? 'done' : 'needed'
   },
@@ -89,7 +89,7 @@ export const renewCertificates: Action<'renew-certificates', Lan> = {
     if (isK3sRenewal(step)) return await renewK3sCertificates(step, lan, context)
     const { machine } = step.target
     const others = lan.spec.machines.filter(({ role }) => role === 'control-plane').length > 1
-    if (others && step.silent !== true) await requireQuorum(lan, context, machine)
+    if (others && step.silent !== true) await assertQuorum(lan, context, machine)
     context.progress('kubeadm certs renew all, then the control plane restarts')
     const result = await lan.remote.run(
       step.target,

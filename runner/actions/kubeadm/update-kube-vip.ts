@@ -3,7 +3,7 @@ import type { Step } from '../../../src/core/step.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../lan/remote.ts'
-import { GUARD, NOT_OURS } from '../fence.ts'
+import { GUARD, NOT_OWNED } from '../fence.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { fileList, WRITE_FILES } from './files.ts'
 import { KUBE_VIP } from './kube-vip-script.ts'
@@ -19,7 +19,7 @@ const UPDATE = `
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ${GUARD}
-if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OURS}; fi
+if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OWNED}; fi
 exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || { echo "error: kubeadm is still running on this host" >&2; exit 1; }
 ${KUBE_VIP}

@@ -2,12 +2,12 @@ import { Problem } from '../../../src/core/problem.ts'
 import type { Step } from '../../../src/core/step.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { GUARD, NOT_OURS } from '../fence.ts'
+import { GUARD, NOT_OWNED } from '../fence.ts'
 import { HELPERS, KEY_EXPIRED, NO_VERSION, PACKAGES, REPOSITORIES } from '../host/packages-script.ts'
 import { signingKeyExpired } from '../host/signing-key.ts'
 import { repositoryLines } from '../host/prepare-host.ts'
 import { scriptProblem } from '../script-problem.ts'
-import { awaitHealthy, requireQuorum } from './etcd-quorum.ts'
+import { awaitHealthy, assertQuorum } from './etcd-quorum.ts'
 import { ADMIN_BEGIN } from './init-control-plane.ts'
 import { KUBE_VIP } from './kube-vip-script.ts'
 
@@ -36,7 +36,7 @@ export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=a LC_ALL=C
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 MODE=apply
 ${GUARD}
-if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OURS}; fi
+if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OWNED}; fi
 ${HELPERS}
 ${KUBE_VIP}
 # A kubeadm that goes on although its connection was lost is waited for.
@@ -70,7 +70,7 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
   },
   async apply(step, lan, context) {
     const { machine } = step.target
-    if (step.role === 'control-plane') await requireQuorum(lan, context, machine)
+    if (step.role === 'control-plane') await assertQuorum(lan, context, machine)
     context.progress(
       step.command === 'apply'
         ? `kubeadm upgrade apply v${step.kubernetesVersion}: pulling images and restarting the control plane`

@@ -7,7 +7,7 @@ import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from '../../lan/proxmox-api.ts'
 import { bootDisk, disksOf, type VmDisk } from './disk.ts'
-import { missingVm, ownVm, presentVm, vmPath } from './own-vm.ts'
+import { missingVm, ownedVm, existingVm, vmPath } from './own-vm.ts'
 
 /** Storages that write every byte of a new disk take minutes for a large one. */
 const TIMEOUT_MS = 20 * 60_000
@@ -16,14 +16,14 @@ export const attachDisks: Action<'attach-disks', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
     const api = lan.proxmox(step.connection)
-    const vm = await ownVm(api, step)
+    const vm = await ownedVm(api, step)
     if (vm === undefined) throw missingVm(step)
     const present = await inUse(api, vm)
     return step.disks.every((disk) => (find(present, disk)?.sizeGiB ?? 0) >= disk.sizeGiB) ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const api = lan.proxmox(step.connection)
-    const vm = await presentVm(api, step, lan.clock, context)
+    const vm = await existingVm(api, step, lan.clock, context)
     const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
     const missing = step.disks.filter((disk) => find(disksOf(vm), disk) === undefined)
     if (missing.length > 0)
@@ -40,7 +40,7 @@ export const attachDisks: Action<'attach-disks', Lan> = {
       if (present !== undefined && present.sizeGiB < disk.sizeGiB)
         await api.change('PUT', `${vmPath(vm)}/resize`, { disk: present.key, size: `${disk.sizeGiB}G` }, options())
     }
-    const now = await inUse(api, await presentVm(api, step, lan.clock, context))
+    const now = await inUse(api, await existingVm(api, step, lan.clock, context))
     const waiting = step.disks.filter((disk) => find(now, disk) === undefined)
     if (waiting.length > 0)
       throw new Problem({

@@ -3,11 +3,11 @@ import type { Step } from '../../../src/core/step.ts'
 import type { Action, ActionContext } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from '../../lan/proxmox-api.ts'
-import { ProxmoxRefusal } from '../../lan/proxmox-client.ts'
+import { ProxmoxApiError } from '../../lan/proxmox-client.ts'
 import { snippetRemoval, sshKeysValue } from './cloud-init.ts'
 import { bootDisk } from './disk.ts'
-import { isMaking } from './making.ts'
-import { isAppearing, ownVm, unlockedVm, vmPath } from './own-vm.ts'
+import { isCreatingVm } from './making.ts'
+import { isBeingCreated, ownedVm, unlockedVm, vmPath } from './own-vm.ts'
 
 /** A full copy of a template onto a slow disk; from an image it takes a minute. */
 const TIMEOUT_MS = 20 * 60_000
@@ -16,7 +16,7 @@ const MAKING_POLL_MS = 2_000
 export const createVm: Action<'create-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    const vm = await ownVm(lan.proxmox(step.connection), step)
+    const vm = await ownedVm(lan.proxmox(step.connection), step)
     return vm !== undefined && isComplete(vm, step) ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
@@ -75,7 +75,7 @@ async function untilShown(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, co
         remedy: 'Comment `/slipway plan`: a new plan says what can be done.',
         retry: 'later',
       })
-    making = await isMaking(api, node, vmid, template)
+    making = await isCreatingVm(api, node, vmid, template)
     if (making) {
       context.progress(`VM ${vmid} is being made already, waiting`)
       await lan.clock.sleep(MAKING_POLL_MS, context.signal)
@@ -145,7 +145,7 @@ async function setTags(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: Action
     // PUT is synchronous, so a denial arrives as a 403 and not as a failed task.
     await api.change('PUT', `${vmPath(vm)}/config`, { tags: tags.join(';') }, changing(lan, context))
   } catch (error) {
-    if (!(error instanceof ProxmoxRefusal) || error.status !== 403) throw error
+    if (!(error instanceof ProxmoxApiError) || error.status !== 403) throw error
     context.progress(`could not tag VM ${vm.vmid}; see the datacenter option user-tag-access. ${error.what}`)
   }
 }
@@ -226,7 +226,7 @@ function isConfigured(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
 }
 
 function isComplete(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
-  if (isAppearing(vm) || vm.lock === 'create' || vm.lock === 'clone') return false
+  if (isBeingCreated(vm) || vm.lock === 'create' || vm.lock === 'clone') return false
   return isConfigured(vm, step) && (bootDisk(vm)?.sizeGiB ?? 0) >= step.diskGiB
 }
 

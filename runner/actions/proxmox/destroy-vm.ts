@@ -1,8 +1,8 @@
 import { Problem } from '../../../src/core/problem.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { etcdWithout } from '../etcd/without-machine.ts'
-import { carries, ownVm, unlockedVm, vmPath } from './own-vm.ts'
+import { assertEtcdSurvivesRemoval } from '../etcd/without-machine.ts'
+import { hasOwnerMark, ownedVm, unlockedVm, vmPath } from './own-vm.ts'
 import { shutDown } from './power.ts'
 
 const TIMEOUT_MS = 10 * 60_000
@@ -16,7 +16,7 @@ const SHUTDOWN_S = 30
 export const destroyVm: Action<'destroy-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    return (await ownVm(lan.proxmox(step.connection), step)) === undefined ? 'done' : 'needed'
+    return (await ownedVm(lan.proxmox(step.connection), step)) === undefined ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const api = lan.proxmox(step.connection)
@@ -31,11 +31,11 @@ export const destroyVm: Action<'destroy-vm', Lan> = {
         remedy: `Take the protection away if it may go: qm set ${step.vmid} --protection 0`,
         retry: 'later',
       })
-    await etcdWithout(step.machine, lan, context)
+    await assertEtcdSurvivesRemoval(step.machine, lan, context)
     if (found.running) await shutDown(api, found, SHUTDOWN_S, lan, context)
     // Looked at once more: shutting down took its time, and nothing without the mark may ever be deleted.
     const vm = await unlockedVm(api, step, lan.clock, context)
-    if (vm !== undefined && carries(vm, step.mark)) {
+    if (vm !== undefined && hasOwnerMark(vm, step.mark)) {
       context.progress(`deleting VM ${step.vmid} and its disks`)
       // Not `destroy-unreferenced-disks`: it takes every volume with this number on every storage, another site's too.
       await api.change('DELETE', vmPath(vm), { purge: 1 }, options())

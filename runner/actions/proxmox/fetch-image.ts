@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/problem.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { isAtWork } from './making.ts'
+import { isTaskRunning } from './making.ts'
 
 /** 700 MB over a slow line, with a wait for another download of the same node. */
 const TIMEOUT_MS = 45 * 60_000
@@ -23,7 +23,7 @@ export const fetchImage: Action<'fetch-image', Lan> = {
         retry: 'later',
       })
     // The answer to an earlier request may have been lost: one download of a file at a time.
-    while (await isAtWork(api, node, 'download', file)) await lan.clock.sleep(RUNNING_POLL_MS, context.signal)
+    while (await isTaskRunning(api, node, 'download', file)) await lan.clock.sleep(RUNNING_POLL_MS, context.signal)
     if ((await api.images(node, storage)).includes(file)) return
     context.progress(`${node} downloads ${url}`)
     await api.change(

@@ -6,7 +6,7 @@ import type { ProxmoxApi } from '../../lan/proxmox-api.ts'
  * its own tasks, unless it has Sys.Audit on /.
  * @see PVE/API2/Tasks.pm and PVE/API2/Cluster.pm of pve-manager
  */
-export async function isAtWork(api: ProxmoxApi, node: string, type: string, id: string): Promise<boolean> {
+export async function isTaskRunning(api: ProxmoxApi, node: string, type: string, id: string): Promise<boolean> {
   const tasks = await api.get(`/nodes/${node}/tasks?source=active&typefilter=${type}`)
   return (
     Array.isArray(tasks) &&
@@ -18,8 +18,8 @@ export async function isAtWork(api: ProxmoxApi, node: string, type: string, id: 
  * Whether Proxmox may be making a VM now that nobody is shown yet: it comes into its pool at the end.
  * @param template - What it is copied from: a copy's task has the template's id.
  */
-export async function isMaking(api: ProxmoxApi, node: string, vmid: number, template?: number): Promise<boolean> {
-  if (template === undefined) return isAtWork(api, node, 'qmcreate', String(vmid))
+export async function isCreatingVm(api: ProxmoxApi, node: string, vmid: number, template?: number): Promise<boolean> {
+  if (template === undefined) return isTaskRunning(api, node, 'qmcreate', String(vmid))
   const source = await api.findVm(template)
-  return source !== undefined && isAtWork(api, source.node, 'qmclone', String(template))
+  return source !== undefined && isTaskRunning(api, source.node, 'qmclone', String(template))
 }

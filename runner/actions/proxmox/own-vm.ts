@@ -16,7 +16,7 @@ export interface VmName {
 }
 
 /** Whether a VM's description has the mark as one of its lines. */
-export function carries(vm: ProxmoxVm, mark: string): boolean {
+export function hasOwnerMark(vm: ProxmoxVm, mark: string): boolean {
   return vm.description.split('\n').some((line) => line.trim() === mark)
 }
 
@@ -24,7 +24,7 @@ export function carries(vm: ProxmoxVm, mark: string): boolean {
  * A VM that is being made shows nothing but its lock, and a copy that it is one: whose it is cannot be told before that ends.
  * @see PVE/API2/Qemu.pm, clone_vm
  */
-export function isAppearing({ lock, description }: ProxmoxVm): boolean {
+export function isBeingCreated({ lock, description }: ProxmoxVm): boolean {
   return (lock === 'create' || lock === 'clone') && ['', 'qmclone temporary file'].includes(description.trim())
 }
 
@@ -32,9 +32,9 @@ export function isAppearing({ lock, description }: ProxmoxVm): boolean {
  * The step's VM; `undefined` when no VM has its id.
  * @throws Problem `proxmox.vmid-taken` when the VM with this id does not carry the mark.
  */
-export async function ownVm(api: ProxmoxApi, { machine, vmid, mark }: VmName): Promise<ProxmoxVm | undefined> {
+export async function ownedVm(api: ProxmoxApi, { machine, vmid, mark }: VmName): Promise<ProxmoxVm | undefined> {
   const vm = await api.findVm(vmid)
-  if (vm === undefined || carries(vm, mark) || isAppearing(vm)) return vm
+  if (vm === undefined || hasOwnerMark(vm, mark) || isBeingCreated(vm)) return vm
   throw new Problem({
     code: 'proxmox.vmid-taken',
     what: `VM ${vmid} on ${vm.node} ("${vm.name}") is not the machine ${machine} of this cluster: its notes lack "${mark}"`,
@@ -55,7 +55,7 @@ export async function unlockedVm(
   context: ActionContext,
 ): Promise<ProxmoxVm | undefined> {
   for (let look = 0; ; look++) {
-    const vm = await ownVm(api, name)
+    const vm = await ownedVm(api, name)
     if (vm?.lock === undefined) return vm
     if (clock.now() + LOCK_POLL_MS > context.deadline)
       throw new Problem({
@@ -74,7 +74,7 @@ export async function unlockedVm(
  * The step's VM, which has to be there.
  * @throws Problem `proxmox.no-vm`
  */
-export async function presentVm(
+export async function existingVm(
   api: ProxmoxApi,
   name: VmName,
   clock: Clock,

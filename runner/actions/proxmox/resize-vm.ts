@@ -9,7 +9,7 @@ import { targetOf } from '../kubeadm/target.ts'
 import { REBOOTED_WITHIN_MS, rebootGate } from '../reboot-gate.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { bootDisk, coresOf, memoryMiB } from './disk.ts'
-import { missingVm, ownVm, presentVm, vmPath } from './own-vm.ts'
+import { missingVm, ownedVm, existingVm, vmPath } from './own-vm.ts'
 import { powerOn, shutDown } from './power.ts'
 
 /** A clean shutdown of a node with many Pods, and a start; then etcd has to be whole again. */
@@ -30,14 +30,14 @@ export const resizeVm: Action<'resize-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
     const api = lan.proxmox(step.connection)
-    const vm = await ownVm(api, step)
+    const vm = await ownedVm(api, step)
     if (vm === undefined) throw missingVm(step)
     if (!hasSize(vm, step) || (bootDisk(vm)?.sizeGiB ?? 0) < step.diskGiB) return 'needed'
     return step.restart && (!vm.running || (await awaitsRestart(api, vm, step))) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const api = lan.proxmox(step.connection)
-    const vm = await presentVm(api, step, lan.clock, context)
+    const vm = await existingVm(api, step, lan.clock, context)
     const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
     // Asked before anything is written: a refusal leaves no size behind that waits for the next start.
     const restarts = step.restart && (await awaitsRestart(api, vm, step))

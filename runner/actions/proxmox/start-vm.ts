@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/problem.ts'
 import type { Action } from '../../engine/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { missingVm, ownVm, presentVm } from './own-vm.ts'
+import { missingVm, ownedVm, existingVm } from './own-vm.ts'
 import { powerOn } from './power.ts'
 
 /** Proxmox allows a second per GiB of memory, and four where devices are passed through: all of it is pinned then. */
@@ -10,13 +10,13 @@ const TIMEOUT_MS = 15 * 60_000
 export const startVm: Action<'start-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    const vm = await ownVm(lan.proxmox(step.connection), step)
+    const vm = await ownedVm(lan.proxmox(step.connection), step)
     if (vm === undefined) throw missingVm(step)
     return vm.running ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const api = lan.proxmox(step.connection)
-    const vm = await presentVm(api, step, lan.clock, context)
+    const vm = await existingVm(api, step, lan.clock, context)
     if (vm.running) return
     if (lan.keys.hostKey(step.machine) === undefined) await assertAddressFree(step.machine, lan)
     await powerOn(api, vm, lan, context)

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readIdentity } from '../../../runner/identity.ts'
 import type { Keystore } from '../../../runner/keystore.ts'
-import { clusterFolder } from '../../../runner/lan/file-keys.ts'
+import { clusterDirectory } from '../../../runner/lan/file-keys.ts'
 import { repositoryPath } from '../../core/owner-mark.ts'
 import { Problem } from '../../core/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
@@ -50,5 +50,5 @@ export function enrolledFor(keys: Keystore, sshUrl: string): string {
 }
 
 function hasCredentials(keys: Keystore, repository: string, cluster: string): boolean {
-  return existsSync(keys.path(`${clusterFolder(repository, cluster)}/kubeconfig`))
+  return existsSync(keys.path(`${clusterDirectory(repository, cluster)}/kubeconfig`))
 }

@@ -1,5 +1,5 @@
 import { digest } from '../../core/canonical.ts'
-import { type Plan, sealPlan } from '../../core/plan.ts'
+import { type Plan, finalizePlan } from '../../core/plan.ts'
 import { Problem } from '../../core/problem.ts'
 import type { PlannedStep, Step, StepId } from '../../core/step.ts'
 
@@ -40,7 +40,7 @@ export function restorePlan(plan: Plan): RestorePlan {
 
 function partOf(plan: Plan, steps: readonly PlannedStep[]): Plan {
   const touched = new Set(steps.map(({ machine }) => machine))
-  return sealPlan({
+  return finalizePlan({
     cluster: plan.cluster,
     specDigest: digest({ whole: plan.digest, steps: steps.map(({ id }) => id) }),
     steps,

@@ -1,5 +1,5 @@
 import { bucketAddress } from '../../../runner/accept/backup-policy.ts'
-import { type BackupFolder, fileBackups, invalidRecords, mebibytes } from '../../../runner/backup/backup-folder.ts'
+import { type BackupDirectory, fileBackups, invalidRecords, mebibytes } from '../../../runner/backup/backup-folder.ts'
 import { fileKeystore } from '../../../runner/keystore.ts'
 import type { BackupBucket } from '../../core/spec/cluster-spec.ts'
 import { repositoriesOf } from '../backup/kept-clusters.ts'
@@ -36,7 +36,7 @@ export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
 
 interface Kept {
   readonly cluster: string
-  readonly folder: BackupFolder
+  readonly folder: BackupDirectory
   readonly bucket: BackupBucket | undefined
 }
 
@@ -55,7 +55,7 @@ function listing({ cluster, folder, bucket }: Kept): string {
 }
 
 /** A copy that failed is told in the log of the runner alone. */
-function missingIn(bucket: BackupBucket, folder: BackupFolder): string {
+function missingIn(bucket: BackupBucket, folder: BackupDirectory): string {
   const where = bucketAddress(bucket)
   const all = folder.list()
   const missing = all.filter(({ copiedTo }) => copiedTo !== where).length

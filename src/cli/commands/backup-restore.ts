@@ -2,7 +2,7 @@ import { join, resolve } from 'node:path'
 import { policyProblems } from '../../../runner/accept/policy.ts'
 import { type BackupContents, openBackup } from '../../../runner/backup/archive.ts'
 import { fileStream } from '../../../runner/backup/backup-folder.ts'
-import { FORGET_CLUSTER, formerPlanes } from '../../../runner/backup/former-planes.ts'
+import { FORGET_CLUSTER, formerControlPlanes } from '../../../runner/backup/former-planes.ts'
 import { restoreCluster } from '../../../runner/backup/restore-cluster.ts'
 import { k3sSecrets } from '../../../runner/backup/restore-k3s.ts'
 import { restoreState, type RestoreState } from '../../../runner/backup/restore-state.ts'
@@ -17,7 +17,7 @@ import { planCluster } from '../../core/plan-cluster.ts'
 import { withBackupVersion } from '../../core/running-versions.ts'
 import { Problem } from '../../core/problem.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
-import { sealedSecretFile } from '../../core/sealed-secret.ts'
+import { encryptedSecretFile } from '../../core/sealed-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { LOCAL } from '../../forge/local/index.ts'
 import { ageRecipient } from '../../secrets/age.ts'
@@ -94,7 +94,7 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
       // Before a machine is made that it could not be restored on.
       if (init.kind === 'init-k3s') k3sSecrets(contents, init.target.machine)
       if (!over) needNobody(spec, seen, init.target.machine, await restoreState(lan, init, contents))
-      const former = await formerPlanes(lan, contents, init.target.machine, config)
+      const former = await formerControlPlanes(lan, contents, init.target.machine, config)
       needNoFormer(spec, former.holding)
       const denied = policyProblems(whole, seen, undefined, config)
       if (denied.length > 0) {
@@ -252,7 +252,7 @@ function asNew({ kubernetes: _kubernetes, gitops: _gitops, apiSilent: _apiSilent
 async function unnamedRecipient(root: string, spec: ClusterSpec, { keys }: Lan): Promise<string | undefined> {
   if (!spec.gitops.secrets.sops) return undefined
   const own = await Promise.all((await keys.ageIdentities()).split('\n').map(ageRecipient))
-  const file = join(root, sealedSecretFile(spec, { secret: 'any', namespace: 'default' }))
+  const file = join(root, encryptedSecretFile(spec, { secret: 'any', namespace: 'default' }))
   try {
     const rule = new SopsConfigs().rule(file)
     return rule === undefined || rule.keyGroups.flat().some((one) => own.includes(one)) ? undefined : own[0]

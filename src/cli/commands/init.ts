@@ -11,7 +11,7 @@ import {
 import { sopsRule, starterIgnore, starterPolicy, starterSops } from '../../../templates/starters/repository.ts'
 import { appsSeed } from '../../../templates/components/apps.ts'
 import { isSeeded } from '../../core/bundle.ts'
-import { clusterFile, gitopsFolder, POLICY_FILE } from '../../core/layout.ts'
+import { clusterFile, gitopsDirectory, POLICY_FILE } from '../../core/layout.ts'
 import { Problem } from '../../core/problem.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
@@ -113,7 +113,7 @@ export const init: CommandSpec<InitOptions> = {
     files.push({ path: '.gitignore', outcome: extend(target('.gitignore'), starterIgnore()) })
     if (recovery?.identity !== undefined) put(RECOVERY_FILE, recovery.identity, 0o600)
     put(file, text)
-    if (isSeeded({ apps: existsSync(target(spec.gitops.apps)), bundle: existsSync(target(gitopsFolder(spec))) }))
+    if (isSeeded({ apps: existsSync(target(spec.gitops.apps)), bundle: existsSync(target(gitopsDirectory(spec))) }))
       for (const [path, content] of appsSeed(spec)) put(path, content)
     put(POLICY_FILE, starterPolicy())
     const sops = sopsFor(name, recovery?.recipients ?? [], sopsBefore)

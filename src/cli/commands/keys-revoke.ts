@@ -1,6 +1,6 @@
 import { revokeDeployKey } from '../../app/revoke-deploy-key.ts'
 import { keyInUse } from '../../app/rotate.ts'
-import { shortFingerprint, whatRevokingBreaks } from '../../core/rotation.ts'
+import { shortFingerprint, revocationImpact } from '../../core/rotation.ts'
 import { Problem } from '../../core/problem.ts'
 import { DATABASE_OPTION, isAppNamed } from '../app-database.ts'
 import { clusterInApp, withApp } from '../app-session.ts'
@@ -27,7 +27,7 @@ export const keysRevoke: CommandSpec<{ readonly database?: string; readonly conf
       const repo = await clusterInApp(app, cluster)
       const { fingerprint } = await keyInUse(app, repo, cluster)
       const code = shortFingerprint(fingerprint)
-      const breaks = whatRevokingBreaks(cluster)
+      const breaks = revocationImpact(cluster)
       if (options.confirm !== code) {
         say(`Taking ${fingerprint} away from ${cluster} at once has these effects:\n`)
         for (const line of breaks) say(`  - ${line}\n`)

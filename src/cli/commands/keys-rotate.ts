@@ -1,11 +1,11 @@
 import { gitMirror } from '../../../runner/git-mirror.ts'
-import { needSteps } from '../../../runner/rotation/accept-rotation.ts'
+import { assertStepsAllowed } from '../../../runner/rotation/accept-rotation.ts'
 import { fileKeystore } from '../../../runner/keystore.ts'
 import { deployKeyFile } from '../../../runner/lan/file-keys.ts'
 import { systemClock } from '../../../runner/system-clock.ts'
-import { askRotation } from '../../app/rotate.ts'
-import { askCredentialRotation } from '../../app/rotate-credential.ts'
-import { askIdentityRotation } from '../../app/rotate-identity.ts'
+import { requestRotation } from '../../app/rotate.ts'
+import { requestCredentialRotation } from '../../app/rotate-credential.ts'
+import { requestIdentityRotation } from '../../app/rotate-identity.ts'
 import { Problem } from '../../core/problem.ts'
 import type { Rotation } from '../../core/rotation.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
@@ -54,8 +54,8 @@ export const keysRotate: CommandSpec<RotateOptions> = {
     const asked = await withApp(options.database, terminal, async (app) => {
       const repo = await clusterInApp(app, cluster)
       const cause = { kind: 'person', login: "the app's host" } as const
-      if (credential !== undefined) return askCredentialRotation(app, repo, cluster, credential, cause)
-      return (secrets ? askIdentityRotation : askRotation)(app, repo, cluster, cause)
+      if (credential !== undefined) return requestCredentialRotation(app, repo, cluster, credential, cause)
+      return (secrets ? requestIdentityRotation : requestRotation)(app, repo, cluster, cause)
     })
     const what = credential !== undefined ? `credential for ${credential}` : secrets ? 'age identity' : 'deploy key'
     say(asked === 'started' ? `✔ ${cluster} gets a new ${what}.\n` : `✔ ${cluster} is getting a new ${what} already.\n`)
@@ -90,7 +90,7 @@ async function rotateHere(cluster: string, { options, globals, terminal, say, js
   })
   const config = await findRunnerConfig(workspace.copy.root, globals, terminal)
   if (config === undefined) throw nothingNamed()
-  needSteps(config)
+  assertStepsAllowed(config)
   const spec = await readCluster(workspace, cluster)
   const keys = fileKeystore(config.state)
   const { withLan } = await import('../lan-session.ts')

@@ -1,5 +1,5 @@
-import { keyStatus, ownKeyRows, runnerKeyRows } from '../../app/key-status.ts'
-import { ageWords, DUE_SOON_MS, type KeyRow } from '../../core/report/key-board.ts'
+import { keyStatus, appTokenRows, runnerKeyRows } from '../../app/key-status.ts'
+import { describeKeyAge, DUE_SOON_MS, type KeyRow } from '../../core/report/key-board.ts'
 import type { CredentialRotation } from '../../core/credential-rotation.ts'
 import type { IdentityRotation } from '../../core/identity-rotation.ts'
 import type { Rotation } from '../../core/rotation.ts'
@@ -21,7 +21,7 @@ export const keysStatus: CommandSpec<{ readonly database?: string }> = {
     try {
       const all = await keyStatus({ store })
       const clusters = names.length === 0 ? all : all.filter(({ cluster }) => names.includes(cluster))
-      const own = await ownKeyRows({ store })
+      const own = await appTokenRows({ store })
       const runners = await runnerKeyRows({ store })
       const rows = [...clusters.flatMap(({ keys }) => keys), ...(names.length === 0 ? [...runners, ...own] : [])]
       const now = Date.parse(await store.now())
@@ -41,7 +41,7 @@ export const keysStatus: CommandSpec<{ readonly database?: string }> = {
 }
 
 function cells(row: KeyRow, now: number): readonly string[] {
-  return [row.cluster, row.what, row.key, row.state, ageWords(row, now)]
+  return [row.cluster, row.what, row.key, row.state, describeKeyAge(row, now)]
 }
 
 function goingOn(

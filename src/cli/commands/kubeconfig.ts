@@ -2,7 +2,7 @@ import { writeFileSync, renameSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { RunnerConfig } from '../../../runner/config.ts'
 import { fileKeystore } from '../../../runner/keystore.ts'
-import { clusterFolder } from '../../../runner/lan/file-keys.ts'
+import { clusterDirectory } from '../../../runner/lan/file-keys.ts'
 import { Problem } from '../../core/problem.ts'
 import { openFolder, openWorkingCopy } from '../../forge/local/working-copy.ts'
 import { enrolledFor, noCredentials, repositoriesOf } from '../backup/kept-clusters.ts'
@@ -45,7 +45,7 @@ async function keptKubeconfig(config: RunnerConfig, cluster: string, root: strin
   // The name of a cluster is a folder's name; what is none has no file either.
   if (/^[a-z0-9-]{1,63}$/.test(cluster))
     for (const repository of repositoriesOf(keys)) {
-      const text = keys.read(`${clusterFolder(repository, cluster)}/kubeconfig`)
+      const text = keys.read(`${clusterDirectory(repository, cluster)}/kubeconfig`)
       if (text !== undefined) found.set(repository, text)
     }
   const [text] = found.values()

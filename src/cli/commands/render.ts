@@ -2,11 +2,11 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { appsSeed } from '../../../templates/components/apps.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
-import { type Bundle, bundle, type BundleChange, bundleChanges, emptyAppsWords, isSeeded } from '../../core/bundle.ts'
-import { gitopsFolder } from '../../core/layout.ts'
+import { type Bundle, bundle, type BundleChange, bundleChanges, emptyAppsWarning, isSeeded } from '../../core/bundle.ts'
+import { gitopsDirectory } from '../../core/layout.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
 import { withBundleVersions } from '../../core/running-versions.ts'
-import { missingCredentialWords } from '../../core/sealed-secret.ts'
+import { missingCredentialWarnings } from '../../core/sealed-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
 import { placeOnDisk } from '../../forge/local/working-copy.ts'
@@ -58,7 +58,7 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
       for (const { path, change } of changes) say(`  ${SIGNS[change]} ${path}\n`)
       say(summary(changes.length, written))
       for (const { emptyApps, unsealed } of rendered) {
-        if (emptyApps !== undefined) say(`! ${emptyAppsWords(emptyApps)}.\n`)
+        if (emptyApps !== undefined) say(`! ${emptyAppsWarning(emptyApps)}.\n`)
         if (unsealed !== undefined) say(`! ${unsealed}.\n`)
       }
       if (written && changes.length > 0) say('Next: commit them; the engine reads the default branch.\n')
@@ -85,11 +85,11 @@ function summary(changes: number, written: boolean): string {
 
 async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<Rendered> {
   const { apps } = spec.gitops
-  const present = await workspace.read(await workspace.paths(gitopsFolder(spec)))
+  const present = await workspace.read(await workspace.paths(gitopsDirectory(spec)))
   const own = await workspace.paths(apps)
   const there = { apps: own.length > 0, bundle: present.size > 0 }
   const implied = blueprint(withBundleVersions(spec, present))
-  const unsealed = missingCredentialWords(spec, implied.components, own)
+  const unsealed = missingCredentialWarnings(spec, implied.components, own)
   const files = bundle({
     ...Object.fromEntries(implied.bundle),
     ...(isSeeded(there) ? Object.fromEntries(appsSeed(spec)) : {}),

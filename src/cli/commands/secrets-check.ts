@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { relative, resolve, sep } from 'node:path'
 import { Problem, type FileProblem } from '../../core/problem.ts'
-import { neverOpened } from '../../core/sealed-secret.ts'
+import { undecryptableProblem } from '../../core/sealed-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import {
   auditFile,
@@ -142,7 +142,7 @@ async function checkFiles(files: RepositoryFiles, identities: readonly Identity[
     const found = auditFile(content, { file: path, shown, format: formatOf(path), rule, names: config?.names })
     problems.push(...found)
     if (hasSopsBlock(Buffer.from(content).toString('latin1')))
-      warnings.push(...clusters.flatMap((spec) => neverOpened(spec, path) ?? []))
+      warnings.push(...clusters.flatMap((spec) => undecryptableProblem(spec, path) ?? []))
     if (found.length === 0 && identities.length > 0) {
       const wrong = await decryptionProblem(path, content, identities)
       if (wrong === undefined) opened += 1

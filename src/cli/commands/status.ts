@@ -1,4 +1,4 @@
-import { backupState, backupWords, type BackupState } from '../../core/backup-state.ts'
+import { backupState, describeBackup, type BackupState } from '../../core/backup-state.ts'
 import { engineProblem } from '../../core/engine-problem.ts'
 import type { Facts } from '../../core/facts.ts'
 import type { Job } from '../../core/job.ts'
@@ -102,9 +102,9 @@ function statusText({ cluster, facts, plan, backup, problems }: Seen): string {
 }
 
 function backupLine(state: BackupState, cluster: string): string {
-  if (state.uncopied) return `! ${backupWords(state)}\n  → see why: slipway backup now ${cluster}\n`
-  if (!state.overdue) return `  ${backupWords(state)}\n`
-  return `! ${backupWords(state)}\n  → see that slipway runner works, or take one now: slipway backup now ${cluster}\n`
+  if (state.uncopied) return `! ${describeBackup(state)}\n  → see why: slipway backup now ${cluster}\n`
+  if (!state.overdue) return `  ${describeBackup(state)}\n`
+  return `! ${describeBackup(state)}\n  → see that slipway runner works, or take one now: slipway backup now ${cluster}\n`
 }
 
 async function fromApp({ options, names, terminal, say, json }: Call<StatusOptions>): Promise<number> {

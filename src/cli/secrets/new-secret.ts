@@ -7,9 +7,9 @@ import { manifest } from '../../core/manifest.ts'
 import { Problem } from '../../core/problem.ts'
 import {
   missingCredentials,
-  opensNone,
+  decryptionDisabledMessage,
   type PlacedCredential,
-  sealedSecretFile,
+  encryptedSecretFile,
   secretManifest,
   secretSelection,
 } from '../../core/sealed-secret.ts'
@@ -37,7 +37,7 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
     const [first] = problems
     throw new Problem(first ?? { code: 'spec.absent', what: 'the cluster spec cannot be read', retry: 'never' })
   }
-  if (!spec.gitops.secrets.sops) throw new Problem(opensNone(spec))
+  if (!spec.gitops.secrets.sops) throw new Problem(decryptionDisabledMessage(spec))
   const root = workspace.copy.root
   const requested = requestedCredentials(spec, call, (path) => existsSync(join(root, path)))
   const given = terminal.interactive ? undefined : await pipedValues(requested, terminal)
@@ -46,7 +46,7 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   const encrypted = new Map<string, Uint8Array>()
   const recipients = new Set<string>()
   for (const credential of requested) {
-    const file = sealedSecretFile(spec, credential)
+    const file = encryptedSecretFile(spec, credential)
     const values: Record<string, string> = {}
     for (const key of credential.keys) values[key.name] = await valueOf(key, credential, given, terminal)
     const settings = encryptionSettings({}, terminal.environment, { name: join(root, file), shown: file }, keys)
@@ -113,7 +113,7 @@ function requestedCredentials(
       throw optionError('--ask and --generate require a Secret name', 'Pass the name after the cluster name.')
     const components = componentsOf(spec)
     const present = missingCredentials(spec, components, new Set())
-      .map((credential) => sealedSecretFile(spec, credential))
+      .map((credential) => encryptedSecretFile(spec, credential))
       .filter(exists)
     return missingCredentials(spec, components, new Set(present))
   }
@@ -132,7 +132,7 @@ function requestedCredentials(
       'Use letters, digits, dots, hyphens and underscores.',
     )
   if (keys.length === 0) throw optionError('the Secret has no keys', 'Pass --ask, --generate or both.')
-  const file = sealedSecretFile(spec, { secret, namespace })
+  const file = encryptedSecretFile(spec, { secret, namespace })
   if (exists(file))
     throw new Problem({
       code: 'secrets.there-already',

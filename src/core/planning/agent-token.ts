@@ -1,7 +1,7 @@
-import type { Situation } from './situation.ts'
+import type { PlanContext } from './situation.ts'
 
 /** A run never adds the agent token by itself: the server token has to be rotated too, and every node restarted. */
-export function agentTokenNotes({ spec, machines }: Situation): readonly string[] {
+export function agentTokenNotes({ spec, machines }: PlanContext): readonly string[] {
   const hasAgents = machines.some(({ machine }) => machine.role === 'worker')
   if (!hasAgents || !machines.some(({ host }) => host?.sharedK3sToken === true)) return []
   return [

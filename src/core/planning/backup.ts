@@ -1,6 +1,6 @@
 import type { StepId } from '../step.ts'
 import type { PlanDraft } from './draft.ts'
-import { isMember, type Situation } from './situation.ts'
+import { isMember, type PlanContext } from './situation.ts'
 
 /**
  * A backup before something that could go wrong. Nothing when there is no cluster, or when the spec asks for no backups.
@@ -9,7 +9,7 @@ import { isMember, type Situation } from './situation.ts'
  * @returns what the dangerous steps have to wait for.
  */
 export function planSnapshot(
-  { spec, facts, machines }: Situation,
+  { spec, facts, machines }: PlanContext,
   draft: PlanDraft,
   reason: string,
   after: readonly StepId[] = [],

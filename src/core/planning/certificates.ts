@@ -1,15 +1,15 @@
-import { AUTHORITY_ENDS_WITHIN_DAYS, daysUntil, RENEW_BEFORE_DAYS } from '../certificates.ts'
+import { CA_EXPIRY_WARNING_DAYS, daysUntil, RENEW_BEFORE_DAYS } from '../certificates.ts'
 import type { Step } from '../step.ts'
-import { isBehind } from './behind.ts'
+import { needsUpgrade } from './behind.ts'
 import type { PlanDraft } from './draft.ts'
-import { isMember, type MachineView, type Situation } from './situation.ts'
+import { isMember, type MachineView, type PlanContext } from './situation.ts'
 
 /**
  * Machines whose certificates end soon, one after another, control planes first, and before any node is drained. Those of
  * workers are kubeadm's own business, and ours with K3s. An upgrade renews them anyway. Soon is counted from when they were
  * looked at, so that the same facts give the same plan.
  */
-export function planCertificates(situation: Situation, draft: PlanDraft): void {
+export function planCertificates(situation: PlanContext, draft: PlanDraft): void {
   const { spec, facts, machines } = situation
   const ofRole = (role: MachineView['machine']['role']) => machines.filter(({ machine }) => machine.role === role)
   const workers = spec.kubernetes.distribution === 'k3s' ? ofRole('worker') : []
@@ -17,7 +17,7 @@ export function planCertificates(situation: Situation, draft: PlanDraft): void {
     const until = view.host?.certificatesUntil
     if (!isMember(view) || view.skipped || until === undefined) continue
     const days = daysUntil(until, Date.parse(facts.takenAt))
-    if (days > RENEW_BEFORE_DAYS || isBehind(situation, view)) continue
+    if (days > RENEW_BEFORE_DAYS || needsUpgrade(situation, view)) continue
     draft.add({
       id: `renew-certificates/${view.machine.name}`,
       step: renewal(situation, view),
@@ -30,7 +30,7 @@ export function planCertificates(situation: Situation, draft: PlanDraft): void {
   }
 }
 
-function renewal({ spec }: Situation, { machine, target, mark }: MachineView): Step<'renew-certificates'> {
+function renewal({ spec }: PlanContext, { machine, target, mark }: MachineView): Step<'renew-certificates'> {
   const k3s = machine.role === 'control-plane' ? 'server' : 'agent'
   return {
     kind: 'renew-certificates',
@@ -42,7 +42,7 @@ function renewal({ spec }: Situation, { machine, target, mark }: MachineView): S
 }
 
 /** What a renewal means for the machine. */
-function consequence({ spec }: Situation, { machine }: MachineView): string {
+function consequence({ spec }: PlanContext, { machine }: MachineView): string {
   if (spec.kubernetes.distribution !== 'k3s') return 'renewed, and its control plane restarts'
   return machine.role === 'control-plane'
     ? 'K3s restarts and renews them; its API server is away for a moment, its pods run on'
@@ -54,7 +54,7 @@ function consequence({ spec }: Situation, { machine }: MachineView): string {
  * certificate has ended, and a server of K3s cannot say that it is well, so that no gate opens for another one, whether the API
  * still answers or not.
  */
-export function endedPlanes({ facts, machines }: Situation): readonly MachineView[] {
+export function expiredControlPlanes({ facts, machines }: PlanContext): readonly MachineView[] {
   const answers = facts.kubernetes !== undefined
   const now = Date.parse(facts.takenAt)
   return planesOf(machines).filter((view) => {
@@ -74,9 +74,9 @@ function planesOf(machines: readonly MachineView[]): readonly MachineView[] {
  * so that none is waited for. They still go one after another, since members of etcd that have long met go on together; all at once
  * only where none is left that others would let in, and with K3s, whose servers do not start before they find each other.
  */
-export function planEnded(situation: Situation, draft: PlanDraft): void {
+export function planExpiredCertificates(situation: PlanContext, draft: PlanDraft): void {
   const { spec, machines } = situation
-  const ended = endedPlanes(situation)
+  const ended = expiredControlPlanes(situation)
   const all = ended.length === planesOf(machines).length
   const together = restartTogether(situation)
   for (const view of ended)
@@ -91,21 +91,21 @@ export function planEnded(situation: Situation, draft: PlanDraft): void {
     })
 }
 
-function restartTogether(situation: Situation): boolean {
-  const ended = endedPlanes(situation).length
+function restartTogether(situation: PlanContext): boolean {
+  const ended = expiredControlPlanes(situation).length
   return (
     ended === planesOf(situation.machines).length || (situation.spec.kubernetes.distribution === 'k3s' && ended > 1)
   )
 }
 
 /** What a reader has to know of certificates beside the steps. */
-export function certificateNotes(situation: Situation): readonly string[] {
+export function certificateNotes(situation: PlanContext): readonly string[] {
   return [...endedNotes(situation), ...authorityNotes(situation)]
 }
 
-function endedNotes(situation: Situation): readonly string[] {
+function endedNotes(situation: PlanContext): readonly string[] {
   const { spec, facts } = situation
-  if (endedPlanes(situation).length === 0) return []
+  if (expiredControlPlanes(situation).length === 0) return []
   const why =
     facts.kubernetes === undefined
       ? `The API of ${spec.name} does not answer, since certificates of its control plane have ended`
@@ -114,7 +114,8 @@ function endedNotes(situation: Situation): readonly string[] {
     spec.kubernetes.distribution === 'k3s'
       ? 'agents get theirs then'
       : 'a worker that does not get Ready then was off too long: `kubectl delete node NAME`, and the next plan has it join anew'
-  const together = facts.kubernetes !== undefined && restartTogether(situation) && endedPlanes(situation).length > 1
+  const together =
+    facts.kubernetes !== undefined && restartTogether(situation) && expiredControlPlanes(situation).length > 1
   return [
     ...(together
       ? [`Control planes of ${spec.name} restart at the same time: its API may be away until they are back`]
@@ -124,10 +125,10 @@ function endedNotes(situation: Situation): readonly string[] {
 }
 
 /** Replacing an authority takes every node and everybody's kubeconfig with it, so a person says when. */
-function authorityNotes({ spec, facts, machines }: Situation): readonly string[] {
+function authorityNotes({ spec, facts, machines }: PlanContext): readonly string[] {
   const now = Date.parse(facts.takenAt)
   const [first] = machines.flatMap(({ host }) => host?.authoritiesUntil ?? []).toSorted()
-  if (first === undefined || daysUntil(first, now) > AUTHORITY_ENDS_WITHIN_DAYS) return []
+  if (first === undefined || daysUntil(first, now) > CA_EXPIRY_WARNING_DAYS) return []
   const page =
     spec.kubernetes.distribution === 'k3s'
       ? 'https://docs.k3s.io/cli/certificate'

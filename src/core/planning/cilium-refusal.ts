@@ -2,7 +2,7 @@ import { digest } from '../canonical.ts'
 import { addonRelease, minorOf, runsOn } from '../catalogue.ts'
 import { readVersion } from '../kubernetes-version.ts'
 import type { ProblemFields } from '../problem.ts'
-import { own, type Situation } from './situation.ts'
+import { getOwn, type PlanContext } from './situation.ts'
 
 const UPGRADE_GUIDE = 'https://docs.cilium.io/en/stable/operations/upgrade/'
 
@@ -13,11 +13,11 @@ const UPGRADE_GUIDE = 'https://docs.cilium.io/en/stable/operations/upgrade/'
 const NO_WAY_BACK = 20
 
 /** Cilium is tested on the way from one minor to the next and back, and on no other. @see {@link UPGRADE_GUIDE} */
-export function ciliumRefusals({ spec, blueprint, facts }: Situation): readonly ProblemFields[] {
+export function checkCiliumUpgrade({ spec, blueprint, facts }: PlanContext): readonly ProblemFields[] {
   const { cni } = spec.network
   const component = blueprint.components.find(({ name }) => name === 'cilium')
   // What somebody has changed by hand since it was applied stays as it is.
-  const stays = component !== undefined && own(facts.kubernetes?.components ?? {}, 'cilium') === digest(component)
+  const stays = component !== undefined && getOwn(facts.kubernetes?.components ?? {}, 'cilium') === digest(component)
   if (cni.kind !== 'cilium' || stays) return []
   const text = facts.kubernetes?.cilium ?? ''
   // Its versions are numbered like those of Kubernetes.
@@ -52,8 +52,8 @@ export function ciliumRefusals({ spec, blueprint, facts }: Situation): readonly 
   ]
 }
 
-function changesGatewayApi(blueprint: Situation['blueprint'], facts: Situation['facts']): boolean {
+function changesGatewayApi(blueprint: PlanContext['blueprint'], facts: PlanContext['facts']): boolean {
   const wanted = blueprint.components.find(({ name }) => name === 'gateway-api')
-  const there = own(facts.kubernetes?.components ?? {}, 'gateway-api')
+  const there = getOwn(facts.kubernetes?.components ?? {}, 'gateway-api')
   return wanted !== undefined && there !== undefined && there !== digest(wanted)
 }

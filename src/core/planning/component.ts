@@ -4,15 +4,15 @@ import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import type { SourceMirrors } from '../steps/gitops.ts'
 import type { PlanDraft } from './draft.ts'
 import { initId } from './joining.ts'
-import { own, type Situation } from './situation.ts'
+import { getOwn, type PlanContext } from './situation.ts'
 
 /** What the runner itself keeps on the cluster: the network, and definitions that others wait for. */
-export function planComponents(situation: Situation, draft: PlanDraft): void {
+export function planComponents(situation: PlanContext, draft: PlanDraft): void {
   const { spec, blueprint, facts } = situation
   const components = runnerComponents(blueprint)
   for (const component of components) {
     const componentDigest = digest(component)
-    const present = own(facts.kubernetes?.components ?? {}, component.name)
+    const present = getOwn(facts.kubernetes?.components ?? {}, component.name)
     if (present === componentDigest) continue
     // Its pods restart node by node; with another back end, nodes do not reach each other's pods until all have it.
     const isNetwork = component.name === spec.network.cni.kind
@@ -46,7 +46,7 @@ export function planComponents(situation: Situation, draft: PlanDraft): void {
 }
 
 /** Components that a step installs; the engine's own parts come with `install-engine`. */
-export function runnerComponents(blueprint: Situation['blueprint']): readonly Component[] {
+export function runnerComponents(blueprint: PlanContext['blueprint']): readonly Component[] {
   const engine = new Set(blueprint.engine.install.map(({ name }) => name))
   return blueprint.components.filter(({ owner, name }) => owner === 'runner' && !engine.has(name))
 }

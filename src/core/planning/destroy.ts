@@ -1,18 +1,18 @@
 import { digest } from '../canonical.ts'
-import { minute } from '../backup-state.ts'
-import { digestSpec, sealPlan, type Destruction, type MachineImpact, type Plan } from '../plan.ts'
+import { formatMinute } from '../backup-state.ts'
+import { digestSpec, finalizePlan, type Destruction, type MachineImpact, type Plan } from '../plan.ts'
 import type { ProblemFields } from '../problem.ts'
 import { tailnetAfter } from '../tailnet.ts'
 import { PlanDraft } from './draft.ts'
-import { copyRefusals, hiddenVm } from './refusal.ts'
+import { checkVmCopies, hiddenVm } from './refusal.ts'
 import { destroyVm, vmLoss } from './removal.ts'
-import { own, type MachineView, type OurVm, type Situation } from './situation.ts'
+import { getOwn, type MachineView, type OwnedVm, type PlanContext } from './situation.ts'
 
 /**
  * The end of a cluster whose spec says `lifecycle: destroy`: existing machines are given back, workers first, the deploy
  * key is removed, and the VMs that carry our mark are destroyed. Whatever does not carry it is not named here.
  */
-export function planDestruction(situation: Situation): {
+export function planDestruction(situation: PlanContext): {
   readonly plan?: Plan
   readonly problems: readonly ProblemFields[]
 } {
@@ -45,7 +45,7 @@ export function planDestruction(situation: Situation): {
     })
   for (const vm of ourVms(situation)) destroyVm(situation, draft, vm, draft.ids('reset-host'))
   return {
-    plan: sealPlan({
+    plan: finalizePlan({
       cluster: spec.name,
       specDigest: digestSpec(spec),
       steps: draft.steps,
@@ -57,8 +57,8 @@ export function planDestruction(situation: Situation): {
 }
 
 /** VMs with our mark, those of the spec and those that it no longer has, each once. */
-function ourVms({ machines, facts, leaving }: Situation): readonly OurVm[] {
-  const wanted = machines.flatMap(({ machine, vmFacts, provider }): readonly OurVm[] => {
+function ourVms({ machines, facts, leaving }: PlanContext): readonly OwnedVm[] {
+  const wanted = machines.flatMap(({ machine, vmFacts, provider }): readonly OwnedVm[] => {
     if (machine.kind !== 'vm' || vmFacts?.owner !== 'this-cluster') return []
     const connection = vmFacts.connection ?? provider?.connection
     if (connection === undefined) return []
@@ -81,13 +81,13 @@ function isControlPlane({ machine }: MachineView): boolean {
 }
 
 /** Nothing is ended that was not looked at: what is not seen now would be left over, and nobody would know. */
-function refusals(situation: Situation): readonly ProblemFields[] {
+function refusals(situation: PlanContext): readonly ProblemFields[] {
   const { spec, facts, machines } = situation
   const unseen = machines.filter(
     ({ machine, vm, vmFacts }) =>
       machine.kind === 'vm' &&
       vmFacts === undefined &&
-      (vm === 'unseen' || own(facts.machines, machine.name) === undefined),
+      (vm === 'unseen' || getOwn(facts.machines, machine.name) === undefined),
   )
   if (facts.runner === '')
     return [
@@ -100,7 +100,7 @@ function refusals(situation: Situation): readonly ProblemFields[] {
     ]
   const silent = unseen.map((view) => {
     const { name } = view.machine
-    if (own(facts.machines, name)?.hidden === true) return hiddenVm(view)
+    if (getOwn(facts.machines, name)?.hidden === true) return hiddenVm(view)
     return {
       code: 'plan.destroy-unseen',
       what: `the hypervisor did not say whether the VM of "${name}" is there`,
@@ -110,10 +110,10 @@ function refusals(situation: Situation): readonly ProblemFields[] {
       retry: 'later' as const,
     }
   })
-  return [...silent, ...copyRefusals(ourVms(situation))]
+  return [...silent, ...checkVmCopies(ourVms(situation))]
 }
 
-function lost(situation: Situation, draft: PlanDraft): readonly Destruction[] {
+function lost(situation: PlanContext, draft: PlanDraft): readonly Destruction[] {
   const { spec, facts } = situation
   if (draft.ids('reset-host', 'destroy-vm').length === 0) return []
   const nodes = Object.keys(facts.kubernetes?.nodes ?? {}).length
@@ -131,15 +131,15 @@ function lost(situation: Situation, draft: PlanDraft): readonly Destruction[] {
 }
 
 /** Of the cluster; volumes are in no backup. */
-function copies({ spec, facts }: Situation): string {
+function copies({ spec, facts }: PlanContext): string {
   if (spec.backup === undefined) return 'nothing of it is backed up by Slipway'
   const { kept = 0, newest } = facts.backup ?? {}
   if (newest === undefined) return `there is no backup on runner ${facts.runner}`
   const stay = kept === 1 ? '1 backup of etcd stays' : `${kept} backups of etcd stay`
-  return `${stay} on runner ${facts.runner}, the newest of ${minute(newest.takenAt)}`
+  return `${stay} on runner ${facts.runner}, the newest of ${formatMinute(newest.takenAt)}`
 }
 
-function impacts({ machines }: Situation, draft: PlanDraft): readonly MachineImpact[] {
+function impacts({ machines }: PlanContext, draft: PlanDraft): readonly MachineImpact[] {
   const names = new Set([
     ...machines.map(({ machine }) => machine.name),
     ...draft.steps.flatMap(({ machine }) => (machine === undefined ? [] : [machine])),

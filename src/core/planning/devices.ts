@@ -1,8 +1,8 @@
-import { byOperator } from '../gpus.ts'
+import { usesOperatorDriver } from '../gpus.ts'
 import type { ProblemFields } from '../problem.ts'
 import type { VirtualMachine } from '../spec/cluster-spec.ts'
-import { isHalfMade } from './proxmox.ts'
-import { isInPlace, own, type Situation } from './situation.ts'
+import { isPartiallyCreated } from './proxmox.ts'
+import { isInPlace, getOwn, type PlanContext } from './situation.ts'
 
 /** Key of a Proxmox node in `facts.devices`. */
 export function deviceKey(connection: string, node: string): string {
@@ -10,7 +10,7 @@ export function deviceKey(connection: string, node: string): string {
 }
 
 /** Devices that machines are to have passed through, and would not get. */
-export function passthroughRefusals({ facts, machines }: Situation): readonly ProblemFields[] {
+export function checkPassthrough({ facts, machines }: PlanContext): readonly ProblemFields[] {
   const taken = new Map<string, number>()
   return machines.flatMap((view): readonly ProblemFields[] => {
     const { machine, provider, vmFacts } = view
@@ -19,17 +19,17 @@ export function passthroughRefusals({ facts, machines }: Situation): readonly Pr
       const has = vmFacts.passthrough ?? []
       const lacks = without(machine.passthrough, has)
       if (lacks.length === 0) return []
-      if (!isHalfMade(view)) return [lacking(machine, has, lacks)]
+      if (!isPartiallyCreated(view)) return [lacking(machine, has, lacks)]
     }
     const key = deviceKey(provider.connection, machine.node)
-    const here = own(facts.devices ?? {}, key)
+    const here = getOwn(facts.devices ?? {}, key)
     // Nobody looked, or the hypervisor did not answer.
     if (here === undefined) return []
     return machine.passthrough.flatMap((name) => {
       const place = `${key} ${name}`
       const before = taken.get(place) ?? 0
       taken.set(place, before + 1)
-      return before < (own(here, name) ?? 0) ? [] : [missing(machine, name, own(here, name) !== undefined)]
+      return before < (getOwn(here, name) ?? 0) ? [] : [missing(machine, name, getOwn(here, name) !== undefined)]
     })
   })
 }
@@ -62,7 +62,7 @@ function lacking({ name, vmid }: VirtualMachine, has: readonly string[], lacks: 
 }
 
 /** Mappings that the spec could name and does not. A device that somebody gave by its address is nobody else's business. */
-export function passthroughNotes({ machines }: Situation): readonly string[] {
+export function passthroughNotes({ machines }: PlanContext): readonly string[] {
   return machines.filter(isInPlace).flatMap(({ machine, vmFacts }) => {
     if (machine.kind !== 'vm') return []
     const more = without(vmFacts?.passthrough ?? [], machine.passthrough).filter((name) => !name.includes(':'))
@@ -84,9 +84,9 @@ function without(names: readonly string[], others: readonly string[]): readonly 
 }
 
 /** What a VM is made with is known before; what runs on other machines, only when they were looked at. */
-export function driverRefusals({ machines }: Situation): readonly ProblemFields[] {
+export function checkGpuDrivers({ machines }: PlanContext): readonly ProblemFields[] {
   return machines.flatMap(({ machine, host }) => {
-    if (!byOperator(machine) || host?.os?.id !== 'debian') return []
+    if (!usesOperatorDriver(machine) || host?.os?.id !== 'debian') return []
     return [
       {
         code: 'plan.no-gpu-driver',

@@ -3,7 +3,7 @@ import type { DiskFacts } from '../facts.ts'
 import type { ProblemFields } from '../problem.ts'
 import type { ExtraDisk, ProxmoxProvider, VirtualMachine } from '../spec/cluster-spec.ts'
 import type { PlanDraft } from './draft.ts'
-import { isInPlace, isMember, own, type MachineView, type Situation } from './situation.ts'
+import { isInPlace, isMember, getOwn, type MachineView, type PlanContext } from './situation.ts'
 
 /** @param isNew - Its VM is made by the same plan, and has none of its disks. */
 export function attachDisks(
@@ -50,12 +50,12 @@ export function extraSizes({ extraDisks: disks }: VirtualMachine): string {
 }
 
 /** Volumes are found by their path: a disk stays where it is mounted, and so does what is mounted there. */
-export function diskRefusals({ spec, machines }: Situation): readonly ProblemFields[] {
+export function checkDisks({ spec, machines }: PlanContext): readonly ProblemFields[] {
   return machines.flatMap(({ machine, host }): readonly ProblemFields[] =>
     diskMounts(spec, machine).flatMap(({ purpose, path }): readonly ProblemFields[] => {
       const mounted = host?.disks ?? {}
-      const at = own(mounted, purpose)?.path
-      const other = Object.keys(mounted).find((name) => name !== purpose && own(mounted, name)?.path === path)
+      const at = getOwn(mounted, purpose)?.path
+      const other = Object.keys(mounted).find((name) => name !== purpose && getOwn(mounted, name)?.path === path)
       if ((at === undefined || at === path) && other === undefined) return []
       const [disk, where] = other === undefined ? [purpose, at] : [other, path]
       return [
@@ -72,7 +72,7 @@ export function diskRefusals({ spec, machines }: Situation): readonly ProblemFie
 }
 
 /** Further disks that are not as the file says, and stay so: nothing is ever taken from a disk. */
-export function extraDiskNotes({ spec, machines }: Situation): readonly string[] {
+export function extraDiskNotes({ spec, machines }: PlanContext): readonly string[] {
   return machines.filter(isInPlace).flatMap((view) => {
     const { machine, vmFacts } = view
     const present = (vmFacts?.disks ?? []).flatMap(({ purpose, ...disk }) =>
@@ -81,7 +81,7 @@ export function extraDiskNotes({ spec, machines }: Situation): readonly string[]
     return [
       ...present.flatMap((disk) => staysNotes(view, disk)),
       ...(isMember(view) &&
-      diskMounts(spec, machine).some(({ purpose }) => own(view.host?.disks ?? {}, purpose) === undefined)
+      diskMounts(spec, machine).some(({ purpose }) => getOwn(view.host?.disks ?? {}, purpose) === undefined)
         ? [
             `A disk that ${machine.name} is to mount hides no files: where there are some at its path already, the run stops and changes nothing there`,
           ]

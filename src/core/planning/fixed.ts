@@ -3,10 +3,10 @@ import type { ProblemFields } from '../problem.ts'
 import type { Cni } from '../spec/cluster-spec.ts'
 import { parseSubnet, rangeOf, within } from '../spec/ipv4.ts'
 import { KUBELET_PODS } from '../kubelet.ts'
-import { isMember, type MachineView, type Situation } from './situation.ts'
+import { isMember, type MachineView, type PlanContext } from './situation.ts'
 
 /** Settings that a cluster keeps for its life: with others than those that it was made with, its machines fail one by one. */
-export function fixedRefusals({ spec, facts, machines }: Situation): readonly ProblemFields[] {
+export function checkImmutableSettings({ spec, facts, machines }: PlanContext): readonly ProblemFields[] {
   const { kubernetes, network, endpoint } = spec
   const { made } = facts.kubernetes ?? {}
   const problems: ProblemFields[] = []
@@ -72,7 +72,7 @@ function backendRefusals(cni: Cni, machines: readonly MachineView[]): readonly P
 }
 
 /** Settings that count when a cluster is made, and do no harm later: one sentence for each that differs, without an end mark. */
-export function fixedNotes({ spec, facts }: Situation): readonly string[] {
+export function immutableSettingNotes({ spec, facts }: PlanContext): readonly string[] {
   const { kubernetes, endpoint, name } = spec
   const { made } = facts.kubernetes ?? {}
   if (kubernetes.distribution !== 'kubeadm' || made === undefined) return []

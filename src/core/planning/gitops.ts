@@ -1,5 +1,5 @@
 import { digest } from '../canonical.ts'
-import { isMember, type Situation } from './situation.ts'
+import { isMember, type PlanContext } from './situation.ts'
 import { runnerComponents, sourceMirrors } from './component.ts'
 import type { PlanDraft } from './draft.ts'
 import { initId, joinId } from './joining.ts'
@@ -7,7 +7,7 @@ import { initId, joinId } from './joining.ts'
 const ENGINE_NAMES = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' } as const
 
 /** Deploy key, engine, and the engine's way to the repository. */
-export function planGitops(situation: Situation, draft: PlanDraft): void {
+export function planGitops(situation: PlanContext, draft: PlanDraft): void {
   const { spec, blueprint, facts } = situation
   const { gitops } = spec
   const present = facts.gitops
@@ -81,7 +81,7 @@ export function planGitops(situation: Situation, draft: PlanDraft): void {
 }
 
 /** Where the engine's pods can run: with tainted control planes only, the first worker has to be there. */
-function firstWorker(situation: Situation, draft: PlanDraft): readonly string[] {
+function firstWorker(situation: PlanContext, draft: PlanDraft): readonly string[] {
   const { machines } = situation
   const workers = machines.filter(({ machine }) => machine.role === 'worker')
   if (workers.length === 0 || workers.some(isMember)) return []

@@ -1,9 +1,9 @@
 import type { EarlierRecipe } from '../blueprint.ts'
 import { digest } from '../canonical.ts'
 import type { HostRecipe } from '../steps/host.ts'
-import { isBehind } from './behind.ts'
-import { named } from './named.ts'
-import { isMember, own, type MachineView, type Situation } from './situation.ts'
+import { needsUpgrade } from './behind.ts'
+import { listNames } from './named.ts'
+import { isMember, getOwn, type MachineView, type PlanContext } from './situation.ts'
 
 /** The recipe that a machine should have after this plan, and how it differs from the one that its host reports. */
 export interface RecipeChoice extends EarlierRecipe {
@@ -24,15 +24,15 @@ export function recipeDigest(recipe: HostRecipe): string {
  * Chooses the current recipe, unless a running node would have to restart only to receive fixes from a newer Slipway.
  * Such a node stays on the recipe of the release that prepared it.
  */
-export function chooseRecipe(situation: Situation, view: MachineView): RecipeChoice | undefined {
-  const recipe = own(situation.blueprint.recipes, view.machine.name)
+export function chooseRecipe(situation: PlanContext, view: MachineView): RecipeChoice | undefined {
+  const recipe = getOwn(situation.blueprint.recipes, view.machine.name)
   if (recipe === undefined) return undefined
   const current: EarlierRecipe = { recipe, pendingFixes: [] }
   const observed = view.host?.recipeDigest
   if (observed === recipeDigest(recipe)) return { ...current, change: 'none' }
   if (observed === undefined) return { ...current, change: 'full' }
 
-  const deferrable = runsKubernetes(view) && !isBehind(situation, view)
+  const deferrable = runsKubernetes(view) && !needsUpgrade(situation, view)
   const earlier = deferrable ? situation.blueprint.earlierRecipes(view.machine.name) : []
   const unchanged = earlier.find((one) => recipeDigest(one.recipe) === observed)
   if (unchanged !== undefined) return { ...unchanged, change: 'none' }
@@ -41,20 +41,20 @@ export function chooseRecipe(situation: Situation, view: MachineView): RecipeCho
 }
 
 /** Digests that the runner must also accept on a node whose host could not be inspected for this plan. */
-export function acceptableDigests(situation: Situation, view: MachineView): readonly string[] {
-  if (!isMember(view) || view.host?.reachable === true || isBehind(situation, view)) return []
+export function acceptableDigests(situation: PlanContext, view: MachineView): readonly string[] {
+  if (!isMember(view) || view.host?.reachable === true || needsUpgrade(situation, view)) return []
   return situation.blueprint.earlierRecipes(view.machine.name).map(({ recipe }) => recipeDigest(recipe))
 }
 
 /** One note for each set of fixes that nodes are waiting for. */
-export function pendingFixNotes(situation: Situation): readonly string[] {
+export function pendingFixNotes(situation: PlanContext): readonly string[] {
   const waiting = situation.machines.flatMap((view) => {
     const fixes = chooseRecipe(situation, view)?.pendingFixes ?? []
     return fixes.length === 0 ? [] : [{ name: view.machine.name, fixes: fixes.join('; ') }]
   })
   return [...Map.groupBy(waiting, ({ fixes }) => fixes)].map(
     ([fixes, machines]) =>
-      `Host fixes are pending on ${named(machines.map(({ name }) => name))} (${fixes}). They are applied with the next spec change that restarts Kubernetes there, such as an upgrade`,
+      `Host fixes are pending on ${listNames(machines.map(({ name }) => name))} (${fixes}). They are applied with the next spec change that restarts Kubernetes there, such as an upgrade`,
   )
 }
 

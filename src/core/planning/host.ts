@@ -1,16 +1,16 @@
 import type { StepId } from '../step.ts'
 import type { HostRecipe } from '../steps/host.ts'
-import { bare } from '../kubernetes-version.ts'
-import { isBehind } from './behind.ts'
+import { bareVersion } from '../kubernetes-version.ts'
+import { needsUpgrade } from './behind.ts'
 import type { PlanDraft } from './draft.ts'
 import { acceptableDigests, chooseRecipe, recipeDigest } from './host-recipe.ts'
 import { awaitHost } from './proxmox.ts'
-import { isMember, isSilent, isUnknown, type MachineView, type Situation } from './situation.ts'
+import { isMember, isApiUnreachable, isUnknown, type MachineView, type PlanContext } from './situation.ts'
 
 /** Reaching machines over SSH, and making them what their recipe says. Nodes to be upgraded get their turn later. */
-export function planHosts(situation: Situation, draft: PlanDraft): void {
+export function planHosts(situation: PlanContext, draft: PlanDraft): void {
   const views = situation.machines.filter(
-    (view) => !view.skipped && !isBehind(situation, view) && !isSilentMember(situation, view),
+    (view) => !view.skipped && !needsUpgrade(situation, view) && !isUnobservedMember(situation, view),
   )
   const unprepared = views.filter((view) => (chooseRecipe(situation, view)?.change ?? 'none') !== 'none')
   for (const view of unprepared) if (view.host?.reachable !== true) awaitHost(draft, view, 'answers SSH')
@@ -19,18 +19,28 @@ export function planHosts(situation: Situation, draft: PlanDraft): void {
   for (const view of unprepared) {
     const member = isMember(view)
     // Members restart their container runtime and kubelet one after another, never all at once, nor while one is being lost.
-    prepare(situation, draft, view, member ? [...removals, ...(restart === undefined ? [] : [restart])] : [])
+    planHostPreparation(
+      situation,
+      draft,
+      view,
+      member ? [...removals, ...(restart === undefined ? [] : [restart])] : [],
+    )
     if (member) restart = `prepare-host/${view.machine.name}`
   }
 }
 
 /** What it runs is not known, nor whether the others would bear its restart. */
-export function isSilentMember(situation: Situation, { host }: MachineView): boolean {
-  return isSilent(situation) && host?.kubeadm === 'this-cluster' && host.joining !== true
+export function isUnobservedMember(situation: PlanContext, { host }: MachineView): boolean {
+  return isApiUnreachable(situation) && host?.kubeadm === 'this-cluster' && host.joining !== true
 }
 
 /** @param after - Steps that it waits for beside the one before it on the same machine. */
-export function prepare(situation: Situation, draft: PlanDraft, view: MachineView, after: readonly StepId[]): void {
+export function planHostPreparation(
+  situation: PlanContext,
+  draft: PlanDraft,
+  view: MachineView,
+  after: readonly StepId[],
+): void {
   const { spec } = situation
   const { machine, target, mark } = view
   const choice = chooseRecipe(situation, view)
@@ -48,7 +58,7 @@ export function prepare(situation: Situation, draft: PlanDraft, view: MachineVie
       recipe,
       recipeDigest: recipeDigest(recipe),
       ...(earlierDigests.length === 0 ? {} : { earlierDigests }),
-      ...(isSilent(situation) || isUnknown(situation, view) ? { onlyNew: true } : {}),
+      ...(isApiUnreachable(situation) || isUnknown(situation, view) ? { onlyNew: true } : {}),
     },
     after,
     machine: machine.name,
@@ -59,23 +69,23 @@ export function prepare(situation: Situation, draft: PlanDraft, view: MachineVie
   })
 }
 
-function preparationSummary(situation: Situation, view: MachineView, recipe: HostRecipe): string {
+function preparationSummary(situation: PlanContext, view: MachineView, recipe: HostRecipe): string {
   const { kubernetes } = situation.spec
   if (recipe.runtime.kind === 'k3s') return k3sSummary(situation, view)
   const { kind } = recipe.runtime
-  if (isBehind(situation, view)) return `kubelet ${kubernetes.version} installed: ${kind} and kubelet restart`
+  if (needsUpgrade(situation, view)) return `kubelet ${kubernetes.version} installed: ${kind} and kubelet restart`
   if (!isMember(view)) return `${kind} and Kubernetes ${kubernetes.version} installed`
   return view.host?.reachable === true
     ? `host settings changed: ${kind} and kubelet restart`
     : `did not answer when last asked: host settings are checked, and ${kind} and kubelet restart if they differ`
 }
 
-function k3sSummary(situation: Situation, view: MachineView): string {
+function k3sSummary(situation: PlanContext, view: MachineView): string {
   const { version } = situation.spec.kubernetes
   const { node } = view
   if (!isMember(view)) return `K3s ${version} installed, not yet started`
-  if (isBehind(situation, view)) {
-    const from = bare(node?.kubeletVersion ?? '')
+  if (needsUpgrade(situation, view)) {
+    const from = bareVersion(node?.kubeletVersion ?? '')
     return from === version ? `K3s ${version}: what was begun is ended` : `K3s ${from} → ${version}: it restarts`
   }
   return view.host?.reachable === true

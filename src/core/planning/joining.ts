@@ -1,12 +1,12 @@
 import type { StepId } from '../step.ts'
-import type { Situation } from './situation.ts'
+import type { PlanContext } from './situation.ts'
 
 /** Id of the step that starts the cluster on its first control plane. */
-export function initId({ spec, first }: Situation): StepId {
+export function initId({ spec, first }: PlanContext): StepId {
   return `${spec.kubernetes.distribution === 'k3s' ? 'init-k3s' : 'init-control-plane'}/${first?.machine.name ?? ''}`
 }
 
 /** Id of the step by which a machine comes into the cluster. */
-export function joinId({ spec }: Situation, machine: string): StepId {
+export function joinId({ spec }: PlanContext, machine: string): StepId {
   return `${spec.kubernetes.distribution === 'k3s' ? 'join-k3s' : 'join-node'}/${machine}`
 }

@@ -1,16 +1,16 @@
 import { kubeVipDigest } from '../kube-vip.ts'
 import type { PlanDraft } from './draft.ts'
-import { isMember, own, type Situation } from './situation.ts'
+import { isMember, getOwn, type PlanContext } from './situation.ts'
 
 /**
  * Control planes that kubeadm made and that run another kube-vip than the spec implies. They come one after another and
  * after everything else: whoever keeps the cluster's address gives it away when it restarts.
  */
-export function planKubeVip({ spec, blueprint, machines }: Situation, draft: PlanDraft): void {
+export function planKubeVip({ spec, blueprint, machines }: PlanContext, draft: PlanDraft): void {
   for (const view of machines) {
     const { machine, target, mark, host } = view
     if (machine.role !== 'control-plane' || !isMember(view) || host?.kubeadm !== 'this-cluster') continue
-    const files = own(blueprint.kubeadm, machine.name)?.files ?? []
+    const files = getOwn(blueprint.kubeadm, machine.name)?.files ?? []
     const wanted = kubeVipDigest(files)
     if (host.kubeVip === wanted) continue
     draft.add({

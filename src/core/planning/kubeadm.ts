@@ -5,13 +5,13 @@ import type { Step, StepId } from '../step.ts'
 import { joinedTailnet } from '../tailnet.ts'
 import { byCodeUnit, type PlanDraft } from './draft.ts'
 import { initId, joinId } from './joining.ts'
-import { isLost, isMember, own, type MachineView, type Situation } from './situation.ts'
+import { isClusterLost, isMember, getOwn, type MachineView, type PlanContext } from './situation.ts'
 
 /** The first control plane, when there is no cluster yet. */
-export function planInit(situation: Situation, draft: PlanDraft): void {
+export function planInit(situation: PlanContext, draft: PlanDraft): void {
   const { spec, facts, first } = situation
   if (facts.kubernetes !== undefined || first === undefined) return
-  const lost = isLost(situation)
+  const lost = isClusterLost(situation)
   draft.add({
     id: initId(situation),
     step: initStep(situation, first),
@@ -22,18 +22,18 @@ export function planInit(situation: Situation, draft: PlanDraft): void {
   })
 }
 
-function initStep(situation: Situation, first: MachineView): Step {
+function initStep(situation: PlanContext, first: MachineView): Step {
   const { spec, blueprint } = situation
-  const common = { ...membership(spec, first), ...(isLost(situation) ? { anew: true as const } : {}) }
+  const common = { ...membership(spec, first), ...(isClusterLost(situation) ? { anew: true as const } : {}) }
   const { name } = first.machine
   if (spec.kubernetes.distribution === 'k3s')
     return {
       kind: 'init-k3s',
       ...common,
-      config: own(blueprint.k3s ?? {}, name)?.init ?? {},
+      config: getOwn(blueprint.k3s ?? {}, name)?.init ?? {},
       ...nodeInterface(spec, first),
     }
-  const documents = own(blueprint.kubeadm, name)
+  const documents = getOwn(blueprint.kubeadm, name)
   return {
     kind: 'init-control-plane',
     ...common,
@@ -42,7 +42,7 @@ function initStep(situation: Situation, first: MachineView): Step {
   }
 }
 
-function joinStep({ spec, blueprint }: Situation, view: MachineView): Step {
+function joinStep({ spec, blueprint }: PlanContext, view: MachineView): Step {
   const common = membership(spec, view)
   const { name, role } = view.machine
   if (spec.kubernetes.distribution === 'k3s')
@@ -50,10 +50,10 @@ function joinStep({ spec, blueprint }: Situation, view: MachineView): Step {
       kind: 'join-k3s',
       ...common,
       role,
-      config: own(blueprint.k3s ?? {}, name)?.join ?? {},
+      config: getOwn(blueprint.k3s ?? {}, name)?.join ?? {},
       ...nodeInterface(spec, view),
     }
-  const documents = own(blueprint.kubeadm, name)
+  const documents = getOwn(blueprint.kubeadm, name)
   return {
     kind: 'join-node',
     ...common,
@@ -63,12 +63,12 @@ function joinStep({ spec, blueprint }: Situation, view: MachineView): Step {
   }
 }
 
-function nodeInterface(spec: Situation['spec'], { machine }: MachineView): { readonly nodeInterface?: string } {
+function nodeInterface(spec: PlanContext['spec'], { machine }: MachineView): { readonly nodeInterface?: string } {
   const tailnet = joinedTailnet(spec, machine)
   return tailnet === undefined ? {} : { nodeInterface: tailnet.interface }
 }
 
-function membership({ name, kubernetes, endpoint }: Situation['spec'], { target, mark }: MachineView) {
+function membership({ name, kubernetes, endpoint }: PlanContext['spec'], { target, mark }: MachineView) {
   return {
     target,
     mark,
@@ -82,7 +82,7 @@ function membership({ name, kubernetes, endpoint }: Situation['spec'], { target,
  * Machines that are not in the cluster yet, or not wholly. Workers join side by side as soon as the API answers; control
  * planes one after another, because etcd takes one learner at a time.
  */
-export function planJoins(situation: Situation, draft: PlanDraft): void {
+export function planJoins(situation: PlanContext, draft: PlanDraft): void {
   const { spec } = situation
   let previous: string | undefined
   for (const view of situation.machines) {
@@ -115,7 +115,7 @@ export function planJoins(situation: Situation, draft: PlanDraft): void {
  * Those that are in let another control plane to their etcd when their firewall knows it, and K3s takes none whose settings
  * differ from theirs. One that is away holds up nobody.
  */
-function openings({ machines }: Situation): readonly StepId[] {
+function openings({ machines }: PlanContext): readonly StepId[] {
   return machines
     .filter((view) => isMember(view) && view.machine.role === 'control-plane' && view.host?.reachable === true)
     .map(({ machine }): StepId => `prepare-host/${machine.name}`)
@@ -125,7 +125,7 @@ function openings({ machines }: Situation): readonly StepId[] {
  * A member that did not get wholly in, although its Node shows. It has to be joined to a control plane that is in: the only
  * one has nobody but itself, and stays as it is.
  */
-function isCutOff(view: MachineView, { machines }: Situation): boolean {
+function isCutOff(view: MachineView, { machines }: PlanContext): boolean {
   const isWhole = (other: MachineView): boolean => isMember(other) && other.host?.joining !== true
   return (
     view.host?.joining === true &&
@@ -134,7 +134,7 @@ function isCutOff(view: MachineView, { machines }: Situation): boolean {
 }
 
 /** Labels and taints that differ. What others have put on a node stays. */
-export function planLabels(situation: Situation, draft: PlanDraft): void {
+export function planLabels(situation: PlanContext, draft: PlanDraft): void {
   for (const view of situation.machines) {
     if (view.skipped && !isMember(view)) continue
     const { machine } = view
@@ -184,7 +184,7 @@ function upToDate({ machine }: MachineView, node: NodeFacts | undefined): boolea
   const labels = Object.entries(labelsOf(machine))
   if (node === undefined) return labels.length === 0 && machine.taints.length === 0
   return (
-    labels.every(([key, value]) => own(node.labels, key) === value && node.managedLabels.includes(key)) &&
+    labels.every(([key, value]) => getOwn(node.labels, key) === value && node.managedLabels.includes(key)) &&
     machine.taints.every((taint) => hasTaint(node, taint) && node.managedTaints.includes(taint.key))
   )
 }
@@ -205,7 +205,7 @@ function labelSummary(
   removeTaints: readonly { readonly key: string; readonly effect: string }[],
 ): string {
   const labels = Object.entries(labelsOf(machine))
-    .filter(([key, value]) => node === undefined || own(node.labels, key) !== value)
+    .filter(([key, value]) => node === undefined || getOwn(node.labels, key) !== value)
     .sort(([a], [b]) => byCodeUnit(a, b))
   const taints = machine.taints.filter((taint) => node === undefined || !hasTaint(node, taint))
   const parts = [
@@ -218,7 +218,7 @@ function labelSummary(
 }
 
 /** Last of all, and only after something was done: everything is Ready. */
-export function planAwait(situation: Situation, draft: PlanDraft): void {
+export function planAwait(situation: PlanContext, draft: PlanDraft): void {
   const { spec, machines } = situation
   if (draft.steps.length === 0) return
   draft.add({

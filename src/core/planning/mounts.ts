@@ -1,17 +1,17 @@
 import { diskMounts } from '../extra-disk.ts'
 import type { PlanDraft } from './draft.ts'
-import { isSilentMember } from './host.ts'
+import { isUnobservedMember } from './host.ts'
 import { awaitHost } from './proxmox.ts'
-import { isMember, own, type MachineView, type Situation } from './situation.ts'
+import { isMember, getOwn, type MachineView, type PlanContext } from './situation.ts'
 
 /** Further disks that components keep their volumes on, mounted before pods come. */
-export function planMounts(situation: Situation, draft: PlanDraft): void {
+export function planMounts(situation: PlanContext, draft: PlanDraft): void {
   for (const view of situation.machines) {
-    if (view.skipped || isSilentMember(situation, view)) continue
+    if (view.skipped || isUnobservedMember(situation, view)) continue
     const { machine, target, mark, host } = view
     const mounted = host?.disks ?? {}
     const disks = diskMounts(situation.spec, machine).filter(
-      ({ purpose, sizeGiB }) => (own(mounted, purpose)?.sizeGiB ?? 0) < sizeGiB,
+      ({ purpose, sizeGiB }) => (getOwn(mounted, purpose)?.sizeGiB ?? 0) < sizeGiB,
     )
     if (disks.length === 0) continue
     if (host?.reachable !== true) awaitHost(draft, view, 'answers SSH')
@@ -29,7 +29,7 @@ function summary(
   { host }: MachineView,
   { purpose, path }: { readonly purpose: string; readonly path: string },
 ): string {
-  return own(host?.disks ?? {}, purpose) === undefined
+  return getOwn(host?.disks ?? {}, purpose) === undefined
     ? `disk ${purpose} mounted at ${path}, formatted if it is empty`
     : `file system of ${purpose} grows`
 }

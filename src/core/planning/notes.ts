@@ -1,13 +1,13 @@
 import { daysUntil } from '../certificates.ts'
 import { agentTokenNotes } from './agent-token.ts'
-import { certificateNotes, endedPlanes } from './certificates.ts'
+import { certificateNotes, expiredControlPlanes } from './certificates.ts'
 import { passthroughNotes } from './devices.ts'
 import { extraDiskNotes } from './disks.ts'
-import { fixedNotes } from './fixed.ts'
+import { immutableSettingNotes } from './fixed.ts'
 import { pendingFixNotes } from './host-recipe.ts'
-import { named } from './named.ts'
-import { shutOutNotes } from './removal.ts'
-import { isInPlace, isLost, isMember, type Situation } from './situation.ts'
+import { listNames } from './named.ts'
+import { firewallCutoffNotes } from './removal.ts'
+import { isInPlace, isClusterLost, isMember, type PlanContext } from './situation.ts'
 import { untestedNotes } from './untested.ts'
 import { updateNotes, updatesOffNotes } from './updates.ts'
 
@@ -17,11 +17,11 @@ const LOGIN_ENDS_WITHIN_DAYS = 30
 const CONTROL_PLANE = 'node-role.kubernetes.io/control-plane'
 
 /** What a reader has to know beside the steps: one sentence each, without an end mark. */
-export function planNotes(situation: Situation): readonly string[] {
+export function planNotes(situation: PlanContext): readonly string[] {
   const { foreign } = situation
   return [
     ...certificateNotes(situation),
-    ...fixedNotes(situation),
+    ...immutableSettingNotes(situation),
     ...untestedNotes(situation.spec),
     ...foreign.map(
       (name) =>
@@ -30,7 +30,7 @@ export function planNotes(situation: Situation): readonly string[] {
     ...silentNotes(situation),
     ...unansweredNotes(situation),
     ...heldNotes(situation),
-    ...shutOutNotes(situation),
+    ...firewallCutoffNotes(situation),
     ...pairNotes(situation),
     ...elsewhereNotes(situation),
     ...diskNotes(situation),
@@ -48,8 +48,8 @@ export function planNotes(situation: Situation): readonly string[] {
 }
 
 /** kubeadm keeps pods off control planes of a cluster that has workers, and nobody takes that back when the last one leaves. */
-function nowhereNotes({ spec, machines, foreign }: Situation): readonly string[] {
-  const kept = ({ node }: Situation['machines'][number]): boolean =>
+function nowhereNotes({ spec, machines, foreign }: PlanContext): readonly string[] {
+  const kept = ({ node }: PlanContext['machines'][number]): boolean =>
     node?.taints.some(({ key, effect }) => key === CONTROL_PLANE && effect === 'NoSchedule') === true
   const others = foreign.length > 0 || machines.some(({ machine }) => machine.role === 'worker')
   if (others || machines.length === 0 || !machines.every(kept)) return []
@@ -59,10 +59,10 @@ function nowhereNotes({ spec, machines, foreign }: Situation): readonly string[]
 }
 
 /** The plan is one for a new cluster then, and whoever reads it must not take it for what is left to do. */
-function silentNotes(situation: Situation): readonly string[] {
+function silentNotes(situation: PlanContext): readonly string[] {
   const { spec, facts, first } = situation
-  if (facts.apiSilent !== true || endedPlanes(situation).length > 0) return []
-  if (isLost(situation))
+  if (facts.apiSilent !== true || expiredControlPlanes(situation).length > 0) return []
+  if (isClusterLost(situation))
     return [
       `There was a cluster ${spec.name}, and ${first?.machine.name} has nothing of it: this plan starts an empty one in its place; to have back what was in it, do not run this, but restore a backup: \`slipway backup restore ${spec.name}\``,
     ]
@@ -72,7 +72,7 @@ function silentNotes(situation: Situation): readonly string[] {
 }
 
 /** A machine that nobody could look at may hold anything, another cluster too. */
-function unansweredNotes({ machines }: Situation): readonly string[] {
+function unansweredNotes({ machines }: PlanContext): readonly string[] {
   const names = machines
     .filter(
       (view) => view.machine.kind === 'host' && !view.skipped && !isMember(view) && view.host?.reachable === false,
@@ -80,26 +80,26 @@ function unansweredNotes({ machines }: Situation): readonly string[] {
     .map(({ machine }) => `${machine.name} (${machine.address})`)
   if (names.length === 0) return []
   return [
-    `${named(names)} did not answer SSH: what is on ${names.length === 1 ? 'it' : 'them'} shows when the run gets there, which stops before it touches another cluster`,
+    `${listNames(names)} did not answer SSH: what is on ${names.length === 1 ? 'it' : 'them'} shows when the run gets there, which stops before it touches another cluster`,
   ]
 }
 
-function heldNotes({ spec, held }: Situation): readonly string[] {
+function heldNotes({ spec, held }: PlanContext): readonly string[] {
   if (held.length === 0) return []
   return [
-    `Out of the cluster goes nobody while the API of ${spec.name} does not answer: ${named(held)}; comment \`/slipway plan\` when it does`,
+    `Out of the cluster goes nobody while the API of ${spec.name} does not answer: ${listNames(held)}; comment \`/slipway plan\` when it does`,
   ]
 }
 
 /** Two members of etcd are no more than one: it stops when either is away. */
-function pairNotes({ spec, machines, leaving }: Situation): readonly string[] {
+function pairNotes({ spec, machines, leaving }: PlanContext): readonly string[] {
   const planes = machines.filter(({ machine }) => machine.role === 'control-plane')
   const changes = planes.some((view) => !isMember(view)) || leaving.some(({ node }) => node?.role === 'control-plane')
   if (planes.length !== 2 || !changes) return []
   return [`With two control planes ${spec.name} stops when either of them does; three bear the loss of one`]
 }
 
-function elsewhereNotes({ machines }: Situation): readonly string[] {
+function elsewhereNotes({ machines }: PlanContext): readonly string[] {
   return machines
     .filter(isInPlace)
     .flatMap(({ machine, vmFacts }) =>
@@ -112,7 +112,7 @@ function elsewhereNotes({ machines }: Situation): readonly string[] {
 }
 
 /** A template may have brought it, or somebody has enlarged it in Proxmox. */
-function diskNotes({ machines }: Situation): readonly string[] {
+function diskNotes({ machines }: PlanContext): readonly string[] {
   return machines.filter(isInPlace).flatMap(({ machine, vmFacts }) => {
     const has = vmFacts?.disks[0]?.sizeGiB ?? 0
     return machine.kind === 'vm' && has > machine.diskGiB
@@ -123,16 +123,16 @@ function diskNotes({ machines }: Situation): readonly string[] {
   })
 }
 
-function unseenNotes({ machines }: Situation): readonly string[] {
+function unseenNotes({ machines }: PlanContext): readonly string[] {
   const unseen = machines.filter(({ vm, skipped }) => vm === 'unseen' && !skipped).map(({ machine }) => machine.name)
   if (unseen.length === 0) return []
   return [
-    `Proxmox did not tell the size of ${named(unseen)}: what the file changes there needs another plan once it does`,
+    `Proxmox did not tell the size of ${listNames(unseen)}: what the file changes there needs another plan once it does`,
   ]
 }
 
 /** Machines that were logged in on one day are lost on one day, and with three servers the cluster. */
-function loginNotes({ facts, machines }: Situation): readonly string[] {
+function loginNotes({ facts, machines }: PlanContext): readonly string[] {
   const ends = machines.flatMap(({ machine: { name }, host }) => {
     const day = host?.tailnetUntil
     return day === undefined || daysUntil(day, Date.parse(facts.takenAt)) > LOGIN_ENDS_WITHIN_DAYS
@@ -142,11 +142,11 @@ function loginNotes({ facts, machines }: Situation): readonly string[] {
   const first = ends.map(({ day }) => day).toSorted()[0]
   if (first === undefined) return []
   return [
-    `From ${first} on nothing reaches ${named(ends.map(({ name }) => name))}, whose login to the tailnet ends; switch off key expiry among the tailnet's machines`,
+    `From ${first} on nothing reaches ${listNames(ends.map(({ name }) => name))}, whose login to the tailnet ends; switch off key expiry among the tailnet's machines`,
   ]
 }
 
-function copyNotes({ facts, machines }: Situation): readonly string[] {
+function copyNotes({ facts, machines }: PlanContext): readonly string[] {
   const inPlace = new Set(machines.filter(isInPlace).map(({ machine }) => machine.name))
   return facts.strays
     .filter(({ name }) => inPlace.has(name))

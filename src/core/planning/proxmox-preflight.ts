@@ -1,7 +1,7 @@
 import type { Facts } from '../facts.ts'
 import type { ProblemFields } from '../problem.ts'
-import { named } from './named.ts'
-import { own, type MachineView, type Situation } from './situation.ts'
+import { listNames } from './named.ts'
+import { getOwn, type MachineView, type PlanContext } from './situation.ts'
 
 /** Key of a template in `facts.templates`. */
 export function templateKey(connection: string, vmid: number): string {
@@ -9,7 +9,7 @@ export function templateKey(connection: string, vmid: number): string {
 }
 
 /** Reasons why Proxmox cannot create the VMs that are missing. */
-export function proxmoxPreflight({ facts, machines }: Situation): readonly ProblemFields[] {
+export function proxmoxPreflight({ facts, machines }: PlanContext): readonly ProblemFields[] {
   const missing = machines.filter(({ vm, skipped }) => vm === 'to-make' && !skipped)
   return [...unreadableProviders(facts, missing), ...missing.flatMap((view) => crossNodeClone(facts, view))]
 }
@@ -24,7 +24,7 @@ function unreadableProviders(facts: Facts, missing: readonly MachineView[]): rea
     return [
       {
         code: 'plan.provider-unreadable',
-        what: `cannot plan ${named(names)}: ${error}`,
+        what: `cannot plan ${listNames(names)}: ${error}`,
         remedy: `Check that Proxmox is up and that \`connections.${connection}.url\` in runner.yaml is correct (\`slipway doctor\` tests it), then plan again.`,
         retry: 'later',
       },
@@ -38,7 +38,7 @@ function unreadableProviders(facts: Facts, missing: readonly MachineView[]): rea
  */
 function crossNodeClone(facts: Facts, { machine, provider }: MachineView): readonly ProblemFields[] {
   if (machine.kind !== 'vm' || provider?.template === undefined) return []
-  const template = own(facts.templates ?? {}, templateKey(provider.connection, provider.template))
+  const template = getOwn(facts.templates ?? {}, templateKey(provider.connection, provider.template))
   if (template === undefined || template.node === machine.node) return []
   const local = [...template.storages, provider.storage].find((storage) => template.localStorages.includes(storage))
   if (local === undefined) return []

@@ -4,7 +4,7 @@ import type { ProxmoxProvider, VirtualMachine } from '../spec/cluster-spec.ts'
 import type { StepId } from '../step.ts'
 import { attachDisks, extraSizes } from './disks.ts'
 import type { PlanDraft } from './draft.ts'
-import { isMember, own, type MachineView, type Situation } from './situation.ts'
+import { isMember, getOwn, type MachineView, type PlanContext } from './situation.ts'
 
 type VmView = MachineView & { readonly machine: VirtualMachine; readonly provider: ProxmoxProvider }
 
@@ -13,13 +13,13 @@ function isVm(view: MachineView): view is VmView {
 }
 
 /** Images, then machines that are missing, too small, or switched off. Nodes that have to restart get their turn later. */
-export function planProxmox(situation: Situation, draft: PlanDraft): void {
+export function planProxmox(situation: PlanContext, draft: PlanDraft): void {
   const vms = situation.machines.filter(isVm).filter(({ skipped }) => !skipped)
   const missing = vms.filter(({ vm }) => vm === 'to-make')
   for (const view of missing) fetchImage(situation, draft, view)
-  const isNew = (view: VmView) => view.vm === 'to-make' || isHalfMade(view)
+  const isNew = (view: VmView) => view.vm === 'to-make' || isPartiallyCreated(view)
   for (const view of vms) if (isNew(view)) create(draft, view)
-  for (const view of vms) if (!restartsNode(situation, view)) resize(situation, draft, view, [])
+  for (const view of vms) if (!restartsNode(situation, view)) planResize(situation, draft, view, [])
   for (const view of vms) attachDisks(draft, view, isNew(view))
   for (const view of vms) start(situation, draft, view)
 }
@@ -28,18 +28,18 @@ export function planProxmox(situation: Situation, draft: PlanDraft): void {
  * A VM of ours that is off and never answered: it was cut off before it had its settings, or was given ones that it cannot be
  * reached by. Whoever answered once has a recorded host key, and facts about its host with it.
  */
-export function isHalfMade(view: MachineView): boolean {
+export function isPartiallyCreated(view: MachineView): boolean {
   const { vmFacts, host } = view
   return vmFacts?.owner === 'this-cluster' && !vmFacts.running && host === undefined && !isMember(view)
 }
 
 /** Whether another number of cores or another memory makes a node restart, or a machine that may be one. */
-function restartsNode({ facts }: Situation, view: MachineView): boolean {
+function restartsNode({ facts }: PlanContext, view: MachineView): boolean {
   return restarts(view) && (isMember(view) || facts.apiSilent === true)
 }
 
 /** Whether a node is to be drained and restarted for its size. */
-export function awaitsSize(view: MachineView): boolean {
+export function needsResize(view: MachineView): boolean {
   return isMember(view) && !view.skipped && restarts(view)
 }
 
@@ -61,11 +61,11 @@ function fetchImageId(view: VmView): string {
   return `fetch-image/${connection}:${view.machine.node}:${imageStorage}:${image.file}`
 }
 
-function fetchImage({ spec, facts }: Situation, draft: PlanDraft, view: VmView): void {
+function fetchImage({ spec, facts }: PlanContext, draft: PlanDraft, view: VmView): void {
   const { connection, imageStorage: storage, image, template } = view.provider
   const { node } = view.machine
   const key = imageKey(connection, node, storage)
-  if (template !== undefined || own(facts.images, key)?.includes(image.file) === true) return
+  if (template !== undefined || getOwn(facts.images, key)?.includes(image.file) === true) return
   draft.add({
     id: fetchImageId(view),
     step: {
@@ -117,13 +117,13 @@ function create(draft: PlanDraft, view: VmView): void {
     after: [fetchImageId(view), `remove-node/${machine.name}`],
     machine: machine.name,
     impact: view.rebuilt ? 'replace' : 'nothing',
-    summary: `${view.rebuilt ? 'made anew' : view.vm === 'there' ? 'settings of its first start' : 'new'} on ${machine.node}: ${size(machine)}`,
+    summary: `${view.rebuilt ? 'made anew' : view.vm === 'there' ? 'settings of its first start' : 'new'} on ${machine.node}: ${describeSize(machine)}`,
     uses: [`storage:${provider.connection}/${machine.node}/${provider.storage}`],
   })
 }
 
 /** @param after - Steps that it waits for beside the one before it on the same machine. */
-export function resize({ spec }: Situation, draft: PlanDraft, view: MachineView, after: readonly StepId[]): void {
+export function planResize({ spec }: PlanContext, draft: PlanDraft, view: MachineView, after: readonly StepId[]): void {
   if (!isVm(view) || view.vmFacts === undefined) return
   const { machine, provider, mark, vmFacts } = view
   const disk = vmFacts.disks[0]?.sizeGiB
@@ -152,7 +152,7 @@ export function resize({ spec }: Situation, draft: PlanDraft, view: MachineView,
   if (restart) awaitHost(draft, view, 'answers SSH again')
 }
 
-function start({ leaving }: Situation, draft: PlanDraft, view: VmView): void {
+function start({ leaving }: PlanContext, draft: PlanDraft, view: VmView): void {
   const { machine, provider, mark, vmFacts } = view
   if (view.vm !== 'to-make' && vmFacts?.running !== false) return
   draft.add({
@@ -185,7 +185,7 @@ export function awaitHost(draft: PlanDraft, view: MachineView, summary: string):
   })
 }
 
-export function size(machine: VirtualMachine): string {
+export function describeSize(machine: VirtualMachine): string {
   const devices = machine.passthrough.map((name) => `, ${name}`).join('')
   return `${machine.cores} cores, ${gib(machine.memoryMiB)}, ${machine.diskGiB} GiB disk${extraSizes(machine)}${devices}`
 }

@@ -1,11 +1,11 @@
 import type { ProblemFields } from '../problem.ts'
-import { isMember, type Situation } from './situation.ts'
+import { isMember, type PlanContext } from './situation.ts'
 
 /**
  * Control planes that leave or are lost, as far as facts tell; etcd itself is asked again before each of them goes. A
  * majority of the present members has to be there and Ready until the last one that leaves has left.
  */
-export function quorumRefusals({ spec, facts, machines, leaving }: Situation): readonly ProblemFields[] {
+export function checkQuorum({ spec, facts, machines, leaving }: PlanContext): readonly ProblemFields[] {
   const goes = leaving.filter(({ node }) => node?.role === 'control-plane').map(({ name }) => name)
   const lost = machines
     .filter(({ rebuilt, node }) => rebuilt && node?.role === 'control-plane')

@@ -1,21 +1,21 @@
 import type { ProblemFields } from '../problem.ts'
-import { named } from './named.ts'
-import { answers, isMember, type MachineView, type Situation } from './situation.ts'
+import { listNames } from './named.ts'
+import { isResponsive, isMember, type MachineView, type PlanContext } from './situation.ts'
 
 /**
  * Workers that leave while none of those that stay or come is there to take their pods. Where the spec has no such machine
  * at all, people want it so, and a note says what becomes of the pods.
  */
-export function refugeRefusals({ machines, leaving, foreign }: Situation): readonly ProblemFields[] {
+export function checkRemainingCapacity({ machines, leaving, foreign }: PlanContext): readonly ProblemFields[] {
   const goes = leaving.filter(({ node }) => node?.role === 'worker').map(({ name }) => name)
   const others = machines.filter(takesPods)
   if (goes.length === 0 || foreign.length > 0 || others.length === 0 || others.some(isThere)) return []
-  const names = named(others.map(({ machine }) => machine.name))
+  const names = listNames(others.map(({ machine }) => machine.name))
   const [silent, whom] = others.length === 1 ? ['does not answer', names] : ['do not answer', 'one of them']
   return [
     {
       code: 'plan.no-refuge',
-      what: `${named(goes)} would leave, and nobody is there to take the pods: ${names} ${silent}`,
+      what: `${listNames(goes)} would leave, and nobody is there to take the pods: ${names} ${silent}`,
       where: goes[0] ?? '',
       remedy: `Bring ${whom} back first.`,
       retry: 'later',
@@ -32,5 +32,5 @@ function takesPods({ machine, node }: MachineView): boolean {
 
 /** One that is yet to join is waited for; an optional one that is switched off is not. */
 function isThere(view: MachineView): boolean {
-  return !view.skipped && (!isMember(view) || answers(view))
+  return !view.skipped && (!isMember(view) || isResponsive(view))
 }

@@ -1,36 +1,36 @@
 import type { Facts, VmFacts } from '../facts.ts'
-import { bare } from '../kubernetes-version.ts'
+import { bareVersion } from '../kubernetes-version.ts'
 import type { ProblemFields } from '../problem.ts'
 import { isInTailnet, joinedTailnet, movedInTailnet } from '../tailnet.ts'
-import { ciliumRefusals } from './cilium-refusal.ts'
-import { fixedRefusals } from './fixed.ts'
-import { isInPlace, isMember, mayRun, own, type MachineView, type OurVm, type Situation } from './situation.ts'
-import { driverRefusals, passthroughRefusals } from './devices.ts'
-import { diskRefusals } from './disks.ts'
+import { checkCiliumUpgrade } from './cilium-refusal.ts'
+import { checkImmutableSettings } from './fixed.ts'
+import { isInPlace, isMember, mayRun, getOwn, type MachineView, type OwnedVm, type PlanContext } from './situation.ts'
+import { checkGpuDrivers, checkPassthrough } from './devices.ts'
+import { checkDisks } from './disks.ts'
 import { proxmoxPreflight } from './proxmox-preflight.ts'
-import { quorumRefusals } from './quorum.ts'
-import { refugeRefusals } from './refuge.ts'
-import { upgradeRefusals } from './upgrade-refusal.ts'
+import { checkQuorum } from './quorum.ts'
+import { checkRemainingCapacity } from './refuge.ts'
+import { checkUpgradePath } from './upgrade-refusal.ts'
 
 /** Everything that stands in the way of a plan, all at once. */
-export function refusals(situation: Situation): readonly ProblemFields[] {
+export function preflight(situation: PlanContext): readonly ProblemFields[] {
   return [
     ...situation.machines.flatMap((view) => machineRefusals(situation, view)),
-    ...copyRefusals(situation.leaving.flatMap(({ stray }) => (stray === undefined ? [] : [stray]))),
+    ...checkVmCopies(situation.leaving.flatMap(({ stray }) => (stray === undefined ? [] : [stray]))),
     ...proxmoxPreflight(situation),
-    ...quorumRefusals(situation),
-    ...refugeRefusals(situation),
-    ...passthroughRefusals(situation),
-    ...driverRefusals(situation),
-    ...diskRefusals(situation),
+    ...checkQuorum(situation),
+    ...checkRemainingCapacity(situation),
+    ...checkPassthrough(situation),
+    ...checkGpuDrivers(situation),
+    ...checkDisks(situation),
     ...clusterRefusals(situation),
-    ...fixedRefusals(situation),
-    ...upgradeRefusals(situation),
-    ...ciliumRefusals(situation),
+    ...checkImmutableSettings(situation),
+    ...checkUpgradePath(situation),
+    ...checkCiliumUpgrade(situation),
   ]
 }
 
-function machineRefusals({ facts, spec }: Situation, view: MachineView): readonly ProblemFields[] {
+function machineRefusals({ facts, spec }: PlanContext, view: MachineView): readonly ProblemFields[] {
   const { machine, vmFacts, host } = view
   const problems: ProblemFields[] = [...addressRefusals(spec, view)]
   if (machine.kind === 'vm' && view.provider === undefined)
@@ -63,7 +63,7 @@ function machineRefusals({ facts, spec }: Situation, view: MachineView): readonl
       remedy: `Keep id ${elsewhere.vmid}, or add the new machine under another name and take "${machine.name}" out later.`,
       retry: 'never',
     })
-  else if (own(facts.machines, machine.name)?.hidden === true) problems.push(hiddenVm(view))
+  else if (getOwn(facts.machines, machine.name)?.hidden === true) problems.push(hiddenVm(view))
   if (view.host?.kubeadm === 'another')
     problems.push({
       code: 'plan.host-not-ours',
@@ -72,7 +72,7 @@ function machineRefusals({ facts, spec }: Situation, view: MachineView): readonl
       remedy: `Take it out of that cluster and run \`kubeadm reset\` or \`k3s-uninstall.sh\` on it, or choose another machine. If that cluster is ${spec.name} itself, and this repository was renamed: \`slipway adopt ${spec.name}\`.`,
       retry: 'later',
     })
-  const seenHost = own(facts.machines, machine.name)?.host
+  const seenHost = getOwn(facts.machines, machine.name)?.host
   if (view.vm === 'to-make' && seenHost?.reachable === true)
     problems.push({
       code: 'plan.address-in-use',
@@ -104,7 +104,7 @@ function vmElsewhere({ strays }: Facts, { machine, vmFacts }: MachineView): Pick
 }
 
 /** Proxmox copies the notes of a VM with it, our mark among them: which of several is the machine, they do not tell. */
-export function copyRefusals(goes: readonly OurVm[]): readonly ProblemFields[] {
+export function checkVmCopies(goes: readonly OwnedVm[]): readonly ProblemFields[] {
   return [...new Set(goes.map(({ name }) => name))].flatMap((name) => {
     const ids = goes.filter((vm) => vm.name === name).map(({ vmid }) => vmid)
     if (ids.length < 2) return []
@@ -141,7 +141,7 @@ export function hiddenVm({ machine, provider }: MachineView): ProblemFields {
 }
 
 /** etcd and the network know a node by its address: K3s does not start with another one, and kubeadm never changes it. */
-function addressRefusals(spec: Situation['spec'], view: MachineView): readonly ProblemFields[] {
+function addressRefusals(spec: PlanContext['spec'], view: MachineView): readonly ProblemFields[] {
   const { machine, host, node } = view
   if (!isMember(view) || node === undefined || node.address === '') return []
   const tailnet = joinedTailnet(spec, machine)
@@ -160,7 +160,7 @@ function addressRefusals(spec: Situation['spec'], view: MachineView): readonly P
   ]
 }
 
-function clusterRefusals({ spec, blueprint, facts, machines, first }: Situation): readonly ProblemFields[] {
+function clusterRefusals({ spec, blueprint, facts, machines, first }: PlanContext): readonly ProblemFields[] {
   const problems: ProblemFields[] = []
   const { kubernetes, gitops } = facts
   if (spec.kubernetes.distribution === 'kubespray')
@@ -200,8 +200,8 @@ function clusterRefusals({ spec, blueprint, facts, machines, first }: Situation)
 
 /** What a cluster was made with and keeps for its life. */
 function distributionRefusals(
-  { kubernetes, machines }: Situation['spec'],
-  facts: Situation['facts'],
+  { kubernetes, machines }: PlanContext['spec'],
+  facts: PlanContext['facts'],
 ): readonly ProblemFields[] {
   const wantsK3s = kubernetes.distribution === 'k3s'
   const other = Object.entries(facts.kubernetes?.nodes ?? {}).find(
@@ -211,7 +211,7 @@ function distributionRefusals(
     return [
       {
         code: 'plan.distribution-changed',
-        what: `"${other[0]}" runs ${wantsK3s ? 'Kubernetes that kubeadm set up' : 'K3s'} ${bare(other[1].kubeletVersion)}, and the spec asks for "${kubernetes.distribution}"`,
+        what: `"${other[0]}" runs ${wantsK3s ? 'Kubernetes that kubeadm set up' : 'K3s'} ${bareVersion(other[1].kubeletVersion)}, and the spec asks for "${kubernetes.distribution}"`,
         where: 'spec.kubernetes.distribution',
         remedy: 'A cluster keeps its distribution: put it back, or make another cluster and move to it.',
         retry: 'never',
@@ -219,7 +219,7 @@ function distributionRefusals(
     ]
   if (kubernetes.distribution !== 'k3s') return []
   return machines.flatMap(({ name }): readonly ProblemFields[] => {
-    const datastore = own(facts.machines, name)?.host?.datastore
+    const datastore = getOwn(facts.machines, name)?.host?.datastore
     if (datastore === undefined || datastore === kubernetes.datastore) return []
     return [
       {

@@ -6,10 +6,10 @@ import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import type { StepId } from '../step.ts'
 import { tailnetAfter } from '../tailnet.ts'
 import type { PlanDraft } from './draft.ts'
-import { isMember, type Leaving, type MachineView, type OurVm, type Situation } from './situation.ts'
+import { isMember, type LeavingMachine, type MachineView, type OwnedVm, type PlanContext } from './situation.ts'
 
 /** Nodes whose machine is not what they stand for have to leave the cluster before it joins again. */
-export function planRebuilds({ spec, machines }: Situation, draft: PlanDraft): void {
+export function planRebuilds({ spec, machines }: PlanContext, draft: PlanDraft): void {
   for (const view of machines) {
     const { machine, node } = view
     if (!view.rebuilt || node === undefined) continue
@@ -38,13 +38,13 @@ function rebuiltSince({ vm, node }: MachineView): string {
  * @param which - `first`: those whose address a new machine takes, control planes that are lost or never got in, since etcd
  *   takes nobody in while one of its members is away, and those that others are about to shut out; `last`: the rest.
  */
-export function planRemovals(situation: Situation, draft: PlanDraft, which: 'first' | 'last'): void {
+export function planRemovals(situation: PlanContext, draft: PlanDraft, which: 'first' | 'last'): void {
   for (const leaving of situation.leaving) {
     if (goesFirst(situation, leaving) === (which === 'first')) remove(situation, draft, leaving)
   }
 }
 
-function goesFirst(situation: Situation, leaving: Leaving): boolean {
+function goesFirst(situation: PlanContext, leaving: LeavingMachine): boolean {
   return (
     reusesAddress(situation, leaving) ||
     isLostPlane(leaving) ||
@@ -54,7 +54,7 @@ function goesFirst(situation: Situation, leaving: Leaving): boolean {
 }
 
 /** Of machines that are cut off while they still have pods. */
-export function shutOutNotes(situation: Situation): readonly string[] {
+export function firewallCutoffNotes(situation: PlanContext): readonly string[] {
   return situation.leaving
     .filter((leaving) => isShutOut(situation, leaving) && !goesFirst(situation, leaving))
     .map(
@@ -64,7 +64,7 @@ export function shutOutNotes(situation: Situation): readonly string[] {
 }
 
 /** What is lost for good with the machines that leave. */
-export function destructions({ leaving }: Situation): readonly Destruction[] {
+export function destructions({ leaving }: PlanContext): readonly Destruction[] {
   return leaving.flatMap(({ name, stray, node }) => {
     if (stray === undefined) return []
     return [vmLoss({ ...stray, name }, node?.volumes)]
@@ -72,7 +72,7 @@ export function destructions({ leaving }: Situation): readonly Destruction[] {
 }
 
 /** What is lost with a VM, for people. */
-export function vmLoss(vm: OurVm, volumes: readonly LocalVolume[] = []): Destruction {
+export function vmLoss(vm: OwnedVm, volumes: readonly LocalVolume[] = []): Destruction {
   const count = vm.disks.length
   const detail = `VM ${vm.vmid} on ${vm.node}${
     count === 0 ? '' : ` with ${count === 1 ? 'its disk' : 'its disks'} ${disks(vm.disks)}`
@@ -92,9 +92,9 @@ export function vmLoss(vm: OurVm, volumes: readonly LocalVolume[] = []): Destruc
  * @param uses - What no other step may use meanwhile.
  */
 export function destroyVm(
-  { spec }: Situation,
+  { spec }: PlanContext,
   draft: PlanDraft,
-  vm: OurVm,
+  vm: OwnedVm,
   after: readonly StepId[],
   uses: readonly string[] = [],
 ): void {
@@ -116,14 +116,14 @@ export function destroyVm(
 }
 
 /** Of a VM without a node nobody knows the address: it may be that of any machine that comes. */
-function reusesAddress({ machines }: Situation, { node }: Leaving): boolean {
+function reusesAddress({ machines }: PlanContext, { node }: LeavingMachine): boolean {
   return machines.some(
     (view) => view.node === undefined && (node === undefined || view.machine.address === node.address),
   )
 }
 
 /** The firewalls of those that stay let in whom the spec has; of VMs the whole network, but not to etcd. */
-function isShutOut({ spec: { kubernetes } }: Situation, { stray, node }: Leaving): boolean {
+function isShutOut({ spec: { kubernetes } }: PlanContext, { stray, node }: LeavingMachine): boolean {
   const managed = kubernetes.distribution === 'kubeadm' && kubernetes.firewall === 'managed'
   return managed && (stray === undefined || node?.role === 'control-plane')
 }
@@ -132,21 +132,21 @@ function isShutOut({ spec: { kubernetes } }: Situation, { stray, node }: Leaving
  * The pods of a worker need the machines that come, and a node that takes none just now. A control plane does not wait: etcd
  * counts a member that is shut out, and may have no majority without it.
  */
-function waitsForOthers({ machines }: Situation, { node }: Leaving): boolean {
+function waitsForOthers({ machines }: PlanContext, { node }: LeavingMachine): boolean {
   const whole = machines.every((view) => view.skipped || (isMember(view) && view.node?.drained !== true))
   return !whole && node?.role !== 'control-plane'
 }
 
-function isLostPlane({ node }: Leaving): boolean {
+function isLostPlane({ node }: LeavingMachine): boolean {
   return node?.role === 'control-plane' && !node.ready
 }
 
 /** An existing machine that has something of the cluster, which has no node of it. */
-function isWithoutNode({ node, stray }: Leaving): boolean {
+function isWithoutNode({ node, stray }: LeavingMachine): boolean {
   return node === undefined && stray === undefined
 }
 
-function remove(situation: Situation, draft: PlanDraft, leaving: Leaving): void {
+function remove(situation: PlanContext, draft: PlanDraft, leaving: LeavingMachine): void {
   const { name, node, stray, target } = leaving
   const { spec } = situation
   const joins = draft.ids('join-node', 'join-k3s', 'uncordon-node')
@@ -215,7 +215,7 @@ function disks(list: readonly DiskFacts[]): string {
 }
 
 function leavingSummary(
-  { node, stray, target }: { readonly [K in keyof Leaving]: Leaving[K] | undefined },
+  { node, stray, target }: { readonly [K in keyof LeavingMachine]: LeavingMachine[K] | undefined },
   { kubernetes }: ClusterSpec,
 ): string {
   const what = node?.role === 'control-plane' ? 'leaves etcd and the cluster' : 'leaves the cluster'

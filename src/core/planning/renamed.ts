@@ -1,11 +1,11 @@
 import type { ProblemFields } from '../problem.ts'
-import type { Leaving, MachineView, Situation } from './situation.ts'
+import type { LeavingMachine, MachineView, PlanContext } from './situation.ts'
 
 /**
  * Machines that would be taken out under one name and come in under another. What marks them as ours names them, their node
  * has the old name, and a VM cannot be made while its id is in use.
  */
-export function renameRefusals({ machines, leaving }: Situation): readonly ProblemFields[] {
+export function checkRenames({ machines, leaving }: PlanContext): readonly ProblemFields[] {
   return machines.flatMap((view): readonly ProblemFields[] => {
     const before = leaving.find((one) => isSame(view, one))
     if (before === undefined) return []
@@ -22,7 +22,7 @@ export function renameRefusals({ machines, leaving }: Situation): readonly Probl
   })
 }
 
-function isSame({ machine, provider, host }: MachineView, { stray, node, target }: Leaving): boolean {
+function isSame({ machine, provider, host }: MachineView, { stray, node, target }: LeavingMachine): boolean {
   if (machine.kind === 'vm') return stray?.vmid === machine.vmid && stray.connection === provider?.connection
   // Another machine may take the address of one that broke; it has a host key of its own.
   if (stray !== undefined) return false

@@ -5,7 +5,7 @@ import type { ClusterSpec, Machine, ProxmoxProvider } from '../spec/cluster-spec
 import type { SshTarget } from '../steps/host.ts'
 
 /** What planning compares: the wanted cluster, what its templates say, and what was seen of it. */
-export interface Situation {
+export interface PlanContext {
   readonly spec: ClusterSpec
   readonly blueprint: Blueprint
   readonly facts: Facts
@@ -14,7 +14,7 @@ export interface Situation {
   /** The machine that `kubeadm init` runs on when there is no cluster. */
   readonly first: MachineView | undefined
   /** Nodes, VMs with our mark and hosts of the cluster that the spec does not have, by name. */
-  readonly leaving: readonly Leaving[]
+  readonly leaving: readonly LeavingMachine[]
   /** Those that stay until the API answers, although the spec does not have them. */
   readonly held: readonly string[]
   /** Nodes that neither the spec has nor Slipway made: somebody joined them by hand, and they stay as they are. */
@@ -40,17 +40,17 @@ export interface MachineView {
 }
 
 /** A VM with our mark, as it was seen. */
-export type OurVm = Facts['strays'][number]
+export type OwnedVm = Facts['strays'][number]
 
-export interface Leaving {
+export interface LeavingMachine {
   readonly name: string
   readonly node?: NodeFacts
   /** How to reach it: set for a machine that answered when a spec still had it. */
   readonly target?: SshTarget
-  readonly stray?: OurVm
+  readonly stray?: OwnedVm
 }
 
-export function situation(spec: ClusterSpec, blueprint: Blueprint, facts: Facts): Situation {
+export function createPlanContext(spec: ClusterSpec, blueprint: Blueprint, facts: Facts): PlanContext {
   const machines = spec.machines.map((machine) => view(spec, facts, machine))
   const gone = leaving(spec, facts)
   const known = new Set([...spec.machines, ...gone].map(({ name }) => name))
@@ -72,7 +72,7 @@ export function situation(spec: ClusterSpec, blueprint: Blueprint, facts: Facts)
  * Nobody leaves a cluster whose API does not answer: pods could not move away, and a control plane would be gone without
  * having left etcd.
  */
-export function stayingTogether(now: Situation): Situation {
+export function withoutRemovals(now: PlanContext): PlanContext {
   return { ...now, leaving: [], held: [...new Set(now.leaving.map(({ name }) => name))] }
 }
 
@@ -82,7 +82,7 @@ export function isMember(view: MachineView): boolean {
 }
 
 /** Whether a node can take pods now or in a moment: one that answers without being Ready is on its way, or looked after. */
-export function answers({ node, host }: MachineView): boolean {
+export function isResponsive({ node, host }: MachineView): boolean {
   return node?.ready === true || host?.reachable === true
 }
 
@@ -98,37 +98,37 @@ export function isInPlace({ machine, vmFacts, host }: MachineView): boolean {
 /** Whether it may be in the cluster, for all that was seen: neither is its VM known to be gone, nor is its host empty. */
 export function mayRun(facts: Facts, { machine, host, vm }: MachineView): boolean {
   if (host?.reachable === true) return host.kubeadm !== 'none'
-  return machine.kind === 'host' || vm !== 'to-make' || own(facts.machines, machine.name) === undefined
+  return machine.kind === 'host' || vm !== 'to-make' || getOwn(facts.machines, machine.name) === undefined
 }
 
 /**
  * Whether it is a VM of ours that runs and that this runner has never logged in to, while no cluster is seen: it was cut off
  * at its first start, or another runner has made a cluster with it.
  */
-export function isUnknown({ facts }: Situation, { vmFacts, host }: MachineView): boolean {
+export function isUnknown({ facts }: PlanContext, { vmFacts, host }: MachineView): boolean {
   return facts.kubernetes === undefined && vmFacts?.owner === 'this-cluster' && vmFacts.running && host === undefined
 }
 
 /** Whether there was a cluster of which nothing is left where it began: what starts there now is another one, and empty. */
-export function isLost({ facts, first }: Situation): boolean {
+export function isClusterLost({ facts, first }: PlanContext): boolean {
   return facts.apiSilent === true && first !== undefined && !mayRun(facts, first)
 }
 
 /** Whether there may be a cluster whose API does not answer now: what its machines run is not known then. */
-export function isSilent(situation: Situation): boolean {
-  return situation.facts.apiSilent === true && !isLost(situation)
+export function isApiUnreachable(situation: PlanContext): boolean {
+  return situation.facts.apiSilent === true && !isClusterLost(situation)
 }
 
 function view(spec: ClusterSpec, facts: Facts, machine: Machine): MachineView {
-  const seen = own(facts.machines, machine.name)
-  const node = facts.kubernetes === undefined ? undefined : own(facts.kubernetes.nodes, machine.name)
+  const seen = getOwn(facts.machines, machine.name)
+  const node = facts.kubernetes === undefined ? undefined : getOwn(facts.kubernetes.nodes, machine.name)
   const vm = vmState(machine, seen, node)
   const host = vm === 'to-make' ? undefined : seen?.host
   const emptied = isEmptied(host, node)
   const rebuilt = emptied || (node !== undefined && (vm === 'to-make' || node.leaving === true))
   return {
     machine,
-    ...(machine.kind === 'vm' ? optional('provider', own(spec.providers, machine.provider)) : {}),
+    ...(machine.kind === 'vm' ? optional('provider', getOwn(spec.providers, machine.provider)) : {}),
     mark: ownerMark(spec, machine.name),
     target: sshTarget(spec, machine),
     vm,
@@ -181,12 +181,12 @@ function sshTarget(spec: ClusterSpec, machine: Machine): SshTarget {
     machine: machine.name,
     address: machine.address,
     port: 22,
-    user: own(spec.providers, machine.provider)?.user ?? 'root',
+    user: getOwn(spec.providers, machine.provider)?.user ?? 'root',
     hostKey: { from: 'recorded' },
   }
 }
 
-function leaving(spec: ClusterSpec, facts: Facts): readonly Leaving[] {
+function leaving(spec: ClusterSpec, facts: Facts): readonly LeavingMachine[] {
   const wanted = new Set(spec.machines.map(({ name }) => name))
   const nodes = facts.kubernetes?.nodes ?? {}
   const strays = [...facts.strays, ...strandedBy(wanted, facts)].filter(({ name }) => !wanted.has(name))
@@ -201,9 +201,9 @@ function leaving(spec: ClusterSpec, facts: Facts): readonly Leaving[] {
       return [
         {
           name,
-          ...optional('node', own(nodes, name)),
+          ...optional('node', getOwn(nodes, name)),
           ...optional('stray', stray),
-          ...optional('target', formerTarget(name, own(facts.machines, name)?.host)),
+          ...optional('target', formerTarget(name, getOwn(facts.machines, name)?.host)),
         },
         ...others.map((other) => ({ name, stray: other })),
       ]
@@ -212,9 +212,9 @@ function leaving(spec: ClusterSpec, facts: Facts): readonly Leaving[] {
 
 /** Its node says so, or it was looked at because a spec still had it: no host of another cluster is taken into care. */
 function isOurs(name: string, { kubernetes, machines }: Facts): boolean {
-  const before = own(machines, name)
+  const before = getOwn(machines, name)
   return (
-    own(kubernetes?.nodes ?? {}, name)?.ours === true || (before !== undefined && before.host?.kubeadm !== 'another')
+    getOwn(kubernetes?.nodes ?? {}, name)?.ours === true || (before !== undefined && before.host?.kubeadm !== 'another')
   )
 }
 
@@ -242,7 +242,7 @@ function strandedBy(wanted: ReadonlySet<string>, facts: Facts): Facts['strays'] 
 }
 
 /** A member of a record that is really its own: names come from files and hosts, `constructor` is a valid one. */
-export function own<T>(record: Readonly<Record<string, T>>, key: string): T | undefined {
+export function getOwn<T>(record: Readonly<Record<string, T>>, key: string): T | undefined {
   return Object.hasOwn(record, key) ? record[key] : undefined
 }
 

@@ -1,14 +1,14 @@
 import { joinedTailnet } from '../tailnet.ts'
-import { isBehind } from './behind.ts'
+import { needsUpgrade } from './behind.ts'
 import type { PlanDraft } from './draft.ts'
-import { isMember, type Situation } from './situation.ts'
+import { isMember, type PlanContext } from './situation.ts'
 
 /** Machines that are not in the tailnet join it before K3s starts: their nodes have its addresses. */
-export function planTailnet(situation: Situation, draft: PlanDraft): void {
+export function planTailnet(situation: PlanContext, draft: PlanDraft): void {
   for (const view of situation.machines) {
     const { machine, target, mark, host } = view
     const tailnet = joinedTailnet(situation.spec, machine)
-    if (tailnet === undefined || view.skipped || isBehind(situation, view) || host?.tailnet !== undefined) continue
+    if (tailnet === undefined || view.skipped || needsUpgrade(situation, view) || host?.tailnet !== undefined) continue
     const { connection, interface: device, cidr } = tailnet
     draft.add({
       id: `join-tailnet/${machine.name}`,

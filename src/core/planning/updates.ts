@@ -1,7 +1,7 @@
 import type { StepId } from '../step.ts'
 import type { PlanDraft } from './draft.ts'
-import { named } from './named.ts'
-import { isMember, isUnknown, type MachineView, type Situation } from './situation.ts'
+import { listNames } from './named.ts'
+import { isMember, isUnknown, type MachineView, type PlanContext } from './situation.ts'
 
 /** Packages that a summary names. */
 const MAX_PACKAGES = 3
@@ -10,7 +10,7 @@ const MAX_PACKAGES = 3
  * Whether a machine lacks updates that the spec wants, or nobody has looked yet. A member that does not answer, or whose
  * apt does not, is left for another time.
  */
-export function awaitsUpdates({ spec }: Situation, view: MachineView): boolean {
+export function needsOsUpdates({ spec }: PlanContext, view: MachineView): boolean {
   const { osPackages } = spec.upgrades
   const { host, skipped } = view
   if (osPackages === undefined || skipped || (isMember(view) && host?.reachable !== true)) return false
@@ -22,16 +22,16 @@ export function awaitsUpdates({ spec }: Situation, view: MachineView): boolean {
  * A machine joins with its updates installed, while no pod is on it. One with files of the cluster is a member although
  * nobody sees its Node: its pods run, and it has a say in etcd.
  */
-export function planFirstUpdates(situation: Situation, draft: PlanDraft): void {
+export function planFirstUpdates(situation: PlanContext, draft: PlanDraft): void {
   if (situation.facts.apiSilent === true) return
   for (const view of situation.machines) {
     const isNew = !isMember(view) && view.host?.kubeadm !== 'this-cluster'
-    if (isNew && awaitsUpdates(situation, view)) updatePackages(situation, draft, view, [])
+    if (isNew && needsOsUpdates(situation, view)) updatePackages(situation, draft, view, [])
   }
 }
 
 /** Preparing a machine turns its automatic updates off, so a plan that adds one warns if nothing replaces them. */
-export function updatesOffNotes({ spec, facts, machines }: Situation): readonly string[] {
+export function updatesOffNotes({ spec, facts, machines }: PlanContext): readonly string[] {
   const addsMachines = facts.apiSilent !== true && machines.some((view) => !isMember(view) && !view.skipped)
   if (spec.upgrades.osPackages !== undefined || !addsMachines) return []
   return [
@@ -40,17 +40,17 @@ export function updatesOffNotes({ spec, facts, machines }: Situation): readonly 
 }
 
 /** Machines of which nobody knows what waits. */
-export function updateNotes({ spec, machines }: Situation): readonly string[] {
+export function updateNotes({ spec, machines }: PlanContext): readonly string[] {
   const names = machines.filter(({ host }) => host?.updates?.unknown === true).map(({ machine }) => machine.name)
   if (spec.upgrades.osPackages === undefined || names.length === 0) return []
   return [
-    `apt does not tell which updates wait on ${named(names)}: see \`apt-get update\` and \`apt-get --simulate upgrade\` there`,
+    `apt does not tell which updates wait on ${listNames(names)}: see \`apt-get update\` and \`apt-get --simulate upgrade\` there`,
   ]
 }
 
 /** @param after - Steps that it waits for beside the one before it on the same machine. */
 export function updatePackages(
-  situation: Situation,
+  situation: PlanContext,
   draft: PlanDraft,
   view: MachineView,
   after: readonly StepId[],
@@ -85,5 +85,5 @@ function summaryOf(which: 'security' | 'all', { host }: MachineView): string {
   if (seen?.which !== which) return `${kind}, where any wait`
   const { packages } = seen
   if (packages.length === 0) return 'a restart that installed updates ask for'
-  return `${packages.length} ${packages.length === 1 ? kind.replace(/s$/, '') : kind}: ${named(packages, MAX_PACKAGES)}`
+  return `${packages.length} ${packages.length === 1 ? kind.replace(/s$/, '') : kind}: ${listNames(packages, MAX_PACKAGES)}`
 }

@@ -1,14 +1,14 @@
-import { bare, compareVersions, readVersion, type KubernetesVersion } from '../kubernetes-version.ts'
-import { refusedGates } from '../feature-gates.ts'
+import { bareVersion, compareVersions, readVersion, type KubernetesVersion } from '../kubernetes-version.ts'
+import { invalidGates } from '../feature-gates.ts'
 import type { ProblemFields } from '../problem.ts'
 import { controlPlaneVersion } from './behind.ts'
-import { isMember, type MachineView, type Situation } from './situation.ts'
+import { isMember, type MachineView, type PlanContext } from './situation.ts'
 
 /** Minors that a kubelet may be older than the API servers. @see https://kubernetes.io/releases/version-skew-policy/ */
 const KUBELET_SKEW = 3
 
 /** Ways from the versions that run to the one that is wanted which Kubernetes does not have. */
-export function upgradeRefusals({ spec, facts, machines }: Situation): readonly ProblemFields[] {
+export function checkUpgradePath({ spec, facts, machines }: PlanContext): readonly ProblemFields[] {
   const wanted = readVersion(spec.kubernetes.version)
   if (facts.kubernetes === undefined || wanted === undefined) return []
   const members = machines.filter((view) => isMember(view))
@@ -55,7 +55,7 @@ export function upgradeRefusals({ spec, facts, machines }: Situation): readonly 
   // kubeadm gives each node the settings that the cluster was made with, whatever the spec says by now.
   const gates = facts.kubernetes.made?.featureGates ?? {}
   if (![...running, ...kubelets].some(({ version }) => version.minor < wanted.minor)) return []
-  return refusedGates(`1.${wanted.minor}`, gates).map(({ what }) =>
+  return invalidGates(`1.${wanted.minor}`, gates).map(({ what }) =>
     refuse(
       'plan.feature-gate',
       `${spec.name} was made with \`featureGates\` that upgraded kubelets would not start with: ${what}`,
@@ -69,5 +69,5 @@ function known(
   text: string,
 ): readonly { readonly name: string; readonly text: string; readonly version: KubernetesVersion }[] {
   const version = readVersion(text)
-  return version === undefined ? [] : [{ name: machine.name, text: bare(text), version }]
+  return version === undefined ? [] : [{ name: machine.name, text: bareVersion(text), version }]
 }

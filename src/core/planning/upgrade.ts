@@ -1,12 +1,12 @@
-import { bare } from '../kubernetes-version.ts'
+import { bareVersion } from '../kubernetes-version.ts'
 import { IMPACTS, type StepId } from '../step.ts'
 import { planSnapshot } from './backup.ts'
-import { controlPlaneVersion, isBehind } from './behind.ts'
+import { controlPlaneVersion, needsUpgrade } from './behind.ts'
 import type { PlanDraft } from './draft.ts'
-import { prepare } from './host.ts'
-import { awaitHost, awaitsSize, resize } from './proxmox.ts'
-import { answers, isMember, own, type MachineView, type Situation } from './situation.ts'
-import { awaitsUpdates, updatePackages } from './updates.ts'
+import { planHostPreparation } from './host.ts'
+import { awaitHost, needsResize, planResize } from './proxmox.ts'
+import { isResponsive, isMember, getOwn, type MachineView, type PlanContext } from './situation.ts'
+import { needsOsUpdates, updatePackages } from './updates.ts'
 
 /**
  * Brings members to the version of the spec: control planes one at a time in the order of the spec, the first with
@@ -17,15 +17,15 @@ import { awaitsUpdates, updatePackages } from './updates.ts'
  * Updates of a node's system and another size of its VM come while it is drained; each alone is reason enough to drain it.
  * @see https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-upgrade/
  */
-export function planUpgrades(situation: Situation, draft: PlanDraft): void {
+export function planUpgrades(situation: PlanContext, draft: PlanDraft): void {
   const due = situation.machines.filter(
-    (view) => isBehind(situation, view) || awaitsSize(view) || (isMember(view) && awaitsUpdates(situation, view)),
+    (view) => needsUpgrade(situation, view) || needsResize(view) || (isMember(view) && needsOsUpdates(situation, view)),
   )
   const settled = due.length === 0 ? [] : disturbing(draft)
   let before: readonly StepId[] = [...settled, ...draft.ids('apply-component')]
   let applied = situation.machines.some((view) => isApplied(situation, view))
   const planes = due.filter(({ machine }) => machine.role === 'control-plane')
-  const behind = planes.filter((view) => isBehind(situation, view))
+  const behind = planes.filter((view) => needsUpgrade(situation, view))
   if (behind.length > 0) before = [...before, ...planSnapshot(situation, draft, snapshotReason(situation), before)]
   for (const view of behind) {
     before = upgradeParts(situation, draft, view, { after: before, command: applied ? 'node' : 'apply' })
@@ -34,7 +34,7 @@ export function planUpgrades(situation: Situation, draft: PlanDraft): void {
   for (const view of planes) before = [renew(situation, draft, view, before)]
   for (const group of groups(situation, due))
     before = group.map((view) => {
-      const parts = isBehind(situation, view)
+      const parts = needsUpgrade(situation, view)
         ? upgradeParts(situation, draft, view, { after: before, command: 'node' })
         : before
       return renew(situation, draft, view, parts)
@@ -43,22 +43,22 @@ export function planUpgrades(situation: Situation, draft: PlanDraft): void {
     if (isMember(view) && !view.skipped && view.node?.drained === true) letBack(situation, draft, view)
 }
 
-function snapshotReason({ spec }: Situation): string {
+function snapshotReason({ spec }: PlanContext): string {
   return `before the upgrade to ${spec.kubernetes.version}`
 }
 
 /** Whether `kubeadm upgrade apply` has been through here, so that the cluster's own version is the wanted one. */
-function isApplied({ spec, facts }: Situation, view: MachineView): boolean {
+function isApplied({ spec, facts }: PlanContext, view: MachineView): boolean {
   return (
     isMember(view) &&
     view.machine.role === 'control-plane' &&
     view.host?.upgrading === undefined &&
-    bare(controlPlaneVersion(facts, view)) === spec.kubernetes.version
+    bareVersion(controlPlaneVersion(facts, view)) === spec.kubernetes.version
   )
 }
 
 /** Workers that go side by side; of those that are Ready, one at least stays for the pods of the others. */
-function groups({ spec, machines }: Situation, due: readonly MachineView[]): readonly (readonly MachineView[])[] {
+function groups({ spec, machines }: PlanContext, due: readonly MachineView[]): readonly (readonly MachineView[])[] {
   const workers = due.filter(({ machine }) => machine.role === 'worker')
   const ready = machines.filter((view) => view.machine.role === 'worker' && isMember(view) && view.node?.ready === true)
   const size = Math.max(1, Math.min(spec.upgrades.parallel, ready.length - 1))
@@ -66,7 +66,7 @@ function groups({ spec, machines }: Situation, due: readonly MachineView[]): rea
 }
 
 /** The new kubelet of one node, or its K3s, and what waits for its system; returns the step after which it is whole again. */
-function renew(situation: Situation, draft: PlanDraft, view: MachineView, after: readonly StepId[]): StepId {
+function renew(situation: PlanContext, draft: PlanDraft, view: MachineView, after: readonly StepId[]): StepId {
   const { spec } = situation
   const { machine } = view
   if (hasRefuge(situation, view))
@@ -83,9 +83,9 @@ function renew(situation: Situation, draft: PlanDraft, view: MachineView, after:
       impact: 'drain',
       summary: 'its pods move elsewhere meanwhile',
     })
-  if (isBehind(situation, view)) prepare(situation, draft, view, after)
-  if (awaitsUpdates(situation, view)) updatePackages(situation, draft, view, after)
-  if (awaitsSize(view)) resize(situation, draft, view, after)
+  if (needsUpgrade(situation, view)) planHostPreparation(situation, draft, view, after)
+  if (needsOsUpdates(situation, view)) updatePackages(situation, draft, view, after)
+  if (needsResize(view)) planResize(situation, draft, view, after)
   return letBack(situation, draft, view)
 }
 
@@ -94,7 +94,7 @@ function renew(situation: Situation, draft: PlanDraft, view: MachineView, after:
  * @returns what the next node has to wait for.
  */
 function upgradeParts(
-  { spec, facts, blueprint }: Situation,
+  { spec, facts, blueprint }: PlanContext,
   draft: PlanDraft,
   view: MachineView,
   { after, command }: { readonly after: readonly StepId[]; readonly command: 'apply' | 'node' },
@@ -104,9 +104,9 @@ function upgradeParts(
   if (spec.kubernetes.distribution === 'k3s') return after
   const { version } = spec.kubernetes
   const controlPlane = machine.role === 'control-plane'
-  const repository = own(blueprint.recipes, machine.name)?.repositories.find(({ name }) => name === 'kubernetes')
+  const repository = getOwn(blueprint.recipes, machine.name)?.repositories.find(({ name }) => name === 'kubernetes')
   if (repository === undefined) throw new Error(`the recipe of ${machine.name} names no repository of Kubernetes`)
-  const from = bare(controlPlane ? controlPlaneVersion(facts, view) : (node?.kubeletVersion ?? ''))
+  const from = bareVersion(controlPlane ? controlPlaneVersion(facts, view) : (node?.kubeletVersion ?? ''))
   const id = `upgrade-node/${machine.name}`
   draft.add({
     id,
@@ -129,7 +129,7 @@ function upgradeParts(
   return [id]
 }
 
-function letBack({ spec }: Situation, draft: PlanDraft, { machine }: MachineView): StepId {
+function letBack({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineView): StepId {
   const id = `uncordon-node/${machine.name}`
   draft.add({
     id,
@@ -148,13 +148,13 @@ function letBack({ spec }: Situation, draft: PlanDraft, { machine }: MachineView
 }
 
 /** Whether pods of a node could run elsewhere; where they cannot, draining would only end them, or wait for ever. */
-function hasRefuge({ machines }: Situation, view: MachineView): boolean {
+function hasRefuge({ machines }: PlanContext, view: MachineView): boolean {
   return machines.some(
     (other) =>
       other !== view &&
       isMember(other) &&
       !other.skipped &&
-      answers(other) &&
+      isResponsive(other) &&
       (other.node?.unschedulable === false || other.node?.drained === true) &&
       !other.node.taints.some(({ effect }) => effect !== 'PreferNoSchedule'),
   )

@@ -1,10 +1,10 @@
 import type { Job } from '../job.ts'
 import { inlineCode } from './escape.ts'
-import type { PullMark } from './pull-mark.ts'
-import { clock, silentSince } from './silence.ts'
+import type { PullRequestPrefix } from './pull-mark.ts'
+import { formatTime, offlineSince } from './silence.ts'
 
 /** A merged pull whose change has no job of its own, and why. */
-export type Behind = { readonly cluster: string } & (
+export type QueuedChange = { readonly cluster: string } & (
   | {
       readonly why: 'runs-first'
       readonly job: Extract<Job, { state: 'running' }>
@@ -16,7 +16,7 @@ export type Behind = { readonly cluster: string } & (
 )
 
 /** What the comment says of a cluster while another run of it comes first. */
-export function behindSection(behind: Behind, mark: PullMark, now: number): string {
+export function queuedSection(behind: QueuedChange, mark: PullRequestPrefix, now: number): string {
   const { cluster } = behind
   if (behind.why === 'covered')
     return `### ${inlineCode(cluster)}: in the run of ${mark}${behind.by}\n\n${mark}${behind.by} was merged as well and holds this change too; the run is shown there.`
@@ -30,11 +30,11 @@ export function behindSection(behind: Behind, mark: PullMark, now: number): stri
   const { pull } = job.order
   const other = pull === undefined ? 'An earlier run' : `The run of ${mark}${pull}`
   const { done, total } = job.progress
-  const since = silentSince(job, now)
+  const since = offlineSince(job, now)
   if (since === undefined)
     return `### ${inlineCode(cluster)}: waiting\n\n${other} comes first: runner ${inlineCode(job.runner)} is at it, ${done.length} of ${Math.max(total, done.length)} steps done. This one follows by itself.`
   return [
-    `### ${inlineCode(cluster)}: waiting, and no word from runner ${inlineCode(job.runner)} since ${clock(since, now)}`,
+    `### ${inlineCode(cluster)}: waiting, and no word from runner ${inlineCode(job.runner)} since ${formatTime(since, now)}`,
     `${other} comes first, and its runner has fallen silent in the middle of it.`,
     `**Next:** start runner ${inlineCode(job.runner)} again (\`slipway runner start\`), or comment \`/slipway cancel\` to give the earlier run up: this one then takes its turn and goes on from what is there.`,
   ].join('\n\n')

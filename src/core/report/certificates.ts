@@ -1,8 +1,8 @@
 import type { Facts } from '../facts.ts'
-import { own } from '../planning/situation.ts'
+import { getOwn } from '../planning/situation.ts'
 
 /** Whose certificates plans renew and until when all of them last: `certificates of the control plane`, `2027-11-21`. */
-export function certificatesLast(facts: Facts): { readonly what: string; readonly until: string } | undefined {
+export function certificateExpiry(facts: Facts): { readonly what: string; readonly until: string } | undefined {
   const ends = Object.entries(facts.machines).flatMap(([name, { host }]) =>
     host?.certificatesUntil === undefined ? [] : [{ name, until: host.certificatesUntil }],
   )
@@ -14,5 +14,5 @@ export function certificatesLast(facts: Facts): { readonly what: string; readonl
 
 /** Of workers only K3s' certificates are looked at. */
 export function isWorker(machine: string, { kubernetes }: Pick<Facts, 'kubernetes'>): boolean {
-  return own(kubernetes?.nodes ?? {}, machine)?.role === 'worker'
+  return getOwn(kubernetes?.nodes ?? {}, machine)?.role === 'worker'
 }

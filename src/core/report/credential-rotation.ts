@@ -1,6 +1,6 @@
 import type { CredentialRotation } from '../credential-rotation.ts'
 import { inlineCode, plainText } from './escape.ts'
-import type { PullMark } from './pull-mark.ts'
+import type { PullRequestPrefix } from './pull-mark.ts'
 
 /** What each state has behind it, in the order of the states. */
 const DONE = [
@@ -12,7 +12,7 @@ const DONE = [
 const STATES = ['asked', ...DONE.map(([state]) => state)] as const
 
 /** The replacement of a component's credential as a comment shows it. */
-export function credentialSection(rotation: CredentialRotation, mark: PullMark): string {
+export function credentialSection(rotation: CredentialRotation, mark: PullRequestPrefix): string {
   const { cluster, component, state, trouble } = rotation
   const reached = STATES.indexOf(state)
   const lines = DONE.map(([, words], at) => {

@@ -1,6 +1,6 @@
 import type { IdentityRotation } from '../identity-rotation.ts'
 import { inlineCode, plainText } from './escape.ts'
-import type { PullMark } from './pull-mark.ts'
+import type { PullRequestPrefix } from './pull-mark.ts'
 
 /** What each state has behind it, in the order of the states. */
 const DONE = [
@@ -14,7 +14,7 @@ const DONE = [
 const STATES = ['asked', ...DONE.map(([state]) => state)] as const
 
 /** The replacement of a cluster's age identity as a comment shows it: what is done, what is next, what is wrong. */
-export function identitySection(rotation: IdentityRotation, mark: PullMark): string {
+export function identitySection(rotation: IdentityRotation, mark: PullRequestPrefix): string {
   const { cluster, state, trouble } = rotation
   const reached = STATES.indexOf(state)
   const lines = DONE.map(([, words], at) => {
@@ -33,13 +33,13 @@ export function identitySection(rotation: IdentityRotation, mark: PullMark): str
 }
 
 /** The same in one line, for the answer to a command. */
-export function identityWords(rotation: IdentityRotation, mark: PullMark): string {
+export function describeIdentityRotation(rotation: IdentityRotation, mark: PullRequestPrefix): string {
   if (rotation.state === 'done') return `its secrets are sealed to ${inlineCode(rotation.fresh)}.`
   if (rotation.state === 'offered') return `its new identity waits for the merge of ${mark}${rotation.pull}.`
   return `its age identity is being replaced, ${STATES.indexOf(rotation.state)} of ${DONE.length} states reached.`
 }
 
 /** The pull that seals the repository anew, while one is open or just merged. */
-export function offeredBy(rotation: IdentityRotation): number | undefined {
+export function rotationPullRequest(rotation: IdentityRotation): number | undefined {
   return 'pull' in rotation ? rotation.pull : undefined
 }

@@ -1,8 +1,8 @@
 import type { CredentialRotation } from '../credential-rotation.ts'
 import type { Facts, Instant } from '../facts.ts'
 import type { IdentityRotation } from '../identity-rotation.ts'
-import { keyTypeOf, keyTypeWords } from '../key-type.ts'
-import { dueAt, isOver, type RecordedKey, type Rotation } from '../rotation.ts'
+import { keyTypeOf, describeKeyType } from '../key-type.ts'
+import { dueAt, isFinished, type RecordedKey, type Rotation } from '../rotation.ts'
 import { isWorker } from './certificates.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { folded } from './fit.ts'
@@ -31,7 +31,7 @@ export function deployKeyRows(
   rotation: Rotation | undefined,
   every: string | undefined,
 ): readonly KeyRow[] {
-  const going = rotation !== undefined && !isOver(rotation) && 'fresh' in rotation ? rotation : undefined
+  const going = rotation !== undefined && !isFinished(rotation) && 'fresh' in rotation ? rotation : undefined
   const switched = going !== undefined && going.state !== 'added'
   return recorded.map(({ fingerprint, publicKey, registeredAt }) => {
     const type = keyTypeOf(publicKey)
@@ -39,7 +39,7 @@ export function deployKeyRows(
     const state = going === undefined ? 'in use' : fresh ? (switched ? 'in use' : 'new') : switched ? 'old' : 'in use'
     return {
       cluster,
-      what: type === undefined ? 'deploy key' : `deploy key, ${keyTypeWords(type)}`,
+      what: type === undefined ? 'deploy key' : `deploy key, ${describeKeyType(type)}`,
       key: fingerprint,
       since: registeredAt,
       ...(every === undefined || state === 'old' ? {} : { due: dueAt(registeredAt, every) }),
@@ -118,7 +118,7 @@ export function credentialSince(seen: Instant, rotation: CredentialRotation | un
 }
 
 /** How old a key is and when it is due: `12 days old, due in 78 days`. @param now - Milliseconds since the epoch. */
-export function ageWords({ since, due, note }: KeyRow, now: number): string {
+export function describeKeyAge({ since, due, note }: KeyRow, now: number): string {
   const parts = [
     ...(since === undefined ? [] : [`${days(now - Date.parse(since))} old`]),
     ...(due === undefined ? [] : [dueWords(Date.parse(due) - now)]),
@@ -137,7 +137,7 @@ function days(ms: number): string {
 }
 
 /** The board folded into a comment; dates instead of ages, so that it does not change by itself every day. */
-export function keyBoard(rows: readonly KeyRow[]): string {
+export function keyTable(rows: readonly KeyRow[]): string {
   if (rows.length === 0) return ''
   const date = (instant: Instant | undefined): string => instant?.slice(0, 10) ?? ''
   const lines = rows.map(

@@ -1,11 +1,11 @@
 import type { Destruction, Plan } from '../plan.ts'
-import { IMPACTS, type Impact, type PlannedStep, worse } from '../step.ts'
+import { IMPACTS, type Impact, type PlannedStep, moreDisruptive } from '../step.ts'
 
 /** A plan as reports read it: the contents of its steps may be left out. */
 export type PlanView = Omit<Plan, 'steps'> & { readonly steps: readonly Omit<PlannedStep, 'step'>[] }
 
 /** What is lost, and what is left of it elsewhere. */
-export function lossWords({ detail, volumes, copies }: Destruction): string {
+export function describeLoss({ detail, volumes, copies }: Destruction): string {
   const what = volumes === undefined ? detail : `${detail}, and what pods keep there in ${volumes}`
   return copies === undefined ? what : `${what}; ${copies}`
 }
@@ -44,7 +44,7 @@ const CHANGES: readonly (readonly [Impact, one: string, many: string])[] = [
 ]
 
 /** What a person reads in the impact column. */
-export function impactWord(change: Plan['machines'][number]['change'], impact: Impact): string {
+export function impactLabel(change: Plan['machines'][number]['change'], impact: Impact): string {
   if (change === 'untouched') return 'untouched'
   if (impact === 'nothing') return change === 'joins' ? 'join' : 'none'
   const word = { live: 'live', restart: 'restart', drain: 'drain', reboot: 'reboot', replace: 'replace' }
@@ -66,7 +66,7 @@ export function clusterChange(plan: PlanView): { readonly summary: string; reado
   if (shared.length === 0) return undefined
   return {
     summary: shared.map(({ summary }) => summary).join('; '),
-    impact: shared.reduce<Impact>((gravest, step) => worse(gravest, step.impact), 'nothing'),
+    impact: shared.reduce<Impact>((gravest, step) => moreDisruptive(gravest, step.impact), 'nothing'),
   }
 }
 

@@ -1,13 +1,21 @@
 import type { Bundle, BundleChange } from '../bundle.ts'
-import { estimate, roughly } from '../estimate.ts'
+import { estimate, formatEstimate } from '../estimate.ts'
 import type { Instant } from '../facts.ts'
-import type { Pace } from '../pace.ts'
+import type { StepDurations } from '../pace.ts'
 import type { MachineImpact } from '../plan.ts'
 import type { FileProblem, ProblemFields } from '../problem.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
 import { fenced, inlineCode, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
-import { clusterChange, count, headline, impactWord, isDisruptive, lossWords, type PlanView } from './plan-summary.ts'
+import {
+  clusterChange,
+  count,
+  headline,
+  impactLabel,
+  isDisruptive,
+  describeLoss,
+  type PlanView,
+} from './plan-summary.ts'
 import { problemList } from './problem.ts'
 
 /** What a reader has to do for the plan to run, decided by policy and shown as the `Next:` line. */
@@ -37,7 +45,7 @@ export interface ClusterPlanReport {
     readonly commit?: string
   }
   /** What steps took at this cluster before. */
-  readonly pace?: Pace
+  readonly pace?: StepDurations
   /** What somebody should see to, besides this pull: one sentence each, without an end mark. */
   readonly warnings?: readonly string[]
   /** Branch whose newer changes to the cluster file are planned with those of the pull. */
@@ -123,7 +131,8 @@ const LEFT_OUT: Readonly<Record<Exclude<Depth, 'everything'>, string>> = {
 /** What is lost comes before everything else. */
 function destroys(plan: PlanView): readonly string[] {
   return plan.destroys.map(
-    (loss) => `**Destroys ${inlineCode(loss.name)}: ${plainText(lossWords(loss))}. What is on it is lost for good.**`,
+    (loss) =>
+      `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}. What is on it is lost for good.**`,
   )
 }
 
@@ -142,11 +151,11 @@ function alike(machines: readonly MachineImpact[]): readonly (readonly [MachineI
   return [...groups.values()]
 }
 
-function lead(plan: PlanView, pace: Pace): string {
+function lead(plan: PlanView, pace: StepDurations): string {
   if (plan.steps.length === 0)
     return `Everything${plan.notes === undefined ? '' : ' that was seen'} is as the spec says.`
   const { seconds } = estimate(plan, pace)
-  const duration = roughly(seconds)
+  const duration = formatEstimate(seconds)
   const disturbed = plan.machines.filter(({ change, impact }) => change === 'changes' && isDisruptive(impact))
   const groups = alike(disturbed)
   const sentences = groups.slice(0, MAX_NAMED).map((group) => {
@@ -190,7 +199,7 @@ function table(plan: PlanView, depth: Depth): string {
   const shown = rows.slice(0, MAX_ROWS).map((group) => {
     const [first] = group
     const names = group.map(({ machine }) => inlineCode(machine)).join(' ')
-    const word = impactWord(first.change, first.impact)
+    const word = impactLabel(first.change, first.impact)
     return `| ${names} | ${plainText(first.summary)} | ${first.impact === 'data-loss' ? `**${word}**` : word} |`
   })
   const more = rows.length - shown.length
@@ -206,7 +215,7 @@ function table(plan: PlanView, depth: Depth): string {
 function clusterRow(plan: PlanView): readonly string[] {
   const change = clusterChange(plan)
   if (change === undefined) return []
-  const word = change.impact === 'nothing' ? '' : impactWord('changes', change.impact)
+  const word = change.impact === 'nothing' ? '' : impactLabel('changes', change.impact)
   return [`| the cluster | ${plainText(change.summary, MAX_CLUSTER_TEXT)} | ${word} |`]
 }
 
@@ -219,7 +228,7 @@ function steps(plan: PlanView): string {
   const lines = plan.steps.map(({ id, summary, impact }) => {
     const slash = id.indexOf('/')
     const [kind, target] = [id.slice(0, slash), id.slice(slash + 1)]
-    return `1. ${inlineCode(kind)} ${inlineCode(target)}: ${plainText(summary)}${isDisruptive(impact) ? ` (${impactWord('changes', impact)})` : ''}`
+    return `1. ${inlineCode(kind)} ${inlineCode(target)}: ${plainText(summary)}${isDisruptive(impact) ? ` (${impactLabel('changes', impact)})` : ''}`
   })
   return folded(`${count(plan.steps.length, 'step')}${widest > 1 ? `, up to ${widest} at once` : ''}`, lines.join('\n'))
 }
@@ -247,7 +256,7 @@ function bundlePart(bundle: NonNullable<ClusterPlanReport['bundle']>, depth: Dep
 
 const JOINS = /^join-(?:node|k3s)\//
 
-function order(plan: PlanView, pace: Pace): string {
+function order(plan: PlanView, pace: StepDurations): string {
   const { criticalPath } = estimate(plan, pace)
   const chain = criticalPath.map((id) => inlineCode(id)).join(' → ')
   const upgrades = plan.steps.some(({ id }) => id.startsWith('upgrade-node/'))

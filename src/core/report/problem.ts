@@ -9,7 +9,7 @@ const MAX_SHOWN = 50
 /** Everything that is wrong, with its place and what to do, as Markdown list items. */
 export function problemList(problems: readonly (ProblemFields | FileProblem)[]): string {
   const shown = problems.slice(0, MAX_SHOWN).map((problem) => {
-    const place = placeOf(problem)
+    const place = problemLocation(problem)
     const where = place === undefined ? '' : `${inlineCode(place)}: `
     const remedy = problem.remedy === undefined ? '' : `<br>→ ${plainText(problem.remedy)}`
     return `- ${where}${plainText(problem.what)} (${inlineCode(problem.code)})${remedy}`
@@ -36,6 +36,6 @@ export function reportProblems(input: {
 }
 
 /** `clusters/home/cluster.yaml:14:22`, or wherever else a person has to look. */
-export function placeOf(problem: ProblemFields | FileProblem): string | undefined {
+export function problemLocation(problem: ProblemFields | FileProblem): string | undefined {
   return 'file' in problem ? `${problem.file}:${problem.line}:${problem.column}` : problem.where
 }

@@ -1,4 +1,4 @@
 /** What stands before the number of a pull, for its forge to link it: `#12` is an issue on GitLab. */
-export type PullMark = '#' | '!'
+export type PullRequestPrefix = '#' | '!'
 
-export const pullMark = (forge: string): PullMark => (forge === 'gitlab' ? '!' : '#')
+export const pullRequestPrefix = (forge: string): PullRequestPrefix => (forge === 'gitlab' ? '!' : '#')

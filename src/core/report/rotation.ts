@@ -1,4 +1,4 @@
-import { moveOf, type Rotation, shortFingerprint } from '../rotation.ts'
+import { nextAction, type Rotation, shortFingerprint } from '../rotation.ts'
 import { inlineCode, plainText } from './escape.ts'
 
 /** What each state has behind it, in the order of the states. */
@@ -28,9 +28,9 @@ export function rotationSection(rotation: Rotation): string {
 }
 
 /** The same in one line, for the answer to a command. */
-export function rotationWords(rotation: Rotation): string {
+export function describeRotation(rotation: Rotation): string {
   if (rotation.state === 'done') return `its deploy key was replaced by ${inlineCode(rotation.fresh.fingerprint)}.`
-  const move = moveOf(rotation)
+  const move = nextAction(rotation)
   const who = move.by === 'nobody' ? '' : `; next is the ${move.by}'s part`
   return `its deploy key is being replaced, ${STATES.indexOf(rotation.state)} of ${DONE.length} states reached${who}.`
 }

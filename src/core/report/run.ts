@@ -1,21 +1,21 @@
 import { engineProblem } from '../engine-problem.ts'
-import { estimateLeft, roughly } from '../estimate.ts'
+import { estimateRemaining, formatEstimate } from '../estimate.ts'
 import type { Facts, Instant } from '../facts.ts'
 import type { Job, Progress } from '../job.ts'
-import type { Pace } from '../pace.ts'
+import type { StepDurations } from '../pace.ts'
 import type { ProblemFields } from '../problem.ts'
 import type { PlannedStep, StepId } from '../step.ts'
-import { type Behind, behindSection } from './behind.ts'
-import { certificatesLast } from './certificates.ts'
+import { type QueuedChange, queuedSection } from './behind.ts'
+import { certificateExpiry } from './certificates.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
-import { type KeyRow, keyBoard } from './key-board.ts'
+import { type KeyRow, keyTable } from './key-board.ts'
 import { age } from './plan.ts'
 import { count } from './plan-summary.ts'
-import { placeOf } from './problem.ts'
-import type { PullMark } from './pull-mark.ts'
-import { clock, silentSince } from './silence.ts'
-import { stepWords } from './step-words.ts'
+import { problemLocation } from './problem.ts'
+import type { PullRequestPrefix } from './pull-mark.ts'
+import { formatTime, offlineSince } from './silence.ts'
+import { stepLabels } from './step-words.ts'
 
 /** One cluster's run as its comment shows it. */
 export interface ClusterRunReport {
@@ -24,7 +24,7 @@ export interface ClusterRunReport {
   /** Steps of the plan, when it is still kept: for the time left and what is behind a failure. */
   readonly steps?: readonly Omit<PlannedStep, 'step'>[]
   /** What such steps took here before, as the plan comment counted them. */
-  readonly pace?: Pace
+  readonly pace?: StepDurations
   /** What a runner saw at the end. */
   readonly facts?: Facts
   /** When any runner of the repository was last heard of; absent when none is enrolled or none has called yet. */
@@ -40,7 +40,7 @@ export interface ClusterRunReport {
 }
 
 /** It tells how things were then, and stands below sections that tell how they are. */
-export interface CommandAnswer {
+export interface CommandReply {
   /** Markdown of ours. */
   readonly text: string
   readonly at: Instant
@@ -51,14 +51,14 @@ export interface CommandAnswer {
 export interface RunReport {
   readonly runs: readonly ClusterRunReport[]
   /** Clusters that the pull changes and that have no run for it yet. */
-  readonly behind?: readonly Behind[]
+  readonly behind?: readonly QueuedChange[]
   /** Replacements of keys that the pull is about, Markdown of ours. */
   readonly rotations?: readonly string[]
   /** Keys of the clusters that it is about. */
   readonly keys?: readonly KeyRow[]
   /** What was said to the last command. */
-  readonly answer?: CommandAnswer
-  readonly mark: PullMark
+  readonly answer?: CommandReply
+  readonly mark: PullRequestPrefix
   /** Milliseconds since the epoch. */
   readonly now: number
   /** Longest text that the forge takes, in characters. */
@@ -75,18 +75,18 @@ export function reportRun(report: RunReport): string {
   const text = (full: boolean) => () =>
     [
       ...report.runs.map((run) => section(run, report.now, full)),
-      ...(report.behind ?? []).map((behind) => behindSection(behind, report.mark, report.now)),
+      ...(report.behind ?? []).map((behind) => queuedSection(behind, report.mark, report.now)),
       ...(report.rotations ?? []),
       ...(report.answer === undefined ? [] : [answered(report.answer, report.now)]),
-      ...(full && report.keys !== undefined && report.keys.length > 0 ? [keyBoard(report.keys)] : []),
+      ...(full && report.keys !== undefined && report.keys.length > 0 ? [keyTable(report.keys)] : []),
     ]
       .join('\n\n---\n\n')
       .concat('\n')
   return fit([text(true), text(false)], report.limit)
 }
 
-function answered({ text, at, to }: CommandAnswer, now: number): string {
-  return `To ${inlineCode(to)} at ${clock(at, now)}:\n\n${text}`
+function answered({ text, at, to }: CommandReply, now: number): string {
+  return `To ${inlineCode(to)} at ${formatTime(at, now)}:\n\n${text}`
 }
 
 /** `running, 9 of 23 steps, about 8 minutes left`: the state of a run in one line. */
@@ -101,7 +101,7 @@ function runTitle(
     case 'queued':
       return `queued${silence(run, now)}`
     case 'running':
-      if (silentSince(job, now) !== undefined) return `running, but ${noWord(job, now)}`
+      if (offlineSince(job, now) !== undefined) return `running, but ${noWord(job, now)}`
       // What it has to do is not known before it says so.
       if (job.progress.total === 0) return job.cancelAsked ? 'stopping' : 'running'
       return job.cancelAsked
@@ -131,7 +131,7 @@ function section(run: ClusterRunReport, now: number, full: boolean): string {
       parts.push(queuedText(run, now))
       break
     case 'running':
-      if (silentSince(job, now) !== undefined) {
+      if (offlineSince(job, now) !== undefined) {
         parts.push(...silent(run, job), everything(job.progress, full))
         break
       }
@@ -181,15 +181,15 @@ function queuedText(run: ClusterRunReport, now: number): string {
 }
 
 /** A runner names its steps itself: what is not of a known kind is foreign text. */
-function words(step: StepId): ReturnType<typeof stepWords> {
-  const { target, doing, done: word } = stepWords(step)
+function words(step: StepId): ReturnType<typeof stepLabels> {
+  const { target, doing, done: word } = stepLabels(step)
   return { target, doing: plainText(doing), done: plainText(word) }
 }
 
 type Running = Extract<Job, { state: 'running' }>
 
 function noWord(job: Running, now: number): string {
-  return `no word from runner ${inlineCode(job.runner)} since ${clock(silentSince(job, now) ?? job.leaseUntil, now)}`
+  return `no word from runner ${inlineCode(job.runner)} since ${formatTime(offlineSince(job, now) ?? job.leaseUntil, now)}`
 }
 
 /** A run whose runner died: where it stands, and each of the ways out of it. Says no ages, which would never stop. */
@@ -217,7 +217,7 @@ function silent({ runners, holderRevoked = false }: ClusterRunReport, job: Runni
 function silence({ runners, runnerSeen }: Pick<ClusterRunReport, 'runners' | 'runnerSeen'>, now: number): string {
   if (runners === 0) return ': no runner is enrolled'
   if (runnerSeen === undefined) return ': no runner has been seen yet'
-  return now - Date.parse(runnerSeen) > RUNNER_GONE_MS ? `: no runner seen since ${clock(runnerSeen, now)}` : ''
+  return now - Date.parse(runnerSeen) > RUNNER_GONE_MS ? `: no runner seen since ${formatTime(runnerSeen, now)}` : ''
 }
 
 function progressLines(progress: Progress, now: number): string {
@@ -275,7 +275,7 @@ function stopped({ steps }: ClusterRunReport, problem: ProblemFields, progress: 
   const lines = failures.map(({ step, problem: failure }) => {
     const { target, doing } = step === undefined ? { target: '', doing: '' } : words(step)
     const subject = step === undefined ? '' : `✖ **${inlineCode(target)} (${doing}):** `
-    const place = placeOf(failure)
+    const place = problemLocation(failure)
     return `${subject}${sentence(failure)}${place === undefined || place === target ? '' : ` At ${inlineCode(place)}.`}`
   })
   const standing = progress.done.length
@@ -298,7 +298,7 @@ function behind(steps: ClusterRunReport['steps'], progress: Progress): string {
 /** How far back a loss would go, and how long certificates last. */
 function recoveryRows(facts: Facts): readonly string[] {
   const newest = facts.backup?.newest?.takenAt
-  const certificates = certificatesLast(facts)
+  const certificates = certificateExpiry(facts)
   return [
     ...(newest === undefined
       ? []
@@ -378,7 +378,7 @@ function done({ done: finished, total }: Progress): string {
 function timeLeft({ steps, pace }: Pick<ClusterRunReport, 'steps' | 'pace'>, progress: Progress): string {
   if (steps === undefined || progress.total === 0) return ''
   const finished = new Set<StepId>(progress.done.map(({ step }) => step))
-  return `, ${roughly(estimateLeft(steps, finished, pace))} left`
+  return `, ${formatEstimate(estimateRemaining(steps, finished, pace))} left`
 }
 
 function tookAll({ startedAt, endedAt }: Progress): string {

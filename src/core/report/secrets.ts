@@ -17,7 +17,7 @@ export interface SecretsReview {
   readonly unread: number
 }
 
-export const NOTHING_SECRET: SecretsReview = {
+export const EMPTY_SECRETS_REVIEW: SecretsReview = {
   problems: [],
   added: [],
   removed: [],

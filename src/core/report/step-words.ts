@@ -35,7 +35,7 @@ const WORDS: { readonly [K in StepKind]: readonly [doing: string, done: string] 
 }
 
 /** `create-vm/w-2` → `{ target: 'w-2', doing: 'being created', done: 'created' }`. */
-export function stepWords(id: StepId): { readonly target: string; readonly doing: string; readonly done: string } {
+export function stepLabels(id: StepId): { readonly target: string; readonly doing: string; readonly done: string } {
   const slash = id.indexOf('/')
   const kind = slash < 0 ? id : id.slice(0, slash)
   const target = slash < 0 ? '' : id.slice(slash + 1)

@@ -1,12 +1,12 @@
-import { estimate, roughly } from '../estimate.ts'
+import { estimate, formatEstimate } from '../estimate.ts'
 import type { FileProblem, ProblemFields } from '../problem.ts'
 import { visible } from './escape.ts'
-import { clusterChange, count, headline, impactWord, lossWords, type PlanView } from './plan-summary.ts'
+import { clusterChange, count, headline, impactLabel, describeLoss, type PlanView } from './plan-summary.ts'
 
 /** A plan as plain text, one line per machine, columns aligned; with every step when `steps` is asked for. */
 export function terminalPlan(plan: PlanView, options: { readonly steps: boolean }): string {
   const lines = [`${plan.cluster}: ${headline(plan)}`]
-  for (const loss of plan.destroys) lines.push('', `  ! destroys ${loss.name}: ${visible(lossWords(loss))}`)
+  for (const loss of plan.destroys) lines.push('', `  ! destroys ${loss.name}: ${visible(describeLoss(loss))}`)
   for (const note of plan.notes ?? []) lines.push('', `  · ${visible(note)}.`)
   if (plan.steps.length === 0) return `${lines.join('\n')}\n`
   lines.push('')
@@ -16,7 +16,7 @@ export function terminalPlan(plan: PlanView, options: { readonly steps: boolean 
         SIGNS[change],
         machine,
         visible(summary),
-        change === 'untouched' ? '' : impactWord(change, impact),
+        change === 'untouched' ? '' : impactLabel(change, impact),
       ]),
     ),
   )
@@ -41,7 +41,7 @@ export function terminalPlan(plan: PlanView, options: { readonly steps: boolean 
   }
   lines.push(
     '',
-    `${count(plan.steps.length, 'step')}, up to ${widest} at once, ${roughly(seconds)}. Plan ${plan.digest.slice(0, 8)}.`,
+    `${count(plan.steps.length, 'step')}, up to ${widest} at once, ${formatEstimate(seconds)}. Plan ${plan.digest.slice(0, 8)}.`,
   )
   return `${lines.join('\n')}\n`
 }

@@ -307,7 +307,7 @@ export interface Upgrades {
   /** Longest that pods may take to leave a node; a stuck one stops the plan. */
   readonly drainTimeoutSeconds: number
   /** Updates of the operating system that are planned; absent: none. */
-  readonly osPackages?: UpdatesWanted
+  readonly osPackages?: OsUpdatePolicy
   /** When merges may restart or drain machines; absent: at any time. */
   readonly window?: MaintenanceWindow
 }
@@ -320,7 +320,7 @@ export interface MaintenanceWindow {
 }
 
 /** `security`: what the distribution's security archive has. */
-export type UpdatesWanted = 'security' | 'all'
+export type OsUpdatePolicy = 'security' | 'all'
 
 /** Where to fetch instead of upstream. Keys are upstream prefixes, values what replaces them. */
 export interface Mirrors {

@@ -47,6 +47,6 @@ export function nthAddress(value: string | readonly string[], index: number): st
 }
 
 /** One value for all, or a list dealt out in turn: `[pve1, pve2]` puts every other machine on `pve2`. */
-export function dealt<T>(value: T | readonly T[], index: number): T | undefined {
+export function roundRobin<T>(value: T | readonly T[], index: number): T | undefined {
   return Array.isArray(value) ? (value as readonly T[])[index % value.length] : (value as T)
 }

@@ -6,7 +6,7 @@ import { parseRange } from './ipv4.ts'
 type Exposed = Pick<ClusterSpec, 'kubernetes' | 'network' | 'components'>
 
 /** Who gives Services of type LoadBalancer an address; `undefined` when nobody does. */
-export function addressGiver({
+export function loadBalancerProvider({
   kubernetes,
   network,
   components,
@@ -25,7 +25,7 @@ export function servicePool({ network, components }: Pick<Exposed, 'network' | '
 }
 
 /** Who serves the host names of components: Ingresses of a class, or the one Gateway; `undefined` when nobody does. */
-export function hostServer({
+export function ingressProvider({
   kubernetes,
   network,
   components,
@@ -51,8 +51,8 @@ export function jupyterHost({ components }: Pick<ClusterSpec, 'components'>): st
 }
 
 /** Whether a host name of a component is served with a certificate. */
-export function isCertified(spec: Exposed, host: string): boolean {
-  if (hostServer(spec) !== 'gateway') return ingressIssuer(spec) !== undefined
+export function hasCertificate(spec: Exposed, host: string): boolean {
+  if (ingressProvider(spec) !== 'gateway') return ingressIssuer(spec) !== undefined
   // A star stands for one label.
   const names = [host, host.replace(/^[^.]+/, '*')]
   return spec.components.gateway?.hosts.some((name) => names.includes(name)) === true

@@ -5,7 +5,7 @@ import { type ClusterDocument, clusterDocument } from './cluster-document.ts'
 import type { ClusterSpec } from './cluster-spec.ts'
 import type { Assumed } from './draft.ts'
 import { resolve, type SpecContext } from './resolve.ts'
-import { choiceMeant, flatten, type FlatIssue, formProblems, nameKnownFields, valueAt } from './schema-problem.ts'
+import { closestChoice, flatten, type FlatIssue, formProblems, nameKnownFields, valueAt } from './schema-problem.ts'
 import { type Path, readSource } from './source-text.ts'
 import { unsupported } from './support.ts'
 
@@ -125,7 +125,7 @@ function parseLeniently(value: unknown): Lenient {
 
 /** Puts what was meant in the place of a misspelt `distribution` or `kind`: only then is it known what may stand beside it. */
 function correctChoice(value: unknown, found: FlatIssue): boolean {
-  const meant = found.issue.code === 'invalid_union' ? choiceMeant(found, value) : undefined
+  const meant = found.issue.code === 'invalid_union' ? closestChoice(found, value) : undefined
   if (meant === undefined) return false
   const holder = valueAt(value, found.path.slice(0, -1)) as Record<string, unknown>
   holder[String(found.path.at(-1))] = meant

@@ -2,7 +2,7 @@ import type { FileProblem } from '../problem.ts'
 import type * as spec from './cluster-spec.ts'
 import type { ExistingDocument, MachineDocument, VirtualDocument } from './document/machine.ts'
 import { problemAt } from './draft.ts'
-import { dealt, expandName, MAX_MACHINES_PER_ENTRY, nthAddress, nthId } from './expansion.ts'
+import { roundRobin, expandName, MAX_MACHINES_PER_ENTRY, nthAddress, nthId } from './expansion.ts'
 import { parseInterface } from './ipv4.ts'
 import { parseTaint } from './notation.ts'
 import { gibibytes, mebibytes } from './quantity.ts'
@@ -72,7 +72,7 @@ function virtual(entry: VirtualDocument, name: string, index: number): spec.Virt
     address: written.split('/')[0] ?? written,
     prefixLength: at.prefix,
     provider: entry.provider,
-    node: dealt(entry.node, index) ?? '',
+    node: roundRobin(entry.node, index) ?? '',
     vmid,
     cores: entry.cores,
     memoryMiB: mebibytes(entry.memory) ?? 0,

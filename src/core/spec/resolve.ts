@@ -184,7 +184,7 @@ function resolveTailnet({
   return { cidr, interface: device, ...(connection === undefined ? {} : { connection }) }
 }
 
-function resolveUpdates(wanted: spec.UpdatesWanted | 'never' | undefined): Pick<spec.Upgrades, 'osPackages'> {
+function resolveUpdates(wanted: spec.OsUpdatePolicy | 'never' | undefined): Pick<spec.Upgrades, 'osPackages'> {
   return wanted === undefined || wanted === 'never' ? {} : { osPackages: wanted }
 }
 

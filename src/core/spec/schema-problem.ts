@@ -149,7 +149,7 @@ function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonl
     ]
   const choices = choicesOf(issue)
   if (choices !== undefined) {
-    const meant = choiceMeant({ issue, path }, source.value)
+    const meant = closestChoice({ issue, path }, source.value)
     return [
       source.problemAt(path, {
         code: 'spec.unknown-value',
@@ -201,7 +201,7 @@ export function valueAt(value: unknown, path: Path): unknown {
 }
 
 /** The one of the possible values of which the written one seems to be a misspelling. */
-export function choiceMeant({ issue, path }: FlatIssue, value: unknown): string | undefined {
+export function closestChoice({ issue, path }: FlatIssue, value: unknown): string | undefined {
   const written = valueAt(value, path)
   return typeof written === 'string' ? didYouMean(written, choicesOf(issue) ?? []) : undefined
 }

@@ -1,5 +1,5 @@
 import type { DiskMount } from '../extra-disk.ts'
-import type { Reservation, UpdatesWanted } from '../spec/cluster-spec.ts'
+import type { Reservation, OsUpdatePolicy } from '../spec/cluster-spec.ts'
 
 /** How to reach a machine by SSH. */
 export interface SshTarget {
@@ -142,7 +142,7 @@ export interface HostSteps {
   'update-packages': {
     readonly target: SshTarget
     readonly mark: string
-    readonly which: UpdatesWanted
+    readonly which: OsUpdatePolicy
     /** As in `prepare-host`. */
     readonly onlyNew?: true
   }

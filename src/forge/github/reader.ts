@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { Problem } from '../../core/problem.ts'
-import type { ForgeReader, Permission, Pull, PullComment, RepoInfo, RepoRef } from '../../seams/forge.ts'
+import type { ForgeReader, Permission, PullRequest, PullRequestComment, RepoInfo, RepoRef } from '../../seams/forge.ts'
 import { reading } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
 import { LimitedCache } from '../limited-cache.ts'
@@ -302,7 +302,7 @@ interface PullData {
   readonly html_url: string
 }
 
-function pullOf(repo: RepoRef, data: PullData): Pull {
+function pullOf(repo: RepoRef, data: PullData): PullRequest {
   const merged = data.merged_at !== null
   return {
     repo: { forge: 'github', id: repo.id },
@@ -329,7 +329,7 @@ export function commentOf(data: {
   readonly created_at: string
   readonly updated_at: string
   readonly performed_via_github_app?: unknown
-}): PullComment {
+}): PullRequestComment {
   const via = data.performed_via_github_app
   return {
     id: String(data.id),

@@ -1,6 +1,13 @@
 import * as z from 'zod'
 import { Problem } from '../../core/problem.ts'
-import type { ForgeReader, ListedComment, Pull, PullComment, RepoInfo, RepoRef } from '../../seams/forge.ts'
+import type {
+  ForgeReader,
+  ListedComment,
+  PullRequest,
+  PullRequestComment,
+  RepoInfo,
+  RepoRef,
+} from '../../seams/forge.ts'
 import { reading } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
 import { LimitedCache } from '../limited-cache.ts'
@@ -286,7 +293,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
   return reader
 }
 
-function pullOf(repo: RepoRef, merge: z.infer<typeof MergeRequest>): Pull {
+function pullOf(repo: RepoRef, merge: z.infer<typeof MergeRequest>): PullRequest {
   const merged = merge.state === 'merged'
   // A fast-forward merge makes no commit of its own: the head itself is on the branch.
   const mergeCommit = merge.merge_commit_sha ?? merge.squash_commit_sha ?? merge.sha
@@ -308,7 +315,7 @@ function pullOf(repo: RepoRef, merge: z.infer<typeof MergeRequest>): Pull {
   }
 }
 
-function commentOf(note: z.infer<typeof Note>): PullComment {
+function commentOf(note: z.infer<typeof Note>): PullRequestComment {
   const bot = note.author.bot === true || /^(project|group)_\d+_bot/.test(note.author.username)
   return {
     id: String(note.id),

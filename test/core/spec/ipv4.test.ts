@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { dealt, expandName, MAX_MACHINES_PER_ENTRY, nthAddress, nthId } from '../../../src/core/spec/expansion.ts'
+import { roundRobin, expandName, MAX_MACHINES_PER_ENTRY, nthAddress, nthId } from '../../../src/core/spec/expansion.ts'
 import {
   formatAddress,
   parseAddress,
@@ -77,7 +77,7 @@ describe('ranges of machines', () => {
     expect([0, 1, 2].map((i) => nthId([7, 9], i))).toEqual([7, 9, undefined])
     expect([0, 1].map((i) => nthAddress('10.0.4.255../24', i))).toEqual(['10.0.4.255/24', '10.0.5.0/24'])
     expect(nthAddress('255.255.255.255..', 1)).toBeUndefined()
-    expect([0, 1, 2].map((i) => dealt(['a', 'b'], i))).toEqual(['a', 'b', 'a'])
+    expect([0, 1, 2].map((i) => roundRobin(['a', 'b'], i))).toEqual(['a', 'b', 'a'])
   })
 })
 

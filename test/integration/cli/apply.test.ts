@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { IDENTITY_FILE, type RunnerIdentity } from '../../../runner/identity.ts'
 import { fileKeystore } from '../../../runner/keystore.ts'
-import { clusterFolder } from '../../../runner/lan/file-keys.ts'
+import { clusterDirectory } from '../../../runner/lan/file-keys.ts'
 import { scaledClock } from '../../../sim/clock.ts'
 import type { SimForge } from '../../../sim/forge.ts'
 import { simGithub } from '../../../sim/github/server.ts'
@@ -373,7 +373,7 @@ describe('slipway apply on one’s own machine', () => {
       appKey: '',
       repositories: [offer],
     }
-    const [local, enrolled] = [LOCAL.id, id].map((repo) => keys.path(clusterFolder(repo, 'home')))
+    const [local, enrolled] = [LOCAL.id, id].map((repo) => keys.path(clusterDirectory(repo, 'home')))
     keys.write(IDENTITY_FILE, JSON.stringify(identity))
     mkdirSync(dirname(enrolled!), { recursive: true })
     renameSync(local!, enrolled!)

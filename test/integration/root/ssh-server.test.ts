@@ -15,7 +15,7 @@ import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
-import { dialler } from '../../../runner/lan/dial.ts'
+import { createDialer } from '../../../runner/lan/dial.ts'
 import type { Remote } from '../../../runner/lan/remote.ts'
 import { sshRemote } from '../../../runner/lan/ssh-remote.ts'
 import type { SshTarget } from '../../../src/core/steps/host.ts'
@@ -114,7 +114,7 @@ async function openSshHost({ settings = [], gatherMs }: HostOptions = {}): Promi
       .slice(0, 2)
       .join(' '),
   )
-  const remote = sshRemote(dialler(), { site: async () => site, hostKey: () => undefined, hostKeyFile: () => '' })
+  const remote = sshRemote(createDialer(), { site: async () => site, hostKey: () => undefined, hostKeyFile: () => '' })
   return {
     target: {
       machine: 'n-1',
@@ -262,7 +262,11 @@ describe('the OpenSSH server', () => {
   test('lets no other key in', async () => {
     await using host = await openSshHost()
     const other = await newSshKey('other')
-    const remote = sshRemote(dialler(), { site: async () => other, hostKey: () => undefined, hostKeyFile: () => '' })
+    const remote = sshRemote(createDialer(), {
+      site: async () => other,
+      hostKey: () => undefined,
+      hostKeyFile: () => '',
+    })
     await expect(remote.run(host.target, 'true', {}, WITHIN)).rejects.toMatchObject({ code: 'ssh.login' })
     await remote.close()
   })

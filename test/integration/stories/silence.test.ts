@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { changeDocument } from '../../../src/app/change-document.ts'
+import { updateDocument } from '../../../src/app/change-document.ts'
 import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/documents.ts'
 import { sweep } from '../../../src/app/sweep.ts'
-import { pullMark } from '../../../src/core/report/pull-mark.ts'
+import { pullRequestPrefix } from '../../../src/core/report/pull-mark.ts'
 import { FILE, storySite, type StorySite } from '../../stories/site.ts'
 
 const LONG_AGO = '2026-01-02T03:04:05.000Z'
@@ -10,12 +10,12 @@ const LONG_AGO = '2026-01-02T03:04:05.000Z'
 /** As if a minute and a half had passed without a word from the runner. */
 async function leaseRunsOut({ serving: { app }, repo }: StorySite): Promise<void> {
   let job = ''
-  await changeDocument<ClusterDocument>(app.store, keys.cluster(repo, 'home'), (now) => {
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, 'home'), (now) => {
     if (now?.lease === undefined) throw new Error('nobody holds the cluster')
     job = now.lease.job
     return { ...now, lease: { ...now.lease, until: LONG_AGO } }
   })
-  await changeDocument<JobDocument>(app.store, keys.job(job), (now) =>
+  await updateDocument<JobDocument>(app.store, keys.job(job), (now) =>
     now?.job.state === 'running' ? { ...now, job: { ...now.job, leaseUntil: LONG_AGO } } : undefined,
   )
 }
@@ -34,7 +34,7 @@ describe.each(['gitlab', 'github'] as const)('a runner that dies in the middle, 
     const labelled = site.spec.replace('disk: 40GiB\n', 'disk: 40GiB\n      labels: { homelab/shelf: top }\n')
     const later = await site.mergedPull({ [FILE]: labelled })
     expect(await site.run(later, (body) => body.includes('waiting'))).toContain(
-      `The run of ${pullMark(forge)}${pull.number} comes first`,
+      `The run of ${pullRequestPrefix(forge)}${pull.number} comes first`,
     )
 
     await leaseRunsOut(site)

@@ -1,7 +1,11 @@
 import { parse } from 'yaml'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { swept } from '../breadth.ts'
-import { askCredentialRotation, credentialRotations, settleCredentials } from '../../../src/app/rotate-credential.ts'
+import {
+  requestCredentialRotation,
+  credentialRotations,
+  reconcileCredentialRotations,
+} from '../../../src/app/rotate-credential.ts'
 import { sweep } from '../../../src/app/sweep.ts'
 import { manifest, yamlDocument } from '../../../src/core/manifest.ts'
 import { secretManifest, secretSelection } from '../../../src/core/sealed-secret.ts'
@@ -74,7 +78,7 @@ describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SI
     const { app, repo } = site
     const last = (await state())?.id
     await site.until('the rotation to start', async () => {
-      await unlessEnded(askCredentialRotation(app, repo, 'home', 'valkey', { kind: 'person', login: 'ada' }))
+      await unlessEnded(requestCredentialRotation(app, repo, 'home', 'valkey', { kind: 'person', login: 'ada' }))
       return (await state())?.id === last ? undefined : true
     })
     const offered = await site.until('the pull', async () => {
@@ -84,7 +88,7 @@ describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SI
     })
     expect(await password()).toBe(before)
     await site.forge.merge(REPOSITORY, offered.pull, 'ada')
-    await unlessEnded(settleCredentials(app, { repo, pull: offered.pull }))
+    await unlessEnded(reconcileCredentialRotations(app, { repo, pull: offered.pull }))
     await site.until('the rotation to end', async () => {
       const now = await state()
       await site.goOn(now?.trouble)

@@ -1,6 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { swept } from '../breadth.ts'
-import { askIdentityRotation, identityRotationOf, settleIdentityOf } from '../../../src/app/rotate-identity.ts'
+import {
+  requestIdentityRotation,
+  identityRotationOf,
+  reconcileIdentityForPullRequest,
+} from '../../../src/app/rotate-identity.ts'
 import { sweep } from '../../../src/app/sweep.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { ageRecipient, newAgeKey } from '../../../src/secrets/age.ts'
@@ -105,7 +109,7 @@ describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SI
     const id = (await state())?.id
     await site.until('the rotation to start', async () => {
       const { app, repo } = site
-      await unlessEnded(askIdentityRotation(app, repo, 'home', { kind: 'person', login: 'ada' }))
+      await unlessEnded(requestIdentityRotation(app, repo, 'home', { kind: 'person', login: 'ada' }))
       return (await state())?.id === id ? undefined : true
     })
     const gaps: string[] = []
@@ -121,7 +125,7 @@ describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SI
         if (now?.state === 'offered' && merged !== now.pull) {
           merged = now.pull
           await site.forge.merge(REPOSITORY, now.pull, 'ada')
-          await unlessEnded(settleIdentityOf(site.app, site.repo, now.pull))
+          await unlessEnded(reconcileIdentityForPullRequest(site.app, site.repo, now.pull))
         }
         await site.goOn(now?.trouble)
         return now?.state === 'done' ? now : undefined

@@ -25,9 +25,9 @@ import type { App } from '../../../src/app/app.ts'
 import { recordDeployKey, recordedKeys } from '../../../src/app/deploy-keys.ts'
 import { keys as documentKeys } from '../../../src/app/documents.ts'
 import { createToken } from '../../../src/app/enroll-runner.ts'
-import { askRotation, rotationOf } from '../../../src/app/rotate.ts'
+import { requestRotation, rotationOf } from '../../../src/app/rotate.ts'
 import { sweep } from '../../../src/app/sweep.ts'
-import { keepFacts } from '../../../src/app/upload-facts.ts'
+import { storeFacts } from '../../../src/app/upload-facts.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { type Facts, noFacts } from '../../../src/core/facts.ts'
 import { planCluster } from '../../../src/core/plan-cluster.ts'
@@ -225,7 +225,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
     })
     if (result.outcome !== 'succeeded') throw new Error(JSON.stringify(result))
     // As the runner does at the end of every job.
-    if (appliedOnce) await keepFacts(app, repo, identity.runner, await gather(spec, lan))
+    if (appliedOnce) await storeFacts(app, repo, identity.runner, await gather(spec, lan))
     appliedOnce = true
     return [...ids]
   }
@@ -365,7 +365,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
       const before = (await state())?.id
       try {
         await until('the rotation to start', async () => {
-          await unlessEnded(askRotation(app, repo, 'home', cause))
+          await unlessEnded(requestRotation(app, repo, 'home', cause))
           const now = await state()
           return now !== undefined && now.id !== before ? now : undefined
         })

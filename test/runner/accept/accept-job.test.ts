@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Acceptance, acceptJob, openOrder } from '../../../runner/accept/accept-job.ts'
+import { type Acceptance, acceptJob, verifyJobRequest } from '../../../runner/accept/accept-job.ts'
 import { deriveText } from '../../../src/app/derive-cluster.ts'
 import type { FactsDocument } from '../../../src/app/documents.ts'
 import { noFacts } from '../../../src/core/facts.ts'
@@ -103,12 +103,12 @@ test('an order is opened only as the app has signed it, and with its fence', asy
     signature: await signer.sign(jobText(3, order)),
   })
   const job = await signedBy(app)
-  expect(await openOrder(job, app.publicKey)).toEqual(ORDER)
+  expect(await verifyJobRequest(job, app.publicKey)).toEqual(ORDER)
   for (const forged of [
     await signedBy(stranger),
     { ...job, order: order.replace(MERGED, ASIDE) },
     { ...job, fence: 4 },
     { ...job, signature: '' },
   ])
-    await expect(openOrder(forged, app.publicKey)).rejects.toMatchObject({ code: 'runner.job-signature' })
+    await expect(verifyJobRequest(forged, app.publicKey)).rejects.toMatchObject({ code: 'runner.job-signature' })
 })

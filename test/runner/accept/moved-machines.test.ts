@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { movedMachines } from '../../../runner/accept/moved-machines.ts'
-import { sealPlan, type Plan } from '../../../src/core/plan.ts'
+import { changedMachines } from '../../../runner/accept/moved-machines.ts'
+import { finalizePlan, type Plan } from '../../../src/core/plan.ts'
 import type { ProblemFields } from '../../../src/core/problem.ts'
 
 const plan = (lost: readonly string[]): Plan =>
-  sealPlan({
+  finalizePlan({
     cluster: 'home',
     specDigest: 'a'.repeat(64),
     steps: [],
@@ -19,14 +19,14 @@ const problem = (what: string, remedy: string): ProblemFields => ({
 })
 
 test('machines as they were let the plan run', () => {
-  expect(movedMachines(plan(['w-1']), { plan: plan(['w-1']), problems: [] })).toBeUndefined()
+  expect(changedMachines(plan(['w-1']), { plan: plan(['w-1']), problems: [] })).toBeUndefined()
 })
 
 test('something worse than was read waits for another word', () => {
-  expect(movedMachines(plan([]), { plan: plan(['w-1']), problems: [] })?.remedy).toContain(
+  expect(changedMachines(plan([]), { plan: plan(['w-1']), problems: [] })?.remedy).toContain(
     'the plan as it is needed now',
   )
-  expect(movedMachines(plan([]), { plan: plan([]), problems: [] }, 'it answers')?.what).toContain('it answers')
+  expect(changedMachines(plan([]), { plan: plan([]), problems: [] }, 'it answers')?.what).toContain('it answers')
 })
 
 test('where there can be no plan, what people have to do first is said, each once', () => {
@@ -34,7 +34,7 @@ test('where there can be no plan, what people have to do first is said, each onc
     problem('w-1 is a node of another cluster', 'Run `kubeadm reset` on it.'),
     problem('w-2 is a node of another cluster', 'Run `kubeadm reset` on it.'),
   ]
-  expect(movedMachines(plan([]), { problems })).toMatchObject({
+  expect(changedMachines(plan([]), { problems })).toMatchObject({
     what: expect.stringContaining('w-1 is a node of another cluster; w-2 is'),
     remedy: 'Run `kubeadm reset` on it.',
   })

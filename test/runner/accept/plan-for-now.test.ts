@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { planForNow } from '../../../runner/accept/plan-for-now.ts'
+import { revalidatePlan } from '../../../runner/accept/plan-for-now.ts'
 import { policyProblems } from '../../../runner/accept/policy.ts'
 import { readRunnerConfig, type RunnerConfig } from '../../../runner/config.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
@@ -39,11 +39,11 @@ test('a plan that was made as if there were no cluster yet does not get past the
   const plan = planOf(tainted)
   const job = { plan, spec: tainted, blueprint: blueprint(tainted), facts: noFacts('home') }
   expect(policyProblems(plan, noFacts('home'), 'jane/homelab', config('live'))).toEqual([])
-  expect(planForNow(job, noFacts('home'), config('live'))).toMatchObject({ plan })
-  expect(planForNow(job, living, config('live'))).toMatchObject({
+  expect(revalidatePlan(job, noFacts('home'), config('live'))).toMatchObject({ plan })
+  expect(revalidatePlan(job, living, config('live'))).toMatchObject({
     refusal: { code: 'runner.denied', what: expect.stringContaining('label-node/w-1: its impact is drain') },
   })
-  expect(planForNow(job, living, config('drain'))).toMatchObject({ plan })
+  expect(revalidatePlan(job, living, config('drain'))).toMatchObject({ plan })
 })
 
 test('a plan from when the API was silent is left alone once it answers, if members have to change', () => {
@@ -57,11 +57,13 @@ test('a plan from when the API was silent is left alone once it answers, if memb
   })
   const nfs = homeSpec({ kubernetes: { ...spec.kubernetes, packages: ['nfs-common'] } as typeof spec.kubernetes })
   expect(planOf(nfs, living).steps.map(({ id }) => id)).toContain('prepare-host/cp-1')
-  expect(planForNow(job(nfs), living, config('drain'))).toMatchObject({ refusal: { code: 'runner.planned-silent' } })
+  expect(revalidatePlan(job(nfs), living, config('drain'))).toMatchObject({
+    refusal: { code: 'runner.planned-silent' },
+  })
   // While it is silent the rest is done, and the end says that there may be more.
-  expect(planForNow(job(nfs), silent, config('drain'))).toMatchObject({
+  expect(revalidatePlan(job(nfs), silent, config('drain'))).toMatchObject({
     plan: job(nfs).plan,
     notes: [expect.stringContaining('keep their settings')],
   })
-  expect(planForNow(job(spec), living, config('drain'))).toMatchObject({ plan: job(spec).plan })
+  expect(revalidatePlan(job(spec), living, config('drain'))).toMatchObject({ plan: job(spec).plan })
 })

@@ -10,7 +10,7 @@ import { fileKeystore } from '../../../runner/keystore.ts'
 import { gatherFacts } from '../../../runner/facts/gather.ts'
 import { bucketAddress } from '../../../runner/accept/backup-policy.ts'
 import { s3Buckets } from '../../../runner/lan/buckets.ts'
-import { dialler } from '../../../runner/lan/dial.ts'
+import { createDialer } from '../../../runner/lan/dial.ts'
 import { kubeClient } from '../../../runner/lan/kube-client.ts'
 import type { KubeApi } from '../../../runner/lan/kube-api.ts'
 import type { LanKeys } from '../../../runner/lan/keys.ts'
@@ -184,7 +184,7 @@ export async function bareSite(options: SiteOptions = {}) {
   const spec = specOf(text)
   const keys = await memoryKeys(site)
   const folder = mkdtempSync(join(tmpdir(), 'slipway-bare-'))
-  const dial = dialler(world.lan.socksUrl)
+  const dial = createDialer(world.lan.socksUrl)
   let client: { readonly kubeconfig: string; readonly api: KubeApi } | undefined
   let tailnetKey: string | undefined
   const remote = sshRemote(dial, keys)

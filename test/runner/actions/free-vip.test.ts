@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { isAddressInUse } from '../../../runner/lan/address-probe.ts'
-import { dialler } from '../../../runner/lan/dial.ts'
+import { createDialer } from '../../../runner/lan/dial.ts'
 import { simLan } from '../../../sim/lan/lan.ts'
 import { bareSite, CP_1, only } from './bare-site.ts'
 
@@ -20,7 +20,7 @@ test.each([
 test('an address is in use if it accepts or refuses, but not if it is unreachable or the proxy is down', async () => {
   await using lan = await simLan()
   lan.listen('10.4.0.7', 80, (socket) => socket.end())
-  const dial = dialler(lan.socksUrl)
+  const dial = createDialer(lan.socksUrl)
   expect(await isAddressInUse(dial, '10.4.0.7', 80)).toBe(true)
   expect(await isAddressInUse(dial, '10.4.0.7', 22)).toBe(true)
   expect(await isAddressInUse(dial, '10.4.0.8', 22)).toBe(false)

@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { fileBackups, type BackupFolder } from '../../../runner/backup/backup-folder.ts'
+import { fileBackups, type BackupDirectory } from '../../../runner/backup/backup-folder.ts'
 import type { BackupRecord } from '../../../runner/backup/backup-record.ts'
 import { fileKeystore } from '../../../runner/keystore.ts'
 
 let state: string
-let backups: BackupFolder
+let backups: BackupDirectory
 beforeEach(() => {
   state = mkdtempSync(join(tmpdir(), 'slipway-backups-'))
   backups = fileBackups(fileKeystore(state), 'local', 'home')

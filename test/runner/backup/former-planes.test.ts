@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { targetOf } from '../../../runner/actions/kubeadm/target.ts'
 import { openBackup } from '../../../runner/backup/archive.ts'
 import { fileStream } from '../../../runner/backup/backup-folder.ts'
-import { FORGET_CLUSTER, formerPlanes } from '../../../runner/backup/former-planes.ts'
+import { FORGET_CLUSTER, formerControlPlanes } from '../../../runner/backup/former-planes.ts'
 import { restoreCluster } from '../../../runner/backup/restore-cluster.ts'
 import type { RestoreStep } from '../../../runner/backup/restore-state.ts'
 import { takeBackup } from '../../../runner/backup/take-backup.ts'
@@ -36,7 +36,7 @@ test.each([
       reason: 'by hand',
     })
     const contents = await openBackup(fileStream(site.lan.backups.path(record)), [identity], async (found) => found)
-    const found = (hosts = ['10.4.0.0/24']) => formerPlanes(site.lan, contents, 'cp-1', allowing(hosts))
+    const found = (hosts = ['10.4.0.0/24']) => formerControlPlanes(site.lan, contents, 'cp-1', allowing(hosts))
     expect(await found()).toEqual({ holding: ['cp-2 (10.4.0.12)', 'cp-3 (10.4.0.13)'], unseen: [] })
     expect(await found(['10.4.0.13'])).toEqual({ holding: ['cp-3 (10.4.0.13)'], unseen: [] })
     await site.world.hosts.crash('cp-2')

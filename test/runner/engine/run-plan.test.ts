@@ -4,7 +4,7 @@ import type { Actions } from '../../../runner/engine/action.ts'
 import type { Journal } from '../../../runner/engine/journal.ts'
 import { memoryJournal } from './memory-journal.ts'
 import { runPlan, type RunOutcome } from '../../../runner/engine/run-plan.ts'
-import { sealPlan, type Plan } from '../../../src/core/plan.ts'
+import { finalizePlan, type Plan } from '../../../src/core/plan.ts'
 import { Problem } from '../../../src/core/problem.ts'
 import type { RunEventBody } from '../../../src/core/run-event.ts'
 import type { PlannedStep } from '../../../src/core/step.ts'
@@ -28,7 +28,7 @@ function step(name: string, after: readonly string[] = [], uses: readonly string
   }
 }
 const plan = (...steps: readonly PlannedStep[]): Plan =>
-  sealPlan({ cluster: 'c', steps, machines: [], destroys: [], specDigest: '' })
+  finalizePlan({ cluster: 'c', steps, machines: [], destroys: [], specDigest: '' })
 const clock = { now: () => 0, sleep: async () => undefined }
 
 function world(

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { CERTIFICATES, certificatesUntil } from '../../../runner/facts/certificates.ts'
+import { CERTIFICATES, earliestCertificateExpiry } from '../../../runner/facts/certificates.ts'
 import { scriptText } from '../../../runner/lan/shell.ts'
 import { authority, issue } from '../../../sim/kube/pki.ts'
 
@@ -29,7 +29,7 @@ test.each([
 ])('a certificate with %s is all that is printed', (_, text) => {
   const output = printed(text)
   expect(output).toBe(`cert=${pem.replaceAll(/-----.*|\n/g, '')}\n`)
-  expect(certificatesUntil(output)).toBe('2031-03-01')
+  expect(earliestCertificateExpiry(output)).toBe('2031-03-01')
 })
 
 test('of a key in the place of a certificate nothing is printed', () => {

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import type { ProxmoxConnection } from '../../../runner/config.ts'
-import { dialler } from '../../../runner/lan/dial.ts'
+import { createDialer } from '../../../runner/lan/dial.ts'
 import { proxmoxClient } from '../../../runner/lan/proxmox-client.ts'
 import { makePki } from '../../../sim/proxmox/pki.ts'
 import { vmSite, type VmSiteOptions } from '../vm-site.ts'
@@ -22,7 +22,7 @@ async function site(options: VmSiteOptions = {}) {
   const connection = made.config.connections['lab']
   if (connection?.kind !== 'proxmox') throw new Error('the configuration lost its connection')
   const clientOf = (changes: Partial<ProxmoxConnection> = {}) =>
-    proxmoxClient('lab', { ...connection, ...changes }, dialler(made.config.proxy), made.lan.clock)
+    proxmoxClient('lab', { ...connection, ...changes }, createDialer(made.config.proxy), made.lan.clock)
   return { ...made, seen, clientOf }
 }
 

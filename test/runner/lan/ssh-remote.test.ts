@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { dialler } from '../../../runner/lan/dial.ts'
+import { createDialer } from '../../../runner/lan/dial.ts'
 import { sshRemote } from '../../../runner/lan/ssh-remote.ts'
 import { scaledClock } from '../../../sim/clock.ts'
 import { lanWorld, type LanFaults } from '../../../sim/lan-world/lan-world.ts'
@@ -23,7 +23,7 @@ async function bareHost(faults: LanFaults = {}) {
     hostKey: (machine: string) => recorded.get(machine),
     hostKeyFile: (machine: string) => machine,
   }
-  const remote = sshRemote(dialler(world.lan.socksUrl), identity)
+  const remote = sshRemote(createDialer(world.lan.socksUrl), identity)
   const key = world.hosts.knownHost('n-1').split(' ').slice(1, 3).join(' ')
   const target: SshTarget = {
     machine: 'n-1',

@@ -8,7 +8,7 @@ import { type GitMirror, MAX_FILE_BYTES } from '../../../runner/git-mirror.ts'
 import { fileKeystore } from '../../../runner/keystore.ts'
 import { fileLanKeys } from '../../../runner/lan/file-keys.ts'
 import type { Lan } from '../../../runner/lan/lan.ts'
-import { lookForApplied, rotateIdentity } from '../../../runner/rotation/rotate-identity.ts'
+import { checkApplied, rotateIdentity } from '../../../runner/rotation/rotate-identity.ts'
 import { systemClock } from '../../../runner/system-clock.ts'
 import type { KubeObject } from '../../../src/core/component.ts'
 import type { GitopsEngine } from '../../../src/core/engine.ts'
@@ -87,7 +87,11 @@ describe('sealing the repository anew', () => {
 
   test.each([
     ['longer than a file may be', (text: string) => `${text}#${' '.repeat(MAX_FILE_BYTES)}\n`, /longer than 1024 KiB/],
-    ['sealed and damaged', (text: string) => text.replace(/lastmodified: .*/, 'mac: twice'), /duplicate key|invalid SOPS metadata/],
+    [
+      'sealed and damaged',
+      (text: string) => text.replace(/lastmodified: .*/, 'mac: twice'),
+      /duplicate key|invalid SOPS metadata/,
+    ],
   ])('ends nothing while a file is %s: the cluster may need its old identity for it', async (_, spoil, why) => {
     const { old, fresh, mirror, lan, files, keys } = await site()
     const before = await keys.ageKey()
@@ -192,7 +196,7 @@ describe('looking for an applied commit', () => {
     },
   } as unknown as GitMirror
   const look = (engine: GitopsEngine, objects: readonly KubeObject[]) =>
-    lookForApplied(merged, mirror, {
+    checkApplied(merged, mirror, {
       engine,
       spec: sampleSpec(engine.name, undefined, true),
       kube: async () => ({

@@ -3,11 +3,11 @@ import type { FileProblem } from '../../problem.ts'
 import type { ClusterSpec } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import {
-  addressGiver,
+  loadBalancerProvider,
   hostNames,
-  hostServer,
+  ingressProvider,
   ingressIssuer,
-  isCertified,
+  hasCertificate,
   issuersOf,
   jupyterHost,
   servicePool,
@@ -141,7 +141,7 @@ function certificates(draft: Draft): readonly FileProblem[] {
         'Add `acme: letsencrypt`.',
       ),
     )
-  if (issuer?.acme !== undefined && issuer.dns01 === undefined && typeof hostServer(draft.spec) !== 'object')
+  if (issuer?.acme !== undefined && issuer.dns01 === undefined && typeof ingressProvider(draft.spec) !== 'object')
     problems.push(
       refuse(
         draft,
@@ -173,7 +173,7 @@ interface CertifiedName {
 function provable(draft: Draft): readonly FileProblem[] {
   const { components: wanted } = draft.spec
   const issuer = wanted['cert-manager']?.issuer
-  const server = hostServer(draft.spec)
+  const server = ingressProvider(draft.spec)
   // Without either way none is proved, which is said elsewhere.
   if (issuer?.acme === undefined || (issuer.dns01 === undefined && typeof server !== 'object')) return []
   const zone = issuer.dns01?.zone
@@ -201,13 +201,13 @@ function provable(draft: Draft): readonly FileProblem[] {
 
 function certifiedNames(draft: Draft, byIngress: boolean): readonly CertifiedName[] {
   const { 'cert-manager': certManager, gateway } = draft.spec.components
-  const hasCertificate = byIngress && ingressIssuer(draft.spec) === issuersOf(draft.spec)[0]
+  const issuesForIngress = byIngress && ingressIssuer(draft.spec) === issuersOf(draft.spec)[0]
   return [
     ...(certManager?.certificates ?? []).flatMap(({ dnsNames }, i) =>
       dnsNames.map((name, j) => ({ name, path: at('cert-manager', 'certificates', i, 'dnsNames', j) })),
     ),
     ...(gateway?.hosts ?? []).map((name, i) => ({ name, path: at('gateway', 'hosts', i), elsewhere: true })),
-    ...(hasCertificate ? hostNames(draft.spec).map(({ host, field }) => ({ name: host, path: at(...field) })) : []),
+    ...(issuesForIngress ? hostNames(draft.spec).map(({ host, field }) => ({ name: host, path: at(...field) })) : []),
   ]
 }
 
@@ -230,7 +230,7 @@ function addressed(draft: Draft): readonly FileProblem[] {
       : [{ name: 'the Gateway', path: at('gateway'), address: gateway.address }]),
     ...(cilium?.ingress === true ? [{ name: "Cilium's Ingresses", path: ['spec', 'network', 'cni', 'ingress'] }] : []),
   ]
-  const giver = addressGiver(draft.spec)
+  const giver = loadBalancerProvider(draft.spec)
   const isGiven = (address: string): boolean => {
     if (giver === 'servicelb') return !draft.complete || machines.some((machine) => machine.address === address)
     const number = parseAddress(address) ?? 0
@@ -300,7 +300,7 @@ function served(draft: Draft): readonly FileProblem[] {
       ),
     )
   const hosts = hostNames(draft.spec)
-  if (hostServer(draft.spec) === undefined)
+  if (ingressProvider(draft.spec) === undefined)
     for (const { component, field } of hosts)
       problems.push(
         refuse(
@@ -327,9 +327,9 @@ function rancher(draft: Draft): readonly FileProblem[] {
   const { components: wanted, gitops } = draft.spec
   const host = wanted.rancher?.host
   if (host === undefined) return []
-  const server = hostServer(draft.spec)
+  const server = ingressProvider(draft.spec)
   return [
-    ...(server === undefined || isCertified(draft.spec, host)
+    ...(server === undefined || hasCertificate(draft.spec, host)
       ? []
       : [
           refuse(
@@ -478,7 +478,10 @@ function notebooks(draft: Draft): readonly FileProblem[] {
       `people sign in by ${jupyterhub.auth}, and \`oauth\` would not be asked`,
       'Write `auth: oauth`, or take it out.',
     )
-  if (jupyterhub.oauth !== undefined && (jupyterHost(draft.spec) === undefined || hostServer(draft.spec) === undefined))
+  if (
+    jupyterhub.oauth !== undefined &&
+    (jupyterHost(draft.spec) === undefined || ingressProvider(draft.spec) === undefined)
+  )
     add(['oauth'], 'the provider sends people back to a host name, and there is none', 'Add `host`, and who serves it.')
   if (!isInside(draft, 'local-storage') && !classesOf(wanted).some((one) => one.default))
     add(

@@ -2,7 +2,7 @@ import { GPU_DRIVERS, gpuDriver, minorOf } from '../../catalogue.ts'
 import type { FileProblem } from '../../problem.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
-import { byOperator } from '../../gpus.ts'
+import { usesOperatorDriver } from '../../gpus.ts'
 
 /** GPUs that nobody would hand to pods, and drivers that nobody has. */
 export const gpus: Check = (draft) => {
@@ -41,7 +41,7 @@ function offered(draft: Draft, [first]: readonly Machine[]): readonly FileProble
 }
 
 function driven(draft: Draft, machine: Machine, all: readonly Machine[]): readonly FileProblem[] {
-  if (!byOperator(machine)) return []
+  if (!usesOperatorDriver(machine)) return []
   const path = [...draft.placeOf(machine), 'gpus']
   const { driverBranch: branch } = machine.gpus
   if (gpuDriver(branch) === undefined)
@@ -56,7 +56,7 @@ function driven(draft: Draft, machine: Machine, all: readonly Machine[]): readon
         ],
       ),
     ]
-  const other = all.find((one) => byOperator(one) && gpuDriver(one.gpus.driverBranch) !== gpuDriver(branch))
+  const other = all.find((one) => usesOperatorDriver(one) && gpuDriver(one.gpus.driverBranch) !== gpuDriver(branch))
   if (other !== undefined && all.indexOf(other) < all.indexOf(machine))
     return [
       problemAt(

@@ -17,7 +17,7 @@ import {
   RANCHER_NEWEST_KUBERNETES,
   runsOn,
 } from '../../catalogue.ts'
-import { refusedGates } from '../../feature-gates.ts'
+import { invalidGates } from '../../feature-gates.ts'
 import type { FileProblem } from '../../problem.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { valueAt } from '../schema-problem.ts'
@@ -199,7 +199,7 @@ function rancher(draft: Draft): readonly FileProblem[] {
 
 function featureGates(draft: Draft): readonly FileProblem[] {
   const { version, kubelet } = draft.spec.kubernetes
-  return refusedGates(minorOf(version), kubelet.featureGates).map(({ gate, what, remedy }) =>
+  return invalidGates(minorOf(version), kubelet.featureGates).map(({ gate, what, remedy }) =>
     problemAt(
       draft,
       ['spec', 'kubernetes', 'kubelet', 'featureGates', gate],

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { giveCredentials } from '../../../../runner/actions/gitops/give-credentials.ts'
+import { applyEngineCredentials } from '../../../../runner/actions/gitops/give-credentials.ts'
 import { fileKeystore } from '../../../../runner/keystore.ts'
 import type { KubeApi, ObjectRef } from '../../../../runner/lan/kube-api.ts'
 import { fileLanKeys } from '../../../../runner/lan/file-keys.ts'
@@ -55,7 +55,7 @@ test.each(['flux', 'argocd', 'fleet'] as const)(
         // One that runs since before it met the cluster has made an identity of its own.
         if (state === 'own') await keys.ageKey()
         const lan = { spec: sampleSpec(name, undefined, true), engine: engineOf(name), keys } as unknown as Lan
-        await giveCredentials(lan, kube, { sops: true, signal, ...(keeps && { keeps }) })
+        await applyEngineCredentials(lan, kube, { sops: true, signal, ...(keeps && { keeps }) })
         return (await keys.ageKey()).identity
       }
       const first = await give('state')

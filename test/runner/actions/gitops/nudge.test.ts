@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { argocd } from '../../../../argocd/index.ts'
-import { nudgeEngine } from '../../../../runner/actions/gitops/nudge.ts'
+import { requestReconcile } from '../../../../runner/actions/gitops/nudge.ts'
 import type { KubeApi, ObjectRef } from '../../../../runner/lan/kube-api.ts'
 import type { Lan } from '../../../../runner/lan/lan.ts'
 import { sampleSpec } from '../../../renderers/sample.ts'
@@ -26,7 +26,7 @@ function site(lookMs: number) {
   } as unknown as KubeApi
   const clock = { now: () => now, sleep: async (ms: number) => pass(ms) }
   const lan = { engine: argocd, spec: sampleSpec('argocd'), clock } as unknown as Lan
-  return { looks, pass, now: () => now, ask: () => nudgeEngine(lan, kube, 'now') }
+  return { looks, pass, now: () => now, ask: () => requestReconcile(lan, kube, 'now') }
 }
 
 test('Argo CD is asked again once it has answered what it was asked before, which would take the request with it', async () => {

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { awaitHost } from '../../../../runner/actions/host/await-host.ts'
-import { lastWord, nftables, prepareHost } from '../../../../runner/actions/host/prepare-host.ts'
+import { escapeLastField, nftables, prepareHost } from '../../../../runner/actions/host/prepare-host.ts'
 import type { Lan } from '../../../../runner/lan/lan.ts'
 import type { Step, StepKind } from '../../../../src/core/step.ts'
 import { newSshKey } from '../../../../src/secrets/ssh-key.ts'
@@ -135,7 +135,7 @@ describe('preparing a host', () => {
   ])('a file reads %j as it was written', (text) => {
     const script =
       'while read -r path content; do printf -v text %b "$content"; printf %s "$text"; done <<LIST\n$FILES\nLIST\n'
-    const FILES = `/etc/x ${lastWord(text)}`
+    const FILES = `/etc/x ${escapeLastField(text)}`
     expect(execFileSync('bash', ['--norc', '-c', script], { env: { FILES }, encoding: 'utf8' })).toBe(text)
   })
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { shutOut } from '../../../../runner/actions/host/owners-firewall.ts'
+import { blockingFirewallProblem } from '../../../../runner/actions/host/owners-firewall.ts'
 import { homeSpec, host } from '../../../core/plan-spec.ts'
 
 const spec = homeSpec({
@@ -55,7 +55,7 @@ const said = (program: string, text: string): string =>
     .map((line) => `${program} ${line}\n`)
     .join('')
 const commandFor = (text: string, name = 'cp-1'): string | undefined =>
-  /`(.*?)`/.exec(shutOut(text, spec, name)?.toJSON().remedy ?? '')?.[1]
+  /`(.*?)`/.exec(blockingFirewallProblem(text, spec, name)?.toJSON().remedy ?? '')?.[1]
 
 test.each([
   ['as it comes', [], '10.244.0.0/16 10.4.0.21/32'],

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { requireRestOfServers } from '../../../../runner/actions/k3s/etcd-quorum.ts'
+import { assertRemainingServersHealthy } from '../../../../runner/actions/k3s/etcd-quorum.ts'
 import type { Lan } from '../../../../runner/lan/lan.ts'
 import { impatientClock } from '../../../hasty-clock.ts'
 import { homeSpec, k3sOf, vm } from '../../../core/plan-spec.ts'
@@ -30,11 +30,15 @@ function servers(lost: readonly string[]): Lan {
 }
 
 test('two lost servers do not keep each other in etcd; one that runs stays until the others are well', async () => {
-  const left = await requireRestOfServers(servers(['cp-4', 'cp-5']), context, 'cp-4')
+  const left = await assertRemainingServersHealthy(servers(['cp-4', 'cp-5']), context, 'cp-4')
   expect(left.map(({ name }) => name)).toEqual(['cp-1', 'cp-2', 'cp-3', 'cp-5'])
-  await expect(requireRestOfServers(servers(['cp-5']), context, 'cp-4')).rejects.toMatchObject({ code: 'etcd.quorum' })
-  // Without cp-5 two of four would be well, and that is no majority.
-  await expect(requireRestOfServers(servers(['cp-3', 'cp-4', 'cp-5']), context, 'cp-5')).rejects.toMatchObject({
+  await expect(assertRemainingServersHealthy(servers(['cp-5']), context, 'cp-4')).rejects.toMatchObject({
     code: 'etcd.quorum',
   })
+  // Without cp-5 two of four would be well, and that is no majority.
+  await expect(assertRemainingServersHealthy(servers(['cp-3', 'cp-4', 'cp-5']), context, 'cp-5')).rejects.toMatchObject(
+    {
+      code: 'etcd.quorum',
+    },
+  )
 })

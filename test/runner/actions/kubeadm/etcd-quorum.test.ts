@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import {
   etcdState,
   removeMember,
-  restTroubles,
-  troubles,
+  removalBlockers,
+  quorumBlockers,
   type EtcdMember,
 } from '../../../../runner/actions/kubeadm/etcd-quorum.ts'
 import type { RemoteResult } from '../../../../runner/lan/remote.ts'
@@ -25,10 +25,10 @@ describe('what keeps etcd from doing without a control plane', () => {
   const calm = { members: [member('cp-1'), member('cp-2'), member('cp-3')], alarms: [] }
 
   test('nothing, when all others are well', () => {
-    expect(troubles(calm, 'cp-1')).toEqual([])
-    expect(troubles(calm)).toEqual([])
+    expect(quorumBlockers(calm, 'cp-1')).toEqual([])
+    expect(quorumBlockers(calm)).toEqual([])
     const { leader: _, term: __, ...silent } = member('cp-1', { healthy: false })
-    expect(troubles({ ...calm, members: [silent, ...calm.members.slice(1)] }, 'cp-1')).toEqual([])
+    expect(quorumBlockers({ ...calm, members: [silent, ...calm.members.slice(1)] }, 'cp-1')).toEqual([])
   })
 
   test.each([
@@ -49,19 +49,19 @@ describe('what keeps etcd from doing without a control plane', () => {
     ['no leader', [member('cp-1'), member('cp-2', { leader: '0' })], [], 'cp-2 knows no leader'],
     ['an alarm', [member('cp-1')], ['NOSPACE'], 'alarm NOSPACE'],
   ] as const)('%s', (_, members, alarms, words) => {
-    expect(troubles({ members, alarms }, 'cp-1')).toEqual([words])
+    expect(quorumBlockers({ members, alarms }, 'cp-1')).toEqual([words])
   })
 })
 
 test('two dead members do not keep each other in, as long as the others are a majority', () => {
   const dead = (name: string): EtcdMember => ({ id: name, name, learner: false, healthy: false })
   const five = { members: [member('cp-1'), member('cp-2'), member('cp-3'), dead('cp-4'), dead('cp-5')], alarms: [] }
-  expect(restTroubles(five, 'cp-4')).toEqual([])
-  expect(restTroubles({ ...five, alarms: ['NOSPACE'] }, 'cp-4')).toEqual(['alarm NOSPACE'])
+  expect(removalBlockers(five, 'cp-4')).toEqual([])
+  expect(removalBlockers({ ...five, alarms: ['NOSPACE'] }, 'cp-4')).toEqual(['alarm NOSPACE'])
   // One that runs is still needed, and so is each of the last two.
-  expect(restTroubles(five, 'cp-1')).toEqual(['member cp-4 is not healthy', 'member cp-5 is not healthy'])
+  expect(removalBlockers(five, 'cp-1')).toEqual(['member cp-4 is not healthy', 'member cp-5 is not healthy'])
   const three = { members: [member('cp-1'), dead('cp-2'), dead('cp-3')], alarms: [] }
-  expect(restTroubles(three, 'cp-3')).toEqual(['member cp-2 is not healthy'])
+  expect(removalBlockers(three, 'cp-3')).toEqual(['member cp-2 is not healthy'])
 })
 
 describe('what etcdctl says', () => {

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { requireServers } from '../../../../../runner/actions/k3s/etcd-quorum.ts'
+import { assertServersHealthy } from '../../../../../runner/actions/k3s/etcd-quorum.ts'
 import { K3S_KUBE_VIP } from '../../../../../runner/actions/k3s/kube-vip-script.ts'
 import type { ActionContext } from '../../../../../runner/engine/action.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
@@ -80,7 +80,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
 
   test('no server is touched while another one is away, and the problem names it', async () => {
     await site.world.hosts.runAsRoot('cp-3', 'systemctl stop k3s.service')
-    await expect(requireServers(impatient(site.lan), context, 'cp-1')).rejects.toMatchObject({
+    await expect(assertServersHealthy(impatient(site.lan), context, 'cp-1')).rejects.toMatchObject({
       code: 'etcd.quorum',
       what: expect.stringContaining('cp-3 does not read from its etcd'),
     })
