@@ -30,8 +30,9 @@ function codesInSource(): ReadonlySet<string> {
   const areaOf = (code: string): string => code.split('.')[0] ?? ''
   const areas = new Set([...documented, ...matches(source, /\bcode: '([a-z0-9]+\.[a-z0-9-]+)'/g)].map(areaOf))
   const literals = matches(source, /'([a-z0-9]+\.[a-z0-9-]+)'/g).filter((text) => areas.has(areaOf(text)))
-  // The SOPS library's error helper adds the area itself.
-  const sops = matches(source, /\brefusal\(\s*'([a-z-]+)'/g).map((reason) => `sops.${reason}`)
+  // The SOPS library has a helper that adds the area, so its callers pass only the reason.
+  const helper = matches(source.slice(0, source.indexOf('code: `sops.${')), /function (\w+)\(/g).at(-1)
+  const sops = matches(source, new RegExp(`\\b${helper}\\(\\s*'([a-z-]+)'`, 'g')).map((reason) => `sops.${reason}`)
   return new Set([...literals, ...sops].filter((code) => !NOT_CODES.has(code)))
 }
 
