@@ -16,8 +16,8 @@ const simulated = {
   experimental,
   // Workers are reused across files, because loading the product for each file costs a third of the CPU time.
   isolate: false,
-  globalSetup: ['test/temporary-folder.ts'],
-  setupFiles: ['test/property-seed.ts'],
+  globalSetup: ['test/support/temporary-directory.ts'],
+  setupFiles: ['test/support/property-seed.ts'],
   testTimeout: SIMULATED_TIMEOUT_MS,
   hookTimeout: SIMULATED_TIMEOUT_MS,
   expect: { poll: { timeout: POLL_TIMEOUT_MS } },

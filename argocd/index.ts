@@ -1,5 +1,5 @@
-import type { Component, KubeObject } from '../src/core/component.ts'
-import type { EngineKeys, FetchRequest, GitopsEngine, WatchedObject } from '../src/core/engine.ts'
+import type { Component, KubeObject } from '../src/core/model/component.ts'
+import type { EngineKeys, FetchRequest, GitopsEngine, WatchedObject } from '../src/core/model/gitops-engine.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { sopsOperatorIdentity, sopsOperatorDecryptor } from '../src/core/sops-operator.ts'
 import { NAMESPACE, project, REFRESH, ROOT, rootApplication } from './objects.ts'

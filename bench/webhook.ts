@@ -13,7 +13,7 @@ import type { App } from '../src/app/app.ts'
 import { readConfig } from '../src/entry/config.ts'
 import { openApp } from '../src/entry/node.ts'
 import { buildHandler } from '../src/http/handler.ts'
-import type { Clock } from '../src/seams/clock.ts'
+import type { Clock } from '../src/ports/clock.ts'
 import { newSigningKey } from '../src/secrets/signing.ts'
 import { clusterText } from './cluster-text.ts'
 

@@ -17,11 +17,11 @@ const TITLES = {
 
 /** Generates the step reference from the step types and their doc comments. */
 export function stepsPages(): ReadonlyMap<string, string> {
-  const present = readdirSync(join(ROOT, 'src/core/steps')).map((file) => file.replace(/\.ts$/, ''))
+  const present = readdirSync(join(ROOT, 'src/core/model/steps')).map((file) => file.replace(/\.ts$/, ''))
   const unknown = present.filter((family) => !FAMILIES.some((known) => known === family))
   if (unknown.length > 0) throw new Error(`docs/steps-page.ts does not know the families ${unknown.join(', ')}`)
   const texts = FAMILIES.map(
-    (family) => [family, readFileSync(join(ROOT, `src/core/steps/${family}.ts`), 'utf8')] as const,
+    (family) => [family, readFileSync(join(ROOT, `src/core/model/steps/${family}.ts`), 'utf8')] as const,
   )
   const page = [
     '# Steps',
@@ -40,7 +40,7 @@ function familyPart(family: string, text: string): readonly string[] {
     text.search(/^export interface \w+Steps \{$/m),
     /^export interface (\w+Steps) \{$/m.exec(text)?.[1],
   ]
-  if (start < 0 || name === undefined) throw new Error(`src/core/steps/${family}.ts has no interface of steps`)
+  if (start < 0 || name === undefined) throw new Error(`src/core/model/steps/${family}.ts has no interface of steps`)
   const body = text.slice(start)
   const kinds = [...body.matchAll(/^(?: {2}(\/\*\*[\s\S]*?\*\/)\n)? {2}'([a-z0-9-]+)': \{(.*\}$|[\s\S]*?^ {2}\}$)/gm)]
   return [

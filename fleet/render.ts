@@ -1,6 +1,6 @@
-import { bundle, type Bundle } from '../src/core/bundle.ts'
+import { bundle, type Bundle } from '../src/core/model/bundle.ts'
 import { GENERATED, kustomizeDirectory, createsOnlyNamespaces, marks, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
-import type { Component } from '../src/core/component.ts'
+import type { Component } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
 import { manifest } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'

@@ -1,7 +1,7 @@
-import type { KubeObject } from '../src/core/component.ts'
-import { conditionOf, isRecord, messageField, shortMessage, statusOf, text } from '../src/core/conditions.ts'
-import type { EngineFetch } from '../src/core/engine.ts'
-import type { EngineStatus } from '../src/core/facts.ts'
+import type { KubeObject } from '../src/core/model/component.ts'
+import { conditionOf, isRecord, messageField, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
+import type { EngineFetch } from '../src/core/model/gitops-engine.ts'
+import type { EngineStatus } from '../src/core/model/facts.ts'
 import { POLLED_BEFORE } from './objects.ts'
 
 /**

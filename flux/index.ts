@@ -1,6 +1,6 @@
 import { createsOnlyNamespaces } from '../src/core/bundle-folder.ts'
-import type { Component, KubeObject } from '../src/core/component.ts'
-import type { EngineKeys, GitopsEngine, WatchedObject } from '../src/core/engine.ts'
+import type { Component, KubeObject } from '../src/core/model/component.ts'
+import type { EngineKeys, GitopsEngine, WatchedObject } from '../src/core/model/gitops-engine.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { AGE_SECRET, gitRepository, NAMESPACE, REQUESTED, rootKustomization, SYNC } from './objects.ts'
 import { renderFlux } from './render.ts'

@@ -1,5 +1,5 @@
 import { marks } from '../src/core/bundle-folder.ts'
-import type { ChartSource, Component, KubeObject } from '../src/core/component.ts'
+import type { ChartSource, Component, KubeObject } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 

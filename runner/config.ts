@@ -1,10 +1,10 @@
 import { readFileSync, statSync } from 'node:fs'
 import { isAbsolute, join, resolve } from 'node:path'
 import * as z from 'zod'
-import { FileProblems, Problem } from '../src/core/problem.ts'
+import { FileProblems, Problem } from '../src/core/model/problem.ts'
 import { readBySchema } from '../src/core/spec/schema-problem.ts'
 import { readSource } from '../src/core/spec/source-text.ts'
-import { IMPACTS, type StepKind } from '../src/core/step.ts'
+import { IMPACTS, type StepKind } from '../src/core/model/step.ts'
 
 /** How a server's certificate is checked. Leaf fingerprints change with renewals; a CA lasts. */
 const Tls = z.discriminatedUnion('check', [

@@ -8,9 +8,9 @@ import { openNetwork } from '../../lab/network.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import { openSite, type Site } from '../../lab/site.ts'
 import { readRunnerConfig } from '../../runner/config.ts'
-import { fileKeystore } from '../../runner/keystore.ts'
-import { fileLanKeys } from '../../runner/lan/file-keys.ts'
-import { systemClock } from '../../runner/system-clock.ts'
+import { fileKeystore } from '../../runner/state/keystore.ts'
+import { fileLanKeys } from '../../runner/state/file-keys.ts'
+import { systemClock } from '../../runner/clients/system-clock.ts'
 
 /** Shared with the tests on real machines. */
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { Problem } from '../../src/core/problem.ts'
+import { Problem } from '../../src/core/model/problem.ts'
 import { decryptStream } from '../../src/secrets/age.ts'
 import { BackupManifest, KEYSTORE_PREFIX, MANIFEST, NODE_PREFIX, SNAPSHOTS } from './backup-record.ts'
 import { readTar, type TarEntry } from './tar.ts'

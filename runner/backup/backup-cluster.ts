@@ -1,7 +1,7 @@
-import { ownerMark } from '../../src/core/owner-mark.ts'
-import { Problem } from '../../src/core/problem.ts'
-import { targetOf } from '../actions/kubeadm/target.ts'
-import type { Lan } from '../lan/lan.ts'
+import { ownerMark } from '../../src/core/model/owner-mark.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import { targetOf } from '../host/ssh-target.ts'
+import type { Lan } from '../clients/lan.ts'
 import type { BackupRecord } from './backup-record.ts'
 import { takeBackup } from './take-backup.ts'
 

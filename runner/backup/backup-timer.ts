@@ -1,9 +1,9 @@
-import { isBackupDue } from '../../src/core/backup-state.ts'
-import type { Instant } from '../../src/core/facts.ts'
+import { isBackupDue } from '../../src/core/model/backup-state.ts'
+import type { Instant } from '../../src/core/model/facts.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../src/secrets/redact.ts'
-import type { Clock } from '../../src/seams/clock.ts'
-import type { Log } from '../../src/seams/log.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import type { Log } from '../../src/ports/log.ts'
 
 /** Cron counts minutes, so looking more often finds nothing. */
 const LOOK_MS = 60_000

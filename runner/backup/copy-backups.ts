@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs'
-import { isRecord } from '../../src/core/conditions.ts'
-import { Problem } from '../../src/core/problem.ts'
+import { isRecord } from '../../src/core/model/conditions.ts'
+import { Problem } from '../../src/core/model/problem.ts'
 import type { BackupBucket } from '../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../src/secrets/redact.ts'
-import { bucketAddress } from '../accept/backup-policy.ts'
-import { type BucketKey, MAX_OBJECT_BYTES } from '../lan/buckets.ts'
-import type { Lan } from '../lan/lan.ts'
+import { bucketAddress } from '../agent/verification/backup-policy.ts'
+import { type BucketKey, MAX_OBJECT_BYTES } from '../clients/buckets.ts'
+import type { Lan } from '../clients/lan.ts'
 import type { BackupRecord } from './backup-record.ts'
 
 /** Where the Secret with the key lies, and its fields: those that K3s reads for its own snapshots. */

@@ -1,6 +1,6 @@
-import type { Lan } from '../lan/lan.ts'
-import { restoreControlPlane } from './restore-control-plane.ts'
-import { restoreK3s } from './restore-k3s.ts'
+import type { Lan } from '../clients/lan.ts'
+import { restoreControlPlane } from '../distributions/kubeadm/restore.ts'
+import { restoreK3s } from '../distributions/k3s/restore.ts'
 import type { RestoreRequest } from './restore-state.ts'
 
 /** Makes the first control plane of a cluster out of a backup, in the way of its distribution. */

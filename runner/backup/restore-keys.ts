@@ -1,6 +1,6 @@
-import type { Keystore } from '../keystore.ts'
-import { clusterDirectory } from '../lan/file-keys.ts'
-import { CLUSTER_FILES, SITE_FILES } from './backup-folder.ts'
+import type { Keystore } from '../state/keystore.ts'
+import { clusterDirectory } from '../state/file-keys.ts'
+import { CLUSTER_FILES, SITE_FILES } from './backup-directory.ts'
 import type { BackupContents } from './archive.ts'
 
 /** What became of the keys of a backup. */

@@ -1,6 +1,6 @@
-import { Problem } from '../../src/core/problem.ts'
-import type { Step } from '../../src/core/step.ts'
-import type { Lan } from '../lan/lan.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { Step } from '../../src/core/model/step.ts'
+import type { Lan } from '../clients/lan.ts'
 import type { BackupContents } from './archive.ts'
 
 /** What a new cluster would be made with on the machine that a backup is restored on. */

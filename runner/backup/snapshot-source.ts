@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { Problem } from '../../src/core/problem.ts'
-import { NOT_OWNED } from '../actions/fence.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import { NOT_OWNED } from '../host/fence.ts'
 
 /** How the datastore of a cluster is saved on one of its control planes. */
 export interface SnapshotSource {

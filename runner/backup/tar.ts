@@ -1,6 +1,6 @@
 import { pipeline } from 'node:stream/promises'
 import { extract, pack } from 'tar-stream'
-import { Problem } from '../../src/core/problem.ts'
+import { Problem } from '../../src/core/model/problem.ts'
 
 /** A regular file in an archive. */
 export interface TarEntry {

@@ -1,7 +1,7 @@
-import { isRecord } from '../../src/core/conditions.ts'
-import type { KubernetesFacts } from '../../src/core/facts.ts'
+import { isRecord } from '../../src/core/model/conditions.ts'
+import type { KubernetesFacts } from '../../src/core/model/facts.ts'
 import type { Cni } from '../../src/core/spec/cluster-spec.ts'
-import type { KubeApi } from '../lan/kube-api.ts'
+import type { KubeApi } from '../clients/kube-api.ts'
 
 /** `quay.io/cilium/cilium:v1.19.3@sha256:…`, from any registry. */
 const RELEASE_TAG = /:v([0-9]{1,3}\.[0-9]{1,3}\.[0-9]{1,3})(?:[-@][^/]*)?$/

@@ -1,7 +1,7 @@
-import type { EngineStatus } from '../../src/core/facts.ts'
+import type { EngineStatus } from '../../src/core/model/facts.ts'
 import { componentsOf } from '../../templates/components/index.ts'
-import type { KubeApi } from '../lan/kube-api.ts'
-import type { Lan } from '../lan/lan.ts'
+import type { KubeApi } from '../clients/kube-api.ts'
+import type { Lan } from '../clients/lan.ts'
 
 /** How far the cluster's engine has got, by its own objects. One that cannot be read counts as not there. */
 export async function engineStatus({ engine, spec }: Lan, kube: KubeApi): Promise<EngineStatus> {

@@ -1,9 +1,9 @@
-import type { HostFacts } from '../../src/core/facts.ts'
-import { Problem } from '../../src/core/problem.ts'
-import { targetOf } from '../actions/kubeadm/target.ts'
-import { addressOf, atServer } from '../actions/k3s/start-k3s.ts'
-import { READ_TOKENS, recordTokens } from '../actions/k3s/tokens.ts'
-import type { Lan } from '../lan/lan.ts'
+import type { HostFacts } from '../../src/core/model/facts.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import { targetOf } from '../host/ssh-target.ts'
+import { addressOf, atServer } from '../distributions/k3s/start-k3s.ts'
+import { READ_TOKENS, recordTokens } from '../distributions/k3s/tokens.ts'
+import type { Lan } from '../clients/lan.ts'
 
 const LOOK_TIMEOUT_MS = 30_000
 

@@ -1,4 +1,4 @@
-import { type Facts, type HostFacts, isOfCluster, type MachineFacts } from '../../src/core/facts.ts'
+import { type Facts, type HostFacts, isOfCluster, type MachineFacts } from '../../src/core/model/facts.ts'
 import type { ClusterSpec, ExistingHost } from '../../src/core/spec/cluster-spec.ts'
 
 type Wanted = Pick<ClusterSpec, 'machines'>

@@ -1,16 +1,16 @@
 import { hostname } from 'node:os'
-import type { Facts, HostFacts, MachineFacts } from '../../src/core/facts.ts'
-import { Problem } from '../../src/core/problem.ts'
-import { runningVersions } from '../../src/core/running-versions.ts'
+import type { Facts, HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import { runningVersions } from '../../src/core/catalog/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
-import { bucketAddress } from '../accept/backup-policy.ts'
-import type { Lan } from '../lan/lan.ts'
+import { bucketAddress } from '../agent/verification/backup-policy.ts'
+import type { Lan } from '../clients/lan.ts'
 import { fetchCredentials, isClusterMember } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
-import { renewK3sCredentials } from './k3s-credentials.ts'
+import { renewK3sCredentials } from '../distributions/k3s/credentials.ts'
 import { kubeFacts } from './kube-facts.ts'
-import { proxmoxFacts } from './proxmox-facts.ts'
+import { proxmoxFacts } from '../providers/proxmox/facts.ts'
 
 /** Hosts looked at side by side; as many as steps that run at once. */
 const PARALLEL_HOSTS = 16

@@ -1,6 +1,6 @@
-import type { KubeObject } from '../../src/core/component.ts'
-import { isRecord } from '../../src/core/conditions.ts'
-import type { LocalVolume } from '../../src/core/facts.ts'
+import type { KubeObject } from '../../src/core/model/component.ts'
+import { isRecord } from '../../src/core/model/conditions.ts'
+import type { LocalVolume } from '../../src/core/model/facts.ts'
 
 const MAX_VOLUMES = 100
 const MAX_SIZE = 60

@@ -12,7 +12,7 @@ const bundled =
 /**
  * Loads a shell script that runs on hosts: from disk in a checkout, from the bundle in an installed package.
  * A ShellCheck directive on the first line is replaced by an empty line.
- * @param path - Relative to `runner/`, such as `actions/host/updates.sh`.
+ * @param path - Relative to `runner/`, such as `host/updates.sh`.
  */
 export function shellScript(path: `${string}.sh`): string {
   const text = bundled === undefined ? readFileSync(join(import.meta.dirname, '..', path), 'utf8') : bundled[path]

@@ -1,9 +1,9 @@
-import type { Clock } from '../seams/clock.ts'
-import type { Forge, ForgeName, RepoRef } from '../seams/forge.ts'
-import type { Log } from '../seams/log.ts'
-import type { Random } from '../seams/random.ts'
-import type { Store } from '../seams/store.ts'
-import { Problem } from '../core/problem.ts'
+import type { Clock } from '../ports/clock.ts'
+import type { Forge, ForgeName, RepoRef } from '../ports/forge.ts'
+import type { Log } from '../ports/log.ts'
+import type { Random } from '../ports/random.ts'
+import type { Store } from '../ports/store.ts'
+import { Problem } from '../core/model/problem.ts'
 import type { Signer } from '../secrets/signing.ts'
 
 export interface Settings {

@@ -1,5 +1,5 @@
-import type { Blueprint } from '../core/blueprint.ts'
-import type { Bundle } from '../core/bundle.ts'
+import type { Blueprint } from '../core/model/blueprint.ts'
+import type { Bundle } from '../core/model/bundle.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { appsSeed } from '../../templates/components/apps.ts'
 import { componentsOf } from '../../templates/components/index.ts'

@@ -1,6 +1,6 @@
 import { componentsOf } from '../../templates/components/index.ts'
-import type { Component } from '../core/component.ts'
-import { type PlacedCredential, encryptedSecretFile } from '../core/sealed-secret.ts'
+import type { Component } from '../core/model/component.ts'
+import { type PlacedCredential, encryptedSecretFile } from '../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 
 /** Credentials that a component of a cluster declares, each with the sealed file where it stands. */

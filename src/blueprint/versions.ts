@@ -1,7 +1,7 @@
 import { digest } from '../core/canonical.ts'
-import type { Facts } from '../core/facts.ts'
-import { planCluster } from '../core/plan-cluster.ts'
-import { runningVersions, withRunningVersions } from '../core/running-versions.ts'
+import type { Facts } from '../core/model/facts.ts'
+import { planCluster } from '../core/planner/plan-cluster.ts'
+import { runningVersions, withRunningVersions } from '../core/catalog/running-versions.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { blueprint } from './blueprint.ts'
 

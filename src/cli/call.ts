@@ -1,7 +1,7 @@
-import { coloured } from './colour.ts'
+import { coloured } from './output/color.ts'
 import type { Call, Globals } from './command.ts'
 import { isCheckout } from './installation.ts'
-import type { Terminal } from './terminal.ts'
+import type { Terminal } from './output/terminal.ts'
 
 /** Flags that were not given are absent. */
 export type GivenGlobals = Omit<Globals, 'json' | 'debug'> & {

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander'
 import { callOf, type GivenGlobals } from './call.ts'
-import type { Terminal } from './terminal.ts'
+import type { Terminal } from './output/terminal.ts'
 
 /** Options that every command takes. */
 export interface Globals {

@@ -1,12 +1,12 @@
-import type { Keystore } from '../../runner/keystore.ts'
-import { clusterDirectory } from '../../runner/lan/file-keys.ts'
-import type { Lan } from '../../runner/lan/lan.ts'
-import { rotateDeployKey } from '../../runner/rotation/rotate-deploy-key.ts'
-import { readStateDocument } from '../../runner/state-document.ts'
+import type { Keystore } from '../../runner/state/keystore.ts'
+import { clusterDirectory } from '../../runner/state/file-keys.ts'
+import type { Lan } from '../../runner/clients/lan.ts'
+import { rotateDeployKey } from '../../runner/workflows/rotate/rotate-deploy-key.ts'
+import { readStateDocument } from '../../runner/state/state-document.ts'
 import { after } from '../app/app.ts'
-import { eventOf, VERIFY_WITHIN_MS } from '../app/record-rotation.ts'
-import type { Instant } from '../core/facts.ts'
-import { Problem } from '../core/problem.ts'
+import { eventOf, VERIFY_WITHIN_MS } from '../app/rotation/record-rotation.ts'
+import type { Instant } from '../core/model/facts.ts'
+import { Problem } from '../core/model/problem.ts'
 import {
   advanceRotation,
   deployKeyTitle,
@@ -15,9 +15,9 @@ import {
   type RecordedKey,
   Rotation,
   type RotationEvent,
-} from '../core/rotation.ts'
+} from '../core/rotation/deploy-key.ts'
 import { sshFingerprint } from '../secrets/ssh-key.ts'
-import { type AtForge, awaitDeployKey, awaitRemoval } from './deploy-key.ts'
+import { type AtForge, awaitDeployKey, awaitRemoval } from './session/deploy-key.ts'
 
 /** What a key is replaced with from a person's machine. */
 export interface LocalRotation extends AtForge {

@@ -1,9 +1,9 @@
 import { CommanderError } from 'commander'
-import type { ProblemFields } from '../core/problem.ts'
+import type { ProblemFields } from '../core/model/problem.ts'
 import { buildProgram } from './command.ts'
 import type { GivenGlobals } from './call.ts'
 import { commands } from './commands/index.ts'
-import { processTerminal, type Terminal } from './terminal.ts'
+import { processTerminal, type Terminal } from './output/terminal.ts'
 
 /**
  * Runs one command.
@@ -21,7 +21,7 @@ export async function main(given: readonly string[], terminal: Terminal = proces
     return status
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return 0
-    const { reportFailure, withoutSecrets } = await import('./failure.ts')
+    const { reportFailure, withoutSecrets } = await import('./output/failure.ts')
     // Commander has already printed what is wrong with the command line.
     if (error instanceof CommanderError) {
       if (argv.includes('--json')) terminal.out(`${JSON.stringify({ problems: [withoutSecrets(usage(error))] })}\n`)

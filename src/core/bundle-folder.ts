@@ -1,4 +1,4 @@
-import type { Component, KubeObject } from './component.ts'
+import type { Component, KubeObject } from './model/component.ts'
 import { manifest, yamlDocument } from './manifest.ts'
 
 /** Marks of a component on whatever object or file stands for it in a bundle. */

@@ -1,5 +1,5 @@
-import type { EngineStatus } from './facts.ts'
-import type { ProblemFields } from './problem.ts'
+import type { EngineStatus } from './model/facts.ts'
+import type { ProblemFields } from './model/problem.ts'
 import type { EngineName } from './spec/cluster-spec.ts'
 
 export const ENGINE_TITLES: Readonly<Record<EngineName, string>> = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' }

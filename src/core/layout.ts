@@ -1,4 +1,4 @@
-import type { FileProblem } from './problem.ts'
+import type { FileProblem } from './model/problem.ts'
 import type { ClusterSpec } from './spec/cluster-spec.ts'
 
 /** Where things are in a user's repository. All paths are relative to its root. */

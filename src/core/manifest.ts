@@ -1,5 +1,5 @@
 import { Document, isScalar, parseDocument, visit } from 'yaml'
-import type { KubeObject } from './component.ts'
+import type { KubeObject } from './model/component.ts'
 
 /**
  * Prints objects as YAML documents: the only place that writes YAML. Members keep the order in which they were given

@@ -1,6 +1,6 @@
-import type { KubeObject } from './component.ts'
-import { shortMessage, statusOf, text } from './conditions.ts'
-import type { DecryptionStatus } from './engine.ts'
+import type { KubeObject } from './model/component.ts'
+import { shortMessage, statusOf, text } from './model/conditions.ts'
+import type { DecryptionStatus } from './model/gitops-engine.ts'
 
 /**
  * Engines that do not decrypt SOPS files themselves leave it to sops-secrets-operator, which turns a `SopsSecret` of the

@@ -1,4 +1,4 @@
-import type { Component, KubeObject } from './component.ts'
+import type { Component, KubeObject } from './model/component.ts'
 
 /** Fields of a StorageClass that Kubernetes takes once. */
 const FIXED = ['provisioner', 'parameters', 'reclaimPolicy', 'volumeBindingMode'] as const

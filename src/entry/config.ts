@@ -1,7 +1,7 @@
 import { createPrivateKey } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import * as z from 'zod'
-import { Problem } from '../core/problem.ts'
+import { Problem } from '../core/model/problem.ts'
 
 export interface AppConfig {
   readonly github?: {

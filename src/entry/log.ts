@@ -1,5 +1,5 @@
 import { redactor, redactValue } from '../secrets/redact.ts'
-import type { Log } from '../seams/log.ts'
+import type { Log } from '../ports/log.ts'
 
 /** Longest text of a field that is logged, and longest line: a longer one is cut, since no reader scrolls through it. */
 const TEXT_CHARACTERS = 4_000

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { Server } from 'node:tls'
-import type { Log } from '../seams/log.ts'
+import type { Log } from '../ports/log.ts'
 import type { AppConfig } from './config.ts'
 
 /**

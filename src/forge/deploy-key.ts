@@ -1,6 +1,6 @@
-import { Problem } from '../core/problem.ts'
+import { Problem } from '../core/model/problem.ts'
 import { sameSshKey } from '../secrets/ssh-key.ts'
-import type { DeployKey } from '../seams/forge.ts'
+import type { DeployKey } from '../ports/forge.ts'
 
 /** The listed key that has this id and this very public key: an id alone could be somebody else's by now. */
 export function heldBy(

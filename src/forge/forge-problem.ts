@@ -1,4 +1,4 @@
-import { Problem } from '../core/problem.ts'
+import { Problem } from '../core/model/problem.ts'
 import { redactStart } from '../secrets/redact.ts'
 
 /** What an HTTP client of either forge throws, as far as we look at it. */

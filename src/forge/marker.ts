@@ -1,4 +1,4 @@
-import type { Topic } from '../seams/forge.ts'
+import type { Topic } from '../ports/forge.ts'
 
 /** Hidden line at the start of a comment, by which it is found again. */
 export const markerOf = (topic: Topic): string => `<!-- slipway:${topic} -->`

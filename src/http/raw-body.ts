@@ -1,4 +1,4 @@
-import { Problem } from '../core/problem.ts'
+import { Problem } from '../core/model/problem.ts'
 
 /**
  * The exact bytes of a request's body.

@@ -1,18 +1,18 @@
 import { type Context, Hono } from 'hono'
 import * as z from 'zod'
 import type { App } from '../app/app.ts'
-import type { RunnerDocument } from '../app/documents.ts'
-import { enrollRunner } from '../app/enroll-runner.ts'
-import { poll } from '../app/poll.ts'
-import { problemResponse } from '../app/problem-answer.ts'
-import { recordEvents } from '../app/record-events.ts'
-import { recordRotation } from '../app/record-rotation.ts'
-import { removeDeployKey } from '../app/remove-deploy-key.ts'
-import { registerDeployKey } from '../app/register-deploy-key.ts'
-import { uploadFacts } from '../app/upload-facts.ts'
-import { verifyRequest } from '../app/verify-request.ts'
-import type { Facts } from '../core/facts.ts'
-import { Problem } from '../core/problem.ts'
+import type { RunnerDocument } from '../app/state/documents.ts'
+import { enrollRunner } from '../app/runner-api/enroll-runner.ts'
+import { poll } from '../app/runner-api/poll.ts'
+import { problemResponse } from '../app/problem-response.ts'
+import { recordEvents } from '../app/runner-api/record-events.ts'
+import { recordRotation } from '../app/rotation/record-rotation.ts'
+import { removeDeployKey } from '../app/runner-api/remove-deploy-key.ts'
+import { registerDeployKey } from '../app/runner-api/register-deploy-key.ts'
+import { uploadFacts } from '../app/runner-api/upload-facts.ts'
+import { verifyRequest } from '../app/runner-api/verify-request.ts'
+import type { Facts } from '../core/model/facts.ts'
+import { Problem } from '../core/model/problem.ts'
 import {
   signedResponseText,
   DeployKeyRemoval,
@@ -22,7 +22,7 @@ import {
   FactsUpload,
   PollRequest,
   RotationReport,
-} from '../core/wire.ts'
+} from '../core/model/wire.ts'
 import { rawBody } from './raw-body.ts'
 
 /** Facts of 1,000 machines and 200 events with 200,000 characters of output both fit; nothing honest is larger. */

@@ -1,4 +1,4 @@
-import { Problem } from '../core/problem.ts'
+import { Problem } from '../core/model/problem.ts'
 
 /** Longest key in characters; ours stay below 200. Postgres and D1 index keys of this length without trouble. */
 const KEY_LIMIT = 512

@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto'
 import { chmodSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
-import { assertFormat, FORMAT_VERSIONS } from '../core/format-version.ts'
-import { Problem } from '../core/problem.ts'
-import type { Store, Stored } from '../seams/store.ts'
+import { assertFormat, FORMAT_VERSIONS } from '../core/model/format-version.ts'
+import { Problem } from '../core/model/problem.ts'
+import type { Store, Stored } from '../ports/store.ts'
 import { checkExpiry, checkKey, checkLimit, checkPrefix, toText } from './document-limits.ts'
 
 /** How long a writer waits for another process's write; one takes well under 10 ms. */

@@ -1,5 +1,5 @@
-import type { Component, CredentialKey } from '../../src/core/component.ts'
-import { chartVersion } from '../../src/core/catalogue.ts'
+import type { Component, CredentialKey } from '../../src/core/model/component.ts'
+import { chartVersion } from '../../src/core/catalog/catalog.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { podHosts } from '../../src/core/spec/pod-hosts.ts'
 import { engineChart, engineObjects } from './engine-component.ts'

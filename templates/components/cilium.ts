@@ -1,4 +1,4 @@
-import type { Component, KubeObject } from '../../src/core/component.ts'
+import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { Cilium, ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { gatewayApiVersion } from './gateway-api.ts'
 

@@ -1,5 +1,5 @@
-import { CHARTS, type ChartName, chartVersion } from '../../src/core/catalogue.ts'
-import type { Component, Credential, KubeObject } from '../../src/core/component.ts'
+import { CHARTS, type ChartName, chartVersion } from '../../src/core/catalog/catalog.ts'
+import type { Component, Credential, KubeObject } from '../../src/core/model/component.ts'
 import { mirrored } from '../../src/core/mirror.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 

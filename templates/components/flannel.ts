@@ -1,5 +1,5 @@
 import { digest } from '../../src/core/canonical.ts'
-import type { Component, KubeObject } from '../../src/core/component.ts'
+import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec, Flannel } from '../../src/core/spec/cluster-spec.ts'
 
 /** The CNI plugin image that goes with Flannel 0.28. */

@@ -1,5 +1,5 @@
-import { minorOf } from '../../src/core/catalogue.ts'
-import type { Component } from '../../src/core/component.ts'
+import { minorOf } from '../../src/core/catalog/catalog.ts'
+import type { Component } from '../../src/core/model/component.ts'
 import type { Cilium } from '../../src/core/spec/cluster-spec.ts'
 
 /** Cilium 1.20 serves no Gateway with definitions that are older, and the operator of those before it ends itself with newer ones. */

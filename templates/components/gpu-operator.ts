@@ -1,5 +1,5 @@
-import { gpuDriver } from '../../src/core/catalogue.ts'
-import type { Component } from '../../src/core/component.ts'
+import { gpuDriver } from '../../src/core/catalog/catalog.ts'
+import type { Component } from '../../src/core/model/component.ts'
 import { usesOperatorDriver, sharingName } from '../../src/core/gpus.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { engineChart } from './engine-component.ts'

@@ -1,5 +1,5 @@
-import type { Component } from '../../src/core/component.ts'
-import { Problem } from '../../src/core/problem.ts'
+import type { Component } from '../../src/core/model/component.ts'
+import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { apps } from './apps.ts'
 import { authentik } from './authentik.ts'

@@ -1,4 +1,4 @@
-import type { Component, KubeObject } from '../../src/core/component.ts'
+import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import { extraDisks } from '../../src/core/extra-disk.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { BUSYBOX } from './busybox.ts'

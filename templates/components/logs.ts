@@ -1,4 +1,4 @@
-import type { Component, KubeObject } from '../../src/core/component.ts'
+import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import { yamlDocument } from '../../src/core/manifest.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { engineChart, engineObjects } from './engine-component.ts'

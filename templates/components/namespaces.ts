@@ -1,4 +1,4 @@
-import { type Component, BUILT_IN_NAMESPACES } from '../../src/core/component.ts'
+import { type Component, BUILT_IN_NAMESPACES } from '../../src/core/model/component.ts'
 import { engineObjects } from './engine-component.ts'
 
 export const NAMESPACES = 'namespaces'

@@ -1,4 +1,4 @@
-import type { Component } from '../../src/core/component.ts'
+import type { Component } from '../../src/core/model/component.ts'
 import { SOPS_OPERATOR } from '../../src/core/sops-operator.ts'
 
 /** The chart's release for Kubernetes 1.35 and 1.36 (operator 0.21). */

@@ -1,4 +1,4 @@
-import type { Component, KubeObject } from '../../src/core/component.ts'
+import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { memoryMebibytes } from '../../src/core/spec/quantity.ts'
 import { engineObjects } from './engine-component.ts'

@@ -1,6 +1,6 @@
-import type { EarlierRecipe } from '../../src/core/blueprint.ts'
+import type { EarlierRecipe } from '../../src/core/model/blueprint.ts'
 import { canonical } from '../../src/core/canonical.ts'
-import type { HostRecipe } from '../../src/core/steps/host.ts'
+import type { HostRecipe } from '../../src/core/model/steps/host.ts'
 
 /**
  * Every change to a host recipe since format version 1, oldest first.

@@ -1,14 +1,14 @@
-import type { Blueprint, EarlierRecipe, NodeFile } from '../../src/core/blueprint.ts'
-import { KUBE_VIP_MANIFEST } from '../../src/core/kube-vip.ts'
+import type { Blueprint, EarlierRecipe, NodeFile } from '../../src/core/model/blueprint.ts'
+import { KUBE_VIP_MANIFEST } from '../../src/core/distributions/kubeadm/kube-vip.ts'
 import { manifest } from '../../src/core/manifest.ts'
-import { Problem } from '../../src/core/problem.ts'
+import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, K3s, Kubeadm, Machine } from '../../src/core/spec/cluster-spec.ts'
-import type { HostRecipe } from '../../src/core/steps/host.ts'
+import type { HostRecipe } from '../../src/core/model/steps/host.ts'
 import { ALL_HOST_FIXES, earlierRecipes, type HostFixes } from './host-fixes.ts'
-import { k3sMembership, k3sRecipe } from './k3s.ts'
-import { kubeVipPod } from './kube-vip.ts'
-import { initDocuments, joinDocuments } from './kubeadm.ts'
-import { hostRecipe } from './recipe.ts'
+import { k3sMembership, k3sRecipe } from './k3s/recipe.ts'
+import { kubeVipPod } from './common/kube-vip.ts'
+import { initDocuments, joinDocuments } from './kubeadm/config.ts'
+import { hostRecipe } from './kubeadm/recipe.ts'
 
 type Machines = Pick<Blueprint, 'recipes' | 'earlierRecipes' | 'kubeadm' | 'k3s'>
 

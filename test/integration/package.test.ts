@@ -21,9 +21,9 @@ import type { Command } from '../../tour/child.ts'
 import { openScreen } from '../../tour/screen.ts'
 import { openSite } from '../../tour/site.ts'
 import { firstFiles, tellStory } from '../../tour/story.ts'
-import { appEnvironment } from '../app-environment.ts'
-import { slipway, temporaryRepository } from '../cli/console.ts'
-import { installFromTarball, run, snapshotRepository, userEnvironment } from '../installed-package.ts'
+import { appEnvironment } from '../support/app-environment.ts'
+import { slipway, temporaryRepository } from '../unit/cli/console.ts'
+import { installFromTarball, run, snapshotRepository, userEnvironment } from '../support/installed-package.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const MAX_INSTALLED_BYTES = 40_000_000

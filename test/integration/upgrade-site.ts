@@ -8,7 +8,7 @@ import { simGithub } from '../../sim/github/server.ts'
 import { simWorld } from '../../sim/lan-world/world.ts'
 import { yamlDocument } from '../../src/core/manifest.ts'
 import { newSigningKey } from '../../src/secrets/signing.ts'
-import { temporaryRepository } from '../cli/console.ts'
+import { temporaryRepository } from '../unit/cli/console.ts'
 import { type SlipwayProcess, startSlipway } from './release.ts'
 
 export const REPOSITORY = 'ada/homelab'

@@ -9,7 +9,7 @@ import { openNetwork } from '../../lab/network.ts'
 import { etcd } from '../../lab/supplies/etcd.ts'
 import { kubernetes } from '../../lab/supplies/kubernetes.ts'
 import { ensureSupplies } from '../../lab/supplies/supply.ts'
-import { startedCluster } from '../sim/kube-fixture.ts'
+import { startedCluster } from '../unit/sim/kube-fixture.ts'
 import { KEPT } from './kept.ts'
 
 const lacking = missingForLab() ?? missingForSupplies()

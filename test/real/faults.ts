@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StepId } from '../../src/core/step.ts'
+import type { StepId } from '../../src/core/model/step.ts'
 import type { StorySite } from './story-site.ts'
 
 /** How often the journal is looked at: far below the shortest step that a fault is set into the middle of. */

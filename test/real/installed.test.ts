@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { installFromTarball, snapshotRepository } from '../installed-package.ts'
+import { installFromTarball, snapshotRepository } from '../support/installed-package.ts'
 import { FILE, REPOSITORY, storySite } from './story-site.ts'
 
 const ROOT = join(import.meta.dirname, '../..')

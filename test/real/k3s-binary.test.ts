@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { machinesOf } from '../../templates/machines/index.ts'
-import { homeSpec, vm } from '../core/plan-spec.ts'
+import { homeSpec, vm } from '../unit/core/plan-spec.ts'
 
 /** The real program, where a contributor has it: it cannot be built from the module proxy. */
 const program = execFileSync('sh', ['-c', 'command -v k3s || true'], { encoding: 'utf8' }).trim()

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { estimate } from '../../src/core/estimate.ts'
+import { estimate } from '../../src/core/planner/estimate.ts'
 import type { StorySite } from './story-site.ts'
 
 /**

@@ -2,20 +2,20 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { requestReconcile } from '../../runner/actions/gitops/nudge.ts'
+import { requestReconcile } from '../../runner/cluster/gitops/request-reconcile.ts'
 import { engineStatus } from '../../runner/facts/engine-status.ts'
-import { probeRepository } from '../../runner/git-mirror.ts'
-import { rotateDeployKey } from '../../runner/rotation/rotate-deploy-key.ts'
-import type { Lan } from '../../runner/lan/lan.ts'
-import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/key-type.ts'
+import { probeRepository } from '../../runner/agent/git-mirror.ts'
+import { rotateDeployKey } from '../../runner/workflows/rotate/rotate-deploy-key.ts'
+import type { Lan } from '../../runner/clients/lan.ts'
+import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/rotation/key-type.ts'
 import {
   advanceRotation,
   deployKeyTitle,
   nextAction,
   type RecordedKey,
   type Rotation,
-} from '../../src/core/rotation.ts'
-import type { RunnerAction, RotationEvent } from '../../src/core/rotation.ts'
+} from '../../src/core/rotation/deploy-key.ts'
+import type { RunnerAction, RotationEvent } from '../../src/core/rotation/deploy-key.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
 import { type Arrivals, arrivals } from './arrivals.ts'
 import { CLUSTER, type EngineSite } from './engine-site.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { conditionOf } from '../../src/core/conditions.ts'
+import { conditionOf } from '../../src/core/model/conditions.ts'
 import type { StorySite } from './story-site.ts'
 import { SERVE } from './traffic.ts'
 

@@ -1,5 +1,5 @@
 import { pack } from '../../sim/mirror/archive.ts'
-import { CHARTS } from '../../src/core/catalogue.ts'
+import { CHARTS } from '../../src/core/catalog/catalog.ts'
 
 const { version } = CHARTS.metallb
 const definition = (kind: string, plural: string): string => `apiVersion: apiextensions.k8s.io/v1

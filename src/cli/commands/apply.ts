@@ -1,25 +1,25 @@
-import { backupProblems } from '../../../runner/accept/backup-policy.ts'
-import { policyProblems } from '../../../runner/accept/policy.ts'
-import { fileKeystore } from '../../../runner/keystore.ts'
-import type { Lan } from '../../../runner/lan/lan.ts'
-import { systemClock } from '../../../runner/system-clock.ts'
+import { backupProblems } from '../../../runner/agent/verification/backup-policy.ts'
+import { policyProblems } from '../../../runner/agent/verification/policy.ts'
+import { fileKeystore } from '../../../runner/state/keystore.ts'
+import type { Lan } from '../../../runner/clients/lan.ts'
+import { systemClock } from '../../../runner/clients/system-clock.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
 import { planWithFacts, resolveVersions } from '../../blueprint/versions.ts'
-import type { Plan } from '../../core/plan.ts'
-import { Problem } from '../../core/problem.ts'
+import type { Plan } from '../../core/model/plan.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
-import { openWorkspace, readBuildable, takenFromOthers, type Workspace, workspaceAt } from '../clusters.ts'
+import { openWorkspace, readBuildable, takenFromOthers, type Workspace, workspaceAt } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
-import { awaitDeployKey, deployKeyPage } from '../deploy-key.ts'
-import { followNotes, needHostKeys } from '../followed-address.ts'
+import { awaitDeployKey, deployKeyPage } from '../session/deploy-key.ts'
+import { followNotes, needHostKeys } from '../workspace/followed-address.ts'
 import { limitedPlan } from '../limited-plan.ts'
-import { clusterState } from '../cluster-state.ts'
-import { type Progress, progress } from '../progress.ts'
-import { needRunnerConfig } from '../runner-file.ts'
-import { INTERRUPTED } from '../terminal.ts'
-import { lockWriter } from '../writer-lock.ts'
+import { clusterState } from '../output/cluster-state.ts'
+import { type Progress, progress } from '../output/progress.ts'
+import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { INTERRUPTED } from '../output/terminal.ts'
+import { lockWriter } from '../session/writer-lock.ts'
 
 interface ApplyOptions {
   readonly yes?: boolean
@@ -60,7 +60,7 @@ export const apply: CommandSpec<ApplyOptions> = {
     needRepository(workspace, spec)
     call.note(followNotes(workspace.copy, [spec]))
     const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
-    const { withLan } = await import('../lan-session.ts')
+    const { withLan } = await import('../session/lan-session.ts')
     const { runLocally, runId } = await import('../local-run.ts')
     const keys = fileKeystore(config.state)
     using lock = options.dryRun === true ? undefined : lockWriter(keys, spec.name, systemClock.now())

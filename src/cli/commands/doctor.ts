@@ -2,14 +2,14 @@ import type { RunnerConfig } from '../../../runner/config.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
 import { count } from '../../core/report/plan-summary.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
-import { openWorkspace, readBuildable } from '../clusters.ts'
+import { openWorkspace, readBuildable } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
-import type { Finding } from '../../core/finding.ts'
+import type { Finding } from '../../core/model/finding.ts'
 import { findingText, looking } from '../doctor/finding.ts'
 import { githubAppFindings } from '../doctor/github-app.ts'
 import { programFindings } from '../doctor/programs.ts'
 import { remoteFindings } from '../doctor/remote.ts'
-import { findRunnerConfig } from '../runner-file.ts'
+import { findRunnerConfig } from '../workspace/runner-file.ts'
 
 /** The app answers its health page at once. */
 const APP_TIMEOUT_MS = 10_000
@@ -105,8 +105,8 @@ async function lookAround(
   config: RunnerConfig,
   show: (found: readonly Finding[]) => void,
 ): Promise<void> {
-  const { withLan } = await import('../lan-session.ts')
-  const { proxmoxFindings } = await import('../doctor/proxmox.ts')
+  const { withLan } = await import('../session/lan-session.ts')
+  const { proxmoxFindings } = await import('../../../runner/providers/proxmox/doctor.ts')
   const { hostFindings } = await import('../doctor/hosts.ts')
   // The state folder may be another user's.
   const state = await looking('state', async () => {

@@ -1,14 +1,14 @@
 import { writeFileSync, renameSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { RunnerConfig } from '../../../runner/config.ts'
-import { fileKeystore } from '../../../runner/keystore.ts'
-import { clusterDirectory } from '../../../runner/lan/file-keys.ts'
-import { Problem } from '../../core/problem.ts'
+import { fileKeystore } from '../../../runner/state/keystore.ts'
+import { clusterDirectory } from '../../../runner/state/file-keys.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { openFolder, openWorkingCopy } from '../../forge/local/working-copy.ts'
 import { enrolledFor, noCredentials, repositoriesOf } from '../backup/kept-clusters.ts'
-import { workFolder } from '../clusters.ts'
+import { workFolder } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
-import { needRunnerConfig } from '../runner-file.ts'
+import { needRunnerConfig } from '../workspace/runner-file.ts'
 
 export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?: boolean }> = {
   arguments: '<cluster>',

@@ -1,19 +1,19 @@
 import { existsSync } from 'node:fs'
-import type { JournalEntry } from '../../../runner/engine/journal.ts'
-import { eventLine } from '../../../runner/reporter.ts'
-import { fileKeystore, type Keystore } from '../../../runner/keystore.ts'
-import { listAll } from '../../app/change-document.ts'
-import { keys as documentKeys, type LogDocument } from '../../app/documents.ts'
-import { Problem } from '../../core/problem.ts'
+import type { JournalEntry } from '../../../runner/executor/journal.ts'
+import { eventLine } from '../../../runner/agent/reporter.ts'
+import { fileKeystore, type Keystore } from '../../../runner/state/keystore.ts'
+import { listAll } from '../../app/state/update-document.ts'
+import { keys as documentKeys, type LogDocument } from '../../app/state/documents.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { visible } from '../../core/report/escape.ts'
 import { openFolder } from '../../forge/local/working-copy.ts'
-import type { Store } from '../../seams/store.ts'
-import { openDatabase } from '../app-database.ts'
-import { workFolder } from '../clusters.ts'
+import type { Store } from '../../ports/store.ts'
+import { openDatabase } from '../session/app-database.ts'
+import { workFolder } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
 import { jobsOf, readRun } from '../kept-run.ts'
-import { needRunnerConfig } from '../runner-file.ts'
-import { table } from '../table.ts'
+import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { table } from '../output/table.ts'
 
 interface LogsOptions {
   readonly list?: boolean
@@ -113,7 +113,7 @@ const KINDS = { intent: 'about to be done', done: 'done', failed: 'failed' } as 
 
 async function journalEntries(keys: Keystore, job?: string): Promise<readonly JournalEntry[]> {
   if (!existsSync(keys.path('journal.jsonl'))) return []
-  const { fileJournal } = await import('../../../runner/engine/journal.ts')
+  const { fileJournal } = await import('../../../runner/executor/journal.ts')
   return fileJournal(keys.path('journal.jsonl')).entries(job)
 }
 

@@ -2,17 +2,24 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { appsSeed } from '../../../templates/components/apps.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
-import { type Bundle, bundle, type BundleChange, bundleChanges, emptyAppsWarning, isSeeded } from '../../core/bundle.ts'
+import {
+  type Bundle,
+  bundle,
+  type BundleChange,
+  bundleChanges,
+  emptyAppsWarning,
+  isSeeded,
+} from '../../core/model/bundle.ts'
 import { gitopsDirectory } from '../../core/layout.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
-import { withBundleVersions } from '../../core/running-versions.ts'
-import { missingCredentialWarnings } from '../../core/sealed-secret.ts'
+import { withBundleVersions } from '../../core/catalog/running-versions.ts'
+import { missingCredentialWarnings } from '../../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
 import { placeOnDisk } from '../../forge/local/working-copy.ts'
-import { openWorkspace, readClusters, type Workspace } from '../clusters.ts'
+import { openWorkspace, readClusters, type Workspace } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
-import { followNotes } from '../followed-address.ts'
+import { followNotes } from '../workspace/followed-address.ts'
 
 interface Rendered {
   readonly cluster: string

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { isSchemaOfOurs, schemaFiles } from '../../core/spec/json-schema.ts'
 import { openFolder, placeOnDisk } from '../../forge/local/working-copy.ts'
-import { workFolder } from '../clusters.ts'
+import { workFolder } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const schema: CommandSpec<unknown> = {

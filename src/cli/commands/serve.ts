@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { CommandSpec } from '../command.ts'
-import { serviceLog } from '../service-log.ts'
+import { serviceLog } from '../output/service-log.ts'
 
 export const serve: CommandSpec<unknown> = {
   details: 'Settings come from the environment only. Runs until it is asked to stop (SIGTERM or Ctrl-C).',

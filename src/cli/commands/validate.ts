@@ -1,8 +1,8 @@
 import { POLICY_FILE } from '../../core/layout.ts'
-import { parsePolicy } from '../../core/policy.ts'
+import { parsePolicy } from '../../core/policy/policy.ts'
 import { count } from '../../core/report/plan-summary.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
-import { clustersIn, openWorkspace, readBuildable } from '../clusters.ts'
+import { clustersIn, openWorkspace, readBuildable } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const validate: CommandSpec<{ readonly at?: string }> = {

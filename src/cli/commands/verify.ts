@@ -1,11 +1,11 @@
-import { fileKeystore } from '../../../runner/keystore.ts'
-import type { Finding } from '../../core/finding.ts'
+import { fileKeystore } from '../../../runner/state/keystore.ts'
+import type { Finding } from '../../core/model/finding.ts'
 import { repositoryOfBuilt } from '../backup/kept-clusters.ts'
-import { openWorkspace, readCluster } from '../clusters.ts'
+import { openWorkspace, readCluster } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { findingText, looking } from '../doctor/finding.ts'
-import { needRunnerConfig } from '../runner-file.ts'
-import { INTERRUPTED } from '../terminal.ts'
+import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { INTERRUPTED } from '../output/terminal.ts'
 
 export const verify: CommandSpec<unknown> = {
   arguments: '<cluster>',
@@ -24,8 +24,8 @@ export const verify: CommandSpec<unknown> = {
       findings.push(finding)
       say(findingText(finding))
     }
-    const { withLan } = await import('../lan-session.ts')
-    const { verifyCluster } = await import('../../../runner/verify/verify-cluster.ts')
+    const { withLan } = await import('../session/lan-session.ts')
+    const { verifyCluster } = await import('../../../runner/workflows/verify/verify-cluster.ts')
     const repository = repositoryOfBuilt(fileKeystore(config.state), spec)
     const failed = await looking(`cluster ${spec.name}`, () =>
       withLan(config, spec, { fence: 0, repository }, async (lan) => {

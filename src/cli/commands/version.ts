@@ -1,4 +1,4 @@
-import { PLANNER } from '../../core/plan.ts'
+import { PLANNER } from '../../core/model/plan.ts'
 import type { CommandSpec } from '../command.ts'
 import { slipwayVersion } from '../version.ts'
 

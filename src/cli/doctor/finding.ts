@@ -1,7 +1,7 @@
-import type { Finding } from '../../core/finding.ts'
-import { FileProblems } from '../../core/problem.ts'
+import type { Finding } from '../../core/model/finding.ts'
+import { FileProblems } from '../../core/model/problem.ts'
 import { visible } from '../../core/report/escape.ts'
-import { asProblem, withoutSecrets } from '../failure.ts'
+import { asProblem, withoutSecrets } from '../output/failure.ts'
 
 /** Findings of one look; whatever it throws is a finding too. */
 export async function looking(about: string, look: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {

@@ -1,5 +1,5 @@
-import type { Finding } from '../../core/finding.ts'
-import type { Terminal } from '../terminal.ts'
+import type { Finding } from '../../core/model/finding.ts'
+import type { Terminal } from '../output/terminal.ts'
 
 /** Checks the GitHub App if the app's settings are in the environment. Only its private key gives access to them. */
 export async function githubAppFindings(environment: Terminal['environment']): Promise<readonly Finding[]> {

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import type { Finding } from '../../core/finding.ts'
+import type { Finding } from '../../core/model/finding.ts'
 
 /** A program tells its version at once. */
 const VERSION_TIMEOUT_MS = 10_000

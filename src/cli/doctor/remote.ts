@@ -1,8 +1,8 @@
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
 import type { WorkingCopy } from '../../forge/local/working-copy.ts'
-import { followWarnings, unknownHostKeys } from '../followed-address.ts'
-import type { Finding } from '../../core/finding.ts'
+import { followWarnings, unknownHostKeys } from '../workspace/followed-address.ts'
+import type { Finding } from '../../core/model/finding.ts'
 
 /**
  * Whether `slipway render` will know where the repository is, and the clusters too.

@@ -1,6 +1,6 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import { launcherPath } from '../installation.ts'
 import { writeFileAtomic } from './file-io.ts'

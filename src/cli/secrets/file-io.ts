@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { randomBytes } from 'node:crypto'
 import { basename, dirname, join } from 'node:path'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 
 /** The SOPS library rejects larger files too. Checking here avoids loading them into memory. */
 const MAX_BYTES = 8 * 1024 * 1024

@@ -1,6 +1,6 @@
 import { lstatSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { parseIdentities, type Identity } from '../../secrets/sops/recipient.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>

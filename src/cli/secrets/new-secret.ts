@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { isMap, isSeq, parseDocument } from 'yaml'
 import { componentsOf } from '../../../templates/components/index.ts'
-import type { CredentialKey } from '../../core/component.ts'
+import type { CredentialKey } from '../../core/model/component.ts'
 import { manifest } from '../../core/manifest.ts'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import {
   missingCredentials,
   decryptionDisabledMessage,
@@ -12,14 +12,14 @@ import {
   encryptedSecretFile,
   secretManifest,
   secretSelection,
-} from '../../core/sealed-secret.ts'
+} from '../../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { ageRecipient } from '../../secrets/age.ts'
 import { encryptFile } from '../../secrets/sops/encrypted-file.ts'
-import { openWorkspace, readClusters } from '../clusters.ts'
+import { openWorkspace, readClusters } from '../workspace/clusters.ts'
 import { typed } from '../call.ts'
 import type { Call } from '../command.ts'
-import type { NewFlags } from '../commands/secrets-new.ts'
+import type { NewFlags } from '../commands/secrets/new.ts'
 import { commaList, encryptionSettings } from './recipients.ts'
 import { Keys, workingDirectory, optionError } from './process-files.ts'
 import { writeFileAtomic } from './file-io.ts'

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { Problem, type ProblemFields } from '../../core/problem.ts'
+import { Problem, type ProblemFields } from '../../core/model/problem.ts'
 import { formatOf, type SopsFormat } from '../../secrets/sops/formats/index.ts'
 import { inspectFile } from '../../secrets/sops/encrypted-file.ts'
 import type { Identity } from '../../secrets/sops/recipient.ts'
@@ -129,7 +129,7 @@ export async function processFiles<Flags extends FileFlags>(
         done.push({ file: shown, outcome: result.outcome, ...(text === undefined ? {} : { text }) })
       })
     } catch (error) {
-      const { asProblem, problemText } = await import('../failure.ts')
+      const { asProblem, problemText } = await import('../output/failure.ts')
       const problem = asProblem(error)
       if (problem.code === 'cli.unexpected') throw error
       problems.push(problem)

@@ -3,7 +3,7 @@ import { clusterOfFile } from '../../core/layout.ts'
 import { git, gitFed, type GitResult } from '../../forge/local/git.ts'
 import { openFolder, pathsOnDisk } from '../../forge/local/working-copy.ts'
 import { readFileLimited } from './file-io.ts'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 
 /** The files of a repository, from the working tree or the index. */
 export interface RepositoryFiles {

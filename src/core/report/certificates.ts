@@ -1,5 +1,5 @@
-import type { Facts } from '../facts.ts'
-import { getOwn } from '../planning/situation.ts'
+import type { Facts } from '../model/facts.ts'
+import { getOwn } from '../planner/context.ts'
 
 /** Whose certificates plans renew and until when all of them last: `certificates of the control plane`, `2027-11-21`. */
 export function certificateExpiry(facts: Facts): { readonly what: string; readonly until: string } | undefined {

@@ -1,6 +1,6 @@
-import type { CredentialRotation } from '../credential-rotation.ts'
+import type { CredentialRotation } from '../rotation/credential.ts'
 import { inlineCode, plainText } from './escape.ts'
-import type { PullRequestPrefix } from './pull-mark.ts'
+import type { PullRequestPrefix } from './pull-request-prefix.ts'
 
 /** What each state has behind it, in the order of the states. */
 const DONE = [

@@ -1,5 +1,5 @@
-import type { Destruction, Plan } from '../plan.ts'
-import { IMPACTS, type Impact, type PlannedStep, moreDisruptive } from '../step.ts'
+import type { Destruction, Plan } from '../model/plan.ts'
+import { IMPACTS, type Impact, type PlannedStep, moreDisruptive } from '../model/step.ts'
 
 /** A plan as reports read it: the contents of its steps may be left out. */
 export type PlanView = Omit<Plan, 'steps'> & { readonly steps: readonly Omit<PlannedStep, 'step'>[] }

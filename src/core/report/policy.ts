@@ -1,5 +1,5 @@
 import { canonical } from '../canonical.ts'
-import type { Policy } from '../policy.ts'
+import type { Policy } from '../policy/policy.ts'
 import { inlineCode } from './escape.ts'
 
 /** The part of the comment about a pull that changes the rules, empty when they stay what they are. */

@@ -1,4 +1,4 @@
-import type { FileProblem, ProblemFields } from '../problem.ts'
+import type { FileProblem, ProblemFields } from '../model/problem.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { fit } from './fit.ts'
 import { count } from './plan-summary.ts'

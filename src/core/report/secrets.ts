@@ -1,4 +1,4 @@
-import type { FileProblem } from '../problem.ts'
+import type { FileProblem } from '../model/problem.ts'
 import { fenced, inlineCode, plainText } from './escape.ts'
 import { count } from './plan-summary.ts'
 import { problemList } from './problem.ts'

@@ -1,5 +1,5 @@
-import { estimate, formatEstimate } from '../estimate.ts'
-import type { FileProblem, ProblemFields } from '../problem.ts'
+import { estimate, formatEstimate } from '../planner/estimate.ts'
+import type { FileProblem, ProblemFields } from '../model/problem.ts'
 import { visible } from './escape.ts'
 import { clusterChange, count, headline, impactLabel, describeLoss, type PlanView } from './plan-summary.ts'
 

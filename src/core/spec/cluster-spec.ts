@@ -1,4 +1,4 @@
-import type { KeyType } from '../key-type.ts'
+import type { KeyType } from '../rotation/key-type.ts'
 import type { ComponentSettings } from './document/component-settings.ts'
 
 /**

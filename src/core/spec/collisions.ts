@@ -1,4 +1,4 @@
-import type { FileProblem } from '../problem.ts'
+import type { FileProblem } from '../model/problem.ts'
 import type { ClusterSpec } from './cluster-spec.ts'
 import { expandName } from './expansion.ts'
 import { servicePool } from './exposure.ts'

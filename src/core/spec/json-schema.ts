@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { CLUSTER_SCHEMA_FILE, POLICY_SCHEMA_FILE } from '../layout.ts'
-import { policyDocument } from '../policy.ts'
+import { policyDocument } from '../policy/policy.ts'
 import { clusterDocument } from './cluster-document.ts'
 
 /** Names the schemas; nothing is fetched from there. */

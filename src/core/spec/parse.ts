@@ -1,5 +1,5 @@
-import { DEFAULT_KUBERNETES } from '../catalogue.ts'
-import type { FileProblem } from '../problem.ts'
+import { DEFAULT_KUBERNETES } from '../catalog/catalog.ts'
+import type { FileProblem } from '../model/problem.ts'
 import { checks } from './check/index.ts'
 import { type ClusterDocument, clusterDocument } from './cluster-document.ts'
 import type { ClusterSpec } from './cluster-spec.ts'

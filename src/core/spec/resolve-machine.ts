@@ -1,4 +1,4 @@
-import type { FileProblem } from '../problem.ts'
+import type { FileProblem } from '../model/problem.ts'
 import type * as spec from './cluster-spec.ts'
 import type { ExistingDocument, MachineDocument, VirtualDocument } from './document/machine.ts'
 import { problemAt } from './draft.ts'

@@ -6,9 +6,9 @@ import {
   k3sVersion,
   kubernetesVersion,
   minorOf,
-} from '../catalogue.ts'
-import { DEFAULT_KEY_TYPE } from '../key-type.ts'
-import type { FileProblem } from '../problem.ts'
+} from '../catalog/catalog.ts'
+import { DEFAULT_KEY_TYPE } from '../rotation/key-type.ts'
+import type { FileProblem } from '../model/problem.ts'
 import type { ClusterDocument } from './cluster-document.ts'
 import type * as spec from './cluster-spec.ts'
 import { DRAIN_TIMEOUT } from './document/operations.ts'

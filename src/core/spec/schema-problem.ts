@@ -1,5 +1,5 @@
 import type * as z from 'zod'
-import type { FileProblem } from '../problem.ts'
+import type { FileProblem } from '../model/problem.ts'
 import { didYouMean } from './edit-distance.ts'
 import type { Path, SourceText } from './source-text.ts'
 

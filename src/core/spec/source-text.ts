@@ -1,5 +1,5 @@
 import { clusterOfFile, POLICY_FILE } from '../layout.ts'
-import type { FileProblem, ProblemFields } from '../problem.ts'
+import type { FileProblem, ProblemFields } from '../model/problem.ts'
 import { yamlDocuments } from '../yaml-documents.ts'
 import { syntaxProblems } from './syntax-problem.ts'
 import { type Path, plainValue } from './yaml-value.ts'

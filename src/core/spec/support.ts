@@ -1,4 +1,4 @@
-import type { FileProblem } from '../problem.ts'
+import type { FileProblem } from '../model/problem.ts'
 import { type Draft, problemAt } from './draft.ts'
 import { ownerOf } from './schema-problem.ts'
 import type { Path } from './source-text.ts'

@@ -1,5 +1,5 @@
 import { type Document, visit, type YAMLError } from 'yaml'
-import type { ProblemFields } from '../problem.ts'
+import type { ProblemFields } from '../model/problem.ts'
 
 /** Lines within which a mistake makes what follows it look wrong as well. */
 const ECHO_LINES = 2

@@ -1,5 +1,5 @@
 import { isAlias, isMap, isScalar, isSeq, type Node } from 'yaml'
-import type { FileProblem, ProblemFields } from '../problem.ts'
+import type { FileProblem, ProblemFields } from '../model/problem.ts'
 
 /** Values after aliases are followed: ends alias bombs early. The largest example has about 600. */
 const MAX_VALUES = 20_000

@@ -1,4 +1,4 @@
-import type { Finding } from '../../core/finding.ts'
+import type { Finding } from '../../core/model/finding.ts'
 import { reading } from '../forge-problem.ts'
 import { githubClient, type GithubConfig } from './client.ts'
 

@@ -1,7 +1,7 @@
 import { createAppAuth } from '@octokit/auth-app'
 import { Octokit } from '@octokit/rest'
-import { Problem } from '../../core/problem.ts'
-import type { RepoRef } from '../../seams/forge.ts'
+import { Problem } from '../../core/model/problem.ts'
+import type { RepoRef } from '../../ports/forge.ts'
 import { forgeProblem } from '../forge-problem.ts'
 
 export interface GithubConfig {

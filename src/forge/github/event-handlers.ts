@@ -1,6 +1,6 @@
 import type { Probot } from 'probot'
 import * as z from 'zod'
-import type { ForgeEvent } from '../../seams/forge.ts'
+import type { ForgeEvent } from '../../ports/forge.ts'
 import { queuedFor } from './merge-queue.ts'
 
 /** The values of `X-GitHub-Event` that have a handler. */

@@ -1,4 +1,4 @@
-import type { Forge } from '../../seams/forge.ts'
+import type { Forge } from '../../ports/forge.ts'
 import { githubClient, type GithubConfig } from './client.ts'
 import { githubKeys } from './keys.ts'
 import { githubPublisher } from './publisher.ts'

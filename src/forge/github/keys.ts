@@ -1,6 +1,6 @@
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { sameSshKey } from '../../secrets/ssh-key.ts'
-import type { DeployKey, ForgeKeys, RepoRef } from '../../seams/forge.ts'
+import type { DeployKey, ForgeKeys, RepoRef } from '../../ports/forge.ts'
 import { heldBy, removed } from '../deploy-key.ts'
 import { ensured, reading } from '../forge-problem.ts'
 import { isProblem, type GithubClient } from './client.ts'

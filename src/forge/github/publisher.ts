@@ -1,6 +1,6 @@
 import { sha256Hex } from '../../core/canonical.ts'
-import { Problem } from '../../core/problem.ts'
-import type { Check, DeploymentState, ForgePublisher, RepoRef, Topic } from '../../seams/forge.ts'
+import { Problem } from '../../core/model/problem.ts'
+import type { Check, DeploymentState, ForgePublisher, RepoRef, Topic } from '../../ports/forge.ts'
 import { ensured, reading } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { isProblem, type GithubClient, type Named } from './client.ts'

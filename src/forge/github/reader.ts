@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { Problem } from '../../core/problem.ts'
-import type { ForgeReader, Permission, PullRequest, PullRequestComment, RepoInfo, RepoRef } from '../../seams/forge.ts'
+import { Problem } from '../../core/model/problem.ts'
+import type { ForgeReader, Permission, PullRequest, PullRequestComment, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { reading } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
 import { LimitedCache } from '../limited-cache.ts'

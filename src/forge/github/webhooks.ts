@@ -1,7 +1,7 @@
 import { Webhooks } from '@octokit/webhooks'
 import { Probot } from 'probot'
-import { isRecord } from '../../core/conditions.ts'
-import type { ForgeEvent, ForgeWebhooks } from '../../seams/forge.ts'
+import { isRecord } from '../../core/model/conditions.ts'
+import type { ForgeEvent, ForgeWebhooks } from '../../ports/forge.ts'
 import type { GithubConfig } from './client.ts'
 import { HANDLED_EVENTS, registerHandlers } from './event-handlers.ts'
 

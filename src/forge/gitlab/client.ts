@@ -1,6 +1,6 @@
 import { Gitlab } from '@gitbeaker/rest'
 import * as z from 'zod'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { forgeProblem, type HttpFailure } from '../forge-problem.ts'
 import { GitlabRefusal, requestOnce } from './requester.ts'
 

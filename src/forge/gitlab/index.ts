@@ -1,4 +1,4 @@
-import type { Forge } from '../../seams/forge.ts'
+import type { Forge } from '../../ports/forge.ts'
 import { gitlabClient, type GitlabConfig } from './client.ts'
 import { gitlabKeys } from './keys.ts'
 import { gitlabPublisher } from './publisher.ts'

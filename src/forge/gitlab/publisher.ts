@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { Problem } from '../../core/problem.ts'
-import type { DeploymentState, ForgePublisher, RepoRef, Topic } from '../../seams/forge.ts'
+import { Problem } from '../../core/model/problem.ts'
+import type { DeploymentState, ForgePublisher, RepoRef, Topic } from '../../ports/forge.ts'
 import { ensured, reading } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { syncAnnotations } from './annotations.ts'

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import type {
   ForgeReader,
   ListedComment,
@@ -7,7 +7,7 @@ import type {
   PullRequestComment,
   RepoInfo,
   RepoRef,
-} from '../../seams/forge.ts'
+} from '../../ports/forge.ts'
 import { reading } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
 import { LimitedCache } from '../limited-cache.ts'

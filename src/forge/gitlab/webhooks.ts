@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { concatBytes, equalBytes, fromBase64 } from '../../secrets/bytes.ts'
-import type { ForgeEvent, ForgeWebhooks, WebhookRequest } from '../../seams/forge.ts'
+import type { ForgeEvent, ForgeWebhooks, WebhookRequest } from '../../ports/forge.ts'
 import type { GitlabClient } from './client.ts'
 
 /** Signed deliveries older or newer than this are refused. */

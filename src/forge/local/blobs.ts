@@ -1,4 +1,4 @@
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { gitFed } from './git.ts'
 
 /** What is taken from one process; half of what git may print. */

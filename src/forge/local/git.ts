@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { redact } from '../../secrets/redact.ts'
 
 /** Listing and reading a repository takes well under a second; a hanging file system must not hold a command for ever. */

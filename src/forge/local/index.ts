@@ -1,5 +1,5 @@
-import { Problem } from '../../core/problem.ts'
-import type { ForgeReader, RepoInfo, RepoRef } from '../../seams/forge.ts'
+import { Problem } from '../../core/model/problem.ts'
+import type { ForgeReader, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { changedPaths } from '../changed-paths.ts'
 import { readBlobs } from './blobs.ts'
 import { gitLine } from './git.ts'

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 
 /**
  * Host keys that the two public forges publish.

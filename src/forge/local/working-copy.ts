@@ -1,6 +1,6 @@
 import { lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import type { Repository } from '../../core/spec/cluster-spec.ts'
 import { git, gitLine } from './git.ts'
 import { knownHosts } from './known-hosts.ts'

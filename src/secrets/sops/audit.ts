@@ -1,4 +1,4 @@
-import { Problem, type FileProblem } from '../../core/problem.ts'
+import { Problem, type FileProblem } from '../../core/model/problem.ts'
 import type { CreationRule, OtherKey } from './creation-rules.ts'
 import { readPlain, readEncrypted, toBytes } from './formats/index.ts'
 import { leaksIn } from './leak.ts'

@@ -1,4 +1,4 @@
-import { Problem } from '../../core/problem.ts'
+import { Problem } from '../../core/model/problem.ts'
 import { readYaml } from './formats/yaml-read.ts'
 import { checkSize } from './limits.ts'
 import { compilePattern, newWorkBudget, type WorkBudget } from './pattern.ts'

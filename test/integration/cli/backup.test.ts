@@ -8,7 +8,7 @@ import { MIRROR_ADDRESS } from '../../../sim/lan-world/lan-world.ts'
 import { type SimWorld, simWorld } from '../../../sim/lan-world/world.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import { slipway, temporaryRepository } from '../../cli/console.ts'
+import { slipway, temporaryRepository } from '../../unit/cli/console.ts'
 
 const REPOSITORY = 'ada/homelab'
 

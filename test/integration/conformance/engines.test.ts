@@ -7,10 +7,10 @@ import { parseAllDocuments, type YAMLMap } from 'yaml'
 import { argocd } from '../../../argocd/index.ts'
 import { fleet } from '../../../fleet/index.ts'
 import { flux } from '../../../flux/index.ts'
-import type { KubeObject } from '../../../src/core/component.ts'
+import type { KubeObject } from '../../../src/core/model/component.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
-import { CHECK_ONCE } from '../../check-once.ts'
-import { CLUSTERS } from '../../renderers/sample.ts'
+import { CHECK_ONCE } from '../../support/check-once.ts'
+import { CLUSTERS } from '../../unit/renderers/sample.ts'
 import { upstream } from '../upstream.ts'
 
 const SCHEMAS = upstream('schemas')

@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import { ed25519Key } from '../../../sim/git/ed25519-key.ts'
 import type { Exchange } from '../../../sim/git/web-server.ts'
 import { simGithub } from '../../../sim/github/server.ts'
-import { GithubDescription } from '../../sim/github-description.ts'
-import { webhookReceiver } from '../../sim/webhook-receiver.ts'
+import { GithubDescription } from '../../unit/sim/github-description.ts'
+import { webhookReceiver } from '../../unit/sim/webhook-receiver.ts'
 
 const lab = { owner: 'acme', repo: 'lab' }
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import Ajv from 'ajv'
 import formats from 'ajv-formats'
 import type { Exchange } from '../../../sim/git/web-server.ts'
-import { CHECK_ONCE } from '../../check-once.ts'
+import { CHECK_ONCE } from '../../support/check-once.ts'
 import { upstream } from '../upstream.ts'
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }

@@ -4,7 +4,7 @@ import { ed25519Key } from '../../../sim/git/ed25519-key.ts'
 import type { Exchange } from '../../../sim/git/web-server.ts'
 import { simGitlab } from '../../../sim/gitlab/server.ts'
 import { GitlabDescription, gitlabSample, shapeProblems } from './gitlab-description.ts'
-import { webhookReceiver } from '../../sim/webhook-receiver.ts'
+import { webhookReceiver } from '../../unit/sim/webhook-receiver.ts'
 
 const LAB = 'acme/lab'
 

@@ -5,7 +5,7 @@ import type { SimLan } from '../../../sim/lan/lan.ts'
 import { simLan } from '../../../sim/lan/lan.ts'
 import type { SimHosts } from '../../../sim/ssh/hosts.ts'
 import { simHosts } from '../../../sim/ssh/hosts.ts'
-import { fakeKube, PREPARE } from '../../sim/ssh/fake-kube.ts'
+import { fakeKube, PREPARE } from '../../unit/sim/ssh/fake-kube.ts'
 import { upstream } from '../upstream.ts'
 
 const RECORDINGS = upstream('vectors/hosts')

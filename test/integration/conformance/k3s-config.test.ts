@@ -3,7 +3,7 @@ import { Ajv } from 'ajv'
 import { expect, test } from 'vitest'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
-import { base, config, everything, spec, tailnet } from '../../templates/k3s-specs.ts'
+import { base, config, everything, spec, tailnet } from '../../unit/templates/k3s-specs.ts'
 import { upstream } from '../upstream.ts'
 
 const SCHEMAS = upstream('schemas/k3s')

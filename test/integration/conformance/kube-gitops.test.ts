@@ -18,7 +18,7 @@ import { conditionOf } from '../../../sim/kube/conditions.ts'
 import type { KubeObject } from '../../../sim/kube/object.ts'
 import { list, text } from '../../../sim/kube/object.ts'
 import { content } from '../../../sim/mirror/content.ts'
-import { flannel, node, startedCluster, until } from '../../sim/kube-fixture.ts'
+import { flannel, node, startedCluster, until } from '../../unit/sim/kube-fixture.ts'
 import { upstream } from '../upstream.ts'
 
 const recorded = (name: string, kind: string): KubeObject | undefined => {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { beforeAll, afterAll, describe, expect, test } from 'vitest'
 import { stringify } from 'yaml'
 import type { SimulatedCluster } from '../../../sim/kube/control-plane.ts'
-import { CONTROL_PLANE_TAINT, TOKEN, flannel, node, startedCluster } from '../../sim/kube-fixture.ts'
+import { CONTROL_PLANE_TAINT, TOKEN, flannel, node, startedCluster } from '../../unit/sim/kube-fixture.ts'
 import { upstream } from '../upstream.ts'
 
 const RECORDED = upstream('vectors/hosts/kubectl.jsonl')

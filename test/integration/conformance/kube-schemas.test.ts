@@ -5,8 +5,8 @@ import type { ValidateFunction } from 'ajv'
 import { describe, expect, test } from 'vitest'
 import { stringify } from 'yaml'
 import type { KubeObject } from '../../../sim/kube/object.ts'
-import { TOKEN, flannel, node, startedCluster, until } from '../../sim/kube-fixture.ts'
-import { CHECK_ONCE } from '../../check-once.ts'
+import { TOKEN, flannel, node, startedCluster, until } from '../../unit/sim/kube-fixture.ts'
+import { CHECK_ONCE } from '../../support/check-once.ts'
 import { upstream } from '../upstream.ts'
 
 const SCHEMAS = pathToFileURL(`${upstream('schemas/kubernetes/v1.36-standalone-strict')}/`)

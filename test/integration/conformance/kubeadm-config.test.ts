@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { Ajv } from 'ajv'
 import { expect, test } from 'vitest'
-import type { KubeadmDocument } from '../../../src/core/steps/kubeadm.ts'
+import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
-import { CHECK_ONCE } from '../../check-once.ts'
-import { base, cilium, single } from '../../templates/kubeadm-specs.ts'
+import { CHECK_ONCE } from '../../support/check-once.ts'
+import { base, cilium, single } from '../../unit/templates/kubeadm-specs.ts'
 import { upstream } from '../upstream.ts'
 
 const SCHEMAS = upstream('schemas/kubeadm')

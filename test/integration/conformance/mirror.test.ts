@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { helm } from '../../../sim/helm/command.ts'
 import { simMirror } from '../../../sim/mirror/mirror.ts'
-import { CHECK_ONCE } from '../../check-once.ts'
-import { documents, file, type KubeObject, noInput } from '../../sim/mirror-fixture.ts'
+import { CHECK_ONCE } from '../../support/check-once.ts'
+import { documents, file, type KubeObject, noInput } from '../../unit/sim/mirror-fixture.ts'
 import { upstream } from '../upstream.ts'
 
 interface CrdVersion {

@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import { memoryMachines } from '../../../sim/proxmox/memory-machines.ts'
 import { simProxmox } from '../../../sim/proxmox/proxmox.ts'
 import type { Exchange } from '../../../sim/proxmox/proxmox.ts'
-import { caller, ended, fastClock, IMAGE, send, vmParams } from '../../sim/proxmox-call.ts'
-import { CHECK_ONCE } from '../../check-once.ts'
+import { caller, ended, fastClock, IMAGE, send, vmParams } from '../../unit/sim/proxmox-call.ts'
+import { CHECK_ONCE } from '../../support/check-once.ts'
 import { upstream } from '../upstream.ts'
 
 /** The API description of Proxmox VE 9.1, as published for its API viewer. */

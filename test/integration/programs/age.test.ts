@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import { seal, unseal } from '../../secrets/age-text.ts'
+import { seal, unseal } from '../../unit/secrets/age-text.ts'
 import { program } from './program.ts'
 
 const age = program('age')

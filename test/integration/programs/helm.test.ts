@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { helmTemplate } from '../../../runner/lan/helm.ts'
+import { helmTemplate } from '../../../runner/clients/helm.ts'
 import { content } from '../../../sim/mirror/content.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
-import type { Component } from '../../../src/core/component.ts'
-import { ciliumWithEverything, sampleSpec } from '../../renderers/sample.ts'
+import type { Component } from '../../../src/core/model/component.ts'
+import { ciliumWithEverything, sampleSpec } from '../../unit/renderers/sample.ts'
 import { program } from './program.ts'
 
 const helm = program('helm')

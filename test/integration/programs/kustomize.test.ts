@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
-import { CLUSTERS } from '../../renderers/sample.ts'
+import { CLUSTERS } from '../../unit/renderers/sample.ts'
 import { program } from './program.ts'
 
 const kustomize = program('kustomize')

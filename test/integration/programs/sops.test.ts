@@ -16,7 +16,7 @@ import {
   type SopsFormat,
 } from '../../../src/secrets/sops/index.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
-import { slipway } from '../../cli/console.ts'
+import { slipway } from '../../unit/cli/console.ts'
 import { program } from './program.ts'
 
 const sops = program('sops')

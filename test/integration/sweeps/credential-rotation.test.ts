@@ -5,10 +5,10 @@ import {
   requestCredentialRotation,
   credentialRotations,
   reconcileCredentialRotations,
-} from '../../../src/app/rotate-credential.ts'
-import { sweep } from '../../../src/app/sweep.ts'
+} from '../../../src/app/rotation/credential.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
 import { manifest, yamlDocument } from '../../../src/core/manifest.ts'
-import { secretManifest, secretSelection } from '../../../src/core/sealed-secret.ts'
+import { secretManifest, secretSelection } from '../../../src/core/encrypted-secret.ts'
 import { decryptFile, encryptFile, parseIdentities } from '../../../src/secrets/sops/index.ts'
 import { ageRecipient } from '../../../src/secrets/age.ts'
 import { endingsOn, IN_ORDER, type Place, SIDE_BY_SIDE, sweepPlaces, unlessEnded } from './breaker.ts'

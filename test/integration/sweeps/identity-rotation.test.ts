@@ -4,8 +4,8 @@ import {
   requestIdentityRotation,
   identityRotationOf,
   reconcileIdentityForPullRequest,
-} from '../../../src/app/rotate-identity.ts'
-import { sweep } from '../../../src/app/sweep.ts'
+} from '../../../src/app/rotation/age-key.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { ageRecipient, newAgeKey } from '../../../src/secrets/age.ts'
 import { decryptFile, encryptFile, inspectFile, parseIdentities } from '../../../src/secrets/sops/index.ts'

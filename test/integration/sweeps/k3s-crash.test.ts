@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { sampled } from '../breadth.ts'
-import { bareSite, withoutRepository } from '../../runner/actions/bare-site.ts'
+import { bareSite, withoutRepository } from '../../unit/runner/bare-site.ts'
 import { Crash, trail } from './places.ts'
 import { cleanRun, sweepSite, WHOLE } from './sweep-site.ts'
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { JournalEntry } from '../../../runner/engine/journal.ts'
+import type { JournalEntry } from '../../../runner/executor/journal.ts'
 import type { FaultRule } from '../../../sim/faults.ts'
 
 /**

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { actions } from '../../../runner/actions/index.ts'
-import type { Action, Actions } from '../../../runner/engine/action.ts'
-import type { Lan } from '../../../runner/lan/lan.ts'
-import type { StepKind } from '../../../src/core/step.ts'
+import { actions } from '../../../runner/executor/actions.ts'
+import type { Action, Actions } from '../../../runner/executor/action.ts'
+import type { Lan } from '../../../runner/clients/lan.ts'
+import type { StepKind } from '../../../src/core/model/step.ts'
 import { Crash, trail } from './places.ts'
 import { cleanRun, sweepSite, WHOLE } from './sweep-site.ts'
 

@@ -1,4 +1,4 @@
-import type { FileProblem } from '../../problem.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import type { Machine, VirtualMachine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { servicePool } from '../exposure.ts'

@@ -1,6 +1,6 @@
-import { isRecord } from '../../conditions.ts'
+import { isRecord } from '../../model/conditions.ts'
 import { lastTime } from '../../cron.ts'
-import type { FileProblem } from '../../problem.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import { type Check, problemAt } from '../draft.ts'
 
 /** Backups can be read by somebody, and their time comes. */

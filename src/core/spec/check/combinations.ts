@@ -1,10 +1,10 @@
-import { gatewayApiOwner } from '../../k3s-gateway-api.ts'
-import type { FileProblem } from '../../problem.ts'
+import { gatewayApiOwner } from '../../distributions/k3s/gateway-api.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import { mirrorPrefix } from '../../registry-mirror.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { valueAt } from '../schema-problem.ts'
-import { isInTailnet } from '../../tailnet.ts'
+import { isInTailnet } from '../../distributions/k3s/tailnet.ts'
 import { formatSubnet, numbersOf, parseAddress, parseSubnet, rangeOf, subnetOf, within } from '../ipv4.ts'
 
 /** Parts that are fine alone and do not work together. */

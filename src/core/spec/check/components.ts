@@ -1,5 +1,5 @@
-import { CHARTS, type ChartName, chartVersion } from '../../catalogue.ts'
-import type { FileProblem } from '../../problem.ts'
+import { CHARTS, type ChartName, chartVersion } from '../../catalog/catalog.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import type { ClusterSpec } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import {

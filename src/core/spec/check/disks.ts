@@ -1,5 +1,5 @@
 import { extraDisks } from '../../extra-disk.ts'
-import type { FileProblem } from '../../problem.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import type { Path } from '../source-text.ts'
 

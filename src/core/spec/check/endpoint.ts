@@ -1,4 +1,4 @@
-import type { FileProblem } from '../../problem.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import { type Check, problemAt } from '../draft.ts'
 import { formatSubnet, parseAddress, rangeOf, subnetOf, within } from '../ipv4.ts'
 import type { Path } from '../source-text.ts'

@@ -1,5 +1,5 @@
-import { GPU_DRIVERS, gpuDriver, minorOf } from '../../catalogue.ts'
-import type { FileProblem } from '../../problem.ts'
+import { GPU_DRIVERS, gpuDriver, minorOf } from '../../catalog/catalog.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { usesOperatorDriver } from '../../gpus.ts'

@@ -1,4 +1,4 @@
-import type { FileProblem } from '../../problem.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import type { ExistingHost, Machine, VirtualMachine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { didYouMean } from '../edit-distance.ts'

@@ -1,4 +1,4 @@
-import type { FileProblem } from '../../problem.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { podHosts } from '../pod-hosts.ts'
 import { valueAt } from '../schema-problem.ts'

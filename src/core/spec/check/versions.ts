@@ -16,9 +16,9 @@ import {
   minorOf,
   RANCHER_NEWEST_KUBERNETES,
   runsOn,
-} from '../../catalogue.ts'
-import { invalidGates } from '../../feature-gates.ts'
-import type { FileProblem } from '../../problem.ts'
+} from '../../catalog/catalog.ts'
+import { invalidGates } from '../../catalog/feature-gates.ts'
+import type { FileProblem } from '../../model/problem.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { valueAt } from '../schema-problem.ts'
 import type { Path } from '../source-text.ts'

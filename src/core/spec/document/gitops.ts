@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { DEFAULT_KEY_TYPE, KEY_TYPES } from '../../key-type.ts'
+import { DEFAULT_KEY_TYPE, KEY_TYPES } from '../../rotation/key-type.ts'
 import { duration, durationSeconds, version } from '../notation.ts'
 
 const common = {

@@ -1,0 +1,260 @@
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { Repository } from '../../src/core/spec/cluster-spec.ts'
+import type { Keystore } from '../state/keystore.ts'
+import { runCommand } from '../clients/run-command.ts'
+
+/** A fetch of a homelab repository takes seconds; a hanging server must not hold a job for ever. */
+const GIT_TIMEOUT_MS = 120_000
+/** Largest file that is read from a commit. */
+export const MAX_FILE_BYTES = 1024 * 1024
+/** Files of commits that are remembered: those of the clusters applied last, which are looked at every minute. */
+const REMEMBERED_FILES = 16
+/** Questions after the order of two commits that are remembered; while an engine catches up, the same ones come again. */
+const REMEMBERED_ORDERS = 64
+
+/**
+ * The runner's own bare copy of a repository, fetched with its own read-only key and a pinned host key. Nothing of the
+ * repository is ever executed or checked out: no hooks, submodules, filters or LFS.
+ *
+ * What a commit id names never changes, so that answers about commits are remembered. Where a branch is, is not: `fetch`
+ * asks the remote every time.
+ */
+export interface GitMirror {
+  /** Fetches the branch and returns its tip. */
+  fetch(): Promise<string>
+  /** Whether `ancestor` is in the history of `commit`. */
+  isAncestor(ancestor: string, commit: string): Promise<boolean>
+  /**
+   * A regular file's text; `undefined` when there is none, or it is longer than `MAX_FILE_BYTES`. Symbolic links and
+   * submodules are no files.
+   */
+  readFile(commit: string, path: string): Promise<string | undefined>
+  /**
+   * Paths of the files at a commit in which a text of letters and digits stands. Looked for anew each time, since an
+   * identity is dropped when nothing is found.
+   */
+  filesWith(commit: string, text: string): Promise<readonly string[]>
+}
+
+export function gitMirror(folder: string, repository: Repository, keyFile: string, keys: Keystore): GitMirror {
+  const knownHosts = join(folder, 'known_hosts')
+  const bare = join(folder, 'mirror.git')
+  const branch = `refs/heads/${repository.branch}`
+  const environment = gitEnvironment(keyFile, knownHosts)
+  const fetchBranch = async (): Promise<void> => {
+    if (!/^ssh:\/\/[\w.@:[\]-]+\/[\w./~-]+$/.test(repository.sshUrl))
+      throw new Problem({ code: 'git.url', what: `"${repository.sshUrl}" is not an ssh:// address`, retry: 'never' })
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    keys.write(relativeTo(keys.folder, knownHosts), repository.knownHosts.map((line) => `${line}\n`).join(''))
+    if (!existsSync(join(bare, 'HEAD'))) await runGit(['init', '--quiet', '--bare', bare], environment)
+    const options = ['--quiet', '--no-tags', '--no-recurse-submodules', '--prune']
+    const fetch = ['fetch', ...options, '--', repository.sshUrl, `+${branch}:${branch}`]
+    await runGit(['--git-dir', bare, ...fetch], environment)
+  }
+  /** Git never fetches again what a damaged copy seems to have. */
+  const fetchAnew = async (): Promise<void> => {
+    rmSync(bare, { recursive: true, force: true })
+    await fetchBranch()
+  }
+  let last: Promise<unknown> = Promise.resolve()
+  /** Two fetches at once would be in each other's way at the branch. */
+  const inTurn = (fetch: () => Promise<void>): Promise<void> => {
+    const fetched = last.then(fetch)
+    last = fetched.catch(() => undefined)
+    return fetched
+  }
+  const git = (args: readonly string[]): Promise<Buffer> => {
+    const ask = (): Promise<Buffer> => runGit(['--git-dir', bare, ...args], environment)
+    return ask().catch(async (error: unknown) => {
+      if (!isDamage(error)) throw error
+      await inTurn(fetchAnew)
+      return ask()
+    })
+  }
+  const hex = (commit: string): string => {
+    if (!/^[0-9a-f]{40}$/.test(commit))
+      throw new Problem({ code: 'git.commit', what: `"${commit}" is not a commit id`, retry: 'never' })
+    return commit
+  }
+  const orders = remembering<boolean>(REMEMBERED_ORDERS)
+  const files = remembering<string | undefined>(REMEMBERED_FILES)
+  return {
+    async fetch() {
+      await inTurn(() =>
+        fetchBranch().catch((error: unknown) => {
+          if (!isDamage(error)) throw error
+          return fetchAnew()
+        }),
+      )
+      const tip = fetchedTip(bare) ?? (await git(['rev-parse', '--verify', branch])).toString().trim()
+      // It is there, and so in its own history.
+      await orders(`${tip} ${tip}`, async () => true)
+      return tip
+    },
+    isAncestor: async (ancestor, commit) =>
+      orders(`${hex(ancestor)} ${hex(commit)}`, () =>
+        git(['merge-base', '--is-ancestor', ancestor, commit]).then(
+          () => true,
+          (error: unknown) => {
+            if (error instanceof GitExit && error.exit === 1) return false
+            throw error
+          },
+        ),
+      ),
+    readFile: async (commit, path) =>
+      files(`${hex(commit)} ${path}`, async () => {
+        const listing = (await git(['ls-tree', '-z', '-l', '--full-tree', commit, '--', path])).toString()
+        for (const line of listing.split('\0')) {
+          // The size of one that is damaged is `BAD`.
+          const [, mode, blob, size, name] = /^(\d+) blob ([0-9a-f]+)\s+(\w+)\t(.*)$/s.exec(line) ?? []
+          if (name !== path || blob === undefined || (mode !== '100644' && mode !== '100755')) continue
+          return Number(size) > MAX_FILE_BYTES ? undefined : (await git(['cat-file', 'blob', blob])).toString()
+        }
+        return undefined
+      }),
+    async filesWith(commit, text) {
+      if (!/^[A-Za-z0-9]{1,4000}$/.test(text))
+        throw new Problem({ code: 'git.text', what: 'only letters and digits are looked for', retry: 'never' })
+      const found = await git(['grep', '--files-with-matches', '-z', '-F', '-e', text, hex(commit), '--']).catch(
+        (error: unknown) => {
+          if (error instanceof GitExit && error.exit === 1) return Buffer.alloc(0)
+          throw error
+        },
+      )
+      const prefix = `${commit}:`
+      return found
+        .toString()
+        .split('\0')
+        .flatMap((entry) => (entry.startsWith(prefix) ? [entry.slice(prefix.length)] : []))
+    },
+  }
+}
+
+/**
+ * What the fetch before has brought, as git notes it; `undefined` where that is not one commit.
+ * @see https://git-scm.com/docs/git-fetch (FETCH_HEAD)
+ */
+function fetchedTip(bare: string): string | undefined {
+  const file = join(bare, 'FETCH_HEAD')
+  return existsSync(file) ? /^([0-9a-f]{40})\t[^\n]*\n$/.exec(readFileSync(file, 'utf8'))?.[1] : undefined
+}
+
+/** Answers by question, the newest so many; what is thrown is no answer. */
+function remembering<T>(limit: number): (question: string, ask: () => Promise<T>) => Promise<T> {
+  const answers = new Map<string, T>()
+  return async (question, ask) => {
+    const known = answers.has(question)
+    const answer = known ? (answers.get(question) as T) : await ask()
+    // The one that was asked last goes to the end, and so is forgotten last.
+    answers.delete(question)
+    answers.set(question, answer)
+    for (const oldest of answers.keys()) if (answers.size > limit) answers.delete(oldest)
+    return answer
+  }
+}
+
+/** How git says that its own copy is damaged: a power cut leaves files empty, or the lock of a branch behind. */
+const DAMAGED =
+  /object \w+ \(stored in .* is corrupt|did not send all necessary objects|not a git repo|\.lock': File exists/
+
+/** How OpenSSH and forges say that they do not know a key, or not for this repository; a lost connection says none of it. */
+const REFUSED = /Permission denied \(|repository .*not found|could not be found|access denied|unauthorized/i
+
+/**
+ * Asks a repository for its branches with a given key: the proof that a deploy key works, before a cluster depends on it.
+ * @throws Problem `git.refused` when the server does not let the key in, else `git.unreachable`; with its words.
+ */
+export async function probeRepository(repository: Repository, keyFile: string, knownHostsFile: string): Promise<void> {
+  await runGit(
+    ['ls-remote', '--quiet', '--heads', '--', repository.sshUrl, repository.branch],
+    gitEnvironment(keyFile, knownHostsFile),
+  ).catch((error: unknown) => {
+    if (!(error instanceof GitExit) || !REFUSED.test(error.what)) throw error
+    throw new Problem({ ...error.toJSON(), code: 'git.refused' }, { cause: error })
+  })
+}
+
+/** Only these variables: no user or system configuration of git or ssh can change what happens. */
+function gitEnvironment(keyFile: string, knownHosts: string): Readonly<Record<string, string>> {
+  const options = [
+    '-F',
+    '/dev/null',
+    '-i',
+    keyFile,
+    '-o',
+    'IdentitiesOnly=yes',
+    '-o',
+    'IdentityAgent=none',
+    '-o',
+    'StrictHostKeyChecking=yes',
+    '-o',
+    `UserKnownHostsFile=${knownHosts}`,
+    '-o',
+    'GlobalKnownHostsFile=/dev/null',
+    '-o',
+    'BatchMode=yes',
+    '-o',
+    'ConnectTimeout=15',
+    '-o',
+    'ServerAliveInterval=15',
+  ]
+  return {
+    PATH: process.env['PATH'] ?? '/usr/bin:/bin',
+    HOME: '/nonexistent',
+    LC_ALL: 'C',
+    GIT_CONFIG_NOSYSTEM: '1',
+    GIT_CONFIG_GLOBAL: '/dev/null',
+    GIT_TERMINAL_PROMPT: '0',
+    GIT_ALLOW_PROTOCOL: 'ssh',
+    GIT_LFS_SKIP_SMUDGE: '1',
+    GIT_SSH_COMMAND: ['ssh', ...options].map(quoted).join(' '),
+    GIT_SSH_VARIANT: 'ssh',
+  }
+}
+
+function quoted(word: string): string {
+  return /^[\w./=:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
+}
+
+class GitExit extends Problem {
+  readonly exit: number
+  constructor(exit: number, what: string) {
+    super({
+      code: 'git.unreachable',
+      what,
+      remedy: 'Check that the key is registered for the repository and that the host key is the one expected.',
+      retry: 'now',
+    })
+    this.exit = exit
+  }
+}
+
+function isDamage(error: unknown): boolean {
+  return error instanceof GitExit && DAMAGED.test(error.what)
+}
+
+/** Nothing else is started after a fetch: no hooks, no clearing up, not even to find that there is none to do. */
+const SETTINGS = [
+  'core.hooksPath=/dev/null',
+  'core.fsync=all',
+  'protocol.version=2',
+  'gc.auto=0',
+  'maintenance.auto=false',
+].flatMap((setting) => ['-c', setting])
+
+async function runGit(args: readonly string[], env: Readonly<Record<string, string>>): Promise<Buffer> {
+  const ended = await runCommand('git', [...SETTINGS, ...args], { env, timeoutMs: GIT_TIMEOUT_MS }).catch(
+    (cause: unknown) => {
+      const remedy = 'Install git and the OpenSSH client on the runner.'
+      throw new Problem({ code: 'git.missing', what: 'starting git', remedy, retry: 'never' }, { cause })
+    },
+  )
+  if (ended.exit === 0) return ended.output
+  throw new GitExit(ended.exit, `git ${args.find((arg) => /^[a-z-]+$/.test(arg)) ?? ''}: ${ended.words}`)
+}
+
+function relativeTo(folder: string, path: string): string {
+  return path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : path
+}

@@ -1,0 +1,14 @@
+import type { Facts } from '../../../src/core/model/facts.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+
+/** Machines that may be away, and those of them that do not answer now. */
+export function optionalMachines(
+  { machines }: Pick<ClusterSpec, 'machines'>,
+  facts: Pick<Facts, 'machines'>,
+): { readonly optional: ReadonlySet<string>; readonly away: ReadonlySet<string> } {
+  const names = machines.filter(({ optional }) => optional).map(({ name }) => name)
+  return {
+    optional: new Set(names),
+    away: new Set(names.filter((name) => facts.machines[name]?.host?.reachable === false)),
+  }
+}

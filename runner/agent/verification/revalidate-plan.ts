@@ -1,0 +1,60 @@
+import { resolveVersions } from '../../../src/blueprint/versions.ts'
+import { canonical } from '../../../src/core/canonical.ts'
+import type { Facts } from '../../../src/core/model/facts.ts'
+import { PLANNED_WHILE_UNREACHABLE, VERSIONS_CHANGED } from '../../../src/core/model/job.ts'
+import type { Plan } from '../../../src/core/model/plan.ts'
+import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { RunnerConfig } from '../../config.ts'
+import type { AcceptedJob } from './accept-job.ts'
+import { changedMachines } from './changed-machines.ts'
+import { policyProblems } from './policy.ts'
+import { secondCluster } from './second-cluster.ts'
+import { stillNeeded } from './still-needed.ts'
+
+/**
+ * What of an accepted plan is to be run on machines as they are now, or why nothing is. The app names the facts that the
+ * plan was made with; so the policy is asked once more, about what is needed by the runner's own look.
+ */
+export function revalidatePlan(
+  { plan, spec, blueprint, facts }: Pick<AcceptedJob, 'plan' | 'spec' | 'blueprint' | 'facts'>,
+  seen: Facts,
+  config: RunnerConfig,
+): { readonly plan: Plan; readonly notes: readonly string[] } | { readonly refusal: Problem } {
+  if (resolveVersions(spec, seen) !== spec) return { refusal: versionsChanged(spec.name) }
+  const fresh = planCluster(spec, blueprint, seen)
+  const second = fresh.plan === undefined ? undefined : secondCluster(plan, fresh.plan, seen)
+  const moved = changedMachines(plan, fresh, second)
+  const answersAgain = facts.apiSilent === true && seen.kubernetes !== undefined
+  if (answersAgain && (moved !== undefined || asksForMore(plan, fresh.plan)))
+    return { refusal: plannedSilent(spec.name) }
+  if (moved !== undefined) return { refusal: new Problem(moved) }
+  if (fresh.plan === undefined) return { plan, notes: [] }
+  const [denied] = policyProblems(fresh.plan, seen, undefined, config)
+  if (denied !== undefined) return { refusal: denied }
+  return { plan: stillNeeded(plan, fresh.plan), notes: fresh.plan.notes ?? [] }
+}
+
+/** Members were left out while nobody knew what they run, or were to be prepared only if they were none. */
+function asksForMore(planned: Plan, now: Plan | undefined): boolean {
+  const known = new Set(planned.steps.map(({ step }) => canonical(step)))
+  return now?.steps.some(({ step }) => !known.has(canonical(step))) === true
+}
+
+function plannedSilent(cluster: string): Problem {
+  return new Problem({
+    code: PLANNED_WHILE_UNREACHABLE,
+    what: `the API of ${cluster} did not answer when this was planned, and does now: there is more to do`,
+    remedy: 'Nothing to do: it is planned anew. If this stays, comment `/slipway apply`.',
+    retry: 'later',
+  })
+}
+
+function versionsChanged(cluster: string): Problem {
+  return new Problem({
+    code: VERSIONS_CHANGED,
+    what: `${cluster} runs other versions than this plan assumed, and the spec does not ask to change them`,
+    remedy: 'Slipway plans again with the running versions. If it does not, comment `/slipway apply`.',
+    retry: 'later',
+  })
+}

@@ -1,0 +1,130 @@
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { AwsV4Signer } from 'aws4fetch'
+import { request } from 'undici'
+import { Problem } from '../../src/core/model/problem.ts'
+import { redact } from '../../src/secrets/redact.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import { isAllowedBucket } from '../agent/verification/backup-policy.ts'
+import { httpsAgent, type Dial } from './https-agent.ts'
+
+/** The most that one request may bring; what is larger needs an upload in parts. */
+export const MAX_OBJECT_BYTES = 5 * 2 ** 30
+/** Without a byte of an answer; a bucket behind a home connection writes its copies first. */
+const ANSWER_TIMEOUT_MS = 120_000
+/** An error of S3 is a short XML document. */
+const MAX_ERROR_BYTES = 16 * 1024
+
+export interface BucketKey {
+  readonly accessKey: string
+  readonly secretKey: string
+  readonly region: string
+}
+
+/** Object stores that speak S3, for writing alone. */
+export interface Buckets {
+  /**
+   * Writes a file as one object, in place of whatever has its name.
+   * @param object - `{endpoint}/{bucket}/{name}`, as a URL.
+   * @throws Problem `bucket.denied`, `bucket.unreachable`, `bucket.refused`
+   */
+  put(
+    object: URL,
+    file: { readonly path: string; readonly bytes: number; readonly sha256: string },
+    key: BucketKey,
+    signal?: AbortSignal,
+  ): Promise<void>
+}
+
+/** @param allowed - Buckets of `runner.yaml`; into others nothing is put. */
+export function s3Buckets(dial: Dial, clock: Pick<Clock, 'now'>, allowed: readonly string[]): Buckets {
+  return {
+    async put(object, { path, bytes, sha256 }, key, signal) {
+      if (!isAllowedBucket(object.href, allowed)) throw denied(object)
+      // Only the signer of aws4fetch is used: its `fetch` cannot connect through `dial`.
+      const { headers } = await new AwsV4Signer({
+        method: 'PUT',
+        url: object.href,
+        headers: { 'x-amz-content-sha256': sha256 },
+        accessKeyId: key.accessKey,
+        secretAccessKey: key.secretKey,
+        region: key.region,
+        service: 's3',
+        datetime: amzDate(clock.now()),
+      }).sign()
+      const md5 = createHash('md5')
+      for await (const part of createReadStream(path)) md5.update(part as Uint8Array)
+      const agent = httpsAgent(dial, {}, ANSWER_TIMEOUT_MS)
+      const answer = await request(object, {
+        method: 'PUT',
+        dispatcher: agent,
+        headers: {
+          ...Object.fromEntries(headers),
+          'content-length': String(bytes),
+          // Buckets in which nobody can remove anything for a while (Object Lock) take no object without it.
+          'content-md5': md5.digest('base64'),
+        },
+        body: createReadStream(path),
+        ...(signal === undefined ? {} : { signal }),
+      }).catch((cause: unknown) => {
+        void agent.destroy()
+        throw cause instanceof Problem || signal?.aborted === true ? cause : unreachable(object, cause)
+      })
+      const text = await beginningOf(answer.body)
+      await agent.destroy()
+      if (answer.statusCode >= 300) throw refused(object, answer.statusCode, text)
+    },
+  }
+}
+
+/** What an answer says, and no more of it than an error has: a server may go on without end. */
+async function beginningOf(body: AsyncIterable<Uint8Array>): Promise<string> {
+  const parts: Uint8Array[] = []
+  let bytes = 0
+  try {
+    for await (const part of body) {
+      parts.push(part)
+      bytes += part.length
+      if (bytes >= MAX_ERROR_BYTES) break
+    }
+  } catch {
+    // Its status says enough.
+  }
+  return Buffer.concat(parts).subarray(0, MAX_ERROR_BYTES).toString('utf8')
+}
+
+/** `20261121T120000Z` */
+function amzDate(now: number): string {
+  return new Date(now).toISOString().replaceAll(/[-:]|\.\d+/g, '')
+}
+
+function denied(object: URL): Problem {
+  return new Problem({
+    code: 'bucket.denied',
+    what: `nothing may be put to ${object.origin}${object.pathname}: its bucket is not in \`allow.buckets\` of this runner`,
+    remedy: 'If this is meant, write it into runner.yaml.',
+    retry: 'later',
+  })
+}
+
+function unreachable(object: URL, cause: unknown): Problem {
+  return new Problem(
+    {
+      code: 'bucket.unreachable',
+      what: `writing to ${object.origin}: ${redact(cause instanceof Error ? cause.message : String(cause))}`,
+      remedy: 'See that the runner reaches the endpoint of the bucket.',
+      retry: 'later',
+    },
+    { cause },
+  )
+}
+
+function refused(object: URL, status: number, text: string): Problem {
+  const code = /<Code>([A-Za-z0-9]{1,60})<\/Code>/.exec(text)?.[1]
+  return new Problem({
+    code: 'bucket.refused',
+    what: `${object.origin} refused ${object.pathname}: ${status}${code === undefined ? '' : ` ${code}`}`,
+    remedy: 'See that the bucket is there, and that the key in the Secret may put objects into it.',
+    retry: 'later',
+  })
+}

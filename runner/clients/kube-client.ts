@@ -1,0 +1,217 @@
+import type { KubernetesObject } from '@kubernetes/client-node'
+import { HttpMethod } from '@kubernetes/client-node/dist/gen/http/http.js'
+import { PatchStrategy } from '@kubernetes/client-node/dist/patch.js'
+import type { KubeObject } from '../../src/core/model/component.ts'
+import { conditionOf } from '../../src/core/model/conditions.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import type { Dial } from './https-agent.ts'
+import { FIELD_MANAGER, type KubeApi, type ObjectRef } from './kube-api.ts'
+import { JsonObjectApi } from './kube-objects.ts'
+import { hasStatus, KubeApiError, kubeTransport } from './kube-transport.ts'
+import { readKubeconfig } from './kubeconfig.ts'
+
+/** Satisfies the library's type parameters, which require mutable arrays. */
+type ApiObject = KubeObject & KubernetesObject
+
+const PAGE_SIZE = 500
+/** Objects in one list, over all pages. A homelab has a few thousand Pods at most. */
+const MAX_LISTED = 20_000
+/** A CRD is usually established within a second. */
+const ESTABLISH_TIMEOUT_MS = 60_000
+const ESTABLISH_POLL_MS = 500
+/** How long an object waits for a CRD that an operator installs, or for a webhook that is starting. */
+const MISSING_KIND_TIMEOUT_MS = 120_000
+const MISSING_KIND_POLL_MS = 3_000
+/** Server-side applies in flight at once. */
+const PARALLEL_APPLIES = 4
+
+/**
+ * A Kubernetes client that uses a kubeconfig's client certificate and trusts only its CA. The library takes about half
+ * a second to load, so import this module lazily.
+ * @param dial - Opens connections, through a proxy if one is configured.
+ */
+export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeApi {
+  const config = readKubeconfig(kubeconfig)
+  const transport = kubeTransport(config, dial, clock)
+  const client = new JsonObjectApi(config.server, transport)
+
+  async function applyOne(object: KubeObject, namespace: string | undefined, signal?: AbortSignal): Promise<void> {
+    const deadline = clock.now() + MISSING_KIND_TIMEOUT_MS
+    const ref = { ...(namespace === undefined ? {} : { namespace }), ...refOf(object) }
+    for (;;) {
+      try {
+        await client.requestJson({
+          method: HttpMethod.PATCH,
+          path: await client.specUriPath(headerOf(ref), 'patch'),
+          query: { fieldManager: FIELD_MANAGER, force: 'true' },
+          body: { contentType: PatchStrategy.ServerSideApply, value: object },
+          signal,
+        })
+        return
+      } catch (error) {
+        if (!(error instanceof Problem) || !isTransient(error) || clock.now() >= deadline)
+          throw applyProblem(object, error)
+        await clock.sleep(MISSING_KIND_POLL_MS, signal)
+      }
+    }
+  }
+
+  async function established(definition: KubeObject, signal?: AbortSignal): Promise<void> {
+    const deadline = clock.now() + ESTABLISH_TIMEOUT_MS
+    for (;;) {
+      if (conditionOf(await api.get(refOf(definition)), 'Established')?.status === 'True') return
+      if (clock.now() >= deadline)
+        throw new Problem({
+          code: 'kube.not-established',
+          what: `definition "${definition.metadata.name}" was not established within ${ESTABLISH_TIMEOUT_MS / 1000} s`,
+          remedy: 'Look at its conditions with `kubectl describe crd`.',
+          retry: 'later',
+        })
+      await clock.sleep(ESTABLISH_POLL_MS, signal)
+    }
+  }
+
+  const api: KubeApi = {
+    async version() {
+      const info = await client.requestJson({ method: HttpMethod.GET, path: '/version' })
+      return 'gitVersion' in info && typeof info.gitVersion === 'string' ? info.gitVersion : ''
+    },
+    async get(ref) {
+      try {
+        return await client.read<ApiObject>(headerOf(ref))
+      } catch (error) {
+        if (hasStatus(error, 404) || (error instanceof Problem && error.code === 'kube.no-kind')) return undefined
+        throw error
+      }
+    },
+    async list(apiVersion, kind, { namespace, fieldSelector, labelSelector } = {}) {
+      const items: KubeObject[] = []
+      let next: string | undefined
+      do {
+        const page = await client.list<ApiObject>(
+          apiVersion,
+          kind,
+          namespace,
+          undefined,
+          undefined,
+          undefined,
+          fieldSelector,
+          labelSelector,
+          PAGE_SIZE,
+          next,
+        )
+        // List items carry no apiVersion or kind.
+        for (const item of page.items ?? []) items.push({ ...item, apiVersion, kind })
+        next = (page.metadata as { readonly continue?: string } | undefined)?.continue
+      } while (next !== undefined && next !== '' && items.length < MAX_LISTED)
+      return items
+    },
+    async apply(objects, { namespace, signal } = {}) {
+      const [namespaces, definitions, rest] = inOrder(objects)
+      for (const object of namespaces) await applyOne(object, undefined, signal)
+      await inParallel(definitions, (object) => applyOne(object, undefined, signal))
+      for (const definition of definitions) await established(definition, signal)
+      if (definitions.length > 0) client.clearDiscoveryCache()
+      await inParallel(rest, (object) => applyOne(object, namespace, signal))
+    },
+    async patch(ref, patch) {
+      return client.requestJson<ApiObject>({
+        method: HttpMethod.PATCH,
+        path: await client.specUriPath(headerOf(ref), 'patch'),
+        query: { fieldManager: FIELD_MANAGER },
+        body: { contentType: PatchStrategy.MergePatch, value: patch },
+      })
+    },
+    async delete(ref) {
+      try {
+        await client.delete(headerOf(ref))
+      } catch (error) {
+        if (!hasStatus(error, 404)) throw error
+      }
+    },
+    async evict(namespace, pod) {
+      try {
+        await client.requestJson({
+          method: HttpMethod.POST,
+          path: `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(pod)}/eviction`,
+          body: {
+            contentType: 'application/json',
+            value: { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: pod, namespace } },
+          },
+        })
+        return 'evicted'
+      } catch (error) {
+        if (hasStatus(error, 404)) return 'gone'
+        if (hasStatus(error, 429)) return 'budget'
+        throw error
+      }
+    },
+    close: () => transport.close(),
+  }
+  return api
+}
+
+/** A new object each time, because the library writes the default namespace into it. */
+function headerOf({
+  apiVersion,
+  kind,
+  name,
+  namespace,
+}: ObjectRef): Pick<KubeObject, 'apiVersion' | 'kind'> & { metadata: { name: string; namespace?: string } } {
+  return { apiVersion, kind, metadata: { name, ...(namespace === undefined ? {} : { namespace }) } }
+}
+
+/** Namespaces, then CRDs, then the rest in the order given. */
+function inOrder(objects: readonly KubeObject[]): readonly [KubeObject[], KubeObject[], KubeObject[]] {
+  const namespaces: KubeObject[] = []
+  const definitions: KubeObject[] = []
+  const rest: KubeObject[] = []
+  for (const object of objects) {
+    if (object.kind === 'Namespace' && object.apiVersion === 'v1') namespaces.push(object)
+    else if (object.kind === 'CustomResourceDefinition') definitions.push(object)
+    else rest.push(object)
+  }
+  return [namespaces, definitions, rest]
+}
+
+/** Starts the objects in order. After a failure, running work finishes and no more starts. */
+async function inParallel(objects: readonly KubeObject[], work: (object: KubeObject) => Promise<void>): Promise<void> {
+  const queue = [...objects]
+  const failures: unknown[] = []
+  const worker = async (): Promise<void> => {
+    for (let object = queue.shift(); object !== undefined && failures.length === 0; object = queue.shift())
+      await work(object).catch((error: unknown) => failures.push(error))
+  }
+  await Promise.all(Array.from({ length: PARALLEL_APPLIES }, worker))
+  if (failures.length > 0) throw failures[0]
+}
+
+/** True for a kind that is not installed yet, or an API server or webhook that is still starting. */
+function isTransient(error: Problem): boolean {
+  if (error.code === 'kube.no-kind') return true
+  return error instanceof KubeApiError && (error.status === 0 || error.status >= 500 || error.status === 429)
+}
+
+function refOf(object: KubeObject): ObjectRef {
+  const { name, namespace } = object.metadata
+  return {
+    apiVersion: object.apiVersion,
+    kind: object.kind,
+    name,
+    ...(namespace === undefined ? {} : { namespace }),
+  }
+}
+
+function applyProblem(object: KubeObject, error: unknown): unknown {
+  if (!(error instanceof Problem)) return error
+  return new Problem(
+    {
+      code: 'kube.apply',
+      what: `applying ${object.kind} "${object.metadata.name}": ${error.what}`,
+      ...(error.remedy === undefined ? {} : { remedy: error.remedy }),
+      retry: error.retry,
+    },
+    { cause: error },
+  )
+}

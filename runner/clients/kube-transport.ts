@@ -1,0 +1,122 @@
+import type { RequestContext } from '@kubernetes/client-node'
+import { ResponseContext, SelfDecodingBody } from '@kubernetes/client-node/dist/gen/http/http.js'
+import { request } from 'undici'
+import { isRecord } from '../../src/core/model/conditions.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import { redact, redactStart } from '../../src/secrets/redact.ts'
+import { httpsAgent, type Dial } from './https-agent.ts'
+import type { Kubeconfig } from './kubeconfig.ts'
+
+/** The API server itself times a request out after 60 s. */
+const RESPONSE_TIMEOUT_MS = 65_000
+/** A list page of 500 large objects is a few MB. */
+const MAX_RESPONSE_BYTES = 32 * 1024 * 1024
+/**
+ * Delays before each retry of a 403 or 429. An API server that has just started forbids everything, even to
+ * administrators, until it has loaded the RBAC rules.
+ */
+const RETRY_DELAYS_MS = [500, 2_000, 5_000] as const
+
+/** An error response from the API server, or a request that got no response. */
+export class KubeApiError extends Problem {
+  /** HTTP status; 0 if there was no response. */
+  readonly status: number
+  constructor(status: number, what: string, cause?: unknown) {
+    super(
+      {
+        code: status === 0 ? 'kube.unreachable' : status === 401 ? 'kube.credentials' : 'kube.refused',
+        what,
+        retry: status === 0 || status >= 500 || [403, 409, 429].includes(status) ? 'now' : 'later',
+        ...(status === 0 ? { remedy: 'Check that the control plane is up and its address is reachable.' } : {}),
+      },
+      { cause },
+    )
+    this.status = status
+  }
+}
+
+export function hasStatus(error: unknown, status: number): boolean {
+  return error instanceof KubeApiError && error.status === status
+}
+
+export interface KubeTransport {
+  /** @throws KubeApiError for a status of 300 or more, or no response. */
+  send(context: RequestContext): Promise<ResponseContext>
+  /** Aborted by `close`. */
+  readonly closed: AbortSignal
+  close(): Promise<void>
+}
+
+/**
+ * The HTTP layer under `@kubernetes/client-node`. Unlike the library's default, it connects through `dial`, bounds
+ * the response's time and size, follows no redirect, and redacts error messages.
+ */
+export function kubeTransport({ server, ca, clientCertificate }: Kubeconfig, dial: Dial, clock: Clock): KubeTransport {
+  const agent = httpsAgent(dial, { ca, clientCertificate }, RESPONSE_TIMEOUT_MS)
+  const lifetime = new AbortController()
+
+  async function sendOnce(context: RequestContext, signal: AbortSignal): Promise<{ status: number; body: Buffer }> {
+    try {
+      const body: unknown = context.getBody()
+      const response = await request(context.getUrl(), {
+        method: context.getHttpMethod(),
+        headers: context.getHeaders(),
+        body: typeof body === 'string' ? body : null,
+        dispatcher: agent,
+        signal,
+      })
+      const chunks: Buffer[] = []
+      let size = 0
+      for await (const chunk of response.body as AsyncIterable<Buffer>) {
+        size += chunk.length
+        if (size > MAX_RESPONSE_BYTES) throw new Error('the response is too large')
+        chunks.push(chunk)
+      }
+      return { status: response.statusCode, body: Buffer.concat(chunks) }
+    } catch (error) {
+      if (error instanceof Problem || signal.aborted) throw error
+      const reason = error instanceof Error ? error.message : String(error)
+      throw new KubeApiError(0, `${describe(context)} at ${server}: ${redact(reason)}`, error)
+    }
+  }
+
+  return {
+    closed: lifetime.signal,
+    async send(context) {
+      const signal = AbortSignal.any([lifetime.signal, context.getSignal() ?? lifetime.signal])
+      const isEviction = context.getHttpMethod() === 'POST' && context.getUrl().endsWith('/eviction')
+      for (let attempt = 0; ; attempt++) {
+        const { status, body } = await sendOnce(context, signal)
+        if (status < 300) return new ResponseContext(status, {}, new SelfDecodingBody(Promise.resolve(body)))
+        // Neither status has an effect, so any request can be repeated. For an eviction, 429 is the result.
+        const delay = status === 403 || (status === 429 && !isEviction) ? RETRY_DELAYS_MS[attempt] : undefined
+        if (delay === undefined) {
+          const { message } = parseBody(body.toString('utf8'))
+          const reason = typeof message === 'string' ? message : `HTTP ${status}`
+          throw new KubeApiError(status, `${describe(context)}: ${redactStart(reason, 1_000)}`)
+        }
+        await clock.sleep(delay, signal)
+      }
+    },
+    async close() {
+      lifetime.abort()
+      await agent.destroy()
+    },
+  }
+}
+
+/** Parses a JSON object. Other text, such as a proxy's error page, becomes its `message`. */
+export function parseBody(text: string): Record<string, unknown> {
+  try {
+    const value: unknown = JSON.parse(text)
+    if (isRecord(value)) return value
+  } catch {
+    // The parser's error would quote the body, which may hold a Secret.
+  }
+  return { message: text.slice(0, 500) }
+}
+
+function describe(context: RequestContext): string {
+  return `${context.getHttpMethod()} ${new URL(context.getUrl()).pathname}`
+}

@@ -1,0 +1,125 @@
+import { engineOf } from '../../src/blueprint/engines.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import { fileBackups } from '../backup/backup-directory.ts'
+import type { RunnerConfig } from '../config.ts'
+import { probeRepository } from '../agent/git-mirror.ts'
+import { readIdentity } from '../state/identity.ts'
+import type { Keystore } from '../state/keystore.ts'
+import { systemClock } from './system-clock.ts'
+import { s3Buckets } from './buckets.ts'
+import { createDialer } from './dial.ts'
+import { clusterDirectory, deployKeyFile, fileLanKeys } from '../state/file-keys.ts'
+import type { KubeApi } from './kube-api.ts'
+import type { Lan } from './lan.ts'
+import { proxmoxClient } from '../providers/proxmox/client.ts'
+import { fetchedSources } from './source-fetch.ts'
+import { sshRemote } from './ssh-remote.ts'
+import { readTailnetKey } from './tailnet-key.ts'
+
+/** For whom the LAN is opened. */
+export interface LanInput {
+  /** Id of the repository at its forge, or `local`. */
+  readonly repository: string
+  readonly spec: ClusterSpec
+  readonly fence: number
+  readonly registerDeployKey: (title: string, publicKey: string) => Promise<void>
+  /** Left out where no cluster is ended. */
+  readonly removeDeployKey?: (fingerprint: string) => Promise<void>
+}
+
+/**
+ * The LAN as `runner.yaml` says it is reached. Connections are made when they are needed and end with the disposal.
+ */
+export async function openLan(
+  config: RunnerConfig,
+  keys: Keystore,
+  input: LanInput,
+  clock: Clock = systemClock,
+): Promise<Lan & AsyncDisposable> {
+  const { repository, spec, fence } = input
+  const dial = createDialer(config.proxy)
+  const lanKeys = fileLanKeys(keys, repository, spec.name, clock, spec.gitops.keyType)
+  const remote = sshRemote(dial, lanKeys)
+  const hypervisors = new Map<string, ReturnType<typeof proxmoxClient>>()
+  let cluster: { readonly kubeconfig: string; readonly api: KubeApi } | undefined
+  const runner = readIdentity(keys)?.name
+
+  return {
+    repository,
+    spec,
+    fence,
+    ...(runner === undefined ? {} : { runner }),
+    remote,
+    proxmox(name) {
+      const present = hypervisors.get(name)
+      if (present !== undefined) return present
+      const connection = config.connections[name]
+      if (connection?.kind !== 'proxmox') throw noConnection(name, 'proxmox', config)
+      const made = proxmoxClient(name, connection, dial, clock)
+      hypervisors.set(name, made)
+      return made
+    },
+    tailnetKey(name) {
+      const connection = config.connections[name]
+      if (connection?.kind !== 'tailnet') throw noConnection(name, 'tailnet', config)
+      return readTailnetKey(name, connection)
+    },
+    async kube() {
+      const { kubeClient } = await import('./kube-client.ts')
+      const kubeconfig = lanKeys.kubeconfig()
+      if (kubeconfig === undefined)
+        throw new Problem({
+          code: 'kube.no-credentials',
+          what: `this runner has no administrator's credentials for ${spec.name}`,
+          remedy: 'They are fetched when the first control plane is made, or from one that lets this runner log in.',
+          retry: 'later',
+        })
+      // A cluster that was made anew has other credentials and another authority.
+      if (cluster?.kubeconfig !== kubeconfig) {
+        await cluster?.api.close()
+        cluster = { kubeconfig, api: kubeClient(kubeconfig, dial, clock) }
+      }
+      return cluster.api
+    },
+    sources: fetchedSources(dial, lanKeys, config.tools.helm),
+    keys: lanKeys,
+    backups: fileBackups(keys, repository, spec.name),
+    buckets: s3Buckets(dial, clock, config.allow.buckets),
+    engine: engineOf(spec.gitops.engine),
+    forge: {
+      registerDeployKey: (title, publicKey) => input.registerDeployKey(title, publicKey),
+      removeDeployKey: input.removeDeployKey ?? noRemoval,
+      async probeDeployKey(which) {
+        if (which === undefined) await lanKeys.deployKey()
+        if (which === 'next') await lanKeys.nextDeployKey()
+        const knownHosts = `${clusterDirectory(repository, spec.name)}/known_hosts`
+        const { knownHosts: lines } = spec.gitops.repository
+        keys.write(knownHosts, lines.map((line) => `${line}\n`).join(''))
+        const file = deployKeyFile(keys, repository, spec.name, which)
+        await probeRepository(spec.gitops.repository, file, keys.path(knownHosts))
+      },
+    },
+    clock,
+    async [Symbol.asyncDispose]() {
+      await remote.close()
+      await cluster?.api.close()
+      await Promise.all([...hypervisors.values()].map((api) => api.close()))
+    },
+  }
+}
+
+function noConnection(name: string, kind: string, { file }: RunnerConfig): Problem {
+  return new Problem({
+    code: 'runner.no-connection',
+    what: `this runner has no connection "${name}" of kind ${kind}`,
+    where: file,
+    remedy: `Write it under \`connections:\` in ${file}, or name in the spec one that is there.`,
+    retry: 'never',
+  })
+}
+
+async function noRemoval(): Promise<void> {
+  throw new Problem({ code: 'runner.no-job', what: 'a deploy key is removed within a job only', retry: 'never' })
+}

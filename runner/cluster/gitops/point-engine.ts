@@ -1,0 +1,28 @@
+import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
+import type { Action } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { applyEngineCredentials, hasIdentities } from './engine-credentials.ts'
+import { readRecord, writeRecord } from './record.ts'
+
+const TIMEOUT_MS = 5 * 60_000
+
+export const pointEngine: Action<'point-engine', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan) {
+    const kube = await lan.kube()
+    const record = await readRecord(kube)
+    const fingerprint = await sshFingerprint((await lan.keys.deployKey()).publicKey)
+    if (record.get('engine.pointed') !== step.objectsDigest || record.get('engine.key') !== fingerprint) return 'needed'
+    return !step.ageIdentity || (await hasIdentities(lan, kube)) ? 'done' : 'needed'
+  },
+  async apply(step, lan, context) {
+    const kube = await lan.kube()
+    // Secrets first: an engine that finds none reports a failure that a reader would take for a real one.
+    await applyEngineCredentials(lan, kube, { sops: step.ageIdentity, signal: context.signal })
+    await kube.apply(step.objects, { signal: context.signal })
+    await writeRecord(kube, {
+      'engine.pointed': step.objectsDigest,
+      'engine.key': await sshFingerprint((await lan.keys.deployKey()).publicKey),
+    })
+  },
+}

@@ -1,0 +1,16 @@
+import type { Action } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+
+const TIMEOUT_MS = 120_000
+
+/** The pair itself stays in the keystore: it opens nothing any more. */
+export const removeDeployKey: Action<'remove-deploy-key', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan) {
+    return lan.keys.registeredKey() === step.fingerprint ? 'needed' : 'done'
+  },
+  async apply(step, lan) {
+    await lan.forge.removeDeployKey(step.fingerprint)
+    lan.keys.forgetRegisteredKey()
+  },
+}

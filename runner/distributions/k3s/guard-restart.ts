@@ -1,0 +1,73 @@
+import type { Step } from '../../../src/core/model/step.ts'
+import type { SshTarget } from '../../../src/core/model/steps/host.ts'
+import type { ActionContext } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { awaitKubelet } from '../../cluster/kubelet-alive.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
+import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
+import { K3S_KUBE_VIP } from './kube-vip-script.ts'
+import { OWN_K3S_HOST } from './own-k3s-host.ts'
+
+const PROBE_TIMEOUT_MS = 60_000
+const KUBE_VIP_TIMEOUT_MS = 8 * 60_000
+/** A kubelet renews its Lease every ten seconds. */
+const AGENT_BACK_WITHIN_MS = 3 * 60_000
+
+const PROBE = `[ -e /var/lib/slipway/joined ] && echo joined=yes || echo joined=no\n`
+
+/** Expects FENCE, MARK and PHASE (`before` or `after`). */
+const KUBE_VIP = `
+set -u
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+${OWN_K3S_HOST}
+${K3S_KUBE_VIP}
+if [ "$PHASE" = before ]; then note_kubeconfig; else refresh_kube_vip; fi
+`
+
+type Preparation = Step<'prepare-host'>
+
+/**
+ * Runs work that may restart K3s on a cluster member, and returns only when the member is back, so that a bad setting
+ * stops the run there. etcd has to do without a server meanwhile, so all other servers must be healthy first.
+ */
+export async function guardK3sRestart(
+  step: Preparation,
+  lan: Lan,
+  context: ActionContext,
+  work: () => Promise<void>,
+): Promise<void> {
+  const { target, recipe } = step
+  if (recipe.runtime.kind !== 'k3s' || !(await isJoined(target, lan, context))) return await work()
+  if (recipe.runtime.role === 'agent') {
+    await work()
+    return await awaitKubelet(target.machine, lan, context, AGENT_BACK_WITHIN_MS)
+  }
+  await assertServersHealthy(lan, context, target.machine)
+  await syncKubeVip('before', step, lan, context)
+  await work()
+  await syncKubeVip('after', step, lan, context)
+  await awaitServers(lan, context)
+}
+
+/** Any restart of K3s renews the certificates that expire within 120 days. */
+async function syncKubeVip(
+  phase: 'before' | 'after',
+  { target, mark }: Preparation,
+  lan: Lan,
+  { signal }: ActionContext,
+): Promise<void> {
+  if (lan.spec.endpoint.keptBy !== 'kube-vip') return
+  const parameters = { FENCE: String(lan.fence), MARK: mark, PHASE: phase }
+  const result = await lan.remote.run(target, KUBE_VIP, parameters, { timeoutMs: KUBE_VIP_TIMEOUT_MS, signal })
+  if (result.exit !== 0)
+    throw scriptProblem(target.machine, `checking kube-vip on ${target.machine}`, result, {
+      code: 'k3s.kube-vip',
+      remedy: `See \`k3s crictl ps --all --name kube-vip\` on ${target.machine}, then comment \`/slipway apply\`.`,
+    })
+}
+
+/** Whether the host has the marker of a completed join. */
+export async function isJoined(target: SshTarget, lan: Lan, context: ActionContext): Promise<boolean> {
+  const { stdout } = await lan.remote.run(target, PROBE, {}, { timeoutMs: PROBE_TIMEOUT_MS, signal: context.signal })
+  return stdout.includes('joined=yes')
+}

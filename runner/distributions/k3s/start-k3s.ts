@@ -1,0 +1,67 @@
+import { yamlDocument } from '../../../src/core/manifest.ts'
+import type { Step } from '../../../src/core/model/step.ts'
+import type { ClusterEndpoint } from '../../../src/core/model/steps/kubeadm.ts'
+import type { ActionContext } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
+import { ADMIN_BEGIN, START_K3S } from './start-script.ts'
+import type { K3sTokens } from './tokens.ts'
+
+/** Images come over a home connection and etcd is joined, and then the API or the kubelet is waited for. */
+export const START_TIMEOUT_MS = 25 * 60_000
+
+interface StartOptions {
+  readonly role: 'server' | 'agent'
+  readonly tokens: K3sTokens
+  /** Restart K3s even if no file changed. */
+  readonly restart: boolean
+  readonly restoring?: boolean
+}
+
+/**
+ * Starts K3s on a host of this cluster.
+ * @returns the administrator's kubeconfig of a server, with the cluster's own address; empty for an agent.
+ */
+export async function startK3s(
+  { target, mark, config, endpoint, nodeInterface = '' }: Step<'init-k3s' | 'join-k3s'>,
+  { role, tokens, restart, restoring = false }: StartOptions,
+  lan: Lan,
+  context: ActionContext,
+): Promise<string> {
+  const { machine } = target
+  const result = await lan.remote.run(
+    target,
+    START_K3S,
+    {
+      FENCE: String(lan.fence),
+      MARK: mark,
+      ROLE: role,
+      CONFIG: yamlDocument(config).trimEnd(),
+      NODE_INTERFACE: nodeInterface,
+      TOKEN: tokens.token,
+      AGENT_TOKEN: tokens.agentToken ?? '',
+      RESTART: restart ? 'yes' : 'no',
+      RESTORING: restoring ? 'yes' : 'no',
+    },
+    { timeoutMs: START_TIMEOUT_MS, signal: context.signal },
+  )
+  if (result.exit !== 0)
+    throw scriptProblem(machine, `starting K3s on ${machine}`, result, {
+      code: 'k3s.start',
+      remedy: `Mend what it names, and see that ${machine} reaches ${endpoint.host}:${endpoint.port}; then comment \`/slipway apply\`: K3s goes on where it stopped.`,
+    })
+  return atServer(result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? '', addressOf(endpoint))
+}
+
+/**
+ * K3s writes the administrator's kubeconfig for use on the server itself.
+ * @param server - Where it is used from elsewhere, `https://10.4.0.10:6443`.
+ */
+export function atServer(admin: string, server: string): string {
+  return admin.replace(/^(\s*server:\s*).*$/m, `$1${server}`)
+}
+
+/** As a kubeconfig names it: `https://10.4.0.10:6443`. */
+export function addressOf({ host, port }: ClusterEndpoint): string {
+  return `https://${host.includes(':') ? `[${host}]` : host}:${port}`
+}

@@ -1,0 +1,122 @@
+import { createHash, randomBytes } from 'node:crypto'
+import { ownerMark } from '../../../src/core/model/owner-mark.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { Step } from '../../../src/core/model/step.ts'
+import type { LanKeys } from '../../state/keys.ts'
+import type { Lan } from '../../clients/lan.ts'
+import type { ActionContext } from '../../executor/action.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
+import { targetOf } from '../../host/ssh-target.ts'
+import { certificateAuthority } from '../kubeadm/token.ts'
+
+/** The token that a machine starts with; `config.yaml` names this file. */
+export const TOKEN_FILE = '/etc/rancher/k3s/token'
+/** On servers only: the password that agents join with. */
+export const AGENT_TOKEN_FILE = '/etc/rancher/k3s/agent-token'
+/**
+ * Sets `agent-token-file`. This is not part of the host recipe, because all servers must agree on it: one that restarts
+ * with another agent token locks agents out, and its `cred/passwd` no longer matches the datastore (rancher/rke2#5785).
+ */
+export const AGENT_TOKEN_CONFIG = '/etc/rancher/k3s/config.yaml.d/55-agent-token.yaml'
+
+const AGENT_TOKEN_BYTES = 32
+const READ_TIMEOUT_MS = 30_000
+
+/** Prints the tokens that a server is configured with, and the CA hash from the token file that K3s writes. */
+export const READ_TOKENS = `
+echo "token=$(cat ${TOKEN_FILE} 2>/dev/null)"
+echo "agent-token=$(cat ${AGENT_TOKEN_FILE} 2>/dev/null)"
+echo "ca-hash=$(cut -c 4-67 /var/lib/rancher/k3s/server/token 2>/dev/null)"
+`
+
+/** Expects MARK. */
+const READ_FROM_MEMBER = `
+if [ "$(cat /var/lib/slipway/cluster 2>/dev/null)" = "$MARK" ] && [ -e /var/lib/slipway/joined ]; then
+${READ_TOKENS}
+fi
+`
+
+/** The contents of a machine's token files. */
+export interface K3sTokens {
+  readonly token: string
+  /** Only for a server, and only if the cluster has a separate agent token. */
+  readonly agentToken: string | undefined
+}
+
+/** The short form of a token that may be in the secure form, `K10<CA hash>::<user>:<password>`. */
+export function tokenPassword(token: string): string {
+  return token.replace(/^K10[0-9a-f]{64}::[^:]*:/, '')
+}
+
+/** Saves the tokens in the output of {@link READ_TOKENS}. Returns false if the host has none. */
+export function recordTokens(stdout: string, keys: LanKeys): boolean {
+  const token = /^token=(.+)$/m.exec(stdout)?.[1]
+  if (token === undefined) return false
+  keys.recordK3sToken(tokenPassword(token))
+  keys.recordK3sAgentToken(/^agent-token=(.+)$/m.exec(stdout)?.[1])
+  return true
+}
+
+/**
+ * Tokens for the first server, in short form because the CA does not exist yet. A host that has tokens keeps them: its
+ * datastore is encrypted with the server token, and its agents may rely on there being no agent token.
+ */
+export async function initTokens({ target }: Step<'init-k3s'>, lan: Lan, context: ActionContext): Promise<K3sTokens> {
+  const result = await lan.remote.run(target, READ_TOKENS, {}, { timeoutMs: READ_TIMEOUT_MS, signal: context.signal })
+  if (result.exit !== 0)
+    throw scriptProblem(
+      target.machine,
+      `reading the K3s tokens on ${target.machine}`,
+      { ...result, stdout: '' },
+      { code: 'k3s.start', remedy: `Check ${TOKEN_FILE} on ${target.machine}, then comment \`/slipway apply\`.` },
+    )
+  if (!recordTokens(result.stdout, lan.keys))
+    lan.keys.recordK3sAgentToken(randomBytes(AGENT_TOKEN_BYTES).toString('hex'))
+  return { token: await lan.keys.k3sToken(), agentToken: lan.keys.k3sAgentToken() }
+}
+
+/**
+ * Tokens for a joining machine, in secure form, so that it verifies the cluster's CA before it sends the password.
+ * @see https://docs.k3s.io/cli/token
+ */
+export async function joinTokens(step: Step<'join-k3s'>, lan: Lan, context: ActionContext): Promise<K3sTokens> {
+  const caHash = (await refreshTokens(step, lan, context)) ?? storedCaHash(lan.keys)
+  const serverToken = await lan.keys.k3sToken()
+  const agentToken = lan.keys.k3sAgentToken()
+  if (step.role === 'control-plane') return { token: `K10${caHash}::server:${serverToken}`, agentToken }
+  // Without an agent token, K3s gives the user `node` the server's password.
+  return { token: `K10${caHash}::node:${agentToken ?? serverToken}`, agentToken: undefined }
+}
+
+/**
+ * Reads the tokens from a server, because an administrator may have rotated them. Returns the CA hash, or `undefined` if
+ * no server of the spec can be asked, as when the only one is being replaced.
+ */
+async function refreshTokens(step: Step<'join-k3s'>, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
+  const { spec, remote, keys } = lan
+  // A server that rejoins is asked last: its tokens may be those of a cluster that has since been restored.
+  const servers = spec.machines
+    .filter(({ role }) => role === 'control-plane')
+    .toSorted((a, b) => Number(a.name === step.target.machine) - Number(b.name === step.target.machine))
+  for (const server of servers) {
+    try {
+      const { exit, stdout } = await remote.run(
+        targetOf(server, lan),
+        READ_FROM_MEMBER,
+        { MARK: ownerMark(spec, server.name) },
+        { timeoutMs: READ_TIMEOUT_MS, signal },
+      )
+      if (exit === 0 && recordTokens(stdout, keys)) return /^ca-hash=([0-9a-f]{64})$/m.exec(stdout)?.[1]
+    } catch (error) {
+      if (!(error instanceof Problem) || signal.aborted) throw error
+    }
+  }
+  return undefined
+}
+
+/** K3s hashes its self-signed CA as the PEM file that it also embeds in the admin kubeconfig. */
+function storedCaHash(keys: LanKeys): string {
+  return createHash('sha256')
+    .update(certificateAuthority(keys.kubeconfig() ?? ''))
+    .digest('hex')
+}

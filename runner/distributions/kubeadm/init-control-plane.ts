@@ -1,0 +1,85 @@
+import { KUBE_VIP_MANIFEST } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { Action } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { assertVipFree } from '../../host/free-vip.ts'
+import { assertNoExistingCluster } from '../../cluster/second-cluster.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
+import { fileList, kubeadmFile } from './files.ts'
+import { hostState } from './host-state.ts'
+import { kubeadmScript } from './kubeadm-script.ts'
+import { bootstrapToken } from './token.ts'
+
+/** kubeadm itself waits four minutes for the control plane; image pulls come before. */
+const TIMEOUT_MS = 15 * 60_000
+const TOKEN_TTL = '2h0m0s'
+/** Before it is kubeadm's own talk, after it the administrator's kubeconfig. */
+export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
+
+/**
+ * kube-vip has to keep the cluster's address before kubeadm reaches its own API server there, and until init has given
+ * `admin.conf` its rights it can take no lease with it: it is lent `super-admin.conf` for that time.
+ * @see https://github.com/kube-vip/kube-vip/issues/684
+ */
+const lent = (from: string, to: string): string => `
+  vip=${KUBE_VIP_MANIFEST}
+  if [ -e "$vip" ]; then
+    sed 's#^\\( *path: /etc/kubernetes/\\)${from}.conf$#\\1${to}.conf#' "$vip" > /etc/kubernetes/manifests/.slipway-new
+    chmod 0600 /etc/kubernetes/manifests/.slipway-new
+    mv /etc/kubernetes/manifests/.slipway-new "$vip"
+  fi
+`
+
+/** An init that did not end well is reset first: nothing can have joined it, since joins wait for this step. */
+const INIT = `${kubeadmScript({
+  leftovers: ['/etc/kubernetes/admin.conf', '/etc/kubernetes/manifests/kube-apiserver.yaml', '/var/lib/etcd/member'],
+  command: `${lent('admin', 'super-admin')}
+  kubeadm init --config "$config"
+  ${lent('super-admin', 'admin')}`,
+  files: 'before',
+})}
+echo ${ADMIN_BEGIN}
+cat /etc/kubernetes/admin.conf
+`
+
+export const initControlPlane: Action<'init-control-plane', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan, context) {
+    const state = await hostState(step.target, step.mark, lan, context)
+    return state.joined && state.ready && lan.keys.kubeconfig() !== undefined ? 'done' : 'needed'
+  },
+  async apply(step, lan, context) {
+    const { joined, mark } = await hostState(step.target, step.mark, lan, context)
+    if (!joined) await assertNoExistingCluster(step, mark !== '', lan)
+    if (!joined && mark === '') await assertVipFree(lan)
+    const token = bootstrapToken(lan)
+    const config = kubeadmFile(
+      step.config.map((document) =>
+        document.kind === 'InitConfiguration'
+          ? { ...document, bootstrapTokens: [{ token, ttl: TOKEN_TTL }] }
+          : document,
+      ),
+    )
+    context.progress('kubeadm init: pulling images and starting the control plane')
+    const result = await lan.remote.run(
+      step.target,
+      INIT,
+      { FENCE: String(lan.fence), MARK: step.mark, CONFIG: config, FILES: fileList(step.files) },
+      { timeoutMs: TIMEOUT_MS, signal: context.signal },
+    )
+    if (result.exit !== 0)
+      throw scriptProblem(step.target.machine, `kubeadm init on ${step.target.machine}`, result, {
+        code: 'kubeadm.init',
+        remedy: 'Mend what it names, then comment `/slipway apply`; the half-made control plane is reset first.',
+      })
+    const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
+    if (!admin.includes('certificate-authority-data'))
+      throw new Problem({
+        code: 'kubeadm.no-kubeconfig',
+        what: `${step.target.machine} gave no administrator's kubeconfig after kubeadm init`,
+        remedy: `See /etc/kubernetes/admin.conf on ${step.target.machine}.`,
+        retry: 'later',
+      })
+    lan.keys.recordKubeconfig(admin)
+  },
+}

@@ -1,0 +1,225 @@
+import type { KubeObject } from '../../../src/core/model/component.ts'
+import { conditionOf } from '../../../src/core/model/conditions.ts'
+import { ownerMark } from '../../../src/core/model/owner-mark.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
+import type { Step } from '../../../src/core/model/step.ts'
+import type { Action, ActionContext } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+import type { RemoteResult } from '../../clients/remote.ts'
+import { addressOf } from '../../facts/kube-facts.ts'
+import { FENCED, GUARD, NOT_OWNED, UNKNOWN_FORMAT } from '../../host/fence.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
+import { fileList, kubeadmFile } from './files.ts'
+import { hostState } from './host-state.ts'
+import { kubeadmScript } from './kubeadm-script.ts'
+import { awaitRegistration } from '../../cluster/registration.ts'
+import { leaveEtcd } from './leave-etcd.ts'
+import { rejoin } from './rejoin.ts'
+import { targetOf } from '../../host/ssh-target.ts'
+import { bootstrapToken, caCertHash, newCertificateKey, tokenSecret } from './token.ts'
+
+const TIMEOUT_MS = 12 * 60_000
+/** An unknown token or a silent API makes kubeadm retry without a word; a real join takes seconds. */
+const JOIN_SECONDS = 420
+
+/** kubeadm takes no name whose Node is Ready. */
+const NODE_STANDS = /a Node with name .* already exists in the cluster/
+
+/** Cut off after its join, but before it could note that: a member with pods on it is not reset. */
+const WHOLE = `
+if [ "$MEMBER" = yes ] && [ "$owner" = "$MARK" ] && [ -e /etc/kubernetes/kubelet.conf ] && [ ! -e /var/lib/slipway/joined ]; then
+  date -u +%FT%TZ > /var/lib/slipway/joined
+fi
+`
+
+const JOIN = kubeadmScript({
+  first: WHOLE,
+  leftovers: ['/etc/kubernetes/kubelet.conf', '/etc/kubernetes/pki/ca.crt'],
+  command: `timeout ${JOIN_SECONDS} kubeadm join --config "$config"`,
+  files: 'after',
+})
+
+const UPLOAD_CERTIFICATES = `
+set -eu
+${GUARD}
+mkdir -p /run/slipway
+chmod 0700 /run/slipway
+config=/run/slipway/upload-certs.yaml
+trap 'rm -f "$config"' EXIT
+( umask 077; printf '%s' "$CONFIG" > "$config" )
+kubeadm init phase upload-certs --upload-certs --config "$config" >/dev/null
+`
+
+export const joinNode: Action<'join-node', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan, context) {
+    const state = await hostState(step.target, step.mark, lan, context)
+    const kube = await lan.kube()
+    const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: step.target.machine })
+    if (node !== undefined && addressOf(node) !== '' && addressOf(node) !== step.target.address)
+      throw new Problem({
+        code: 'kube.node-name-taken',
+        what: `the cluster has a node "${step.target.machine}" at ${addressOf(node)}, not at ${step.target.address}`,
+        remedy: `Give this machine another name, or remove that node: kubectl delete node ${step.target.machine}`,
+        retry: 'later',
+      })
+    return node !== undefined && state.kubelet && state.joined ? 'done' : 'needed'
+  },
+  async apply(step, lan, context) {
+    const kube = await lan.kube()
+    await kube.version()
+    const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: step.target.machine })
+    if (node === undefined && (await rejoin(step, lan, context)) === 'back') return
+    if (step.role === 'control-plane') await forgetFormer(step, lan, context)
+    const token = bootstrapToken(lan)
+    await kube.apply([tokenSecret(token, lan.clock.now())])
+    const certificateKey = step.role === 'control-plane' ? await uploadCertificates(step, lan, context) : undefined
+    const kubeconfig = lan.keys.kubeconfig()
+    if (kubeconfig === undefined)
+      throw new Problem({
+        code: 'kube.no-credentials',
+        what: 'there are no administrator credentials for this cluster yet',
+        retry: 'later',
+      })
+    const discovery = {
+      bootstrapToken: {
+        token,
+        apiServerEndpoint: `${bracketed(step.endpoint.host)}:${step.endpoint.port}`,
+        caCertHashes: [caCertHash(kubeconfig)],
+      },
+    }
+    const config = kubeadmFile(
+      step.config.map((document) =>
+        document.kind === 'JoinConfiguration' ? joinDocument(document, discovery, certificateKey) : document,
+      ),
+    )
+    context.progress(step.role === 'control-plane' ? 'kubeadm join: control plane and etcd member' : 'kubeadm join')
+    const variables = {
+      FENCE: String(lan.fence),
+      MARK: step.mark,
+      CONFIG: config,
+      FILES: fileList(step.files),
+      MEMBER: isWhole(node, step.role) ? 'yes' : 'no',
+    }
+    const join = async (): Promise<RemoteResult> => {
+      const result = await lan.remote.run(step.target, JOIN, variables, {
+        timeoutMs: TIMEOUT_MS,
+        signal: context.signal,
+      })
+      if (![0, FENCED, NOT_OWNED, UNKNOWN_FORMAT].includes(result.exit)) await forgetBegun(step, lan, context)
+      return result
+    }
+    let result = await join()
+    // The Node of a join that lost power counts as Ready for most of a minute more. It is gone now.
+    if (result.exit !== 0 && NODE_STANDS.test(result.stderr)) result = await join()
+    if (result.exit === 124)
+      throw new Problem({
+        code: 'kubeadm.join-timeout',
+        what: `${step.target.machine} did not join within ${JOIN_SECONDS / 60} minutes`,
+        where: step.target.machine,
+        remedy: `See that ${step.target.machine} reaches ${step.endpoint.host}:${step.endpoint.port}, then comment \`/slipway apply\`.`,
+        retry: 'later',
+      })
+    if (result.exit !== 0)
+      throw scriptProblem(step.target.machine, `${step.target.machine} did not join`, result, {
+        code: 'kubeadm.join',
+        remedy: 'Mend what it names, then comment `/slipway apply` to go on with this step.',
+      })
+    context.progress('its kubelet registers it')
+    if (!(await awaitRegistration(step.target.machine, lan, context)))
+      throw new Problem({
+        code: 'kubeadm.not-registered',
+        what: `${step.target.machine} has joined, but its kubelet does not register it`,
+        where: step.target.machine,
+        remedy: `See why on ${step.target.machine}: journalctl -u kubelet; then comment \`/slipway apply\`.`,
+        retry: 'later',
+      })
+  },
+}
+
+/**
+ * A machine that holds nothing of the cluster may still have a member of etcd, from when it was another one: it would join beside
+ * that, with the same name and address.
+ */
+async function forgetFormer({ target, mark }: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<void> {
+  const { kubelet } = await hostState(target, mark, lan, context)
+  if (!kubelet) await leaveEtcd(target.machine, lan, context)
+}
+
+/**
+ * What an earlier join had begun is reset before the next one. Where that one fails, a Node without a kubelet is left, and
+ * would count as joined in the next plan.
+ */
+async function forgetBegun(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<void> {
+  const { machine } = step.target
+  try {
+    const { kubelet } = await hostState(step.target, step.mark, lan, context)
+    if (!kubelet) await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: machine })
+  } catch (error) {
+    // Why the join failed matters more, and is what the step ends with.
+    if (!(error instanceof Problem)) throw error
+    context.progress(`a Node ${machine} may be left: ${error.what}`)
+  }
+}
+
+/** Whether the cluster itself says that a join ended well; kubeadm marks a control plane after its etcd member runs. */
+function isWhole(node: KubeObject | undefined, role: Step<'join-node'>['role']): boolean {
+  const marked = 'node-role.kubernetes.io/control-plane' in (node?.metadata.labels ?? {})
+  return conditionOf(node, 'Ready')?.status === 'True' && (role === 'worker' || marked)
+}
+
+function joinDocument(
+  document: KubeadmDocument,
+  discovery: object,
+  certificateKey: string | undefined,
+): KubeadmDocument {
+  const controlPlane = document['controlPlane']
+  return {
+    ...document,
+    discovery,
+    ...(certificateKey === undefined || typeof controlPlane !== 'object'
+      ? {}
+      : { controlPlane: { ...controlPlane, certificateKey } }),
+  }
+}
+
+/** Has a control plane that is there share its certificates, encrypted under a key made here, for two hours. */
+async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<string> {
+  const others = lan.spec.machines.filter(
+    (machine) => machine.role === 'control-plane' && machine.name !== step.target.machine,
+  )
+  const nodes = await (await lan.kube()).list('v1', 'Node')
+  const ready = (name: string): boolean =>
+    conditionOf(
+      nodes.find(({ metadata }) => metadata.name === name),
+      'Ready',
+    )?.status === 'True'
+  const source = others.find(({ name }) => ready(name)) ?? others[0]
+  if (source === undefined)
+    throw new Problem({ code: 'kubeadm.no-control-plane', what: 'there is no control plane to join', retry: 'never' })
+  const target = targetOf(source, lan)
+  const certificateKey = newCertificateKey()
+  const apiVersion = 'kubeadm.k8s.io/v1beta4'
+  // Without a version kubeadm asks the Internet for the newest one.
+  const config = kubeadmFile([
+    { apiVersion, kind: 'InitConfiguration', certificateKey },
+    { apiVersion, kind: 'ClusterConfiguration', kubernetesVersion: `v${step.kubernetesVersion}` },
+  ])
+  const result = await lan.remote.run(
+    target,
+    UPLOAD_CERTIFICATES,
+    { CONFIG: config, FENCE: String(lan.fence), MARK: ownerMark(lan.spec, source.name) },
+    { timeoutMs: 120_000, signal: context.signal },
+  )
+  if (result.exit !== 0)
+    throw scriptProblem(source.name, `sharing the control plane's certificates from ${source.name}`, result, {
+      code: 'kubeadm.upload-certs',
+      remedy: `See that the API on ${source.name} answers, then comment \`/slipway apply\`.`,
+    })
+  return certificateKey
+}
+
+function bracketed(host: string): string {
+  return host.includes(':') ? `[${host}]` : host
+}

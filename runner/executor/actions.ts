@@ -1,0 +1,68 @@
+import type { Actions } from './action.ts'
+import type { Lan } from '../clients/lan.ts'
+import { snapshotEtcd } from '../backup/snapshot-etcd.ts'
+import { renewCertificates } from '../distributions/kubeadm/renew-certificates.ts'
+import { applyComponent } from '../cluster/gitops/apply-component.ts'
+import { installEngine } from '../cluster/gitops/install-engine.ts'
+import { pointEngine } from '../cluster/gitops/point-engine.ts'
+import { removeComponent } from '../cluster/gitops/remove-component.ts'
+import { removeDeployKey } from '../cluster/gitops/remove-deploy-key.ts'
+import { registerDeployKey } from '../cluster/gitops/register-deploy-key.ts'
+import { awaitHost } from '../host/await-host.ts'
+import { mountDisks } from '../host/mount-disks.ts'
+import { prepareHost } from '../host/prepare-host.ts'
+import { resetHost } from '../host/reset-host.ts'
+import { updatePackages } from '../host/update-packages.ts'
+import { initK3s } from '../distributions/k3s/init-k3s.ts'
+import { joinK3s } from '../distributions/k3s/join-k3s.ts'
+import { joinTailnet } from '../distributions/k3s/join-tailnet.ts'
+import { awaitCluster } from '../cluster/await-cluster.ts'
+import { drainNode } from '../cluster/drain-node.ts'
+import { initControlPlane } from '../distributions/kubeadm/init-control-plane.ts'
+import { joinNode } from '../distributions/kubeadm/join-node.ts'
+import { labelNode } from '../cluster/label-node.ts'
+import { removeNode } from '../cluster/remove-node.ts'
+import { uncordonNode } from '../cluster/uncordon-node.ts'
+import { updateKubeVip } from '../distributions/kubeadm/update-kube-vip.ts'
+import { upgradeNode } from '../distributions/kubeadm/upgrade-node.ts'
+import { attachDisks } from '../providers/proxmox/attach-disks.ts'
+import { createVm } from '../providers/proxmox/create-vm.ts'
+import { destroyVm } from '../providers/proxmox/destroy-vm.ts'
+import { fetchImage } from '../providers/proxmox/fetch-image.ts'
+import { resizeVm } from '../providers/proxmox/resize-vm.ts'
+import { startVm } from '../providers/proxmox/start-vm.ts'
+
+/** A new step kind does not compile until it has an action. */
+export const actions: Actions<Lan> = {
+  'fetch-image': fetchImage,
+  'create-vm': createVm,
+  'resize-vm': resizeVm,
+  'attach-disks': attachDisks,
+  'start-vm': startVm,
+  'destroy-vm': destroyVm,
+  'await-host': awaitHost,
+  'prepare-host': prepareHost,
+  'mount-disks': mountDisks,
+  'update-packages': updatePackages,
+  'init-control-plane': initControlPlane,
+  'join-node': joinNode,
+  'init-k3s': initK3s,
+  'join-tailnet': joinTailnet,
+  'join-k3s': joinK3s,
+  'upgrade-node': upgradeNode,
+  'uncordon-node': uncordonNode,
+  'drain-node': drainNode,
+  'remove-node': removeNode,
+  'label-node': labelNode,
+  'await-cluster': awaitCluster,
+  'snapshot-etcd': snapshotEtcd,
+  'renew-certificates': renewCertificates,
+  'update-kube-vip': updateKubeVip,
+  'apply-component': applyComponent,
+  'remove-component': removeComponent,
+  'register-deploy-key': registerDeployKey,
+  'install-engine': installEngine,
+  'point-engine': pointEngine,
+  'reset-host': resetHost,
+  'remove-deploy-key': removeDeployKey,
+}

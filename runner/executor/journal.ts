@@ -1,0 +1,101 @@
+import { mkdirSync, readFileSync } from 'node:fs'
+import { open, rename, type FileHandle } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import * as z from 'zod'
+import type { StepId } from '../../src/core/model/step.ts'
+
+/** One line of the journal: what was about to happen, or what came of it. */
+export interface JournalEntry {
+  readonly at: string
+  readonly job: string
+  readonly step: StepId
+  readonly kind: 'intent' | 'done' | 'failed'
+}
+
+/**
+ * Where intent is written before an effect and its outcome after it. It is a record for people and for `slipway logs`,
+ * never a reason to skip a check: what is true is asked of the machines.
+ */
+export interface Journal {
+  /** Returns once the entry would survive a power loss. */
+  record(entry: JournalEntry): Promise<void>
+  /** Of one job, or of all; in their order. */
+  entries(job?: string): Promise<readonly JournalEntry[]>
+}
+
+const Entry = z.strictObject({
+  at: z.string(),
+  job: z.string(),
+  step: z.string(),
+  kind: z.enum(['intent', 'done', 'failed']),
+})
+
+/** Some twenty thousand entries. */
+const FILE_BYTES = 4 * 1024 * 1024
+
+/**
+ * A journal as a file of JSON lines. What steps that run side by side record is synced together, and nothing else waits
+ * for the disk. A line cut short by a power loss is passed over. A file that has grown to `fileBytes` makes room for a
+ * new one; the one before it is kept as `<path>.1`.
+ */
+export function fileJournal(path: string, fileBytes = FILE_BYTES): Journal {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
+  /** What is recorded while others are being written. */
+  let next: { readonly lines: string[]; readonly written: Promise<void> } | undefined
+  let last: Promise<void> = Promise.resolve()
+  return {
+    record(entry) {
+      if (next === undefined) {
+        const lines: string[] = []
+        const written = last
+          .catch(() => undefined)
+          .then(() => {
+            next = undefined
+            return append(path, lines, fileBytes)
+          })
+        last = written
+        next = { lines, written }
+      }
+      next.lines.push(JSON.stringify(entry))
+      return next.written
+    },
+    async entries(job) {
+      return `${contents(`${path}.1`)}\n${contents(path)}`.split('\n').flatMap((line) => {
+        const parsed = Entry.safeParse(tryJson(line))
+        return parsed.success && (job ?? parsed.data.job) === parsed.data.job ? [parsed.data] : []
+      })
+    },
+  }
+}
+
+async function append(path: string, lines: readonly string[], fileBytes: number): Promise<void> {
+  await using file = await open(path, 'a+', 0o600)
+  // What was cut short must not take the first line with it.
+  await file.appendFile(`${(await endsInLine(file)) ? '' : '\n'}${lines.join('\n')}\n`)
+  await file.sync()
+  if ((await file.stat()).size >= fileBytes) await rename(path, `${path}.1`)
+}
+
+async function endsInLine(file: FileHandle): Promise<boolean> {
+  const { size } = await file.stat()
+  if (size === 0) return true
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(1), 0, 1, size - 1)
+  return bytesRead === 1 && buffer.toString() === '\n'
+}
+
+function contents(path: string): string {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
+    throw error
+  }
+}
+
+function tryJson(line: string): unknown {
+  try {
+    return JSON.parse(line)
+  } catch {
+    return undefined
+  }
+}

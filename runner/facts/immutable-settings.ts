@@ -1,0 +1,105 @@
+import type { KubeObject } from '../../src/core/model/component.ts'
+import { isRecord } from '../../src/core/model/conditions.ts'
+import type { KubernetesFacts } from '../../src/core/model/facts.ts'
+import { KUBELET_PODS } from '../../src/core/kubelet.ts'
+import { formatSubnet, parseSubnet, rangeOf, subnetOf } from '../../src/core/spec/ipv4.ts'
+import { yamlValue } from '../../src/core/yaml-documents.ts'
+import type { KubeApi } from '../clients/kube-api.ts'
+
+/** What the API says may be anything; a name of DNS is the longest of these. */
+const MAX_TEXT = 253
+const MAX_NAMES = 200
+
+/** As K3s writes it; one with further zones was changed by somebody, and tells nothing. */
+const DOMAIN = /^\s*kubernetes\s+([a-z0-9.-]+)\s+in-addr\.arpa\s/m
+
+/** Flannel notes on each node how it reaches it, that of K3s too. */
+export const FLANNEL = 'flannel.alpha.coreos.com/backend-type'
+
+type Made = NonNullable<KubernetesFacts['made']>
+
+/**
+ * What a cluster was made with and keeps. kubeadm writes it down; of others, the addresses that they gave away tell.
+ * @see https://kubernetes.io/docs/reference/setup-tools/kubeadm/implementation-details/#save-the-kubeadm-clusterconfiguration-in-a-configmap-for-later-reference
+ */
+export async function immutableSettings(kube: KubeApi, nodes: readonly KubeObject[]): Promise<Made> {
+  const config = dataOf(await kube.get(configMap('kubeadm-config')))['ClusterConfiguration']
+  if (config !== undefined) {
+    const kubelet = dataOf(await kube.get(configMap('kubelet-config')))['kubelet']
+    const proxy = dataOf(await kube.get(configMap('kube-proxy')))['config.conf']
+    return byKubeadm(read(config), read(kubelet), read(proxy))
+  }
+  const service = await kube.get({ apiVersion: 'v1', kind: 'Service', namespace: 'default', name: 'kubernetes' })
+  const address = isRecord(service?.['spec']) ? text(service['spec']['clusterIP']) : undefined
+  const corefile = dataOf(await kube.get(configMap('coredns')))['Corefile'] ?? ''
+  return present({
+    partly: true,
+    pods: around(nodes.flatMap(({ spec }) => (isRecord(spec) ? (text(spec['podCIDR']) ?? []) : []))),
+    services: address === undefined ? undefined : around([`${address}/32`]),
+    dnsDomain: text(DOMAIN.exec(corefile)?.[1]),
+    cni: nodes.some(({ metadata }) => metadata.annotations?.[FLANNEL] !== undefined) ? 'flannel' : undefined,
+  })
+}
+
+type Document = Readonly<Record<string, unknown>>
+
+function byKubeadm(cluster: Document, kubelet: Document, proxy: Document): Made {
+  const networking = isRecord(cluster['networking']) ? cluster['networking'] : {}
+  const names = isRecord(cluster['apiServer']) ? cluster['apiServer']['certSANs'] : undefined
+  const { kind, maxPods = KUBELET_PODS, featureGates } = kubelet
+  return present({
+    pods: text(networking['podSubnet']),
+    services: text(networking['serviceSubnet']),
+    dnsDomain: text(networking['dnsDomain']),
+    certSANs: Array.isArray(names) ? names.flatMap((name: unknown) => text(name) ?? []).slice(0, MAX_NAMES) : undefined,
+    maxPods: kind !== undefined && Number.isSafeInteger(maxPods) ? Number(maxPods) : undefined,
+    proxyMode: text(proxy['mode']),
+    featureGates: kind === undefined ? undefined : gatesOf(featureGates),
+  })
+}
+
+function gatesOf(gates: unknown): Readonly<Record<string, boolean>> {
+  return Object.fromEntries(
+    Object.entries(isRecord(gates) ? gates : {})
+      .flatMap(([gate, on]) => (text(gate) !== undefined && typeof on === 'boolean' ? [[gate, on] as const] : []))
+      .slice(0, MAX_NAMES),
+  )
+}
+
+/** What somebody made unreadable tells nothing. */
+function read(yaml: string | undefined): Document {
+  try {
+    const document: unknown = yamlValue(yaml ?? '')
+    return isRecord(document) ? document : {}
+  } catch {
+    return {}
+  }
+}
+
+/** The smallest range that has all of these in it. */
+function around(cidrs: readonly string[]): string | undefined {
+  const ranges = cidrs.flatMap((cidr) => parseSubnet(cidr) ?? []).map(rangeOf)
+  if (ranges.length === 0) return undefined
+  const first = Math.min(...ranges.map((range) => range.first))
+  const last = Math.max(...ranges.map((range) => range.last))
+  let prefix = 32
+  while (rangeOf(subnetOf(first, prefix)).last < last) prefix -= 1
+  return formatSubnet(subnetOf(first, prefix))
+}
+
+function configMap(name: string) {
+  return { apiVersion: 'v1', kind: 'ConfigMap', namespace: 'kube-system', name }
+}
+
+function dataOf(object: KubeObject | undefined): Readonly<Record<string, string>> {
+  const data = object?.['data']
+  return isRecord(data) ? (data as Readonly<Record<string, string>>) : {}
+}
+
+function text(value: unknown): string | undefined {
+  return typeof value === 'string' && value !== '' && value.length <= MAX_TEXT ? value : undefined
+}
+
+function present(made: { readonly [K in keyof Made]: Made[K] | undefined }): Made {
+  return Object.fromEntries(Object.entries(made).filter(([, value]) => value !== undefined))
+}

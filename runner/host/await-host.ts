@@ -1,0 +1,182 @@
+import { Problem } from '../../src/core/model/problem.ts'
+import type { Step } from '../../src/core/model/step.ts'
+import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import type { Action, ActionContext } from '../executor/action.ts'
+import type { Lan } from '../clients/lan.ts'
+import type { RemoteResult } from '../clients/remote.ts'
+
+/** Five minutes for a boot, more for large machines; cloud-init takes its time after that. */
+const TIMEOUT_MS = 15 * 60_000
+const LOGIN_TIMEOUT_MS = 30_000
+const LOOK_AGAIN_MS = 1_000
+/** A VM takes them from its cloud-init drive when it starts. */
+const CORRECTED = 'What you correct in the file reaches its VM when that is switched off before the next plan.'
+const SILENT: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.lost'])
+const REFUSED: ReadonlySet<string> = new Set(['ssh.login', 'ssh.no-sudo'])
+
+/**
+ * Exit 0: done; 3: still going on; 4: failed, with the reason; a host without cloud-init is as good as done. While it has
+ * written that it began and not that it ended, or that it ended without errors, it is not asked: each answer costs a
+ * small machine half a second.
+ * @see cloudinit/cmd/status.py
+ */
+const LOOK = `
+if [ -e /run/cloud-init/result.json ]; then
+  case "$(< /run/cloud-init/result.json)" in *'"errors": []'*) exit 0 ;; esac
+elif [ -e /run/cloud-init/status.json ]; then exit 3; fi
+command -v cloud-init >/dev/null 2>&1 || exit 0
+said=$(cloud-init status 2>&1)
+code=$?
+case "$said" in
+  *running*|*"not started"*|*"not run"*) exit 3 ;;
+  *disabled*) exit 0 ;;
+esac
+if [ "$code" = 0 ] || [ "$code" = 2 ]; then exit 0; fi
+cloud-init status --long >&2
+exit 4
+`
+
+const MAC_ADDRESSES = 'cat /sys/class/net/*/address'
+
+export const awaitHost: Action<'await-host', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan, context) {
+    if (step.target.hostKey.from === 'recorded' && lan.keys.hostKey(step.target.machine) === undefined) return 'needed'
+    const result = await look(step, LOOK, lan, context)
+    return !(result instanceof Problem) && result.exit === 0 ? 'done' : 'needed'
+  },
+  async apply(step, lan, context) {
+    const { target } = step
+    if (target.hostKey.from === 'recorded' && lan.keys.hostKey(target.machine) === undefined)
+      await recordHostKey(step, lan, context)
+    context.progress('booted, waiting for cloud-init')
+    for (;;) {
+      const result = await look(step, LOOK, lan, context)
+      if (!(result instanceof Problem)) {
+        if (result.exit === 0) return
+        if (result.exit === 4) throw cloudInitProblem(target, result)
+      }
+      if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS) {
+        if (result instanceof Problem && REFUSED.has(result.code)) throw result
+        throw new Problem({
+          code: 'host.unreachable',
+          what: `${target.machine} (${target.address}) does not answer SSH, or cloud-init does not end`,
+          where: target.machine,
+          remedy:
+            step.vm === undefined
+              ? 'See whether the machine is on, has this address, and lets the runner reach its SSH port.'
+              : 'See its console in Proxmox: address, gateway and bridge are the usual reasons.',
+          retry: 'later',
+        })
+      }
+      await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+    }
+  },
+}
+
+function cloudInitProblem({ machine, address }: SshTarget, { stderr }: RemoteResult): Problem {
+  const said = stderr.split('\n').filter((line) => line.trim() !== '')
+  return new Problem({
+    code: 'host.cloud-init',
+    what: `cloud-init did not succeed on ${machine}: ${said.slice(-4).join(' · ')}`,
+    where: machine,
+    // cloud-init says the same until the next boot, whatever has been mended.
+    remedy: `Log in on ${machine} (${address}), see /var/log/cloud-init-output.log, mend what it names and restart the machine; then comment \`/slipway apply\`.`,
+    retry: 'later',
+  })
+}
+
+/** One login, or why it does not work yet. */
+async function look(
+  step: Step<'await-host'>,
+  script: string,
+  lan: Lan,
+  context: ActionContext,
+): Promise<RemoteResult | Problem> {
+  try {
+    return await lan.remote.run(step.target, script, {}, { timeoutMs: LOGIN_TIMEOUT_MS, signal: context.signal })
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error
+    // A VM's sshd may be up before cloud-init has put the keys in place; on an existing machine a person has to do that.
+    if (SILENT.has(error.code) || (step.vm !== undefined && REFUSED.has(error.code))) return error
+    throw error
+  }
+}
+
+/**
+ * Trusts a new VM's host key on first use. The key is recorded only after a login has shown that the guest has the VM's MAC
+ * address, so an address conflict cannot leave another machine's key in the keystore.
+ */
+async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: ActionContext): Promise<void> {
+  const { target, vm } = step
+  if (vm === undefined)
+    throw new Problem({
+      code: 'ssh.no-host-key',
+      what: `the host key of ${target.machine} is not known`,
+      remedy: `Write its \`hostKey\` into the spec: ssh-keyscan -t ed25519 ${target.address}, checked on its console.`,
+      retry: 'never',
+    })
+  const proxmox = lan.proxmox(vm.connection)
+  for (;;) {
+    const machine = await proxmox.findVm(vm.vmid)
+    if (machine === undefined || !machine.description.split('\n').some((line) => line.trim() === vm.mark))
+      throw new Problem({
+        code: 'proxmox.vm-not-ours',
+        what: `VM ${vm.vmid} is not the machine ${target.machine} of this cluster`,
+        remedy: 'Comment `/slipway plan` to see how things are now.',
+        retry: 'later',
+      })
+    const offered = await lan.remote.offeredHostKey(target.address, target.port, context.signal)
+    const login = offered === undefined ? undefined : await firstLogin(step, offered, lan, context)
+    if (offered !== undefined && login !== undefined && !(login instanceof Problem)) {
+      assertMac(target, machine.config['net0'], login.stdout)
+      lan.keys.recordHostKey(target.machine, offered)
+      return
+    }
+    context.progress(offered === undefined ? 'booting' : 'waiting for the first login')
+    if (login instanceof Problem && REFUSED.has(login.code) && lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS)
+      throw login
+    if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS)
+      throw new Problem({
+        code: 'host.unreachable',
+        what: `${target.machine} (${target.address}) does not answer SSH`,
+        where: target.machine,
+        remedy: `See its console in Proxmox: address, gateway and bridge are the usual reasons. ${CORRECTED}`,
+        retry: 'later',
+      })
+    await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+  }
+}
+
+/** Logs in with the offered host key pinned, and lists the guest's MAC addresses. */
+async function firstLogin(
+  step: Step<'await-host'>,
+  key: string,
+  lan: Lan,
+  context: ActionContext,
+): Promise<RemoteResult | Problem> {
+  try {
+    return await look(
+      { ...step, target: { ...step.target, hostKey: { from: 'spec', key } } },
+      MAC_ADDRESSES,
+      lan,
+      context,
+    )
+  } catch (error) {
+    // cloud-init regenerates host keys during the first boot, before it installs the login key.
+    if (error instanceof Problem && error.code === 'ssh.host-key-changed') return error
+    throw error
+  }
+}
+
+function assertMac({ machine, address }: SshTarget, net0: unknown, guestMacs: string): void {
+  const mac = /[0-9a-f]{2}(?::[0-9a-f]{2}){5}/.exec(String(net0).toLowerCase())?.[0]
+  if (mac !== undefined && guestMacs.toLowerCase().split(/\s+/).includes(mac)) return
+  throw new Problem({
+    code: 'host.wrong-address',
+    what: `the machine at ${address} is not ${machine}: it does not have the MAC address of the VM's net0 (${mac ?? 'none'})`,
+    where: machine,
+    remedy: `Find out which machine uses ${address}, or give ${machine} another address. ${CORRECTED}`,
+    retry: 'later',
+  })
+}

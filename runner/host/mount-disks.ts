@@ -1,0 +1,69 @@
+import { Problem } from '../../src/core/model/problem.ts'
+import type { Step } from '../../src/core/model/step.ts'
+import type { Action } from '../executor/action.ts'
+import type { Lan } from '../clients/lan.ts'
+import { scriptProblem } from './script-problem.ts'
+import { MOUNT, NO_DISK, OCCUPIED } from './disks-script.ts'
+
+/** Formatting and growing write little, on terabytes too. */
+const TIMEOUT_MS = 10 * 60_000
+const CHECK_TIMEOUT_MS = 60_000
+
+const HINT = {
+  code: 'host.disk',
+  remedy:
+    'Mend what it names on the machine, then comment `/slipway apply`: a disk with files on it is never formatted.',
+} as const
+
+export const mountDisks: Action<'mount-disks', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan, context) {
+    const { machine } = step.target
+    const result = await lan.remote.run(step.target, MOUNT, parameters(step, lan, 'check'), {
+      timeoutMs: CHECK_TIMEOUT_MS,
+      signal: context.signal,
+    })
+    if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
+      throw scriptProblem(machine, `looking at the disks of ${machine}`, result, HINT)
+    return /^needed /m.test(result.stdout) ? 'needed' : 'done'
+  },
+  async apply(step, lan, context) {
+    const { machine } = step.target
+    const result = await lan.remote.run(step.target, MOUNT, parameters(step, lan, 'apply'), {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+    })
+    const said = `${machine}: ${result.stderr.trim().replace(/^error: /, '')}`
+    if (result.exit === OCCUPIED)
+      throw new Problem({
+        code: 'host.disk-occupied',
+        what: said,
+        where: machine,
+        remedy:
+          'Nothing that was there is lost or hidden. Move the files, or empty the disk yourself if nobody needs what is on it (`wipefs --all DISK && dd if=/dev/zero of=DISK bs=4096 count=1`), then comment `/slipway apply`.',
+        retry: 'later',
+      })
+    if (result.exit === NO_DISK)
+      throw new Problem({
+        code: 'host.no-disk',
+        what: said,
+        where: machine,
+        remedy: `See the hardware of its VM: a disk that waits for the next start is there after a restart of ${machine}. Then comment \`/slipway apply\`.`,
+        retry: 'later',
+      })
+    if (result.exit !== 0) throw scriptProblem(machine, `mounting the disks of ${machine}`, result, HINT)
+  },
+}
+
+function parameters(
+  { mark, disks }: Step<'mount-disks'>,
+  lan: Lan,
+  mode: 'check' | 'apply',
+): Readonly<Record<string, string>> {
+  return {
+    MODE: mode,
+    FENCE: String(lan.fence),
+    MARK: mark,
+    DISKS: disks.map(({ purpose, path, sizeGiB }) => `${purpose} ${path} ${sizeGiB}`).join('\n'),
+  }
+}

@@ -1,0 +1,100 @@
+import { Problem } from '../../src/core/model/problem.ts'
+import type { Step } from '../../src/core/model/step.ts'
+import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import type { Action, ActionContext } from '../executor/action.ts'
+import type { Lan } from '../clients/lan.ts'
+import { isJoined } from '../distributions/k3s/guard-restart.ts'
+import { awaitKubelet } from '../cluster/kubelet-alive.ts'
+import { REBOOTED_WITHIN_MS, rebootGate } from '../cluster/reboot-gate.ts'
+import { scriptProblem } from './script-problem.ts'
+import { RESTART, RESTARTED, UPDATE } from './updates-script.ts'
+
+/** Some hundred packages on a slow disk, with what they build for the new kernel. */
+const INSTALL_TIMEOUT_MS = 30 * 60_000
+/** The machine, its kubelet and etcd come back one after another. */
+const TIMEOUT_MS = INSTALL_TIMEOUT_MS + 3 * REBOOTED_WITHIN_MS
+const LOOK_TIMEOUT_MS = 2 * 60_000
+const LOGIN_TIMEOUT_MS = 15_000
+const LOOK_AGAIN_MS = 2_000
+
+const HINT = {
+  code: 'host.update',
+  remedy: 'Mend what it names on the machine, then comment `/slipway apply`: what is installed is not installed again.',
+} as const
+
+export const updatePackages: Action<'update-packages', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan, context) {
+    if (step.onlyNew === true && (await isJoined(step.target, lan, context))) return 'done'
+    const { machine } = step.target
+    const result = await lan.remote.run(step.target, UPDATE, parameters(step, lan, 'check'), {
+      timeoutMs: LOOK_TIMEOUT_MS,
+      signal: context.signal,
+    })
+    if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
+      throw scriptProblem(machine, `looking for updates of ${machine}`, result, HINT)
+    return /^needed /m.test(result.stdout) ? 'needed' : 'done'
+  },
+  async apply(step, lan, context) {
+    const { machine } = step.target
+    const whole = await rebootGate(machine, lan, context)
+    context.progress('installing updates')
+    const result = await lan.remote.run(step.target, UPDATE, parameters(step, lan, 'apply'), {
+      timeoutMs: INSTALL_TIMEOUT_MS,
+      signal: context.signal,
+    })
+    if (result.exit !== 0) throw scriptProblem(machine, `updating ${machine}`, result, HINT)
+    if (/^changed restart$/m.test(result.stdout)) await restart(step.target, lan, context)
+    await whole?.()
+  },
+}
+
+function parameters(
+  { mark, which }: Step<'update-packages'>,
+  lan: Lan,
+  mode: 'check' | 'apply',
+): Readonly<Record<string, string>> {
+  return {
+    MODE: mode,
+    FENCE: String(lan.fence),
+    MARK: mark,
+    WHICH: which,
+    NOW: String(Math.round(lan.clock.now() / 1_000)),
+  }
+}
+
+/** @throws Problem `host.not-back` */
+async function restart(target: SshTarget, lan: Lan, context: ActionContext): Promise<void> {
+  const { machine } = target
+  const ask = (script: string) =>
+    lan.remote
+      .run(target, script, {}, { timeoutMs: LOGIN_TIMEOUT_MS, signal: context.signal })
+      .then(({ exit }) => exit === 0)
+      .catch((error: unknown) => {
+        // It may be gone before it has answered, and nobody answers until it is back.
+        if (error instanceof Problem && /^ssh\.(unreachable|lost|login|no-sudo)$/.test(error.code)) return undefined
+        throw error
+      })
+  context.progress('restarting')
+  const until = lan.clock.now() + REBOOTED_WITHIN_MS
+  if ((await ask(RESTART)) === false)
+    throw new Problem({
+      code: 'host.restart',
+      what: `${machine} refuses to restart`,
+      where: machine,
+      remedy: `See \`systemctl reboot\` on ${machine}, then comment \`/slipway apply\`.`,
+      retry: 'later',
+    })
+  while (!(await ask(RESTARTED))) {
+    if (lan.clock.now() > until)
+      throw new Problem({
+        code: 'host.not-back',
+        what: `${machine} did not come back within ${REBOOTED_WITHIN_MS / 60_000} minutes after a restart for its updates`,
+        where: machine,
+        remedy: 'See its console, then comment `/slipway apply`. No other machine is restarted before it is back.',
+        retry: 'later',
+      })
+    await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+  }
+  await awaitKubelet(machine, lan, context, REBOOTED_WITHIN_MS)
+}

@@ -1,0 +1,24 @@
+import type { Step } from '../../../src/core/model/step.ts'
+import type { ProxmoxVm } from './api.ts'
+
+/**
+ * The value of `sshkeys`, without comments: Proxmox writes each line into YAML unquoted, and a comment that contains
+ * ": " makes cloud-init install no key at all. The API wants the value percent-encoded in any kind of request body.
+ * @see cloudinit_userdata in PVE/QemuServer/Cloudinit.pm
+ */
+export function sshKeysValue({ authorizedKeys }: Step<'create-vm'>, runnerKey: string): string {
+  const keys = [...authorizedKeys, runnerKey].map((line) => line.trim().split(/\s+/, 2).join(' '))
+  return encodeURIComponent([...new Set(keys)].join('\n'))
+}
+
+/**
+ * The config change that drops the `cicustom` snippets which replace the generated login, network or instance id. Only
+ * vendor data adds to the generated files. Returns `undefined` if there is nothing to drop.
+ * @see generate_nocloud in PVE/QemuServer/Cloudinit.pm
+ */
+export function snippetRemoval({ config }: ProxmoxVm): Record<string, string> | undefined {
+  const snippets = typeof config['cicustom'] === 'string' ? config['cicustom'].split(',') : []
+  const vendor = snippets.find((snippet) => snippet.startsWith('vendor='))
+  if (snippets.every((snippet) => snippet === vendor)) return undefined
+  return vendor === undefined ? { delete: 'cicustom' } : { cicustom: vendor }
+}

@@ -1,0 +1,209 @@
+import type { DiskFacts, Facts, TemplateFacts, VmFacts } from '../../../src/core/model/facts.ts'
+import { isRecord } from '../../../src/core/model/conditions.ts'
+import { markedMachine } from '../../../src/core/model/owner-mark.ts'
+import { deviceKey } from '../../../src/core/providers/proxmox/devices.ts'
+import { imageKey } from '../../../src/core/providers/proxmox/plan.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { ClusterSpec, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
+import { bootDisk, coresOf, memoryMiB, ownedDisks } from './disk.ts'
+import { isCreatingVm } from './running-tasks.ts'
+import { isBeingCreated } from './owned-vm.ts'
+import type { Lan } from '../../clients/lan.ts'
+import type { ProxmoxApi, ProxmoxVm } from './api.ts'
+import { templateFacts } from './template-facts.ts'
+
+/** Strays that are told; more than these are a mistake that a person has to look at anyway. */
+const MAX_STRAYS = 200
+const MAX_IMAGES = 1_000
+const MAX_DEVICES = 1_000
+const MAX_MAPPING = 128
+const MAX_ERROR_CHARACTERS = 500
+
+/** What the hypervisors of a cluster tell. */
+export interface ProxmoxFacts extends Pick<Facts, 'images' | 'devices' | 'templates' | 'providerErrors' | 'strays'> {
+  /** By machine; of a machine whose hypervisor was looked at, `undefined` means that it is not there. */
+  readonly vms: ReadonlyMap<string, VmFacts | undefined>
+  /** Machines without a VM that we are shown, though one has their id. */
+  readonly hidden: ReadonlySet<string>
+}
+
+/**
+ * Looks at the machines, strays and images of every connection in the spec. A temporary failure is recorded in
+ * `providerErrors`; a permanent one (wrong token, untrusted certificate) is thrown.
+ */
+export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<ProxmoxFacts> {
+  const machines = spec.machines.filter((machine) => machine.kind === 'vm')
+  const vms = new Map<string, VmFacts | undefined>()
+  const hidden = new Set<string>()
+  const images: Record<string, readonly string[]> = {}
+  const devices: Record<string, Readonly<Record<string, number>>> = {}
+  const templates: Record<string, TemplateFacts> = {}
+  const providerErrors: Record<string, string> = {}
+  const strays: Facts['strays'][number][] = []
+  const connections = [...new Set(Object.values(spec.providers).map(({ connection }) => connection))].sort()
+  for (const connection of connections) {
+    const here = machines.filter(({ provider }) => spec.providers[provider]?.connection === connection)
+    const error = await temporaryFailure(async () => {
+      const api = lan.proxmox(connection)
+      const { read: present, unread } = await api.vms()
+      for (const machine of here) {
+        if (unread.has(machine.vmid)) continue
+        const vm = present.find(({ vmid }) => vmid === machine.vmid)
+        // Whose it is shows when it is made.
+        if (vm !== undefined && isBeingCreated(vm)) continue
+        // It may have left the pool that the token sees: a restore from a backup does that. Or somebody else's VM has its id,
+        // for which the end of a cluster does not wait.
+        const asks = spec.lifecycle !== 'destroy' || lan.keys.hostKey(machine.name) !== undefined
+        if (vm === undefined && asks && (await api.isTaken(machine.vmid))) {
+          if (await isCreatingVm(api, machine.node, machine.vmid, spec.providers[machine.provider]?.template)) continue
+          hidden.add(machine.name)
+        }
+        vms.set(machine.name, vm && vmFacts(spec, connection, machine, vm))
+      }
+      strays.push(...straysOf(spec, connection, here, present))
+      const away = new Set(unread.values())
+      const reached = here.filter(({ node }) => !away.has(node))
+      Object.assign(images, await imagesOf(spec, connection, reached, lan))
+      Object.assign(devices, await devicesOf(spec, connection, reached, present, api))
+      Object.assign(templates, await templateFacts(spec, connection, present, api))
+    })
+    if (error !== undefined) providerErrors[connection] = error.what.slice(0, MAX_ERROR_CHARACTERS)
+  }
+  return {
+    vms,
+    hidden,
+    images,
+    ...(Object.keys(devices).length === 0 ? {} : { devices }),
+    ...(Object.keys(templates).length === 0 ? {} : { templates }),
+    ...(Object.keys(providerErrors).length === 0 ? {} : { providerErrors }),
+    strays: strays.slice(0, MAX_STRAYS),
+  }
+}
+
+async function temporaryFailure(read: () => Promise<void>): Promise<Problem | undefined> {
+  try {
+    await read()
+    return undefined
+  } catch (error) {
+    if (!(error instanceof Problem) || error.retry === 'never') throw error
+    return error
+  }
+}
+
+function vmFacts(spec: ClusterSpec, connection: string, machine: VirtualMachine, vm: ProxmoxVm): VmFacts {
+  return {
+    connection,
+    node: vm.node,
+    vmid: vm.vmid,
+    owner: ownerOf(spec, machine.name, vm),
+    name: vm.name,
+    cores: coresOf(vm),
+    memoryMiB: memoryMiB(vm),
+    disks: diskFacts(vm),
+    ...passthroughOf(vm),
+    running: vm.running,
+    ...(vm.lock === undefined ? {} : { locked: vm.lock }),
+  }
+}
+
+/** A machine of this cluster under the id of another one is as little to be touched as somebody else's. */
+function ownerOf(spec: ClusterSpec, machine: string, vm: ProxmoxVm): VmFacts['owner'] {
+  const marks = vm.description.split('\n').filter((line) => line.trim().startsWith('slipway:'))
+  if (marks.length === 0) return 'nobody'
+  return marks.some((line) => markedMachine(spec, line) === machine) ? 'this-cluster' : 'other-cluster'
+}
+
+/** VMs with this cluster's mark that are not where the spec has a machine. */
+function straysOf(
+  spec: ClusterSpec,
+  connection: string,
+  machines: readonly VirtualMachine[],
+  present: readonly ProxmoxVm[],
+): readonly Facts['strays'][number][] {
+  const expected = new Map(machines.map(({ name, vmid }) => [vmid, name]))
+  return present.flatMap((vm) => {
+    const name = vm.description
+      .split('\n')
+      .map((line) => markedMachine(spec, line))
+      .find((marked) => marked !== undefined)
+    if (name === undefined || expected.get(vm.vmid) === name) return []
+    return [{ connection, node: vm.node, vmid: vm.vmid, name, disks: diskFacts(vm) }]
+  })
+}
+
+async function imagesOf(
+  spec: ClusterSpec,
+  connection: string,
+  machines: readonly VirtualMachine[],
+  lan: Lan,
+): Promise<Facts['images']> {
+  const places = new Map<string, { readonly node: string; readonly storage: string }>()
+  for (const { node, provider } of machines) {
+    const from = spec.providers[provider]
+    // Whoever copies a template may not be allowed to look at images.
+    if (from === undefined || from.template !== undefined) continue
+    const storage = from.imageStorage
+    places.set(imageKey(connection, node, storage), { node, storage })
+  }
+  const images: Record<string, readonly string[]> = {}
+  for (const [key, { node, storage }] of places)
+    images[key] = (await lan.proxmox(connection).images(node, storage)).slice(0, MAX_IMAGES)
+  return images
+}
+
+/** What can be passed through on the nodes of the machines that are to have something. */
+async function devicesOf(
+  spec: ClusterSpec,
+  connection: string,
+  machines: readonly VirtualMachine[],
+  present: readonly ProxmoxVm[],
+  api: ProxmoxApi,
+): Promise<NonNullable<Facts['devices']>> {
+  const nodes = new Set(machines.filter(({ passthrough }) => passthrough.length > 0).map(({ node }) => node))
+  if (nodes.size === 0) return {}
+  const mappings = await api.get('/cluster/mapping/pci')
+  const all = (Array.isArray(mappings) ? (mappings as unknown[]) : []).slice(0, MAX_DEVICES).flatMap((mapping) => {
+    if (!isRecord(mapping) || typeof mapping['id'] !== 'string' || !Array.isArray(mapping['map'])) return []
+    const name = mapping['id'].slice(0, MAX_MAPPING)
+    // `node=pve1,path=0000:01:00,id=10de:1c03,…`, one for each device.
+    return mapping['map'].map((device) => ({ name, node: /(?:^|,)node=([^,]+)/.exec(String(device))?.[1] }))
+  })
+  // One of somebody else that is off has it when it runs; which of them does, is for people to say.
+  const having = present.filter((vm) => vm.running || isMarked(spec, vm))
+  return Object.fromEntries(
+    [...nodes].map((node) => {
+      const given = having.filter((vm) => vm.node === node).flatMap((vm) => passthroughOf(vm).passthrough ?? [])
+      const here = all.filter((device) => device.node === node).map(({ name }) => name)
+      const free = (name: string): number => count(here, name) - count(given, name)
+      return [
+        deviceKey(connection, node),
+        Object.fromEntries([...new Set(here)].sort().map((name) => [name, Math.max(0, free(name))])),
+      ]
+    }),
+  )
+}
+
+function count(names: readonly string[], wanted: string): number {
+  return names.filter((name) => name === wanted).length
+}
+
+function isMarked(spec: ClusterSpec, { description }: ProxmoxVm): boolean {
+  return description.split('\n').some((line) => markedMachine(spec, line) !== undefined)
+}
+
+function passthroughOf({ config }: ProxmoxVm): Pick<VmFacts, 'passthrough'> {
+  const mappings = Object.entries(config)
+    .filter(([key]) => /^hostpci\d+$/.test(key))
+    // One that was given by its address is no mapping, and yet something that the spec does not have.
+    .map(([, value]) => (/(?:^|,)mapping=([^,]+)/.exec(String(value))?.[1] ?? String(value)).slice(0, MAX_MAPPING))
+  return mappings.length === 0 ? {} : { passthrough: mappings.sort() }
+}
+
+/** The disk that it starts from comes first: its size is the one that the spec names. */
+function diskFacts(vm: ProxmoxVm): readonly DiskFacts[] {
+  const boot = bootDisk(vm)?.key
+  const disks = ownedDisks(vm)
+  return [...disks.filter(({ key }) => key === boot), ...disks.filter(({ key }) => key !== boot)].map(
+    ({ volume, sizeGiB, purpose }) => ({ volume, sizeGiB, ...(purpose === undefined ? {} : { purpose }) }),
+  )
+}

@@ -1,0 +1,112 @@
+import { isRecord } from '../../../src/core/model/conditions.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { Step } from '../../../src/core/model/step.ts'
+import type { Action, ActionContext } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+import type { ProxmoxApi, ProxmoxVm } from './api.ts'
+import { GUARD } from '../../host/fence.ts'
+import { targetOf } from '../../host/ssh-target.ts'
+import { REBOOTED_WITHIN_MS, rebootGate } from '../../cluster/reboot-gate.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
+import { bootDisk, coresOf, memoryMiB } from './disk.ts'
+import { missingVm, ownedVm, existingVm, vmPath } from './owned-vm.ts'
+import { powerOn, shutDown } from './power.ts'
+
+/** A clean shutdown of a node with many Pods, and a start; then etcd has to be whole again. */
+const TIMEOUT_MS = 10 * 60_000 + REBOOTED_WITHIN_MS
+/** What the guest has for shutting down before it is switched off. */
+const SHUTDOWN_S = 180
+/** A file system of terabytes takes its time. */
+const GROW_TIMEOUT_MS = 5 * 60_000
+
+/** What a boot does for a disk that has grown. A system without cloud-init is its owner's to grow. */
+const GROW = `
+${GUARD}
+command -v cloud-init >/dev/null 2>&1 || exit 0
+for module in growpart resizefs; do cloud-init single --name "$module" --frequency always || exit 1; done
+`
+
+export const resizeVm: Action<'resize-vm', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan) {
+    const api = lan.proxmox(step.connection)
+    const vm = await ownedVm(api, step)
+    if (vm === undefined) throw missingVm(step)
+    if (!hasSize(vm, step) || (bootDisk(vm)?.sizeGiB ?? 0) < step.diskGiB) return 'needed'
+    return step.restart && (!vm.running || (await awaitsRestart(api, vm, step))) ? 'needed' : 'done'
+  },
+  async apply(step, lan, context) {
+    const api = lan.proxmox(step.connection)
+    const vm = await existingVm(api, step, lan.clock, context)
+    const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
+    // Asked before anything is written: a refusal leaves no size behind that waits for the next start.
+    const restarts = step.restart && (await awaitsRestart(api, vm, step))
+    const whole = restarts ? await rebootGate(step.machine, lan, context) : undefined
+    if (!hasSize(vm, step))
+      await api.change(
+        'POST',
+        `${vmPath(vm)}/config`,
+        { cores: step.cores, sockets: 1, memory: step.memoryMiB, digest: vm.config['digest'] },
+        options(),
+      )
+    const disk = bootDisk(vm)
+    if (disk === undefined)
+      throw new Problem({
+        code: 'proxmox.no-disk',
+        what: `VM ${step.vmid} has no disk to start from`,
+        where: step.machine,
+        retry: 'never',
+      })
+    const grows = disk.sizeGiB < step.diskGiB
+    if (grows) await api.change('PUT', `${vmPath(vm)}/resize`, { disk: disk.key, size: `${step.diskGiB}G` }, options())
+    // Where memory and cores are changed live, none is needed any more.
+    if (restarts && (await awaitsRestart(api, vm, step))) {
+      context.progress(`restarting VM ${step.vmid}: cores and memory change with a restart`)
+      // Not `status/reboot`: it never forces a stop, and a guest that shuts down after its timeout stays off.
+      await shutDown(api, vm, SHUTDOWN_S, lan, context)
+      await powerOn(api, vm, lan, context)
+      await whole?.()
+    } else if (step.restart && !vm.running) {
+      // An earlier attempt ended between shutdown and start. Starting cannot cost quorum, so the gate comes after it.
+      await powerOn(api, vm, lan, context)
+      await (
+        await rebootGate(step.machine, lan, context)
+      )?.()
+    } else if (grows && vm.running) await growInside(step, lan, context)
+  },
+}
+
+/** @throws Problem `host.disk`, which no further attempt mends: the disk has its size by now, so that nothing is left to do. */
+async function growInside({ machine, mark }: Step<'resize-vm'>, lan: Lan, context: ActionContext): Promise<void> {
+  const wanted = lan.spec.machines.find(({ name }) => name === machine)
+  // One that never answered grows when it boots.
+  if (wanted === undefined || lan.keys.hostKey(machine) === undefined) return
+  const doing = `growing the file system of ${machine}`
+  const hint = {
+    code: 'host.disk',
+    remedy: `Its disk has the new size, its file system gets it with the next restart of ${machine}. Then comment \`/slipway apply\`.`,
+  }
+  const result = await lan.remote
+    .run(
+      targetOf(wanted, lan),
+      GROW,
+      { FENCE: String(lan.fence), MARK: mark },
+      { timeoutMs: GROW_TIMEOUT_MS, signal: context.signal },
+    )
+    .catch((error: unknown) => {
+      if (!(error instanceof Problem)) throw error
+      return { exit: 1, stdout: '', stderr: error.what }
+    })
+  if (result.exit !== 0) throw scriptProblem(machine, doing, result, hint)
+}
+
+function hasSize(vm: ProxmoxVm, step: Step<'resize-vm'>): boolean {
+  return coresOf(vm) === step.cores && memoryMiB(vm) === step.memoryMiB
+}
+
+/** Whether the machine runs with other cores or memory than the step's. */
+async function awaitsRestart(api: ProxmoxApi, vm: ProxmoxVm, step: Step<'resize-vm'>): Promise<boolean> {
+  if (!vm.running) return false
+  const current = await api.get(`${vmPath(vm)}/config?current=1`)
+  return isRecord(current) && !hasSize({ ...vm, config: current }, step)
+}

@@ -1,0 +1,37 @@
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { Action } from '../../executor/action.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { missingVm, ownedVm, existingVm } from './owned-vm.ts'
+import { powerOn } from './power.ts'
+
+/** Proxmox allows a second per GiB of memory, and four where devices are passed through: all of it is pinned then. */
+const TIMEOUT_MS = 15 * 60_000
+
+export const startVm: Action<'start-vm', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  async check(step, lan) {
+    const vm = await ownedVm(lan.proxmox(step.connection), step)
+    if (vm === undefined) throw missingVm(step)
+    return vm.running ? 'done' : 'needed'
+  },
+  async apply(step, lan, context) {
+    const api = lan.proxmox(step.connection)
+    const vm = await existingVm(api, step, lan.clock, context)
+    if (vm.running) return
+    if (lan.keys.hostKey(step.machine) === undefined) await assertAddressFree(step.machine, lan)
+    await powerOn(api, vm, lan, context)
+  },
+}
+
+/** Checked before a VM's first start, so that it never takes the address of another device. */
+async function assertAddressFree(name: string, lan: Lan): Promise<void> {
+  const machine = lan.spec.machines.find((one) => one.name === name)
+  if (machine === undefined || !(await lan.remote.isAddressInUse(machine.address, 22))) return
+  throw new Problem({
+    code: 'host.address-in-use',
+    what: `another device already uses ${machine.address}, the address of ${name}`,
+    where: name,
+    remedy: `Give ${name} a free address, or turn the other device off.`,
+    retry: 'later',
+  })
+}

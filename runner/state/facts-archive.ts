@@ -1,0 +1,61 @@
+import * as z from 'zod'
+import { canonical, sha256Hex } from '../../src/core/canonical.ts'
+import type { Facts } from '../../src/core/model/facts.ts'
+import { FactsJson } from '../../src/core/model/wire.ts'
+import type { Keystore } from './keystore.ts'
+import { readStateDocument } from './state-document.ts'
+
+/**
+ * The facts documents that this runner made, by the hash that a job names: a plan is recomputed with exactly the facts
+ * that it was made with. The newest of each cluster and those of a few plans before are kept.
+ */
+export interface FactsArchive {
+  /** Keeps a document and returns its hash. */
+  keep(repository: string, facts: Facts): string
+  /** Only what was seen of this very cluster: the app names the hash. */
+  byHash(repository: string, cluster: string, hash: string): Facts | undefined
+  /** Hash of the newest document, per `repository/cluster`. */
+  newest(): Readonly<Record<string, string>>
+  /** What was seen last of a cluster. */
+  last(repository: string, cluster: string): Facts | undefined
+}
+
+/** Plans older than this many documents of a cluster have to be made anew. */
+const KEPT_PER_CLUSTER = 20
+
+/** Hashes by `repository/cluster`, newest first. */
+const Index = z.record(z.string(), z.array(z.string()))
+
+export const factsHash = (facts: Facts): string => sha256Hex(canonical(facts))
+
+export function factsArchive(keys: Keystore): FactsArchive {
+  const INDEX = 'facts/index.json'
+  const index = (): Readonly<Record<string, readonly string[]>> => {
+    try {
+      return Index.parse(JSON.parse(keys.read(INDEX) ?? '{}'))
+    } catch {
+      // A damaged one is made anew by the next look; until then plans with the facts of before are made again.
+      return {}
+    }
+  }
+  const file = (hash: string): string => `facts/${hash}.json`
+  // The schema's optional members may be undefined where the type says absent; JSON has no undefined.
+  const read = (hash: string | undefined): Facts | undefined =>
+    hash === undefined ? undefined : (readStateDocument(keys, file(hash), FactsJson) as Facts | undefined)
+  return {
+    keep(repository, facts) {
+      const hash = factsHash(facts)
+      const all = index()
+      const key = `${repository}/${facts.cluster}`
+      const list = [hash, ...(all[key] ?? []).filter((other) => other !== hash)]
+      keys.write(file(hash), canonical(facts))
+      keys.write(INDEX, JSON.stringify({ ...all, [key]: list.slice(0, KEPT_PER_CLUSTER) }))
+      for (const old of list.slice(KEPT_PER_CLUSTER)) keys.remove(file(old))
+      return hash
+    },
+    byHash: (repository, cluster, hash) => read(index()[`${repository}/${cluster}`]?.find((known) => known === hash)),
+    last: (repository, cluster) => read(index()[`${repository}/${cluster}`]?.[0]),
+    newest: () =>
+      Object.fromEntries(Object.entries(index()).flatMap(([key, [hash]]) => (hash === undefined ? [] : [[key, hash]]))),
+  }
+}

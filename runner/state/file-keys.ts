@@ -1,0 +1,170 @@
+import { randomBytes } from 'node:crypto'
+import * as z from 'zod'
+import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/rotation/key-type.ts'
+import { type AgeKeyPair, ageRecipient, newAgeKey } from '../../src/secrets/age.ts'
+import { sameSshKey, type SshKeyPair } from '../../src/secrets/ssh-key.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import type { Keystore } from './keystore.ts'
+import { readStateDocument } from './state-document.ts'
+import type { LanKeys } from './keys.ts'
+
+/** The SHA-256 of each downloaded artifact, by URL. */
+const ArtifactDigests = z.record(z.string(), z.string())
+
+/** A run that was interrupted is taken up again within a day; after that a new token is better. */
+const TOKEN_KEPT_MS = 24 * 3_600_000
+
+/** It also encrypts what etcd keeps of the cluster's authorities, so it is as long as a key. */
+const K3S_TOKEN_BYTES = 32
+
+/** Hexadecimal digits. */
+function newK3sToken(): string {
+  return randomBytes(K3S_TOKEN_BYTES).toString('hex')
+}
+
+/** Folder of a cluster's keys in the keystore. */
+export function clusterDirectory(repository: string, cluster: string): string {
+  return `clusters/${repository}/${cluster}`
+}
+
+/** The pair with which this runner logs in on all machines; made at first use. */
+export function siteKey(keys: Keystore): Promise<SshKeyPair> {
+  return keys.sshKey('site/key', 'slipway-runner')
+}
+
+/**
+ * Path of a cluster's deploy key, for programs that want a file; or, while it is replaced, of the one that comes after it
+ * or was before it.
+ */
+export function deployKeyFile(keys: Keystore, repository: string, cluster: string, which?: 'next' | 'old'): string {
+  return keys.path(`${clusterDirectory(repository, cluster)}/deploy-key${which === undefined ? '' : `.${which}`}`)
+}
+
+const NEXT = 'deploy-key.next'
+/** Id of the rotation that made the next pair. */
+const NEXT_FOR = 'deploy-key.next.for'
+const OLD = 'deploy-key.old'
+const NEXT_AGE = 'age-key.next'
+/** Id of the rotation that made the next identity, or took it over. */
+const NEXT_AGE_FOR = 'age-key.next.for'
+const OLD_AGE = 'age-key.old'
+
+/**
+ * A cluster's keys as files of the keystore: `clusters/<repository>/<cluster>/…`.
+ * @param keyType - Of deploy keys that are made from now on.
+ */
+export function fileLanKeys(
+  keys: Keystore,
+  repository: string,
+  cluster: string,
+  clock: Clock,
+  keyType: KeyType = DEFAULT_KEY_TYPE,
+): LanKeys {
+  const folder = clusterDirectory(repository, cluster)
+  const line = (name: string): string | undefined => keys.read(`${folder}/${name}`)?.trim()
+  const write = (name: string, text: string): void => keys.write(`${folder}/${name}`, text)
+  const hostKeyName = (machine: string): string => `host-keys/${machine}`
+  const removePair = (name: string): void => {
+    keys.remove(`${folder}/${name}`)
+    keys.remove(`${folder}/${name}.pub`)
+  }
+  const comment = `slipway-${cluster}`
+  const deployKey = (): Promise<SshKeyPair> => keys.sshKey(`${folder}/deploy-key`, comment, keyType)
+  const pendingDeployKey = async (): Promise<SshKeyPair | undefined> => {
+    if (keys.read(`${folder}/${NEXT}`) === undefined) return undefined
+    const pending = await keys.sshKey(`${folder}/${NEXT}`, comment, keyType)
+    return sameSshKey(pending.publicKey, (await deployKey()).publicKey) ? undefined : pending
+  }
+  const agePair = async (name: string): Promise<AgeKeyPair> => {
+    const text = await keys.readOrMake(`${folder}/${name}`, async () => `${(await newAgeKey()).identity}\n`)
+    return { identity: text.trim(), recipient: await ageRecipient(text.trim()) }
+  }
+  const ageKey = (): Promise<AgeKeyPair> => agePair('age-key')
+  const artifacts = (): Record<string, string> =>
+    readStateDocument(keys, `${folder}/artifacts.json`, ArtifactDigests) ?? {}
+  return {
+    site: () => siteKey(keys),
+    deployKey,
+    async deployKeyToRegister() {
+      const present = await deployKey()
+      if (line('registered-key') !== undefined || keyTypeOf(present.publicKey) === keyType) return present
+      removePair('deploy-key')
+      return deployKey()
+    },
+    pendingDeployKey,
+    async nextDeployKey(rotation) {
+      // What a switch left behind that was cut off is the deploy key by now.
+      const isLeft = (await pendingDeployKey()) === undefined
+      if (isLeft || (rotation !== undefined && line(NEXT_FOR) !== rotation)) removePair(NEXT)
+      if (rotation !== undefined) write(NEXT_FOR, `${rotation}\n`)
+      return keys.sshKey(`${folder}/${NEXT}`, comment, keyType)
+    },
+    async switchDeployKey() {
+      const next = await pendingDeployKey()
+      if (next !== undefined) {
+        const before = await deployKey()
+        write(OLD, before.privateKey)
+        write(`${OLD}.pub`, `${before.publicKey}\n`)
+        write('deploy-key', next.privateKey)
+        write('deploy-key.pub', `${next.publicKey}\n`)
+      }
+      removePair(NEXT)
+      keys.remove(`${folder}/${NEXT_FOR}`)
+    },
+    forgetOldDeployKey: () => removePair(OLD),
+    registeredKey: () => line('registered-key'),
+    recordRegisteredKey: (fingerprint) => write('registered-key', `${fingerprint}\n`),
+    forgetRegisteredKey: () => keys.remove(`${folder}/registered-key`),
+    ageKey,
+    async adoptAgeKeys(find) {
+      if (line('age-key') !== undefined) return
+      const [present, next] = await find()
+      if (present === undefined) return
+      // Cut off here, it is done again: nothing was adopted before the present one is there.
+      if (next !== undefined) write(NEXT_AGE, `${next}\n`)
+      await keys.readOrMake(`${folder}/age-key`, async () => `${present}\n`)
+    },
+    async nextAgeKey(asked) {
+      const left = line(NEXT_AGE)
+      const isOther = left !== undefined && asked !== undefined && line(NEXT_AGE_FOR) !== asked.rotation
+      // What a switch left behind that was cut off is the identity by now.
+      const isPresent = left === (await ageKey()).identity
+      if (isPresent || (isOther && !(await asked.isSealed(await ageRecipient(left)))))
+        keys.remove(`${folder}/${NEXT_AGE}`)
+      if (asked !== undefined) write(NEXT_AGE_FOR, `${asked.rotation}\n`)
+      return agePair(NEXT_AGE)
+    },
+    async switchAgeKey() {
+      const next = line(NEXT_AGE)
+      const { identity } = await ageKey()
+      if (next !== undefined && next !== identity) {
+        write(OLD_AGE, `${identity}\n`)
+        write('age-key', `${next}\n`)
+      }
+      keys.remove(`${folder}/${NEXT_AGE}`)
+      keys.remove(`${folder}/${NEXT_AGE_FOR}`)
+    },
+    ageIdentities: async () => [...new Set([(await ageKey()).identity, line(NEXT_AGE) ?? []].flat())].join('\n'),
+    hostKey: (machine) => line(hostKeyName(machine)),
+    recordHostKey: (machine, publicKey) => write(hostKeyName(machine), `${publicKey.trim()}\n`),
+    forgetHostKey: (machine) => keys.remove(`${folder}/${hostKeyName(machine)}`),
+    hostKeyFile: (machine) => keys.path(`${folder}/${hostKeyName(machine)}`),
+    kubeconfig: () => keys.read(`${folder}/kubeconfig`),
+    recordKubeconfig: (text) => write('kubeconfig', text),
+    forgetKubeconfig: () => keys.remove(`${folder}/kubeconfig`),
+    bootstrapToken() {
+      const [token, madeAt] = (line('bootstrap-token') ?? '').split(' ')
+      return token !== undefined && token !== '' && clock.now() - Number(madeAt) < TOKEN_KEPT_MS ? token : undefined
+    },
+    recordBootstrapToken: (token) => write('bootstrap-token', `${token} ${clock.now()}\n`),
+    k3sToken: async () => (await keys.readOrMake(`${folder}/k3s-token`, async () => `${newK3sToken()}\n`)).trim(),
+    recordK3sToken: (token) => write('k3s-token', `${token}\n`),
+    k3sAgentToken: () => line('k3s-agent-token'),
+    recordK3sAgentToken(token) {
+      if (token === undefined) keys.remove(`${folder}/k3s-agent-token`)
+      else write('k3s-agent-token', `${token}\n`)
+    },
+    artifacts,
+    recordArtifact: (url, sha256) => write('artifacts.json', `${JSON.stringify({ ...artifacts(), [url]: sha256 })}\n`),
+  }
+}

@@ -1,7 +1,0 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { Clock } from '../src/seams/clock.ts'
-
-export const systemClock: Clock = {
-  now: () => Date.now(),
-  sleep: (ms, signal) => sleep(ms, undefined, signal === undefined ? {} : { signal }),
-}

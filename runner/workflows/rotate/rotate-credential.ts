@@ -1,0 +1,253 @@
+import { randomBytes } from 'node:crypto'
+import { needsManualRotation, credentialsOf } from '../../../src/blueprint/credentials.ts'
+import type { KubeObject } from '../../../src/core/model/component.ts'
+import { isRecord, statusOf } from '../../../src/core/model/conditions.ts'
+import type { CredentialAction } from '../../../src/core/rotation/credential.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { secretSelection } from '../../../src/core/encrypted-secret.ts'
+import type { RotationResult } from '../../../src/core/model/wire.ts'
+import { yamlDocuments } from '../../../src/core/yaml-documents.ts'
+import {
+  changeTree,
+  decryptFile,
+  encryptFile,
+  type Identity,
+  type KeyPath,
+  parseCreationRules,
+  parseIdentities,
+  ruleFor,
+  withNode,
+  withoutNode,
+} from '../../../src/secrets/sops/index.ts'
+import type { GitMirror } from '../../agent/git-mirror.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { checkApplied } from './rotate-identity.ts'
+
+const CONFIG = '.sops.yaml'
+/** Bytes of chance in what nobody has to know. */
+const GENERATED_BYTES = 32
+/** Annotation on pods that makes a restart happen once for each rotation. */
+const RESTARTED_FOR = 'slipway.dev/credential-rotation'
+/** How long one look lasts; the app asks again, and gives jobs their turn in between. */
+const LOOK_FOR_MS = 20_000
+const LOOK_AGAIN_MS = 1_000
+
+/** One act of a credential's rotation, as the app asks for it. */
+export interface CredentialTask {
+  readonly act: CredentialAction
+  /** Of the rotation. */
+  readonly id: string
+  readonly component: string
+  /** Commit of the merge, `restart-readers` only. */
+  readonly commit?: string
+  readonly mirror: GitMirror
+  readonly signal: AbortSignal
+}
+
+/**
+ * Performs one act: makes and seals a new value that nobody sees, or restarts what reads it once the cluster has it.
+ * @throws Problem that says what keeps it from going on
+ */
+export async function rotateCredential(task: CredentialTask, lan: Lan): Promise<RotationResult> {
+  const declared = credentialsOf(lan.spec, task.component)
+  if (declared.length === 0)
+    throw refused(`${task.component} declares no credential in ${lan.spec.name}`, 'Name a component that does.')
+  const asked = declared.flatMap(({ keys }) => keys.filter(({ from }) => from === 'asked').map(({ name }) => name))
+  if (asked.length > 0)
+    throw refused(
+      `${asked.join(', ')} of ${task.component} is given by a person, so nobody can make it anew`,
+      `Change it by hand: slipway secrets set, in ${declared[0]?.file ?? ''}.`,
+    )
+  if (declared.some(needsManualRotation))
+    throw refused(
+      `nobody here knows what reads the credential of ${task.component}`,
+      `Change it by hand: slipway secrets set, in ${declared[0]?.file ?? ''}; then restart what reads it.`,
+    )
+  return task.act === 'seal-credential' ? sealNew(task, declared, lan) : restartReaders(task, declared, lan)
+}
+
+type Declared = ReturnType<typeof credentialsOf>
+
+async function sealNew({ mirror }: CredentialTask, declared: Declared, lan: Lan): Promise<RotationResult> {
+  const commit = await mirror.fetch()
+  const config = await mirror.readFile(commit, CONFIG)
+  if (config === undefined)
+    throw refused(`there is no ${CONFIG} on the default branch`, 'Start with slipway secrets init.')
+  const rules = parseCreationRules(config, CONFIG)
+  const files: Record<string, string> = {}
+  for (const credential of declared) {
+    const { file, keys } = credential
+    const present = await mirror.readFile(commit, file)
+    if (present === undefined)
+      throw refused(`${file} is not in the repository`, `Make it first: slipway secrets new ${lan.spec.name}`)
+    const rule = ruleFor(rules, CONFIG, file)
+    if (rule === undefined) throw refused(`no rule of ${CONFIG} is for ${file}`, 'Add one.')
+    const values = Object.fromEntries(
+      keys.map((key) => [
+        key.name,
+        key.from === 'fixed' ? key.value : randomBytes(GENERATED_BYTES).toString('base64url'),
+      ]),
+    )
+    const sealed = await encryptFile(await withValues(present, credential, values, lan), {
+      file,
+      format: 'yaml',
+      now: new Date(lan.clock.now()),
+      mustHide: true,
+      keyGroups: rule.keyGroups,
+      shamirThreshold: rule.shamirThreshold,
+      otherKinds: rule.otherKinds,
+      macOnlyEncrypted: rule.macOnlyEncrypted,
+      selection: rule.selection ?? secretSelection(lan.spec),
+    })
+    files[file] = new TextDecoder().decode(sealed)
+  }
+  return { kind: 'sealed', commit, files }
+}
+
+/** The clear text of a sealed file with other values for some keys; whatever else somebody wrote into it stays. */
+async function withValues(
+  sealed: string,
+  { file, secret }: Declared[number],
+  values: Readonly<Record<string, string>>,
+  lan: Lan,
+): Promise<Uint8Array> {
+  const options = { file, format: 'yaml', identities: await identitiesOf(lan) } as const
+  const found = secretIn(await decryptFile(sealed, options), secret)
+  if (found === undefined)
+    throw refused(
+      `${file} holds no Secret ${secret}`,
+      `Move it away, and make it: slipway secrets new ${lan.spec.name}`,
+    )
+  const { content } = await changeTree(
+    sealed,
+    (documents) =>
+      documents.map((document, at) => {
+        if (at !== found.document) return document
+        let tree = document
+        for (const [name, value] of Object.entries(values)) {
+          // Kubernetes takes the other one before a value in base64, which would stay as it was.
+          if (Object.hasOwn(found.data, name)) tree = withoutNode(tree, [...found.path, 'data', name], { file }) ?? tree
+          tree = withNode(tree, [...found.path, 'stringData', name], { kind: 'str', value }, { file })
+        }
+        return tree
+      }),
+    { ...options, now: new Date(lan.clock.now()) },
+  )
+  return decryptFile(content, options)
+}
+
+async function identitiesOf(lan: Lan): Promise<readonly Identity[]> {
+  return parseIdentities(await lan.keys.ageIdentities(), { file: 'age-key' })
+}
+
+async function restartReaders(task: CredentialTask, declared: Declared, lan: Lan): Promise<RotationResult> {
+  const { mirror, commit = '', signal } = task
+  const until = lan.clock.now() + LOOK_FOR_MS
+  for (;;) {
+    const look = await checkApplied(commit, mirror, lan)
+    // What was merged may have been changed or sealed anew since; what counts is what the cluster should have by now.
+    const missing = look.applied === undefined ? look.missing : await notThere(look.applied, declared, mirror, lan)
+    const waiting = missing ?? (await restart(task, declared, lan))
+    if (waiting === undefined) return { kind: 'restarted' }
+    if (lan.clock.now() > until) return { kind: 'waiting', ...(waiting === '' ? {} : { message: waiting }) }
+    await lan.clock.sleep(LOOK_AGAIN_MS, signal)
+  }
+}
+
+/** Whether the cluster's Secrets hold what the files of a commit hold: opened here, compared, and forgotten. */
+async function notThere(commit: string, declared: Declared, mirror: GitMirror, lan: Lan): Promise<string | undefined> {
+  const identities = await identitiesOf(lan)
+  const kube = await lan.kube()
+  for (const { file, namespace, secret } of declared) {
+    const sealed = await mirror.readFile(commit, file)
+    if (sealed === undefined) return `${file} is not in the commit that is applied`
+    const wanted = secretIn(await decryptFile(sealed, { file, format: 'yaml', identities }), secret)
+    if (wanted === undefined) return `${file} holds no Secret ${secret} in the commit that is applied`
+    const live = await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name: secret })
+    const data = isRecord(live?.['data']) ? live['data'] : {}
+    const same = Object.entries(wanted.stringData).every(
+      ([name, value]) => data[name] === Buffer.from(String(value)).toString('base64'),
+    )
+    if (!same) return ''
+  }
+  return undefined
+}
+
+interface FoundSecret {
+  /** Which of the file's documents it is in. */
+  readonly document: number
+  readonly path: KeyPath
+  readonly data: Readonly<Record<string, unknown>>
+  readonly stringData: Readonly<Record<string, unknown>>
+}
+
+/** A Secret in a clear file: a manifest, or the template from which an operator makes it. */
+function secretIn(clear: Uint8Array, secret: string): FoundSecret | undefined {
+  const record = (value: unknown): Readonly<Record<string, unknown>> => (isRecord(value) ? value : {})
+  for (const [document, parsed] of yamlDocuments(new TextDecoder().decode(clear)).entries()) {
+    const manifest = record(parsed.toJS())
+    const templates = record(manifest['spec'])['secretTemplates']
+    const at = Array.isArray(templates) ? templates.findIndex((each) => record(each)['name'] === secret) : undefined
+    const found = at === undefined ? manifest : record((templates as readonly unknown[])[at])
+    if (at === undefined ? record(manifest['metadata'])['name'] !== secret : at === -1) continue
+    return {
+      document,
+      path: at === undefined ? [] : ['spec', 'secretTemplates', at],
+      data: record(found['data']),
+      stringData: record(found['stringData']),
+    }
+  }
+  return undefined
+}
+
+/** Restarts what reads one of the Secrets, once for each rotation; says what is not there again yet. */
+async function restart({ id }: CredentialTask, declared: Declared, lan: Lan): Promise<string | undefined> {
+  const kube = await lan.kube()
+  for (const { component, namespace, secret } of declared) {
+    const { source } = component
+    const readers = source.from === 'objects' ? source.objects.filter((object) => reads(object, secret)) : []
+    for (const { apiVersion, kind, metadata } of readers) {
+      const ref = { apiVersion, kind, namespace: metadata.namespace ?? namespace, name: metadata.name }
+      const live = await kube.get(ref)
+      if (live === undefined) return `${kind} ${metadata.name} is not there`
+      const present = annotationsOf(live)[RESTARTED_FOR] === id
+      const now = present
+        ? live
+        : await kube.patch(ref, { spec: { template: { metadata: { annotations: { [RESTARTED_FOR]: id } } } } })
+      if (!isBack(now)) return ''
+    }
+  }
+  return undefined
+}
+
+function reads(object: KubeObject, secret: string): boolean {
+  return (
+    ['Deployment', 'StatefulSet'].includes(object.kind) &&
+    JSON.stringify(object['spec']).includes(`"secretName":${JSON.stringify(secret)}`)
+  )
+}
+
+function annotationsOf(workload: KubeObject): Readonly<Record<string, unknown>> {
+  const spec = isRecord(workload['spec']) ? workload['spec'] : {}
+  const template = isRecord(spec['template']) ? spec['template'] : {}
+  const metadata = isRecord(template['metadata']) ? template['metadata'] : {}
+  return isRecord(metadata['annotations']) ? metadata['annotations'] : {}
+}
+
+/** Every replica is new and available. */
+function isBack(workload: KubeObject): boolean {
+  const { generation } = workload.metadata as { readonly generation?: number }
+  const spec = isRecord(workload['spec']) ? workload['spec'] : {}
+  const wanted = typeof spec['replicas'] === 'number' ? spec['replicas'] : 1
+  const status = statusOf(workload)
+  return (
+    Number(status['observedGeneration'] ?? 0) >= (generation ?? 1) &&
+    Number(status['updatedReplicas'] ?? 0) >= wanted &&
+    Number(status['availableReplicas'] ?? 0) >= wanted &&
+    Number(status['replicas'] ?? 0) === wanted
+  )
+}
+
+function refused(what: string, remedy: string): Problem {
+  return new Problem({ code: 'rotation.credential', what, remedy, retry: 'later' })
+}

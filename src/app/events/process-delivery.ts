@@ -1,0 +1,82 @@
+import type { Instant } from '../../core/model/facts.ts'
+import { Problem } from '../../core/model/problem.ts'
+import type { ForgeEvent, RepoRef } from '../../ports/forge.ts'
+import { after, type App } from '../app.ts'
+import { syncDefaultBranch } from '../jobs/sync-default-branch.ts'
+import { listAll } from '../state/update-document.ts'
+import { type DeliveryDocument, type InboxDocument, keys, type PullRequestDocument } from '../state/documents.ts'
+import { syncPullRequest } from '../pull-requests/sync-pull-request.ts'
+import { planMergeQueueCommit, replanMergeQueueCommit } from '../pull-requests/plan-merge-queue.ts'
+import { runCommand } from './run-command.ts'
+
+/** Attempts at one delivery, with waits from half a minute to half an hour between them: about two hours in all. */
+const ATTEMPTS = 8
+const FIRST_WAIT_MS = 30_000
+const LONGEST_WAIT_MS = 1_800_000
+
+/** How long a processed delivery is remembered: GitHub lets people send one again for three days, GitLab for seven. */
+const REMEMBER_MS = 8 * 24 * 3_600_000
+
+/** Does what a recorded webhook hints at. Safe to repeat: state is read from the forge, the payload only says where. */
+export async function processDelivery(app: App, key: string): Promise<void> {
+  const stored = await app.store.get<InboxDocument>(key)
+  if (!stored) return
+  const { event, attempts, receivedAt } = stored.value
+  const now = await app.store.now()
+  let outcome: DeliveryDocument['outcome'] = 'processed'
+  try {
+    await actOn(app, event, receivedAt)
+  } catch (error) {
+    const final = attempts + 1 >= ATTEMPTS || (error instanceof Problem && error.retry === 'never')
+    app.log[final ? 'error' : 'warn']('processing a delivery', { delivery: event.delivery, kind: event.kind, error })
+    if (!final) {
+      const waitMs = Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** attempts)
+      const again: InboxDocument = { ...stored.value, attempts: attempts + 1, notBefore: after(now, waitMs) }
+      await app.store.put(key, again, stored.version)
+      return
+    }
+    outcome = 'given-up'
+  }
+  const done: DeliveryDocument = { processedAt: now, outcome }
+  await app.store.put(keys.delivery(event.repo.forge, event.delivery), done, undefined, {
+    expiresAt: after(now, REMEMBER_MS),
+  })
+  await app.store.delete(key, stored.version)
+}
+
+/**
+ * GitHub takes a check for unfinished from when somebody asks for it again until it is written, whatever it says. Of a pull
+ * from a fork it names the commit only, as of one that a merge queue made.
+ */
+async function checkAgain(
+  app: App,
+  { repo, commit, delivery, ...event }: Extract<ForgeEvent, { kind: 'check-rerequested' }>,
+): Promise<void> {
+  const number = event.number ?? (await pullAt(app, repo, commit))
+  if (number === undefined) return replanMergeQueueCommit(app, repo, commit, delivery)
+  return syncPullRequest(app, repo, number, { afresh: true, asked: delivery })
+}
+
+async function pullAt(app: App, repo: RepoRef, commit: string): Promise<number | undefined> {
+  const pulls = await listAll<PullRequestDocument>(app.store, keys.pulls(repo))
+  return pulls.find(({ value }) => value.state === 'open' && value.head === commit)?.value.number
+}
+
+async function actOn(app: App, event: ForgeEvent, receivedAt: Instant): Promise<void> {
+  switch (event.kind) {
+    case 'ping':
+      return
+    case 'pull-changed':
+      return syncPullRequest(app, event.repo, event.number)
+    case 'comment-added':
+      return runCommand(app, event.repo, event.number, event.commentId, receivedAt)
+    case 'branch-pushed':
+      return syncDefaultBranch(app, event.repo)
+    case 'check-rerequested':
+      return checkAgain(app, event)
+    case 'merge-queued':
+      return planMergeQueueCommit(app, event.repo, event)
+    default:
+      return event satisfies never
+  }
+}

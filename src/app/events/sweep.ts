@@ -1,0 +1,144 @@
+import type { Forge, RepoInfo } from '../../ports/forge.ts'
+import { after, type App, forgeOf, isDue } from '../app.ts'
+import { updateDocument, listAll } from '../state/update-document.ts'
+import { syncDefaultBranch } from '../jobs/sync-default-branch.ts'
+import {
+  type BranchDocument,
+  type ClusterDocument,
+  type InboxDocument,
+  type JobDocument,
+  keys,
+  type AppTokenDocument,
+  type PullRequestDocument,
+  type TimestampDocument,
+} from '../state/documents.ts'
+import { syncBundles } from '../repository/sync-bundles.ts'
+import { syncPullRequest } from '../pull-requests/sync-pull-request.ts'
+import { runMissedCommands } from './missed-commands.ts'
+import { syncMissedMerges } from './missed-merges.ts'
+import { planMergeQueueCommit } from '../pull-requests/plan-merge-queue.ts'
+import { processDelivery } from './process-delivery.ts'
+import { publishAll, schedulePublish } from '../publish/publish.ts'
+import { startScheduledRotations } from '../rotation/schedule.ts'
+import { reconcileRotations } from '../rotation/deploy-key.ts'
+import { reconcileCredentialRotations } from '../rotation/credential.ts'
+import { reconcileIdentityRotations } from '../rotation/age-key.ts'
+import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
+
+/** How often the forges are asked whether a webhook was lost: a change is noticed within five minutes at worst. */
+export const FORGE_SWEEP_MS = 240_000
+
+/** A job that ended longer ago is shown for good. */
+const SHOW_AGAIN_MS = 3_600_000
+
+/**
+ * Finishes what a crash left, and finds what a lost webhook missed. Every part reads the present state and brings
+ * something in step with it, so sweeping twice, or from two instances at once, does no harm.
+ * @param options.forges - Ask the forges now, however recently they were asked.
+ * @param options.replan - Plan queued and waiting jobs again. A start does this, because the release may have changed.
+ */
+export async function sweep(
+  app: App,
+  options: { readonly forges?: boolean; readonly replan?: boolean } = {},
+): Promise<void> {
+  const now = await app.store.now()
+  for (const { key, value } of await listAll<InboxDocument>(app.store, 'inbox/')) {
+    if (isDue(value.notBefore, now)) await guarded(app, 'delivery', () => processDelivery(app, key))
+  }
+  for (const { value } of await listAll<ClusterDocument>(app.store, 'cluster/')) {
+    await guarded(app, 'cluster', async () => {
+      await reconcileCluster(app, value.repo, value.cluster, { unlessDecided: options.replan !== true })
+      await showAgain(app, value, now)
+    })
+  }
+  await guarded(app, 'rotations', () => reconcileRotations(app))
+  await guarded(app, 'identity rotations', () => reconcileIdentityRotations(app))
+  await guarded(app, 'credential rotations', () => reconcileCredentialRotations(app))
+  if (await forgesAreDue(app, now, options.forges ?? false)) {
+    for (const forge of app.forges.values()) {
+      await guarded(app, `token for ${forge.name}`, () => noteOwnToken(app, forge))
+      await guarded(app, forge.name, async () => {
+        for (const info of await forge.repositories())
+          await guarded(app, info.fullName, () => sweepRepository(app, info))
+      })
+    }
+  }
+  await publishAll(app)
+}
+
+/**
+ * What a queued job waits for is told by who was seen when, and so is what a running one has come to when its runner fell
+ * silent; what just ended may not have been shown before a crash.
+ */
+async function showAgain(app: App, { repo, cluster, job: id }: ClusterDocument, now: string): Promise<void> {
+  const document = id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value
+  if (!document) return
+  const silent = document.job.state === 'running' && document.job.leaseUntil <= now
+  if (document.job.state !== 'queued' && !silent && after(document.since, SHOW_AGAIN_MS) < now) return
+  await schedulePublish(app, { repo, kind: 'deployment', cluster })
+  const { pull } = document.job.order
+  if (pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: pull })
+}
+
+async function forgesAreDue(app: App, now: string, always: boolean): Promise<boolean> {
+  const { changed } = await updateDocument<TimestampDocument>(app.store, 'sweep/forges', (last) =>
+    always || !last || isDue(after(last.at, FORGE_SWEEP_MS), now, FORGE_SWEEP_MS) ? { at: now } : undefined,
+  )
+  return changed
+}
+
+/** The board shows when the app's own way to a forge ends. */
+async function noteOwnToken(app: App, forge: Forge): Promise<void> {
+  const token = await forge.ownToken?.()
+  if (token === undefined) return
+  await updateDocument<AppTokenDocument>(app.store, keys.ownToken(forge.name), (now) =>
+    JSON.stringify(now?.token) === JSON.stringify(token) ? undefined : { forge: forge.name, token },
+  )
+}
+
+async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
+  const forge = forgeOf(app, info)
+  // A pull is anybody's: one that cannot be followed must not keep the branch from being looked at.
+  const follow = (number: number): Promise<void> =>
+    guarded(app, `${info.fullName}#${number}`, () => syncPullRequest(app, info, number))
+  const open = await forge.openPulls(info)
+  const known = new Map(
+    (await listAll<PullRequestDocument>(app.store, keys.pulls(info))).map(({ value }) => [value.number, value]),
+  )
+  for (const pull of open) {
+    const document = known.get(pull.number)
+    if (document?.head !== pull.head || document.state !== 'open') await follow(pull.number)
+  }
+  const stillOpen = new Set(open.map(({ number }) => number))
+  for (const document of known.values()) {
+    if (document.state === 'open' && !stillOpen.has(document.number)) await follow(document.number)
+  }
+  // Only open pulls are ever queued.
+  if (open.length > 0) await guarded(app, `merge queue of ${info.fullName}`, () => sweepMergeQueue(app, info))
+  await guarded(app, `merges of ${info.fullName}`, () => syncMissedMerges(app, info))
+  await guarded(app, `commands of ${info.fullName}`, () => runMissedCommands(app, info))
+  const head = await forge.branchHead(info, info.defaultBranch)
+  const seen = (await app.store.get<BranchDocument>(keys.branch(info)))?.value
+  if (head === undefined) return
+  await guarded(app, `branch of ${info.fullName}`, () =>
+    head === seen?.commit ? syncBundles(app, info, head) : syncDefaultBranch(app, info),
+  )
+  await startScheduledRotations(app, info, head)
+}
+
+async function sweepMergeQueue(app: App, info: RepoInfo): Promise<void> {
+  const branch = info.defaultBranch
+  for (const commit of (await forgeOf(app, info).mergeQueue?.(info, branch)) ?? [])
+    await guarded(app, `${commit} in the merge queue`, () => planMergeQueueCommit(app, info, { branch, commit }))
+}
+
+/** One repository, pull or cluster in trouble must not keep the others from being looked at. */
+async function guarded(app: App, what: string, work: () => Promise<void>): Promise<void> {
+  // What is left is done by the next start.
+  if (app.stopping.aborted) return
+  try {
+    await work()
+  } catch (error) {
+    app.log.warn('sweeping', { what, error })
+  }
+}

@@ -1,0 +1,32 @@
+import type { RepoRef } from '../../ports/forge.ts'
+import { after, type App } from '../app.ts'
+import { listAll } from '../state/update-document.ts'
+import type { RunnerDocument } from '../state/documents.ts'
+
+/** Runners that are enrolled for a repository and not revoked. */
+export async function enrolledRunners(app: App, repo: RepoRef): Promise<readonly RunnerDocument[]> {
+  return (await listAll<RunnerDocument>(app.store, 'runner/'))
+    .map(({ value }) => value)
+    .filter(({ revoked, repositories }) => {
+      return revoked === undefined && repositories.some(({ forge, id }) => forge === repo.forge && id === repo.id)
+    })
+}
+
+/** Who is away for longer may have been replaced. */
+const AWAY_MS = 4 * 24 * 3_600_000
+
+/**
+ * Those of them that may work for a cluster and are there: whose `runner.yaml` names it, and who have not told yet. Else those
+ * that name it and will be back; where that is nobody, all of them, since the refusal of one says what to allow.
+ */
+export function eligibleRunners(
+  runners: readonly RunnerDocument[],
+  cluster: string,
+  now: string,
+): readonly RunnerDocument[] {
+  const isThere = ({ lastSeen }: RunnerDocument): boolean => lastSeen === undefined || lastSeen > after(now, -AWAY_MS)
+  const naming = runners.filter(({ clusters }) => clusters?.includes(cluster))
+  const there = runners.filter((runner) => isThere(runner) && (runner.clusters ?? ['*']).includes('*'))
+  const ready = [...naming.filter(isThere), ...there.filter((runner) => !naming.includes(runner))]
+  return [ready, naming, runners].find((some) => some.length > 0) ?? []
+}

@@ -1,0 +1,19 @@
+import { updateDurations } from '../../core/planner/step-durations.ts'
+import type { App } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { type JobDocument, keys, type StepDurationsDocument } from '../state/documents.ts'
+
+/** Runs that are remembered as counted: far more than can end before one of them is told again. */
+const REMEMBERED = 20
+
+/** Counts what the steps of an ended run took, once, for the estimates of later plans. */
+export async function recordStepDurations(app: App, { repo, job, plan }: JobDocument): Promise<void> {
+  const { id, cluster } = job.order
+  if (!('progress' in job) || plan === undefined || job.progress.done.length === 0) return
+  const { progress } = job
+  await updateDocument<StepDurationsDocument>(app.store, keys.pace(repo, cluster), (now = { pace: {}, jobs: [] }) =>
+    now.jobs.includes(id)
+      ? undefined
+      : { pace: updateDurations(now.pace, progress, plan.steps), jobs: [...now.jobs, id].slice(-REMEMBERED) },
+  )
+}

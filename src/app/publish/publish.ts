@@ -1,0 +1,232 @@
+import { digest } from '../../core/canonical.ts'
+import type { Job } from '../../core/model/job.ts'
+import { Problem } from '../../core/model/problem.ts'
+import { offlineSince } from '../../core/report/offline-runner.ts'
+import type { DeploymentState } from '../../ports/forge.ts'
+import { after, type App, forgeOf, isDue } from '../app.ts'
+import { updateDocument, listAll } from '../state/update-document.ts'
+import {
+  type ClusterDocument,
+  type DirtyDocument,
+  type JobDocument,
+  keys,
+  RETENTION_MS,
+  type PullRequestDocument,
+  type MergeQueueDocument,
+  type ShownDocument,
+  type Subject,
+} from '../state/documents.ts'
+import { runComment } from './run-comment.ts'
+
+/** Attempts at showing one subject, with waits from ten seconds to half an hour between them: about three hours in all. */
+const ATTEMPTS = 12
+const FIRST_WAIT_MS = 10_000
+const LONGEST_WAIT_MS = 1_800_000
+
+/** What the forge refused for good is given up; what changed since may be another matter, but not every few seconds. */
+const REFUSED_WAIT_MS = 300_000
+
+/** Between two edits of one comment: forges limit content creation to about 80 a minute for a whole installation. */
+export const PUBLISH_INTERVAL_MS = 3_000
+
+/** How long a writer may take before another one steps in: several forge requests with their retries. */
+const WRITER_MS = 60_000
+
+/** Rounds of one writer, so that a busy run does not keep one request's work alive for ever; the sweep goes on. */
+const ROUNDS = 200
+
+const path = (subject: Subject): string => {
+  const { kind } = subject
+  const name = kind === 'deployment' ? subject.cluster : kind === 'queued' ? subject.commit : subject.number
+  return `${keys.repoPath(subject.repo)}/${kind}/${name}`
+}
+
+/** Notes that a subject changed and shows it soon. The note survives a crash; the sweep finds it. */
+export async function schedulePublish(app: App, subject: Subject): Promise<void> {
+  await updateDocument<DirtyDocument>(app.store, `dirty/${path(subject)}`, () => ({ subject }))
+  app.defer('publish', () => publish(app, subject))
+}
+
+/** Shows whatever changed and was not shown, for the sweep. */
+export async function publishAll(app: App): Promise<void> {
+  for (const { value } of await listAll<DirtyDocument>(app.store, 'dirty/')) {
+    if (app.stopping.aborted) return
+    try {
+      // A subject that changes all the time must not keep the others waiting.
+      await publish(app, value.subject, { rounds: 1 })
+    } catch (error) {
+      app.log.warn('showing what changed', { subject: path(value.subject), error })
+    }
+  }
+}
+
+/**
+ * Brings what the forge shows in step with the store: one writer at a time, a few seconds apart, and once more when
+ * something changed meanwhile, so that the last state is always shown in the end. What the forge does not take is tried
+ * again by the sweep, later each time, and given up in the end.
+ */
+export async function publish(
+  app: App,
+  subject: Subject,
+  { rounds = ROUNDS }: { readonly rounds?: number } = {},
+): Promise<void> {
+  const dirtyKey = `dirty/${path(subject)}`
+  const shownKey = `shown/${path(subject)}`
+  const writer = app.random.id()
+  const mine = (shown: ShownDocument | undefined): boolean => shown?.writer?.id === writer
+
+  for (let round = 0; round < rounds; round += 1) {
+    if (app.stopping.aborted || (await app.store.get(dirtyKey)) === undefined) return
+    const now = await app.store.now()
+    const taken = await updateDocument<ShownDocument>(app.store, shownKey, (shown) =>
+      (shown?.writer && !mine(shown) && !isDue(shown.writer.until, now)) ||
+      (shown?.trouble && !isDue(shown.trouble.notBefore, now))
+        ? undefined
+        : { parts: {}, ...shown, writer: { id: writer, until: after(now, WRITER_MS) } },
+    )
+    if (!taken.changed) return
+    try {
+      const shown = taken.document!.value
+      const waitMs = shown.at === undefined ? 0 : Date.parse(shown.at) + PUBLISH_INTERVAL_MS - Date.parse(now)
+      if (waitMs > 0) await app.clock.sleep(Math.min(waitMs, PUBLISH_INTERVAL_MS), app.stopping)
+      const dirty = app.stopping.aborted ? undefined : await app.store.get<DirtyDocument>(dirtyKey)
+      if (dirty) {
+        const parts = await show(app, subject, shown.parts).catch(async (error: unknown) => {
+          const trouble = troubleAfter(error, shown.trouble?.attempts ?? 0, await app.store.now())
+          const kept = await updateDocument<ShownDocument>(app.store, shownKey, (current) =>
+            current && mine(current) ? { ...current, trouble } : undefined,
+          )
+          if (kept.changed && trouble.attempts === 0) await app.store.delete(dirtyKey, dirty.version)
+          throw error
+        })
+        const at = await app.store.now()
+        const kept = await updateDocument<ShownDocument>(app.store, shownKey, (current) => {
+          if (!current || !mine(current)) return undefined
+          const { trouble: _, ...rest } = current
+          return { ...rest, parts, at }
+        })
+        if (kept.changed) await app.store.delete(dirtyKey, dirty.version)
+      }
+    } finally {
+      await updateDocument<ShownDocument>(
+        app.store,
+        shownKey,
+        (current) => {
+          if (!current || !mine(current)) return undefined
+          const { writer: _, ...rest } = current
+          return rest
+        },
+        { expiresAt: after(now, RETENTION_MS) },
+      )
+    }
+  }
+}
+
+/** How often showing has failed by now, 0 when it is given up, and until when it is not tried. */
+function troubleAfter(error: unknown, before: number, now: string): NonNullable<ShownDocument['trouble']> {
+  const attempts = before + 1
+  if (error instanceof Problem && error.retry === 'never')
+    return { attempts: 0, notBefore: after(now, REFUSED_WAIT_MS) }
+  return {
+    attempts: attempts >= ATTEMPTS ? 0 : attempts,
+    notBefore: after(now, Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** before)),
+  }
+}
+
+/** Writes the parts that differ from what was shown, and says what is shown now. */
+async function show(
+  app: App,
+  subject: Subject,
+  before: Readonly<Record<string, string>>,
+): Promise<Readonly<Record<string, string>>> {
+  const forge = forgeOf(app, subject.repo)
+  const parts: Record<string, string> = { ...before }
+  const once = async (part: string, value: unknown, write: () => Promise<unknown>): Promise<void> => {
+    const hash = digest(value)
+    if (parts[part] === hash) return
+    await write()
+    parts[part] = hash
+  }
+
+  if (subject.kind === 'deployment') {
+    const { repo, cluster } = subject
+    const job = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.job ?? ''
+    const state = await deploymentOf(app, cluster, job)
+    if (state) {
+      await once('deployment', state, async () => {
+        const { defaultBranch: branch } = await forge.repository(repo)
+        const { pending = '' } = parts
+        // The end of the one before may have come since it was shown, and another one in its place.
+        const past = pending === job ? undefined : await deploymentOf(app, cluster, pending)
+        if (past && past.commit !== state.commit) await forge.deployment(repo, { ...past, branch })
+        await forge.deployment(repo, { ...state, branch })
+      })
+      parts['pending'] = state.state === 'queued' || state.state === 'in-progress' ? job : ''
+    }
+    return parts
+  }
+  if (subject.kind === 'queued') {
+    const queued = (await app.store.get<MergeQueueDocument>(keys.queued(subject.repo, subject.commit)))?.value
+    if (queued) await once('check', queued.check, () => forge.upsertCheck(subject.repo, undefined, queued.check))
+    return parts
+  }
+  const pull = (await app.store.get<PullRequestDocument>(keys.pull(subject.repo, subject.number)))?.value
+  if (!pull) return parts
+  if (subject.kind === 'run') {
+    const markdown = await runComment(app, pull, forge.commentLimit)
+    if (markdown !== undefined) {
+      await once('run', markdown, () => forge.upsertComment(subject.repo, subject.number, 'run', markdown))
+    }
+    return parts
+  }
+  const { comment, check } = pull
+  if (comment !== undefined) {
+    await once('plan', comment, () => forge.upsertComment(subject.repo, subject.number, 'plan', comment))
+  }
+  // A check belongs to a commit of an open pull; after the merge, deployments tell how it goes.
+  if (pull.state === 'open') await once('check', check, () => forge.upsertCheck(subject.repo, subject.number, check))
+  return parts
+}
+
+const DEPLOYMENT: { readonly [S in Job['state']]: DeploymentState } = {
+  waiting: 'queued',
+  queued: 'queued',
+  running: 'in-progress',
+  stopped: 'failure',
+  succeeded: 'success',
+  cancelled: 'inactive',
+  superseded: 'inactive',
+}
+
+async function deploymentOf(app: App, cluster: string, id: string) {
+  const job = id === '' ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value.job
+  if (!job) return undefined
+  return {
+    environment: `slipway/${cluster}`,
+    commit: job.order.commit,
+    state: DEPLOYMENT[job.state],
+    description: describe(job, Date.parse(await app.store.now())),
+  }
+}
+
+/** Forges cut descriptions of deployments at 140 characters. */
+function describe(job: Job, now: number): string {
+  switch (job.state) {
+    case 'waiting':
+      return job.why.what.slice(0, 140)
+    case 'stopped':
+      return job.problem.what.slice(0, 140)
+    case 'running':
+      return offlineSince(job, now) === undefined
+        ? `running on ${job.runner}`
+        : `running, but runner ${job.runner} has fallen silent`
+    case 'queued':
+    case 'succeeded':
+    case 'superseded':
+      return job.state
+    case 'cancelled':
+      return `cancelled by ${job.by}`.slice(0, 140)
+    default:
+      return job satisfies never
+  }
+}

@@ -1,0 +1,111 @@
+import type { QueuedChange } from '../../core/report/queued.ts'
+import type { KeyRow } from '../../core/report/key-table.ts'
+import { reportRun } from '../../core/report/run.ts'
+import { credentialSection } from '../../core/report/credential-rotation.ts'
+import { identitySection, rotationPullRequest } from '../../core/report/age-key-rotation.ts'
+import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
+import { rotationSection } from '../../core/report/deploy-key-rotation.ts'
+import type { Cause } from '../../core/rotation/deploy-key.ts'
+import type { App } from '../app.ts'
+import {
+  type ClusterDocument,
+  type FactsDocument,
+  type JobDocument,
+  keys,
+  type StepDurationsDocument,
+  type PullRequestDocument,
+} from '../state/documents.ts'
+import { keyStatus, appTokenRows, runnerKeyRows } from '../rotation/key-status.ts'
+import { plannerMismatch } from '../jobs/planner-mismatch.ts'
+import { eligibleRunners, enrolledRunners } from '../jobs/eligible-runners.ts'
+
+/** The run comment of a pull: its jobs and the answer to the last command; `undefined` before there is either. */
+export async function runComment(app: App, pull: PullRequestDocument, limit: number): Promise<string | undefined> {
+  const enrolled = await enrolledRunners(app, pull.repo)
+  const now = await app.store.now()
+  const runs = []
+  for (const [cluster, id] of Object.entries(pull.jobs)) {
+    const document = (await app.store.get<JobDocument>(keys.job(id)))?.value
+    if (!document) continue
+    const { job, plan } = document
+    const facts = (await app.store.get<FactsDocument>(keys.facts(pull.repo, cluster)))?.value.facts
+    const pace = (await app.store.get<StepDurationsDocument>(keys.pace(pull.repo, cluster)))?.value.pace
+    const runners = eligibleRunners(enrolled, cluster, now)
+    const runnerSeen = runners
+      .flatMap(({ lastSeen }) => (lastSeen === undefined ? [] : [lastSeen]))
+      .sort((a, b) => (a < b ? -1 : 1))
+      .at(-1)
+    const mismatches = runners.flatMap((runner) => plannerMismatch(runner.id, runner.planners) ?? [])
+    runs.push({
+      cluster,
+      job,
+      runners: runners.length,
+      ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
+      ...(plan && { steps: plan.steps }),
+      ...(pace && { pace }),
+      ...(facts && job.state === 'succeeded' && { facts }),
+      ...(runnerSeen !== undefined && { runnerSeen }),
+      ...(job.state === 'running' && !enrolled.some((runner) => runner.id === job.runner) && { holderRevoked: true }),
+      ...(document.fence > 0 && { logUrl: `${app.settings.publicUrl}/runs/${id}` }),
+    })
+  }
+  const { answer } = pull
+  const keyParts = await keySections(app, pull)
+  const behind = await clustersBehind(app, pull)
+  if (runs.length === 0 && behind.length === 0 && keyParts.rotations.length === 0 && answer === undefined)
+    return undefined
+  const mark = pullRequestPrefix(pull.repo.forge)
+  return reportRun({ runs, behind, ...keyParts, ...(answer && { answer }), mark, now: app.clock.now(), limit })
+}
+
+/** Replacements of keys that this pull asked for, with the board of the clusters that it is about. */
+async function keySections(
+  app: App,
+  pull: PullRequestDocument,
+): Promise<{ readonly rotations: readonly string[]; readonly keys: readonly KeyRow[] }> {
+  const all = await keyStatus(app, pull.repo)
+  const ours = ({ cause }: { readonly cause: Cause }): boolean =>
+    cause.kind !== 'calendar' && cause.pull === pull.number
+  const mark = pullRequestPrefix(pull.repo.forge)
+  const sections = all.flatMap(({ cluster, rotation, identityRotation, credentialRotations }) => [
+    ...credentialRotations
+      .filter((one) => ours(one) || ('pull' in one && one.pull === pull.number))
+      .map((one) => ({ cluster, text: credentialSection(one, mark) })),
+    ...(rotation && ours(rotation) ? [{ cluster, text: rotationSection(rotation) }] : []),
+    ...(identityRotation && (ours(identityRotation) || rotationPullRequest(identityRotation) === pull.number)
+      ? [{ cluster, text: identitySection(identityRotation, mark) }]
+      : []),
+  ])
+  const about = new Set([...sections.map(({ cluster }) => cluster), ...Object.keys(pull.jobs)])
+  const board = all.filter(({ cluster }) => about.has(cluster)).flatMap((one) => one.keys)
+  return {
+    rotations: sections.map(({ text }) => text),
+    keys:
+      board.length === 0
+        ? []
+        : [...board, ...(await runnerKeyRows(app, pull.repo)), ...(await appTokenRows(app, pull.repo.forge))],
+  }
+}
+
+/** Clusters that a merged pull changes and that another run keeps waiting. */
+async function clustersBehind(app: App, pull: PullRequestDocument): Promise<readonly QueuedChange[]> {
+  if (pull.state !== 'merged') return []
+  const behind: QueuedChange[] = []
+  for (const cluster of Object.keys(pull.clusters).filter((name) => pull.jobs[name] === undefined)) {
+    const by = pull.heldBy?.[cluster]
+    if (by !== undefined) {
+      behind.push({ cluster, why: 'covered', by })
+      continue
+    }
+    const document = (await app.store.get<ClusterDocument>(keys.cluster(pull.repo, cluster)))?.value
+    const { wanted, job: id } = document ?? {}
+    const ahead = id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value
+    if (wanted === undefined || ahead === undefined || document?.orphaned === true) continue
+    const { state } = ahead.job
+    if (wanted.pull === pull.number && state === 'running' && ahead.asked < wanted.asked)
+      behind.push({ cluster, why: 'runs-first', job: ahead.job })
+    if (wanted.pull === undefined && state === 'waiting' && pull.changes?.includes(cluster) === true)
+      behind.push({ cluster, why: 'pushed-over' })
+  }
+  return behind
+}

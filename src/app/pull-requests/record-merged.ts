@@ -1,0 +1,45 @@
+import type { PullRequest, RepoRef } from '../../ports/forge.ts'
+import { after, type App, forgeOf } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { affectedClusters, type ClusterTree, clusterTrees } from '../repository/cluster-tree.ts'
+import { keys, RETENTION_MS, type PullRequestDocument } from '../state/documents.ts'
+import { CHECK } from './plan-pull-request.ts'
+
+/**
+ * Writes down a pull that was merged before its last commit could be planned: which clusters it touches, and that nobody
+ * reviewed any of it. Its run has a place to be told then, and people can ask for it there.
+ */
+export async function recordMerged(app: App, repo: RepoRef, pull: PullRequest): Promise<void> {
+  const forge = forgeOf(app, repo)
+  const { number, head, fork, baseBranch, baseCommit } = pull
+  if (baseBranch !== (await forge.repository(repo)).defaultBranch) return
+  const parted = baseCommit && (await forge.mergeBase(repo, baseCommit, head))
+  const before = parted
+    ? clusterTrees(await forge.listFiles(repo, parted, 'clusters/'))
+    : new Map<string, ClusterTree>()
+  const trees = clusterTrees(await forge.listFiles(repo, head, 'clusters/'))
+  const specs = affectedClusters(before, trees)
+    .map((cluster) => ({ cluster, was: before.get(cluster)?.specBlob, is: trees.get(cluster)?.specBlob }))
+    .filter(({ was, is }) => was !== undefined || is !== undefined)
+  const plannedAt = await app.store.now()
+  const title = 'merged before it was planned'
+  const document: PullRequestDocument = {
+    repo: { forge: repo.forge, id: repo.id },
+    number,
+    state: 'merged',
+    head,
+    fork,
+    plannedAt,
+    check: { name: CHECK, commit: head, state: 'success', title, summary: '', annotations: [] },
+    clusters: Object.fromEntries(specs.map(({ cluster, is }) => [cluster, is ?? ''])),
+    changes: specs.filter(({ was, is }) => was !== is).map(({ cluster }) => cluster),
+    reviews: {},
+    jobs: {},
+  }
+  await updateDocument<PullRequestDocument>(
+    app.store,
+    keys.pull(repo, number),
+    (now) => (now?.head === head ? undefined : { ...now, ...document, jobs: now?.jobs ?? {} }),
+    { expiresAt: after(plannedAt, RETENTION_MS) },
+  )
+}

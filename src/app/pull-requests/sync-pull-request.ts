@@ -1,0 +1,36 @@
+import type { RepoRef } from '../../ports/forge.ts'
+import { after, type App, forgeOf } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { syncDefaultBranch } from '../jobs/sync-default-branch.ts'
+import { keys, RETENTION_MS, type PullRequestDocument } from '../state/documents.ts'
+import { recordMerged } from './record-merged.ts'
+import { planPullRequest, type PlanOptions } from './plan-pull-request.ts'
+import { schedulePublish } from '../publish/publish.ts'
+import { reconcileCredentialRotations } from '../rotation/credential.ts'
+import { reconcileIdentityForPullRequest } from '../rotation/age-key.ts'
+
+/** Brings what is known of a pull in step with the forge: plans it while it is open, follows its merge. */
+export async function syncPullRequest(
+  app: App,
+  repo: RepoRef,
+  number: number,
+  options: PlanOptions = {},
+): Promise<void> {
+  const pull = await forgeOf(app, repo).pull(repo, number)
+  if (!pull) return
+  if (pull.state === 'open') return planPullRequest(app, repo, number, options)
+  const known = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
+  if (pull.state === 'merged' && known?.head !== pull.head) await recordMerged(app, repo, pull)
+  const { document } = await updateDocument<PullRequestDocument>(
+    app.store,
+    keys.pull(repo, number),
+    (now) => (now && now.state !== pull.state ? { ...now, state: pull.state } : undefined),
+    { expiresAt: after(await app.store.now(), RETENTION_MS) },
+  )
+  const open = await app.store.get(keys.openPull(repo, number))
+  if (open) await app.store.delete(open.key, open.version)
+  if (document) await schedulePublish(app, { repo, kind: 'plan', number })
+  await reconcileIdentityForPullRequest(app, repo, number)
+  await reconcileCredentialRotations(app, { repo, pull: number })
+  if (pull.state === 'merged') await syncDefaultBranch(app, repo)
+}

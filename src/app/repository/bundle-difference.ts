@@ -1,0 +1,71 @@
+import { type Bundle, type BundleChange, bundleChanges, isSeeded } from '../../core/model/bundle.ts'
+import { gitopsDirectory } from '../../core/layout.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import { type App, forgeOf } from '../app.ts'
+import { type ClusterTree, gitBlobId } from './cluster-tree.ts'
+
+export interface BundleDifference {
+  readonly changes: readonly BundleChange[]
+  /** What to commit: `null` deletes. */
+  readonly files: ReadonlyMap<string, string | null>
+  /** The folder of the user's own manifests, when it holds nothing and gets no seed either. */
+  readonly emptyApps?: string
+}
+
+/**
+ * How a commit's bundle differs from the wanted one. Files whose blob id is that of the wanted text are equal; only the
+ * others are read. A seed outside the cluster's folder is left to the user.
+ */
+export async function bundleDifference(
+  app: App,
+  repo: RepoRef,
+  commit: string,
+  tree: ClusterTree,
+  rendered: Bundle,
+  seed: Bundle = new Map(),
+): Promise<BundleDifference> {
+  const folder = `${gitopsDirectory({ name: tree.cluster })}/`
+  const emptyApps = await emptyFolderOf(app, repo, commit, tree, seed)
+  const there = {
+    apps: emptyApps === undefined,
+    bundle: [...tree.files.keys()].some((path) => path.startsWith(folder)),
+  }
+  const seeded = isSeeded(there) && emptyApps?.startsWith(`clusters/${tree.cluster}/`) === true
+  const wanted: Bundle = new Map([...rendered, ...(seeded ? seed : [])])
+  const present = new Map<string, string>()
+  const unread: string[] = []
+  for (const [path, blob] of tree.files) {
+    if (!path.startsWith(folder)) continue
+    const text = wanted.get(path)
+    if (text !== undefined && (await gitBlobId(text, blob)) === blob) present.set(path, text)
+    else if (text === undefined) present.set(path, '')
+    else unread.push(path)
+  }
+  if (unread.length > 0) {
+    const texts = await forgeOf(app, repo).readFiles(repo, commit, unread)
+    for (const path of unread) present.set(path, texts.get(path) ?? '')
+  }
+  const changes = bundleChanges(present, wanted)
+  return {
+    changes,
+    files: new Map(changes.map(({ path }) => [path, wanted.get(path) ?? null])),
+    ...(emptyApps === undefined || seeded ? {} : { emptyApps }),
+  }
+}
+
+/** The seed's folder, unless it holds anything: what a person has put there is theirs. */
+async function emptyFolderOf(
+  app: App,
+  repo: RepoRef,
+  commit: string,
+  tree: ClusterTree,
+  seed: Bundle,
+): Promise<string | undefined> {
+  const [first] = seed.keys()
+  if (first === undefined) return undefined
+  const folder = first.slice(0, first.lastIndexOf('/'))
+  if ([...tree.files.keys()].some((path) => path.startsWith(`${folder}/`))) return undefined
+  // Of other folders the tree knows nothing.
+  const isOwn = folder.startsWith(`clusters/${tree.cluster}/`)
+  return isOwn || (await forgeOf(app, repo).listFiles(repo, commit, folder)).size === 0 ? folder : undefined
+}

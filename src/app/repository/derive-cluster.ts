@@ -1,0 +1,78 @@
+import { blueprint } from '../../blueprint/blueprint.ts'
+import { resolveVersions } from '../../blueprint/versions.ts'
+import type { Bundle } from '../../core/model/bundle.ts'
+import type { Component } from '../../core/model/component.ts'
+import { noFacts } from '../../core/model/facts.ts'
+import { clusterFile } from '../../core/layout.ts'
+import type { Plan } from '../../core/model/plan.ts'
+import { planCluster } from '../../core/planner/plan-cluster.ts'
+import { type FileProblem, Problem, type ProblemFields } from '../../core/model/problem.ts'
+import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
+import { parseClusterSpec } from '../../core/spec/parse.ts'
+import type { RepoInfo } from '../../ports/forge.ts'
+import { type App, forgeOf } from '../app.ts'
+import type { FactsDocument } from '../state/documents.ts'
+import { permanentProblem } from '../permanent-problem.ts'
+
+/** What one cluster file at one commit means, with given facts. Parts that could not be worked out are absent. */
+export interface Derived {
+  readonly cluster: string
+  readonly file: string
+  readonly problems: readonly (ProblemFields & Partial<Pick<FileProblem, 'file' | 'line' | 'column'>>)[]
+  readonly spec?: ClusterSpec
+  readonly bundle?: Bundle
+  readonly components?: readonly Component[]
+  /** First content of the user's own folder, for a repository that has none. */
+  readonly seed?: Bundle
+  readonly plan?: Plan
+  readonly facts?: FactsDocument
+}
+
+/** Reads a cluster file at a commit and works out plan and bundle: text in, values out, nothing is contacted. */
+export async function deriveCluster(
+  app: App,
+  info: RepoInfo,
+  commit: string,
+  cluster: string,
+  facts: FactsDocument | undefined,
+): Promise<Derived> {
+  const file = clusterFile(cluster)
+  const base = { cluster, file, ...(facts === undefined ? {} : { facts }) }
+  let text: string | undefined
+  try {
+    text = (await forgeOf(app, info).readFiles(info, commit, [file])).get(file)
+  } catch (error) {
+    return { ...base, problems: [permanentProblem(error)] }
+  }
+  if (text === undefined) {
+    const what = `${file} is not there at ${commit.slice(0, 7)}`
+    return { ...base, problems: [{ code: 'spec.absent', what, where: file, retry: 'never' }] }
+  }
+  return deriveText(info, text, cluster, facts)
+}
+
+/** The same of a text that is in no commit yet. */
+export function deriveText(info: RepoInfo, text: string, cluster: string, facts: FactsDocument | undefined): Derived {
+  const file = clusterFile(cluster)
+  const base = { cluster, file, ...(facts === undefined ? {} : { facts }) }
+  const { spec: parsed, problems } = parseClusterSpec(text, file, { repository: info.git })
+  if (!parsed || problems.length > 0) return { ...base, problems }
+  const observed = facts?.facts ?? noFacts(cluster)
+  const spec = resolveVersions(parsed, observed)
+  try {
+    const implied = blueprint(spec)
+    const planned = planCluster(spec, implied, observed)
+    return {
+      ...base,
+      spec,
+      bundle: implied.bundle,
+      components: implied.components,
+      seed: implied.seed,
+      problems: planned.problems,
+      ...(planned.plan === undefined || planned.problems.length > 0 ? {} : { plan: planned.plan }),
+    }
+  } catch (error) {
+    if (error instanceof Problem) return { ...base, spec, problems: [error.toJSON()] }
+    throw error
+  }
+}

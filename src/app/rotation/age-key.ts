@@ -1,0 +1,114 @@
+import { advanceIdentity, type IdentityEvent, type IdentityRotation } from '../../core/rotation/age-key.ts'
+import { Problem, type ProblemFields } from '../../core/model/problem.ts'
+import type { Cause } from '../../core/rotation/deploy-key.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import type { App } from '../app.ts'
+import { updateDocument, forEachDocument, listAll } from '../state/update-document.ts'
+import { type FactsDocument, type IdentityRotationDocument, keys } from '../state/documents.ts'
+import { checkRotatable } from './deploy-key.ts'
+import {
+  requestedRotation,
+  applyRotationEvent,
+  isPaused,
+  pauseRotation,
+  type RotationKind,
+  recordRotationFailure,
+} from './rotation-document.ts'
+import { PULL_REQUEST_POLL_MS, pullRequestStatus } from '../pull-requests/pull-request-status.ts'
+
+const KIND: RotationKind<IdentityRotation, IdentityEvent> = { key: keys.identityRotation, advance: advanceIdentity }
+
+/**
+ * Starts the replacement of a cluster's age identity; one that goes on is left to go on, and offers its pull again when
+ * that was closed. One whose identities its runner has no more can never end, and is begun anew.
+ * @throws Problem `rotation.no-identity`, `rotation.no-cluster` or `rotation.no-runner`
+ */
+export async function requestIdentityRotation(
+  app: App,
+  repo: RepoRef,
+  cluster: string,
+  cause: Cause,
+): Promise<'started' | 'going-on'> {
+  const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
+  if (facts?.facts.gitops?.recipient === undefined)
+    throw new Problem({
+      code: 'rotation.no-identity',
+      what: `${cluster} has no age identity, as far as a runner has seen`,
+      remedy: 'Set spec.gitops.secrets.sops and merge; the identity is made by that.',
+      retry: 'later',
+    })
+  await checkRotatable(app, repo, cluster, facts.runner)
+  const id = app.random.id()
+  const askedAt = await app.store.now()
+  const rotation: IdentityRotation = { id, cluster, cause, askedAt, state: 'asked' }
+  const { document } = await updateDocument<IdentityRotationDocument>(
+    app.store,
+    keys.identityRotation(repo, cluster),
+    (now) => {
+      const fresh = { repo, rotation, runner: facts.runner, notBefore: askedAt }
+      return now?.rotation.trouble?.problem.code === 'rotation.other-identity' ? fresh : requestedRotation(now, fresh)
+    },
+  )
+  const going = await identityRotationOf(app, repo, cluster)
+  if (going?.rotation.state === 'offered') {
+    const pull = await pullRequestStatus(app, repo, going.rotation.pull)
+    if (pull.state === 'closed') await applyIdentityEvent(app, repo, cluster, { kind: 'stale', at: askedAt })
+  }
+  return document?.value.rotation.id === id ? 'started' : 'going-on'
+}
+
+export async function identityRotationOf(
+  app: Pick<App, 'store'>,
+  repo: RepoRef,
+  cluster: string,
+): Promise<IdentityRotationDocument | undefined> {
+  return (await app.store.get<IdentityRotationDocument>(keys.identityRotation(repo, cluster)))?.value
+}
+
+/** Looks whether the pull of a rotation was merged. Repeating it changes nothing. */
+export async function reconcileIdentityRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
+  const document = await identityRotationOf(app, repo, cluster)
+  if (document?.rotation.state !== 'offered' || isPaused(document, await app.store.now())) return
+  const { pull: number } = document.rotation
+  const pull = await pullRequestStatus(app, repo, number)
+  const at = await app.store.now()
+  // Somebody may have asked for another pull while the forge was asked about this one.
+  const { rotation: now } = (await identityRotationOf(app, repo, cluster)) ?? {}
+  if (now?.state !== 'offered' || now.pull !== number) return
+  if (pull.state === 'merged') {
+    await applyIdentityEvent(app, repo, cluster, { kind: 'merged', commit: pull.commit, at })
+  } else if (pull.state === 'closed') {
+    await recordIdentityFailure(app, repo, cluster, {
+      code: 'rotation.pull-closed',
+      what: `pull ${number}, which seals the secrets of ${cluster} to its new identity, was closed`,
+      remedy: `Reopen and merge it, or comment \`/slipway rotate secrets ${cluster}\` for another one.`,
+      retry: 'later',
+    })
+  } else await pauseRotation(app, KIND, repo, cluster, PULL_REQUEST_POLL_MS, isOffered)
+}
+
+/** Goes on with every rotation that waits for its pull. */
+export async function reconcileIdentityRotations(app: App): Promise<void> {
+  await forEachDocument<IdentityRotationDocument>(app.store, 'identity-rotation/', async (value) => {
+    await reconcileIdentityRotation(app, value.repo, value.rotation.cluster)
+  })
+}
+
+/** A pull was merged or closed: the rotation that waits for it, if one does, need not wait any longer. */
+export async function reconcileIdentityForPullRequest(app: App, repo: RepoRef, pull: number): Promise<void> {
+  for (const { value } of await listAll<IdentityRotationDocument>(app.store, keys.identityRotations(repo))) {
+    if (value.rotation.state !== 'offered' || value.rotation.pull !== pull) continue
+    await pauseRotation(app, KIND, repo, value.rotation.cluster, 0, isOffered)
+    await reconcileIdentityRotation(app, repo, value.rotation.cluster)
+  }
+}
+
+const isOffered = ({ state }: IdentityRotation): boolean => state === 'offered'
+
+export function applyIdentityEvent(app: App, repo: RepoRef, cluster: string, event: IdentityEvent): Promise<void> {
+  return applyRotationEvent(app, KIND, repo, cluster, event)
+}
+
+export function recordIdentityFailure(app: App, repo: RepoRef, cluster: string, why: ProblemFields): Promise<void> {
+  return recordRotationFailure(app, KIND, repo, cluster, why)
+}

@@ -1,0 +1,101 @@
+import { canonical } from '../../core/canonical.ts'
+import { nextCredentialAction, type CredentialRotation } from '../../core/rotation/credential.ts'
+import { nextFence } from '../../core/model/fence.ts'
+import { nextIdentityAction, type IdentityRotation } from '../../core/rotation/age-key.ts'
+import { nextAction, type Rotation } from '../../core/rotation/deploy-key.ts'
+import type { RotationTaskRequest, SignedRotation } from '../../core/model/wire.ts'
+import { rotationText } from '../../secrets/signing.ts'
+import { after, type App } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { type ClusterDocument, type StoredRotation, keys, type RunnerDocument } from '../state/documents.ts'
+import { rotationOf } from './deploy-key.ts'
+import { credentialRotations } from './credential.ts'
+import { isPaused } from './rotation-document.ts'
+import { identityRotationOf } from './age-key.ts'
+
+/** How long one act may take: the longest waits a minute for a key to be let in. After that it may be asked for again. */
+export const ROTATION_LEASE_MS = 150_000
+
+/** What stands in a cluster's lease while a rotation has it. */
+export const rotationLease = (id: string): string => `rotation/${id}`
+
+/**
+ * Gives a rotation's next act to the runner that keeps the cluster's keys, under the cluster's lease, so that neither a
+ * job nor a second rotation goes on meanwhile.
+ */
+export async function claimRotation(
+  app: App,
+  cluster: ClusterDocument,
+  runner: RunnerDocument,
+): Promise<SignedRotation | undefined> {
+  const { repo, cluster: name } = cluster
+  const now = await app.store.now()
+  const task = [
+    taskOf(await rotationOf(app, repo, name), deployKeyTask, runner, now),
+    taskOf(await identityRotationOf(app, repo, name), identityTask, runner, now),
+    ...(await credentialRotations(app, repo, name)).map((one) => taskOf(one, credentialTask, runner, now)),
+  ].find((one) => one !== undefined)
+  if (task === undefined) return undefined
+
+  const until = after(now, ROTATION_LEASE_MS)
+  const job = rotationLease(task.id)
+  const taken = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
+    if (!current || (current.lease !== undefined && current.lease.runner !== runner.id && current.lease.until > now))
+      return undefined
+    const fence = nextFence(current.fence, Date.parse(now))
+    return { ...current, fence, lease: { job, runner: runner.id, fence, until } }
+  })
+  const lease = taken.document?.value.lease
+  if (!taken.changed || lease?.job !== job) return undefined
+  const order: RotationTaskRequest = {
+    repository: repo.id,
+    cluster: name,
+    ...task,
+    expiresAt: until,
+  }
+  const text = canonical(order)
+  return { order: text, fence: lease.fence, signature: await app.signer.sign(rotationText(lease.fence, text)) }
+}
+
+/** The part of an order that depends on the rotation. */
+type Task = Omit<RotationTaskRequest, 'repository' | 'cluster' | 'expiresAt'>
+
+/** What this runner could do for a rotation now, if anything. */
+function taskOf<R>(
+  document: StoredRotation<R> | undefined,
+  next: (rotation: R) => Task | undefined,
+  runner: RunnerDocument,
+  now: string,
+): Task | undefined {
+  if (!document || document.runner !== runner.id || isPaused(document, now)) return undefined
+  return next(document.rotation)
+}
+
+function deployKeyTask(rotation: Rotation): Task | undefined {
+  const move = nextAction(rotation)
+  if (move.by !== 'runner') return undefined
+  return {
+    id: rotation.id,
+    act: move.act,
+    ...('fresh' in rotation && { fingerprint: rotation.fresh.fingerprint }),
+    ...(rotation.state === 'delivered' && { stamp: rotation.stamp }),
+  }
+}
+
+function credentialTask(rotation: CredentialRotation): Task | undefined {
+  const act = nextCredentialAction(rotation)
+  if (act === undefined) return undefined
+  const { id, component } = rotation
+  return { id, act, component, ...(rotation.state === 'merged' && { commit: rotation.commit }) }
+}
+
+function identityTask(rotation: IdentityRotation): Task | undefined {
+  const move = nextIdentityAction(rotation)
+  if (move.by !== 'runner') return undefined
+  return {
+    id: rotation.id,
+    act: move.act,
+    ...('old' in rotation && { old: rotation.old, fresh: rotation.fresh }),
+    ...(rotation.state === 'merged' && { commit: rotation.commit }),
+  }
+}

@@ -1,0 +1,96 @@
+import { DEFAULT_KEY_TYPE, type KeyType, keyTypeOf } from '../../core/rotation/key-type.ts'
+import { type RecordedKey, deployKeyTitle } from '../../core/rotation/deploy-key.ts'
+import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
+import { sshFingerprint } from '../../secrets/ssh-key.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import { type App, forgeOf } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { type DeployKeysDocument, keys } from '../state/documents.ts'
+
+/**
+ * Registers a public key read-only for a cluster and records it: only what is recorded here is ever removed. Repeating
+ * it changes nothing.
+ * @param publicKey - `ssh-ed25519 AAAA…` or `ssh-rsa AAAA…`, without comment.
+ */
+export async function recordDeployKey(
+  app: App,
+  repo: RepoRef,
+  cluster: string,
+  publicKey: string,
+): Promise<RecordedKey> {
+  const fingerprint = await sshFingerprint(publicKey)
+  const key = await forgeOf(app, repo).registerDeployKey(repo, deployKeyTitle(cluster, fingerprint), publicKey)
+  const registeredAt = key.createdAt ?? (await app.store.now())
+  return note(app, repo, cluster, { id: key.id, title: key.title, publicKey, fingerprint, registeredAt })
+}
+
+/** Keys that this app registered for a cluster, newest last. */
+export async function recordedKeys(
+  app: Pick<App, 'store'>,
+  repo: RepoRef,
+  cluster: string,
+): Promise<readonly RecordedKey[]> {
+  return (await app.store.get<DeployKeysDocument>(keys.deployKeys(repo, cluster)))?.value.keys ?? []
+}
+
+/** The kind of the key in use, and the one that the spec asks for. */
+export interface KeyTypeMismatch {
+  readonly present: KeyType
+  readonly wanted: KeyType
+}
+
+/** Set when a cluster's newest registered key is of another kind than its spec asks for. */
+export async function keyTypeMismatch(
+  app: Pick<App, 'store'>,
+  repo: RepoRef,
+  spec: ClusterSpec,
+): Promise<KeyTypeMismatch | undefined> {
+  const newest = (await recordedKeys(app, repo, spec.name)).at(-1)
+  const present = newest && keyTypeOf(newest.publicKey)
+  const wanted = spec.gitops.keyType ?? DEFAULT_KEY_TYPE
+  return present === undefined || present === wanted ? undefined : { present, wanted }
+}
+
+/**
+ * Records the key that a cluster uses when an earlier release registered it without a record: the forge must list it
+ * under a title of ours.
+ */
+export async function adoptDeployKey(
+  app: App,
+  repo: RepoRef,
+  cluster: string,
+  fingerprint: string,
+): Promise<RecordedKey | undefined> {
+  const known = (await recordedKeys(app, repo, cluster)).find((key) => key.fingerprint === fingerprint)
+  if (known) return known
+  for (const key of await forgeOf(app, repo).deployKeys(repo)) {
+    const ours = key.title === `slipway ${cluster}` || key.title.startsWith(`slipway/${cluster} `)
+    if (!ours || keyTypeOf(key.publicKey) === undefined) continue
+    const publicKey = key.publicKey.split(' ').slice(0, 2).join(' ')
+    if ((await sshFingerprint(publicKey)) !== fingerprint) continue
+    const registeredAt = key.createdAt ?? (await app.store.now())
+    return note(app, repo, cluster, { id: key.id, title: key.title, publicKey, fingerprint, registeredAt })
+  }
+  return undefined
+}
+
+/** Takes a key that is gone from the forge off the record. */
+export async function forgetDeployKey(app: App, repo: RepoRef, cluster: string, id: string): Promise<void> {
+  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) =>
+    now?.keys.some((key) => key.id === id) === true
+      ? { ...now, keys: now.keys.filter((key) => key.id !== id) }
+      : undefined,
+  )
+}
+
+async function note(app: App, repo: RepoRef, cluster: string, key: RecordedKey): Promise<RecordedKey> {
+  let kept = key
+  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) => {
+    const known = now?.keys.find(({ id, fingerprint }) => id === key.id && fingerprint === key.fingerprint)
+    kept = known ?? key
+    if (known) return undefined
+    const others = (now?.keys ?? []).filter(({ fingerprint }) => fingerprint !== key.fingerprint)
+    return { repo, cluster, keys: [...others, key] }
+  })
+  return kept
+}

@@ -1,0 +1,26 @@
+import type { RepoRef } from '../../ports/forge.ts'
+import type { App } from '../app.ts'
+import { listAll } from '../state/update-document.ts'
+import { keys } from '../state/documents.ts'
+
+/** Attempts to forget one; somebody else's write comes in between at most now and then. */
+const ATTEMPTS = 5
+
+/** Forgets every replacement of a key of a cluster that ends: there is nothing left to give a new one to. */
+export async function endRotations(app: App, repo: RepoRef, cluster: string): Promise<void> {
+  const credentials = await listAll(app.store, keys.credentialRotations(repo, cluster))
+  const others = [
+    keys.rotation(repo, cluster),
+    keys.identityRotation(repo, cluster),
+    // A cluster of that name that comes later has credentials of its own age.
+    keys.credentials(repo, cluster),
+  ]
+  for (const key of [...others, ...credentials.map((one) => one.key)]) await forget(app, key)
+}
+
+async function forget(app: App, key: string): Promise<void> {
+  for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
+    const stored = await app.store.get(key)
+    if (stored === undefined || (await app.store.delete(key, stored.version))) return
+  }
+}

@@ -1,0 +1,126 @@
+import type { CredentialRotation } from '../../core/rotation/credential.ts'
+import type { IdentityRotation } from '../../core/rotation/age-key.ts'
+import {
+  certificateRows,
+  credentialRows,
+  deployKeyRows,
+  identityRows,
+  type KeyRow,
+} from '../../core/report/key-table.ts'
+import type { Rotation } from '../../core/rotation/deploy-key.ts'
+import { sshFingerprint } from '../../secrets/ssh-key.ts'
+import type { ForgeName, RepoRef } from '../../ports/forge.ts'
+import type { App } from '../app.ts'
+import { forEachDocument, listAll } from '../state/update-document.ts'
+import { recordedKeys } from './deploy-key-records.ts'
+import {
+  type ClusterDocument,
+  type CredentialRotationDocument,
+  type CredentialsDocument,
+  type FactsDocument,
+  type IdentityRotationDocument,
+  keys,
+  type AppTokenDocument,
+  type PolicyDocument,
+  type RecipientDocument,
+  type RotationDocument,
+  type RunnerDocument,
+} from '../state/documents.ts'
+
+/** One cluster's keys, and how their replacement stands. */
+export interface KeyStatus {
+  readonly repo: RepoRef
+  readonly cluster: string
+  readonly keys: readonly KeyRow[]
+  readonly rotation?: Rotation
+  readonly identityRotation?: IdentityRotation
+  readonly credentialRotations: readonly CredentialRotation[]
+}
+
+/** The keys of every cluster that the app knows, or of one repository's; from the store alone. */
+export async function keyStatus(app: Pick<App, 'store'>, repo?: RepoRef): Promise<readonly KeyStatus[]> {
+  const found: KeyStatus[] = []
+  const prefix = repo === undefined ? 'cluster/' : keys.clusters(repo)
+  await forEachDocument<ClusterDocument>(app.store, prefix, async (value) => {
+    const { repo: at, cluster } = value
+    const rotation = (await app.store.get<RotationDocument>(keys.rotation(at, cluster)))?.value.rotation
+    const identityRotation = (await app.store.get<IdentityRotationDocument>(keys.identityRotation(at, cluster)))?.value
+      .rotation
+    const recipient = (await app.store.get<RecipientDocument>(keys.recipient(at, cluster)))?.value
+    const calendar = (await app.store.get<PolicyDocument>(keys.policy(at)))?.value.rotation
+    const facts = (await app.store.get<FactsDocument>(keys.facts(at, cluster)))?.value.facts
+    const credentials = (await app.store.get<CredentialsDocument>(keys.credentials(at, cluster)))?.value.credentials
+    const credentialRotations = (
+      await listAll<CredentialRotationDocument>(app.store, keys.credentialRotations(at, cluster))
+    ).map((one) => one.value.rotation)
+    found.push({
+      repo: at,
+      cluster,
+      keys: [
+        ...deployKeyRows(cluster, await recordedKeys(app, at, cluster), rotation, calendar?.deployKeys),
+        ...identityRows(cluster, recipient, identityRotation, calendar?.ageIdentities),
+        ...credentialRows(cluster, credentials ?? [], credentialRotations, calendar?.credentials),
+        ...certificateRows(cluster, facts),
+      ],
+      credentialRotations,
+      ...(rotation === undefined ? {} : { rotation }),
+      ...(identityRotation === undefined ? {} : { identityRotation }),
+    })
+  })
+  return found
+}
+
+/**
+ * The keys with which runners read repositories, or one of them. Nobody replaces those but a person who enrols the
+ * runner again.
+ */
+export async function runnerKeyRows(app: Pick<App, 'store'>, repo?: RepoRef): Promise<readonly KeyRow[]> {
+  const runners = await listAll<RunnerDocument>(app.store, 'runner/')
+  const rows = runners
+    .filter(({ value }) => value.revoked === undefined)
+    .map(async ({ value: { name, gitKey, gitKeys, repositories, enrolledAt } }) => {
+      const known = gitKeys ?? repositories.map((one) => ({ ...one, publicKey: gitKey, since: enrolledAt }))
+      const asked = known.filter(({ forge, id }) => repo === undefined || (forge === repo.forge && id === repo.id))
+      const distinct = new Map(asked.map(({ publicKey, since }) => [publicKey, since]))
+      return Promise.all([...distinct].map(([publicKey, since]) => runnerKeyRow(name, publicKey, since)))
+    })
+  return (await Promise.all(rows)).flat()
+}
+
+async function runnerKeyRow(runner: string, publicKey: string, since: string): Promise<KeyRow> {
+  const key = await sshFingerprint(publicKey)
+  return {
+    cluster: `runner ${runner}`,
+    what: 'Git key',
+    key,
+    since,
+    note: 'replaced by enrolling again',
+    state: 'in use',
+  }
+}
+
+/** The app's own credentials at the forges of the clusters that it knows, or at one forge. */
+export async function appTokenRows(app: Pick<App, 'store'>, forge?: ForgeName): Promise<readonly KeyRow[]> {
+  const cluster = 'the app itself'
+  const tokens = (await listAll<AppTokenDocument>(app.store, 'own-token/'))
+    .filter(({ value }) => forge === undefined || value.forge === forge)
+    .map(({ value: { forge: at, token } }): KeyRow => ({
+      cluster,
+      what: `token for ${at}`,
+      key: token.name,
+      ...(token.createdAt === undefined ? {} : { since: token.createdAt }),
+      ...(token.expiresAt === undefined ? { note: `${at} names no end` } : { due: token.expiresAt }),
+      state: 'in use',
+    }))
+  const clusters = await listAll<ClusterDocument>(app.store, 'cluster/')
+  const github = forge === undefined ? clusters.some(({ value }) => value.repo.forge === 'github') : forge === 'github'
+  // GitHub tells an App neither how old its key is nor which one it uses.
+  const key: KeyRow = {
+    cluster,
+    what: 'private key of the GitHub App',
+    key: 'SLIPWAY_GITHUB_PRIVATE_KEY',
+    note: 'has no end; its age is shown on the page of the App',
+    state: 'in use',
+  }
+  return github ? [...tokens, key] : tokens
+}

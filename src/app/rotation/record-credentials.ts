@@ -1,0 +1,82 @@
+import { componentsOf } from '../../../templates/components/index.ts'
+import { needsManualRotation, credentialsOf } from '../../blueprint/credentials.ts'
+import type { Instant } from '../../core/model/facts.ts'
+import { clusterFile } from '../../core/layout.ts'
+import { parseClusterSpec } from '../../core/spec/parse.ts'
+import type { RepoInfo, RepoRef } from '../../ports/forge.ts'
+import { type App, forgeOf } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { type CredentialsDocument, keys, type KnownCredential } from '../state/documents.ts'
+
+/**
+ * Notes which components of a cluster have a credential in the repository, and since when: a component counts once
+ * every file that it declares is there. Looks into the repository only when its default branch has moved.
+ * @param head - Commit at the tip of the default branch.
+ */
+export async function recordCredentials(
+  app: App,
+  info: RepoInfo,
+  cluster: string,
+  head: string,
+): Promise<readonly KnownCredential[]> {
+  const key = keys.credentials(info, cluster)
+  const noted = (await app.store.get<CredentialsDocument>(key))?.value
+  if (noted?.head === head) return noted.credentials
+  const seen = await look(app, info, cluster, head)
+  // A file that cannot be read says nothing about what is on the cluster.
+  if (seen === undefined) return noted?.credentials ?? []
+  const since = await app.store.now()
+  const { document } = await updateDocument<CredentialsDocument>(app.store, key, (now) => ({
+    head,
+    credentials: seen.map(
+      (one) => now?.credentials.find(({ component }) => component === one.component) ?? { ...one, since },
+    ),
+  }))
+  return document?.value.credentials ?? []
+}
+
+/** Notes that a component's credential was replaced: its age is known after the replacement is forgotten, too. */
+export async function recordCredentialRotated(
+  app: Pick<App, 'store'>,
+  repo: RepoRef,
+  cluster: string,
+  component: string,
+  at: Instant,
+): Promise<void> {
+  await updateDocument<CredentialsDocument>(
+    app.store,
+    keys.credentials(repo, cluster),
+    (now) =>
+      now && {
+        ...now,
+        credentials: now.credentials.map((one) =>
+          one.component === component && one.since < at ? { ...one, since: at } : one,
+        ),
+      },
+  )
+}
+
+async function look(
+  app: App,
+  info: RepoInfo,
+  cluster: string,
+  head: string,
+): Promise<readonly Omit<KnownCredential, 'since'>[] | undefined> {
+  const forge = forgeOf(app, info)
+  const file = clusterFile(cluster)
+  const text = (await forge.readFiles(info, head, [file])).get(file)
+  const { spec } = parseClusterSpec(text ?? '', file, { repository: info.git })
+  if (spec === undefined) return undefined
+  const declared = componentsOf(spec)
+    .map(({ name }) => ({ component: name, places: credentialsOf(spec, name) }))
+    .filter(({ places }) => places.length > 0)
+  if (declared.length === 0) return []
+  const files = declared.flatMap(({ places }) => places.map((place) => place.file))
+  const present = await forge.readFiles(info, head, files)
+  return declared
+    .filter(({ places }) => places.every((place) => present.has(place.file)))
+    .map(({ component, places }) => ({
+      component,
+      givenByPerson: places.some(needsManualRotation),
+    }))
+}

@@ -1,0 +1,239 @@
+import type { CredentialRotation } from '../../core/rotation/credential.ts'
+import type { IdentityRotation } from '../../core/rotation/age-key.ts'
+import { keyTypeOf } from '../../core/rotation/key-type.ts'
+import { Problem, type ProblemFields } from '../../core/model/problem.ts'
+import type { Rotation, RotationEvent } from '../../core/rotation/deploy-key.ts'
+import type { RotationReport } from '../../core/model/wire.ts'
+import { redact, redactValue } from '../../secrets/redact.ts'
+import { sshFingerprint } from '../../secrets/ssh-key.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import { after, type App } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { rotationLease } from './claim-rotation.ts'
+import { type ClusterDocument, keys, type RunnerDocument } from '../state/documents.ts'
+import { openCredentialPullRequest, openReencryptionPullRequest } from './reencryption-pull-request.ts'
+import { applyDeployKeyEvent, rotationOf, reconcileRotation, recordDeployKeyFailure } from './deploy-key.ts'
+import { credentialRotations, applyCredentialEvent, recordCredentialFailure } from './credential.ts'
+import { applyIdentityEvent, identityRotationOf, recordIdentityFailure } from './age-key.ts'
+import { repositoryOf } from '../runner-api/upload-facts.ts'
+
+/** An engine that has not fetched for this long after the switch needs a person; both keys stay valid. */
+export const VERIFY_WITHIN_MS = 600_000
+
+/**
+ * Takes in what became of an act, frees the cluster, and does what is the app's part next. A report that comes twice, or
+ * after somebody took the cluster since, changes nothing. One that is merely late still counts: nothing else was done to
+ * the cluster, which the fence proves.
+ * @throws Problem `run.lease-lost`, `run.deploy-key`
+ */
+export async function recordRotation(
+  app: App,
+  runner: RunnerDocument,
+  report: RotationReport,
+): Promise<Readonly<Record<string, never>>> {
+  const repo = repositoryOf(runner, report.repository)
+  const { cluster, fence, id, result } = report
+  const deployKey = await rotationOf(app, repo, cluster)
+  const identity = await identityRotationOf(app, repo, cluster)
+  const credentials = await credentialRotations(app, repo, cluster)
+  const credential = credentials.find(({ rotation }) => rotation.id === id)
+  const document = [deployKey, identity, credential].find((one) => one?.rotation.id === id)
+  const lease = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.lease
+  const holds = lease?.job === rotationLease(id) && lease.runner === runner.id && lease.fence === fence
+  if (document === undefined || document.runner !== runner.id || !holds)
+    throw new Problem({
+      code: 'run.lease-lost',
+      what: `the rotation of a key of ${cluster}: runner "${runner.id}" does not hold its lease`,
+      retry: 'never',
+    })
+  if (deployKey?.rotation.id === id) await recordDeployKey(app, repo, deployKey.rotation, result)
+  if (credential !== undefined) await recordCredential(app, repo, credential.rotation, result)
+  if (identity?.rotation.id === id) await recordIdentity(app, repo, identity.rotation, result)
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) => {
+    if (current?.lease?.job !== rotationLease(id) || current.lease.fence !== fence) return undefined
+    const { lease: _, ...rest } = current
+    return rest
+  })
+  await reconcileRotation(app, repo, cluster)
+  return {}
+}
+
+async function recordDeployKey(
+  app: App,
+  repo: RepoRef,
+  rotation: Rotation,
+  result: RotationReport['result'],
+): Promise<void> {
+  const { cluster } = rotation
+  const at = await app.store.now()
+  switch (result.kind) {
+    case 'minted':
+    case 'delivered':
+    case 'fetched':
+    case 'forgotten':
+      return applyDeployKeyEvent(app, repo, cluster, await eventOf(result, rotation, at))
+    case 'trouble':
+      // Wire and core say the same; an absent member and an `undefined` one are the same in JSON.
+      return recordDeployKeyFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
+    case 'waiting':
+      if (rotation.state === 'delivered' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
+        await recordDeployKeyFailure(app, repo, cluster, notFetched(rotation, result.message))
+      return
+    case 'identity-added':
+    case 'sealed':
+    case 'nothing-sealed':
+    case 'stale':
+    case 'applied':
+    case 'restarted':
+      throw otherRotation(cluster)
+    default:
+      return result satisfies never
+  }
+}
+
+async function recordIdentity(
+  app: App,
+  repo: RepoRef,
+  rotation: IdentityRotation,
+  result: RotationReport['result'],
+): Promise<void> {
+  const { cluster, id } = rotation
+  const at = await app.store.now()
+  switch (result.kind) {
+    case 'identity-added':
+      return applyIdentityEvent(app, repo, cluster, { kind: 'delivered', old: result.old, fresh: result.fresh, at })
+    case 'sealed': {
+      if (rotation.state !== 'delivered') return
+      const { old, fresh } = rotation
+      try {
+        const { commit, files } = result
+        const pull = await openReencryptionPullRequest(app, repo, { id, cluster, old, fresh, commit, files })
+        if (pull !== undefined) await applyIdentityEvent(app, repo, cluster, { kind: 'offered', pull, at })
+      } catch (error) {
+        if (!(error instanceof Problem)) throw error
+        await recordIdentityFailure(app, repo, cluster, error.toJSON())
+      }
+      return
+    }
+    case 'nothing-sealed':
+    case 'stale':
+    case 'applied':
+    case 'forgotten':
+      return applyIdentityEvent(app, repo, cluster, { kind: result.kind, at })
+    case 'trouble':
+      return recordIdentityFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
+    case 'waiting':
+      if (rotation.state === 'merged' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
+        await recordIdentityFailure(app, repo, cluster, notApplied(rotation, result.message))
+      return
+    case 'minted':
+    case 'delivered':
+    case 'fetched':
+    case 'restarted':
+      throw otherRotation(cluster)
+    default:
+      return result satisfies never
+  }
+}
+
+async function recordCredential(
+  app: App,
+  repo: RepoRef,
+  rotation: CredentialRotation,
+  result: RotationReport['result'],
+): Promise<void> {
+  const { cluster, component, id } = rotation
+  const at = await app.store.now()
+  switch (result.kind) {
+    case 'sealed':
+      if (rotation.state !== 'asked') return
+      try {
+        const { commit, files } = result
+        const pull = await openCredentialPullRequest(app, repo, { id, cluster, component, commit, files })
+        if (pull !== undefined) await applyCredentialEvent(app, repo, rotation, { kind: 'offered', pull, at })
+      } catch (error) {
+        if (!(error instanceof Problem)) throw error
+        await recordCredentialFailure(app, repo, rotation, error.toJSON())
+      }
+      return
+    case 'restarted':
+      return applyCredentialEvent(app, repo, rotation, { kind: 'restarted', at })
+    case 'trouble':
+      return recordCredentialFailure(app, repo, rotation, redactValue(result.problem) as ProblemFields)
+    case 'waiting':
+      if (rotation.state === 'merged' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
+        await recordCredentialFailure(app, repo, rotation, {
+          code: 'rotation.not-restarted',
+          what: `the new credential of ${component} is merged and not in use in ${cluster} yet; ${redact(result.message ?? 'nothing newer was said')}`,
+          remedy: 'See that the engine and the component run; it goes on by itself.',
+          retry: 'later',
+        })
+      return
+    case 'minted':
+    case 'delivered':
+    case 'fetched':
+    case 'forgotten':
+    case 'identity-added':
+    case 'nothing-sealed':
+    case 'stale':
+    case 'applied':
+      throw otherRotation(cluster)
+    default:
+      return result satisfies never
+  }
+}
+
+function otherRotation(cluster: string): Problem {
+  return new Problem({
+    code: 'wire.malformed',
+    what: `a report for ${cluster} does not fit the act that was asked`,
+    remedy: 'Run the same release of app and runner.',
+    retry: 'never',
+  })
+}
+
+function notApplied({ cluster }: IdentityRotation, message: string | undefined): ProblemFields {
+  const said = message === undefined ? 'its engine has not applied the merge' : `its engine says: ${redact(message)}`
+  return {
+    code: 'rotation.not-applied',
+    what: `the secrets of ${cluster} are sealed to its new identity and not opened with it yet; ${said}`,
+    remedy: 'The cluster has both identities, so nothing has stopped. See that the engine runs; it goes on by itself.',
+    retry: 'later',
+  }
+}
+
+type Step = Extract<RotationReport['result'], { readonly kind: 'minted' | 'delivered' | 'fetched' | 'forgotten' }>
+
+/** What an act of the runner brings about. @throws Problem `run.deploy-key` */
+export async function eventOf(result: Step, rotation: Rotation, at: string): Promise<RotationEvent> {
+  const fingerprint = 'fresh' in rotation ? rotation.fresh.fingerprint : ''
+  switch (result.kind) {
+    case 'minted':
+      if (keyTypeOf(result.publicKey) === undefined)
+        throw new Problem({
+          code: 'run.deploy-key',
+          what: `the new deploy key of ${rotation.cluster} is neither an Ed25519 nor an RSA 4096 public key`,
+          retry: 'never',
+        })
+      return { kind: 'minted', publicKey: result.publicKey, fingerprint: await sshFingerprint(result.publicKey) }
+    case 'delivered':
+      return { kind: 'delivered', fingerprint, stamp: result.stamp, at }
+    case 'fetched':
+      return { kind: 'verified', fingerprint, at }
+    case 'forgotten':
+      return { kind: 'forgotten', fingerprint, at }
+    default:
+      return result satisfies never
+  }
+}
+
+export function notFetched({ cluster }: Rotation, message: string | undefined): ProblemFields {
+  const said = message === undefined ? 'its engine has said nothing newer' : `its engine says: ${redact(message)}`
+  return {
+    code: 'rotation.not-verified',
+    what: `${cluster} was given its new deploy key and has not fetched with it yet; ${said}`,
+    remedy:
+      'Both keys are valid, so nothing has stopped. See that the engine runs and reaches the forge; it goes on by itself.',
+    retry: 'later',
+  }
+}

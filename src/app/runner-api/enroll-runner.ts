@@ -1,0 +1,154 @@
+import { sha256Hex } from '../../core/canonical.ts'
+import { keyTypeOf } from '../../core/rotation/key-type.ts'
+import { Problem } from '../../core/model/problem.ts'
+import { type EnrollResponse, type EnrollRequest, type RepositoryOffer, WIRE } from '../../core/model/wire.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import { after, type App, forgeOf } from '../app.ts'
+import { updateDocument } from '../state/update-document.ts'
+import { keys, type RunnerDocument, type TokenDocument } from '../state/documents.ts'
+import { isPublicKey } from '../../secrets/signing.ts'
+
+/** An enrolment token is typed or pasted at once; an hour leaves room for a walk to the machine. */
+export const TOKEN_MS = 3_600_000
+
+/** What marks a token, so that logs can redact it. */
+const TOKEN_MARK = 'slw_'
+
+/**
+ * Makes a one-time token with which a runner enrols for these repositories. Only its hash is kept.
+ * @throws Problem `token.repositories`, also for several of a forge that takes the runner's key for one only
+ */
+export async function createToken(
+  app: App,
+  repositories: readonly RepoRef[],
+): Promise<{ readonly token: string; readonly expiresAt: string }> {
+  if (repositories.length === 0 || new Set(repositories.map((repo) => repo.id)).size !== repositories.length) {
+    throw new Problem({
+      code: 'token.repositories',
+      what: 'a token needs at least one repository, and none of them twice',
+      remedy: 'Name the repositories that the runner shall work for, as owner/name.',
+      retry: 'never',
+    })
+  }
+  const single = repositories.filter(({ forge }) => app.forges.get(forge)?.keysAreForOne === true)
+  if (new Set(single.map(({ forge }) => forge)).size !== single.length)
+    throw new Problem({
+      code: 'token.repositories',
+      what: `a runner enrols with one key for a token, and ${single[0]?.forge ?? ''} takes a key for one repository only`,
+      remedy: 'Make a token for each of them, and enrol the runner with one after the other.',
+      retry: 'never',
+    })
+  const createdAt = await app.store.now()
+  const expiresAt = after(createdAt, TOKEN_MS)
+  const token = `${TOKEN_MARK}${app.random.id()}`
+  const document: TokenDocument = { repositories: repositories.map(({ forge, id }) => ({ forge, id })), createdAt }
+  await app.store.put(keys.token(sha256Hex(token)), document, undefined, { expiresAt })
+  return { token, expiresAt }
+}
+
+/**
+ * Takes a runner in: remembers its signing key, registers its read-only Git key, tells it where to work. The same
+ * runner may repeat the request when the answer was lost; anybody else finds the token used.
+ */
+export async function enrollRunner(app: App, token: string, request: EnrollRequest): Promise<EnrollResponse> {
+  const hash = sha256Hex(token)
+  await checkSigningKey(request.signingKey)
+  checkGitKey(request.gitKey)
+  const stored = await app.store.get<TokenDocument>(keys.token(hash))
+  const used = stored?.value.usedBy
+  if (!stored || (used !== undefined && used !== request.signingKey)) throw tokenRefused()
+  const expiresAt = after(stored.value.createdAt, TOKEN_MS)
+  if (used === undefined) {
+    const taken: TokenDocument = { ...stored.value, usedBy: request.signingKey }
+    if ((await app.store.put(keys.token(hash), taken, stored.version, { expiresAt })) === undefined)
+      throw tokenRefused()
+  }
+
+  const { repositories } = stored.value
+  const now = await app.store.now()
+  needFree((await app.store.get<RunnerDocument>(keys.runner(request.name)))?.value, request)
+  const offers: RepositoryOffer[] = []
+  for (const repo of repositories) {
+    const forge = forgeOf(app, repo)
+    await forge.registerDeployKey(repo, `slipway runner ${request.name}`, request.gitKey)
+    const info = await forge.repository(repo)
+    offers.push({
+      repository: repo.id,
+      fullName: info.fullName,
+      sshUrl: info.git.sshUrl,
+      branch: info.defaultBranch,
+      knownHosts: [...info.git.knownHosts],
+    })
+  }
+  // Last, so that nothing counts on a key that a forge did not take.
+  const { document } = await updateDocument<RunnerDocument>(app.store, keys.runner(request.name), (known) => {
+    needFree(known, request)
+    const others = known?.revoked === undefined ? (known?.repositories ?? []) : []
+    const before = known?.revoked === undefined ? (known?.gitKeys ?? []) : []
+    const isOffered = (old: RepoRef): boolean =>
+      repositories.some(({ forge, id }) => forge === old.forge && id === old.id)
+    // The same request again has the same key, and its answer was lost.
+    const since = before.find(({ publicKey }) => publicKey === request.gitKey)?.since ?? now
+    return {
+      id: request.name,
+      name: request.name,
+      signingKey: request.signingKey,
+      gitKey: request.gitKey,
+      repositories: [...others.filter((old) => !isOffered(old)), ...repositories],
+      gitKeys: [
+        ...before.filter((old) => !isOffered(old)),
+        ...repositories.map((repo) => ({ ...repo, publicKey: request.gitKey, since })),
+      ],
+      enrolledAt: now,
+    }
+  })
+  app.log.info('runner enrolled', { runner: request.name, repositories: repositories.length })
+  return { wire: WIRE, runner: document!.value.id, appKey: app.signer.publicKey, repositories: offers }
+}
+
+/** Takes a runner's right to ask away. Its deploy key stays at the forge: removing it is a person's decision there. */
+export async function revokeRunner(app: Pick<App, 'store'>, id: string): Promise<boolean> {
+  const now = await app.store.now()
+  const { changed } = await updateDocument<RunnerDocument>(app.store, keys.runner(id), (known) =>
+    known && known.revoked === undefined ? { ...known, revoked: now } : undefined,
+  )
+  return changed
+}
+
+async function checkSigningKey(key: string): Promise<void> {
+  if (await isPublicKey(key)) return
+  throw new Problem({
+    code: 'runner.signing-key',
+    what: 'enrolling a runner: its signing key is not an Ed25519 public key',
+    retry: 'never',
+  })
+}
+
+function checkGitKey(key: string): void {
+  if (keyTypeOf(key) !== undefined) return
+  throw new Problem({
+    code: 'runner.git-key',
+    what: 'enrolling a runner: its Git key is neither an Ed25519 nor an RSA 4096 public key',
+    retry: 'never',
+  })
+}
+
+function tokenRefused(): Problem {
+  return new Problem({
+    code: 'token.refused',
+    what: 'this enrolment token is unknown, older than an hour, or was used by another runner',
+    remedy: "Make a fresh one on the app's host: slipway token create",
+    retry: 'never',
+  })
+}
+
+/** @throws Problem `runner.name-taken` by another one */
+function needFree(known: RunnerDocument | undefined, { name, signingKey }: EnrollRequest): void {
+  if (known === undefined || known.revoked !== undefined || known.signingKey === signingKey) return
+  throw new Problem({
+    code: 'runner.name-taken',
+    what: `a runner called "${name}" is enrolled already`,
+    remedy: `Choose another name, or revoke the old one: slipway runner revoke ${name}`,
+    retry: 'never',
+  })
+}

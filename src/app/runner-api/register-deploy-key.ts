@@ -1,0 +1,55 @@
+import { keyTypeOf } from '../../core/rotation/key-type.ts'
+import { Problem } from '../../core/model/problem.ts'
+import type { DeployKeyRequest } from '../../core/model/wire.ts'
+import type { App } from '../app.ts'
+import { recordDeployKey } from '../rotation/deploy-key-records.ts'
+import { type ClusterDocument, type JobDocument, keys, type RunnerDocument } from '../state/documents.ts'
+
+/**
+ * Registers the public half of a cluster's deploy key, read-only, for the runner that holds the cluster's lease.
+ * @throws Problem `run.lease-lost`, `run.deploy-key`, or what the forge says.
+ */
+export async function registerDeployKey(
+  app: App,
+  runner: RunnerDocument,
+  request: DeployKeyRequest,
+): Promise<{ readonly id: string; readonly readOnly: true }> {
+  const job = await assertLease(app, runner, request, 'registering')
+  if (keyTypeOf(request.publicKey) === undefined) {
+    throw new Problem({
+      code: 'run.deploy-key',
+      what: `registering a deploy key for ${request.cluster}: it is neither an Ed25519 nor an RSA 4096 public key`,
+      retry: 'never',
+    })
+  }
+  const line = request.publicKey.split(' ').slice(0, 2).join(' ')
+  const { id } = await recordDeployKey(app, job.repo, request.cluster, line)
+  return { id, readOnly: true }
+}
+
+/**
+ * The running job of a runner that holds its cluster's lease.
+ * @param doing - `registering`, `removing`
+ */
+export async function assertLease(
+  app: App,
+  runner: RunnerDocument,
+  request: { readonly job: string; readonly fence: number; readonly cluster: string },
+  doing: string,
+): Promise<JobDocument> {
+  const job = (await app.store.get<JobDocument>(keys.job(request.job)))?.value
+  const cluster = job && (await app.store.get<ClusterDocument>(keys.cluster(job.repo, request.cluster)))?.value
+  const lease = cluster?.lease
+  const holds =
+    job?.job.state === 'running' &&
+    job.job.order.cluster === request.cluster &&
+    lease?.job === request.job &&
+    lease.runner === runner.id &&
+    lease.fence === request.fence
+  if (job && holds) return job
+  throw new Problem({
+    code: 'run.lease-lost',
+    what: `${doing} a deploy key for ${request.cluster}: runner "${runner.id}" does not hold its lease`,
+    retry: 'never',
+  })
+}

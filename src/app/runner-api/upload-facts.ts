@@ -1,0 +1,83 @@
+import { digest } from '../../core/canonical.ts'
+import type { Facts } from '../../core/model/facts.ts'
+import { Problem } from '../../core/model/problem.ts'
+import { CLOCK_SKEW_MS } from '../../core/model/wire.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import { redact } from '../../secrets/redact.ts'
+import type { App } from '../app.ts'
+import { updateDocument, listAll } from '../state/update-document.ts'
+import {
+  type ClusterDocument,
+  type FactsDocument,
+  type JobDocument,
+  keys,
+  type OpenPullRequestDocument,
+  type RunnerDocument,
+} from '../state/documents.ts'
+import { planPullRequest } from '../pull-requests/plan-pull-request.ts'
+import { AWAITING_FACTS, reconcileCluster } from '../jobs/reconcile-cluster.ts'
+
+/** The runner's repository with this id. @throws Problem `runner.repository` */
+export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
+  const repo = runner.repositories.find((candidate) => candidate.id === id)
+  if (repo) return repo
+  throw new Problem({
+    code: 'runner.repository',
+    what: `runner "${runner.id}" was not enrolled for repository ${id}`,
+    remedy: 'Enrol it for that repository: slipway token create, then slipway runner enroll.',
+    retry: 'never',
+  })
+}
+
+/** Keeps what a runner saw of a cluster, and plans again what depends on it. */
+export async function uploadFacts(app: App, runner: RunnerDocument, repository: string, facts: Facts): Promise<void> {
+  const repo = repositoryOf(runner, repository)
+  const changed = await storeFacts(app, repo, runner.id, facts)
+  if (changed || (await isAwaited(app, repo, facts.cluster)))
+    app.defer('plan with new facts', () => planWithNewFacts(app, repo, facts.cluster))
+}
+
+/** Whether somebody asked for another look, and waits for it even where nothing has changed. */
+async function isAwaited(app: App, repo: RepoRef, cluster: string): Promise<boolean> {
+  const job = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.job
+  const state = job === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(job)))?.value.job
+  return state?.state === 'waiting' && state.why.code === AWAITING_FACTS.code
+}
+
+/**
+ * Keeps the newest facts of a cluster.
+ * @returns Whether they say something else than before, their time aside.
+ */
+export async function storeFacts(app: App, repo: RepoRef, runner: string, facts: Facts): Promise<boolean> {
+  const receivedAt = await app.store.now()
+  const hash = digest(facts)
+  const clean = withCleanStatus(facts)
+  let changed = false
+  await updateDocument<FactsDocument>(app.store, keys.facts(repo, facts.cluster), (known) => {
+    // An upload that took long must not hide a newer one of the same runner; nor one of a clock that was ahead all others.
+    const sane = known !== undefined && Date.parse(known.facts.takenAt) <= Date.parse(receivedAt) + CLOCK_SKEW_MS
+    if (sane && known.runner === runner && known.facts.takenAt > facts.takenAt) return undefined
+    changed = !known || known.runner !== runner || content(known.facts) !== content(clean)
+    return { facts: clean, hash, runner, receivedAt }
+  })
+  return changed
+}
+
+/** Facts are allow-listed by their schema; the one free text among them is the engine's own. */
+function withCleanStatus(facts: Facts): Facts {
+  const { gitops } = facts
+  if (gitops?.status?.message === undefined) return facts
+  return { ...facts, gitops: { ...gitops, status: { ...gitops.status, message: redact(gitops.status.message) } } }
+}
+
+function content(facts: Facts): string {
+  return digest({ ...facts, takenAt: '' })
+}
+
+async function planWithNewFacts(app: App, repo: RepoRef, cluster: string): Promise<void> {
+  if (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster))) await reconcileCluster(app, repo, cluster)
+  // Pulls from forks are not among these: what they are told must not depend on facts.
+  for (const { value: pull } of await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo))) {
+    if (pull.clusters.includes(cluster)) await planPullRequest(app, repo, pull.number, { afresh: true })
+  }
+}

@@ -1,0 +1,46 @@
+import { sha256Hex } from '../../core/canonical.ts'
+import type { ForgeName, RepoRef } from '../../ports/forge.ts'
+
+/** Ids come from forges and people: what could not stand in a key is written in its place as a digest. */
+function segment(text: string): string {
+  return /^[A-Za-z0-9._~-]{1,100}$/.test(text) ? text : `h.${sha256Hex(text)}`
+}
+
+const of = (repo: RepoRef): string => `${repo.forge}/${segment(repo.id)}`
+
+/** Every key of the store, in one place. */
+export const keys = {
+  inbox: (forge: ForgeName, delivery: string) => `inbox/${forge}/${segment(delivery)}`,
+  delivery: (forge: ForgeName, delivery: string) => `delivery/${forge}/${segment(delivery)}`,
+  command: (repo: RepoRef, number: number, comment: string) => `command/${of(repo)}/${number}/${segment(comment)}`,
+  commentsRead: (repo: RepoRef) => `comments-read/${of(repo)}`,
+  mergesRead: (repo: RepoRef) => `merges-read/${of(repo)}`,
+  pulls: (repo: RepoRef) => `pull/${of(repo)}/`,
+  pull: (repo: RepoRef, number: number) => `pull/${of(repo)}/${number}`,
+  openPulls: (repo: RepoRef) => `open-pull/${of(repo)}/`,
+  openPull: (repo: RepoRef, number: number) => `open-pull/${of(repo)}/${number}`,
+  queued: (repo: RepoRef, commit: string) => `queued/${of(repo)}/${segment(commit)}`,
+  clusters: (repo: RepoRef) => `cluster/${of(repo)}/`,
+  cluster: (repo: RepoRef, cluster: string) => `cluster/${of(repo)}/${segment(cluster)}`,
+  job: (id: string) => `job/${segment(id)}`,
+  logs: (job: string) => `log/${segment(job)}/`,
+  facts: (repo: RepoRef, cluster: string) => `facts/${of(repo)}/${segment(cluster)}`,
+  pace: (repo: RepoRef, cluster: string) => `pace/${of(repo)}/${segment(cluster)}`,
+  factsAsked: (repo: RepoRef, cluster: string) => `facts-asked/${of(repo)}/${segment(cluster)}`,
+  deployKeys: (repo: RepoRef, cluster: string) => `deploy-keys/${of(repo)}/${segment(cluster)}`,
+  ownToken: (forge: ForgeName) => `own-token/${forge}`,
+  recipient: (repo: RepoRef, cluster: string) => `recipient/${of(repo)}/${segment(cluster)}`,
+  credentials: (repo: RepoRef, cluster: string) => `credentials/${of(repo)}/${segment(cluster)}`,
+  policy: (repo: RepoRef) => `policy/${of(repo)}`,
+  credentialRotations: (repo: RepoRef, cluster: string) => `credential-rotation/${of(repo)}/${segment(cluster)}/`,
+  credentialRotation: (repo: RepoRef, cluster: string, component: string) =>
+    `credential-rotation/${of(repo)}/${segment(cluster)}/${segment(component)}`,
+  identityRotations: (repo: RepoRef) => `identity-rotation/${of(repo)}/`,
+  identityRotation: (repo: RepoRef, cluster: string) => `identity-rotation/${of(repo)}/${segment(cluster)}`,
+  rotation: (repo: RepoRef, cluster: string) => `rotation/${of(repo)}/${segment(cluster)}`,
+  runner: (id: string) => `runner/${segment(id)}`,
+  nonce: (runner: string, nonce: string) => `nonce/${segment(runner)}/${segment(nonce)}`,
+  token: (hash: string) => `token/${hash}`,
+  branch: (repo: RepoRef) => `branch/${of(repo)}`,
+  repoPath: of,
+} as const

@@ -1,0 +1,89 @@
+import * as z from 'zod'
+import type { Facts } from '../../core/model/facts.ts'
+import { IMPACTS } from '../../core/model/step.ts'
+import { StoredProblem } from '../../core/model/stored.ts'
+import { FactsJson } from '../../core/model/wire.ts'
+import type { Check, ForgeEvent, AppToken } from '../../ports/forge.ts'
+
+// Schemas for values that documents embed but other modules define. The compiler checks them against those types.
+
+export const StoredForgeName = z.enum(['github', 'gitlab', 'local'])
+
+export const StoredRepo = z.object({ forge: StoredForgeName, id: z.string() })
+
+export const StoredCheck: z.ZodType<Check> = z.object({
+  name: z.string(),
+  commit: z.string(),
+  state: z.enum(['pending', 'success', 'failure', 'action-required']),
+  title: z.string(),
+  summary: z.string(),
+  detailsUrl: z.string().exactOptional(),
+  annotations: z.array(StoredProblem.and(z.object({ file: z.string(), line: z.int(), column: z.int() }))),
+  asked: z.string().exactOptional(),
+})
+
+const Event = z.object({ repo: StoredRepo, delivery: z.string() })
+
+export const StoredEvent: z.ZodType<ForgeEvent> = z.discriminatedUnion('kind', [
+  Event.extend({ kind: z.literal('pull-changed'), number: z.number() }),
+  Event.extend({ kind: z.literal('comment-added'), number: z.number(), commentId: z.string() }),
+  Event.extend({ kind: z.literal('branch-pushed'), branch: z.string(), commit: z.string() }),
+  Event.extend({ kind: z.literal('check-rerequested'), commit: z.string(), number: z.number().exactOptional() }),
+  Event.extend({ kind: z.literal('merge-queued'), branch: z.string(), commit: z.string() }),
+  Event.extend({ kind: z.literal('ping') }),
+])
+
+export const StoredOwnToken: z.ZodType<AppToken> = z.object({
+  name: z.string(),
+  createdAt: z.string().exactOptional(),
+  expiresAt: z.string().exactOptional(),
+})
+
+const Impact = z.enum(IMPACTS)
+
+/** A plan as stored with its job: what reports need, without the contents of its steps. */
+export const StoredPlan = z.object({
+  planner: z.int(),
+  cluster: z.string(),
+  digest: z.string(),
+  steps: z.array(
+    z.object({
+      id: z.string(),
+      kind: z.string(),
+      after: z.array(z.string()),
+      machine: z.string().exactOptional(),
+      impact: Impact,
+      summary: z.string(),
+      uses: z.array(z.string()),
+    }),
+  ),
+  machines: z.array(
+    z.object({
+      machine: z.string(),
+      impact: Impact,
+      change: z.enum(['joins', 'changes', 'leaves', 'untouched']),
+      summary: z.string(),
+    }),
+  ),
+  destroys: z.array(
+    z.object({
+      kind: z.enum(['machine', 'disk', 'volume', 'cluster']),
+      name: z.string(),
+      /** Absent in format version 1. */
+      fingerprint: z.string().exactOptional(),
+      detail: z.string(),
+      volumes: z.string().exactOptional(),
+      copies: z.string().exactOptional(),
+    }),
+  ),
+  notes: z.array(z.string()).exactOptional(),
+})
+
+const Gitops = FactsJson.shape.gitops.unwrap()
+/** Redaction can make the engine's message longer than the wire allows. */
+const GitopsStatus = Gitops.shape.status.unwrap().extend({ message: z.string().optional() })
+
+// The wire schema's optional fields admit `undefined`, which JSON cannot hold.
+export const StoredFacts = FactsJson.extend({
+  gitops: Gitops.extend({ status: GitopsStatus.optional() }).optional(),
+}) as z.ZodType<Facts>

@@ -1,0 +1,361 @@
+import * as z from 'zod'
+import { CredentialRotation } from '../../core/rotation/credential.ts'
+import { IdentityRotation } from '../../core/rotation/age-key.ts'
+import { Job } from '../../core/model/job.ts'
+import type { Plan } from '../../core/model/plan.ts'
+import { policyDocument } from '../../core/policy/policy.ts'
+import { RecordedKey, Rotation } from '../../core/rotation/deploy-key.ts'
+import { type Infer, Timestamp } from '../../core/model/stored.ts'
+import {
+  StoredCheck,
+  StoredEvent,
+  StoredFacts,
+  StoredForgeName,
+  StoredOwnToken,
+  StoredPlan,
+  StoredRepo,
+} from './document-parts.ts'
+
+export { keys } from './document-keys.ts'
+
+const Policy = policyDocument.shape.spec
+const Names = z.array(z.string())
+const TextByName = z.record(z.string(), z.string())
+
+/** A webhook that was received and is not processed yet. `inbox/<forge>/<delivery>` */
+const InboxDocument = z.object({ event: StoredEvent, receivedAt: Timestamp, attempts: z.int(), notBefore: Timestamp })
+export type InboxDocument = Infer<typeof InboxDocument>
+
+/** A processed webhook, stored to ignore redeliveries. `delivery/<forge>/<delivery>` */
+const DeliveryDocument = z.object({ processedAt: Timestamp, outcome: z.enum(['processed', 'given-up']) })
+export type DeliveryDocument = Infer<typeof DeliveryDocument>
+
+const PlanOutline = StoredPlan.pick({ digest: true, machines: true, destroys: true })
+
+/** What a reviewer approves with a pull request: one cluster's plan at one head commit. */
+const Review = PlanOutline.extend({ factsHash: z.string().exactOptional() })
+export type Review = Infer<typeof Review>
+
+/** What Slipway last reported on a pull request. `pull/<forge>/<repository>/<number>` */
+const PullRequestDocument = z.object({
+  repo: StoredRepo,
+  number: z.int(),
+  state: z.enum(['open', 'closed', 'merged']),
+  head: z.string(),
+  fork: z.boolean(),
+  plannedAt: Timestamp,
+  /** Markdown of the plan comment; absent if the pull request touches no cluster. */
+  comment: z.string().exactOptional(),
+  check: StoredCheck,
+  /** Slipway's commit that added the bundle to this head. */
+  bundleCommit: z.string().exactOptional(),
+  /** The clusters that it touches, valid or not, with the blob ID of their spec; empty if it removes the spec. */
+  clusters: TextByName,
+  /** The clusters whose spec it changes, as opposed to only the bundle. */
+  changes: Names.exactOptional(),
+  /** The plan of each cluster that could be planned. Empty for a fork. */
+  reviews: z.record(z.string(), Review),
+  /** The job that it created for each cluster. */
+  jobs: TextByName,
+  /** For a cluster without a job: the pull request whose job includes this one's change. */
+  heldBy: z.record(z.string(), z.int()).exactOptional(),
+  /** The reply to the last comment command. */
+  answer: z.object({ text: z.string(), at: Timestamp, to: z.string() }).exactOptional(),
+})
+export type PullRequestDocument = Infer<typeof PullRequestDocument>
+
+/** The check of a merge queue commit. `queued/<forge>/<repository>/<commit>` */
+const MergeQueueDocument = z.object({ check: StoredCheck })
+export type MergeQueueDocument = Infer<typeof MergeQueueDocument>
+
+/** An index entry for an open pull request that is not from a fork; every poll reads these. `open-pull/…` */
+const OpenPullRequestDocument = z.object({ number: z.int(), plannedAt: Timestamp, clusters: Names })
+export type OpenPullRequestDocument = Infer<typeof OpenPullRequestDocument>
+
+/** Approvals given after the merge. They cover this plan and later ones that are no riskier. */
+const Approval = z.object({
+  plan: PlanOutline,
+  people: z.array(
+    z.object({
+      login: z.string(),
+      at: Timestamp,
+      /** Set by `/slipway destroy`. Only these approvals count towards destroying a whole cluster. */
+      word: z.literal('destroy').exactOptional(),
+    }),
+  ),
+})
+export type Approval = Infer<typeof Approval>
+
+/** The desired state of a cluster on the default branch. */
+const DesiredState = z.object({
+  commit: z.string(),
+  specBlob: z.string(),
+  /** The merged pull request, if the change came from one. */
+  pull: z.int().exactOptional(),
+  /** What was reviewed on that pull request. */
+  review: Review.exactOptional(),
+  /** Set if the merge also changed the policy: the previous policy and the digest of the new one. */
+  newPolicy: z.object({ before: Policy, digest: z.string() }).exactOptional(),
+  /**
+   * Rises with every merge and every request to retry; each number gets at most one job. 0 for a spec that was there
+   * before Slipway was installed.
+   */
+  asked: z.int(),
+  approval: Approval.exactOptional(),
+  /**
+   * A user requested a refresh: only facts received since then count. With `only`, the remaining steps wait for approval
+   * even if the policy would run them on merge.
+   */
+  look: z.object({ since: Timestamp, only: z.boolean() }).exactOptional(),
+})
+export type DesiredState = Infer<typeof DesiredState>
+
+/** A cluster's desired state, job and lease. `cluster/<forge>/<repository>/<cluster>` */
+const ClusterDocument = z.object({
+  repo: StoredRepo,
+  cluster: z.string(),
+  wanted: DesiredState.exactOptional(),
+  /** The newest job. */
+  job: z.string().exactOptional(),
+  /** `asked` of the newest job, which outlives the job's own document. */
+  served: z.int().exactOptional(),
+  /** Time of the newest cancel command. An older apply command that is retried later has no effect. */
+  cancelledAt: Timestamp.exactOptional(),
+  /** The number of the newest lease; rises with every claim and never falls. */
+  fence: z.int(),
+  lease: z.object({ job: z.string(), runner: z.string(), fence: z.int(), until: Timestamp }).exactOptional(),
+  /** Digest of the blobs below `clusters/<name>/`, the branch and the URL when the bundle was last checked. */
+  tree: z.string().exactOptional(),
+  /** Digest of the branch and URL that the newest run was to point the GitOps engine at. */
+  follows: z.string().exactOptional(),
+  /** Opening the bundle's pull request failed for this `tree`; it is retried after `notBefore`. */
+  bundleTrouble: z.object({ tree: z.string(), attempts: z.int(), notBefore: Timestamp }).exactOptional(),
+  /** The spec was removed from the default branch. The machines are left alone. */
+  orphaned: z.boolean(),
+})
+export type ClusterDocument = Infer<typeof ClusterDocument>
+
+export type StoredPlan = Infer<typeof StoredPlan>
+
+/** `job/<id>` */
+const JobDocument = z.object({
+  repo: StoredRepo,
+  job: Job,
+  /** `asked` of the request that it serves. */
+  asked: z.int(),
+  /** Fence and holder of its newest lease; 0 before the first. */
+  fence: z.int(),
+  runner: z.string().exactOptional(),
+  plan: StoredPlan.exactOptional(),
+  /** Digest of what its state was decided from: request and facts. */
+  decidedFrom: z.string().exactOptional(),
+  /** When time alone changes that decision. A queued job is not handed out after this time. */
+  turnsAt: Timestamp.exactOptional(),
+  /** Counters for its output in `log/<job>/…`: chunks received, characters stored, and what was dropped from the middle. */
+  log: z.object({ chunks: z.int(), characters: z.int(), dropped: z.int(), droppedChunks: z.int().exactOptional() }),
+  /** When its state or plan last changed, by the store's clock. */
+  since: Timestamp,
+})
+export type JobDocument = Infer<typeof JobDocument>
+
+/** Step durations of a cluster. `pace/<forge>/<repository>/<cluster>` */
+const StepDurationsDocument = z.object({
+  pace: z.record(z.string(), z.array(z.number())),
+  /** The newest jobs that were counted; a runner may report the end of a job twice. */
+  jobs: Names,
+})
+export type StepDurationsDocument = Infer<typeof StepDurationsDocument>
+
+/** A redacted chunk of a run's output. `log/<job>/<number>` */
+const LogDocument = z.object({ text: z.string() })
+export type LogDocument = Infer<typeof LogDocument>
+
+/** The newest facts of a cluster. `facts/<forge>/<repository>/<cluster>` */
+const FactsDocument = z.object({ facts: StoredFacts, hash: z.string(), runner: z.string(), receivedAt: Timestamp })
+export type FactsDocument = Infer<typeof FactsDocument>
+
+/**
+ * The deploy keys that this app registered for a cluster, newest last. There are two during a rotation.
+ * `deploy-keys/<forge>/<repository>/<cluster>`
+ */
+const DeployKeysDocument = z.object({ repo: StoredRepo, cluster: z.string(), keys: z.array(RecordedKey) })
+export type DeployKeysDocument = Infer<typeof DeployKeysDocument>
+
+const RotationEnvelope = z.object({
+  repo: StoredRepo,
+  /** The runner that holds the cluster's keys; no other can take part. */
+  runner: z.string(),
+  /** The earliest time of the next attempt. */
+  notBefore: Timestamp,
+})
+
+/** A stored rotation of any kind. */
+export type StoredRotation<R> = Infer<typeof RotationEnvelope> & { readonly rotation: R }
+
+/** The current or last rotation of a cluster's deploy key. `rotation/<forge>/<repository>/<cluster>` */
+const RotationDocument = RotationEnvelope.extend({ rotation: Rotation })
+export type RotationDocument = Infer<typeof RotationDocument>
+
+/** The same for a cluster's age identity. `identity-rotation/<forge>/<repository>/<cluster>` */
+const IdentityRotationDocument = RotationEnvelope.extend({ rotation: IdentityRotation })
+export type IdentityRotationDocument = Infer<typeof IdentityRotationDocument>
+
+/** The same for a component's credential. `credential-rotation/<forge>/<repository>/<cluster>/<component>` */
+const CredentialRotationDocument = RotationEnvelope.extend({ rotation: CredentialRotation })
+export type CredentialRotationDocument = Infer<typeof CredentialRotationDocument>
+
+/** A cluster's age recipient, and when it was first observed. `recipient/<forge>/<repository>/<cluster>` */
+const RecipientDocument = z.object({ recipient: z.string(), since: Timestamp })
+export type RecipientDocument = Infer<typeof RecipientDocument>
+
+/** A component's credential in the repository. */
+const KnownCredential = z.object({
+  component: z.string(),
+  /** Only a user can replace it: it was supplied by one, or its consumers are unknown. */
+  givenByPerson: z.boolean(),
+  /** When it was first observed. The time of a later rotation is in the rotation's document. */
+  since: Timestamp,
+})
+export type KnownCredential = Infer<typeof KnownCredential>
+
+/** A cluster's credentials on the default branch, as last observed. `credentials/<forge>/<repository>/<cluster>` */
+const CredentialsDocument = z.object({ head: z.string(), credentials: z.array(KnownCredential) })
+export type CredentialsDocument = Infer<typeof CredentialsDocument>
+
+/** The forge's description of the app's own token. `own-token/<forge>` */
+const AppTokenDocument = z.object({ forge: StoredForgeName, token: StoredOwnToken })
+export type AppTokenDocument = Infer<typeof AppTokenDocument>
+
+/** The rotation schedule of the default branch's policy, as last read. `policy/<forge>/<repository>` */
+const PolicyDocument = z.object({ repo: StoredRepo, rotation: Policy.unwrap().shape.rotation })
+export type PolicyDocument = Infer<typeof PolicyDocument>
+
+/** The key with which a runner reads one repository. Each enrolment has its own. */
+const RunnerGitKey = StoredRepo.extend({ publicKey: z.string(), since: Timestamp })
+export type RunnerGitKey = Infer<typeof RunnerGitKey>
+
+/** `runner/<id>` */
+const RunnerDocument = z.object({
+  id: z.string(),
+  name: z.string(),
+  signingKey: z.string(),
+  gitKey: z.string(),
+  gitKeys: z.array(RunnerGitKey).exactOptional(),
+  repositories: z.array(StoredRepo),
+  enrolledAt: Timestamp,
+  lastSeen: Timestamp.exactOptional(),
+  version: z.string().exactOptional(),
+  planners: z.array(z.int()).exactOptional(),
+  /** The clusters that it serves, or `*`, as last reported. */
+  clusters: Names.exactOptional(),
+  revoked: Timestamp.exactOptional(),
+})
+export type RunnerDocument = Infer<typeof RunnerDocument>
+
+/** A one-time enrolment token. `token/<SHA-256 of the token>` */
+const TokenDocument = z.object({
+  repositories: z.array(StoredRepo),
+  createdAt: Timestamp,
+  /** Signing key of the runner that used it. That runner may retry if the response was lost. */
+  usedBy: z.string().exactOptional(),
+})
+export type TokenDocument = Infer<typeof TokenDocument>
+
+/** The last observed tip of a default branch, with the last valid policy. `branch/<forge>/<repository>` */
+const BranchDocument = z.object({ commit: z.string(), policy: Policy.exactOptional() })
+export type BranchDocument = Infer<typeof BranchDocument>
+
+/** How far comments were scanned for missed commands. `comments-read/<forge>/<repository>` */
+const CommentsReadDocument = z.object({ until: Timestamp })
+export type CommentsReadDocument = Infer<typeof CommentsReadDocument>
+
+/** How far merged pull requests were scanned for missed merges. `merges-read/<forge>/<repository>` */
+const MergesReadDocument = z.object({ until: Timestamp })
+export type MergesReadDocument = Infer<typeof MergesReadDocument>
+
+/** A comment whose commands were run. `command/<forge>/<repository>/<pull>/<comment>` */
+const CommandDocument = z.object({
+  at: Timestamp,
+  /** The replies to its first commands, while the others are still to run. */
+  begun: Names.exactOptional(),
+})
+export type CommandDocument = Infer<typeof CommandDocument>
+
+/** One thing that Slipway publishes on a forge. */
+const Subject = z.discriminatedUnion('kind', [
+  z.object({ repo: StoredRepo, kind: z.literal('plan'), number: z.int() }),
+  z.object({ repo: StoredRepo, kind: z.literal('run'), number: z.int() }),
+  z.object({ repo: StoredRepo, kind: z.literal('queued'), commit: z.string() }),
+  z.object({ repo: StoredRepo, kind: z.literal('deployment'), cluster: z.string() }),
+])
+export type Subject = Infer<typeof Subject>
+
+/** The subject changed since it was last published; the document's version shows further changes. `dirty/…` */
+const DirtyDocument = z.object({ subject: Subject })
+export type DirtyDocument = Infer<typeof DirtyDocument>
+
+/** What was published last, and which writer is publishing now. `shown/…` */
+const ShownDocument = z.object({
+  /** Digests by part. For a deployment, `pending` is the job whose end is not yet published. */
+  parts: TextByName,
+  at: Timestamp.exactOptional(),
+  writer: z.object({ id: z.string(), until: Timestamp }).exactOptional(),
+  /** The forge rejected the update; it is retried after `notBefore`. */
+  trouble: z.object({ attempts: z.int(), notBefore: Timestamp }).exactOptional(),
+})
+export type ShownDocument = Infer<typeof ShownDocument>
+
+/** When something last happened: a sweep of the forges, a request for facts, the use of a nonce. */
+const TimestampDocument = z.object({ at: Timestamp })
+export type TimestampDocument = Infer<typeof TimestampDocument>
+
+/**
+ * The schema of each kind of document, by the first segment of its key. Documents of every earlier format version must
+ * pass, so a new field is optional.
+ */
+export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
+  Object.entries({
+    inbox: InboxDocument,
+    delivery: DeliveryDocument,
+    command: CommandDocument,
+    'comments-read': CommentsReadDocument,
+    'merges-read': MergesReadDocument,
+    pull: PullRequestDocument,
+    'open-pull': OpenPullRequestDocument,
+    queued: MergeQueueDocument,
+    cluster: ClusterDocument,
+    job: JobDocument,
+    log: LogDocument,
+    facts: FactsDocument,
+    pace: StepDurationsDocument,
+    'facts-asked': TimestampDocument,
+    'deploy-keys': DeployKeysDocument,
+    'own-token': AppTokenDocument,
+    recipient: RecipientDocument,
+    credentials: CredentialsDocument,
+    policy: PolicyDocument,
+    rotation: RotationDocument,
+    'identity-rotation': IdentityRotationDocument,
+    'credential-rotation': CredentialRotationDocument,
+    runner: RunnerDocument,
+    nonce: TimestampDocument,
+    token: TokenDocument,
+    branch: BranchDocument,
+    dirty: DirtyDocument,
+    shown: ShownDocument,
+    sweep: TimestampDocument,
+  }),
+)
+
+/** How long jobs, their output and closed pulls are kept. */
+export const RETENTION_MS = 90 * 24 * 3_600_000
+
+/** The parts of a plan that a person approves. */
+export function reviewOf(plan: Plan, factsHash: string | undefined): Review {
+  return {
+    digest: plan.digest,
+    machines: plan.machines,
+    destroys: plan.destroys,
+    ...(factsHash === undefined ? {} : { factsHash }),
+  }
+}

@@ -1,0 +1,25 @@
+import type { CommandSpec } from '../../command.ts'
+
+export interface NewFlags {
+  readonly namespace?: string
+  readonly ask?: string
+  readonly generate?: string
+  readonly sopsConfig?: string
+}
+
+export const secretsNew: CommandSpec<NewFlags> = {
+  arguments: '<cluster> [name]',
+  argumentText: 'a cluster in the repository, and optionally the name of your own Secret',
+  options: [
+    ['--ask <keys>', 'comma-separated keys whose values you are prompted for'],
+    ['--generate <keys>', 'comma-separated keys that get 32 random bytes in base64url'],
+    ['--namespace <name>', 'namespace of the Secret; default: default'],
+    ['--sops-config <file>', '`.sops.yaml` to use instead of the nearest one'],
+  ],
+  details:
+    'Without a name, the command creates the credentials that the cluster\'s components declare and the repository lacks. It writes the kind of manifest that the cluster\'s engine decrypts (a Secret for Flux, a SopsSecret for Argo CD and Fleet) to the cluster\'s apps directory and adds it to `kustomization.yaml`. Prompts do not echo. In a non-interactive session, values are read from standard input as JSON: `{ "key": "value" }`.',
+  output: '{ files: string[] }',
+  exits: { 0: 'the files were written, or none were missing', 1: 'an error occurred; nothing was written' },
+  // Loaded lazily, because no other secrets command needs specs and components.
+  run: async (call) => (await import('../../secrets/new-secret.ts')).newSecret(call),
+}

@@ -1,0 +1,51 @@
+import { rotateFile } from '../../../secrets/sops/encrypted-file.ts'
+import type { CommandSpec } from '../../command.ts'
+import { SOPS_EXITS } from '../../secrets/exit-status.ts'
+import { commaList } from '../../secrets/recipients.ts'
+import {
+  processFiles,
+  READ_OPTIONS,
+  expandDirectories,
+  workingDirectory,
+  WRITE_OPTIONS,
+  type FileFlags,
+} from '../../secrets/process-files.ts'
+
+interface RotateFlags extends FileFlags {
+  readonly addAge?: string
+  readonly rmAge?: string
+}
+
+export const secretsRotate: CommandSpec<RotateFlags> = {
+  arguments: '<file...>',
+  argumentText: 'encrypted files, or directories to search for them',
+  options: [
+    ['--add-age <recipients>', 'comma-separated recipients to add'],
+    ['--rm-age <recipients>', 'comma-separated recipients to remove'],
+    ...WRITE_OPTIONS.filter(([flags]) => !flags.startsWith('--output-type')),
+    ...READ_OPTIONS,
+  ],
+  details:
+    'A removed recipient cannot decrypt later versions of a file. It can still decrypt the old versions in Git history, so rotate the secrets themselves too.',
+  output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
+  exits: SOPS_EXITS,
+  run: (call) =>
+    processFiles(
+      { ...call, names: expandDirectories(workingDirectory(call), call.names) },
+      'print',
+      async (file, keys) => ({
+        outcome: 'has a new data key',
+        message: 'data key rotated',
+        changed: true,
+        content: await rotateFile(file.content, {
+          file: file.shown,
+          format: file.format,
+          indent: file.indent,
+          identities: keys.identities,
+          now: new Date(),
+          add: commaList(call.options.addAge),
+          remove: commaList(call.options.rmAge),
+        }),
+      }),
+    ),
+}

@@ -1,0 +1,142 @@
+import type { Plan } from '../../core/model/plan.ts'
+import type { ProblemFields } from '../../core/model/problem.ts'
+import { shorten, visible } from '../../core/report/escape.ts'
+import { stepLabels } from '../../core/report/step-labels.ts'
+import type { RunEvent } from '../../core/model/run-event.ts'
+import type { PlannedStep, StepId } from '../../core/model/step.ts'
+
+/** How often the lines at the bottom are drawn again, so that their times move. */
+const REDRAW_MS = 1_000
+/** Longer lines are no easier to read. */
+const MAX_COLUMNS = 110
+
+export interface Progress {
+  event(event: RunEvent): void
+  /** Lets a text of its own scroll up among the finished lines. */
+  tell(text: string): void
+  /** Takes the live lines away; what has scrolled up stays. */
+  end(): void
+}
+
+/** A step that goes on for so long is told in a log too, where nothing moves, and again after as long. */
+const TELL_AFTER_MS = 60_000
+
+/** Where lines go. Without `interactive`, finished lines are written, and those that take long once a minute. */
+export interface Screen {
+  readonly interactive: boolean
+  readonly columns: number
+  readonly write: (text: string) => void
+  /** Milliseconds since the epoch. */
+  readonly now: () => number
+}
+
+/**
+ * A run as it goes on: what is finished scrolls up, one line for each machine at work stays at the bottom. Columns are
+ * steady: sign, step, machine, words, time on the right.
+ */
+export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen): Progress {
+  const steps = new Map<StepId, PlannedStep>(plan.steps.map((step) => [step.id, step]))
+  const running = new Map<StepId, { readonly since: number; readonly text?: string }>()
+  const digits = String(plan.steps.length).length
+  const nameWidth = Math.max(7, ...plan.steps.map(({ machine }) => machine?.length ?? 0))
+  const width = Math.min(screen.columns, MAX_COLUMNS)
+  let ended = 0
+  let drawn = 0
+
+  const line = (sign: string, place: string, id: StepId, words: string, time: string): string => {
+    const { target } = stepLabels(id)
+    const machine = steps.get(id)?.machine
+    const said = visible(machine === undefined && target !== plan.cluster ? `${target} ${words}` : words).replaceAll(
+      '\n',
+      ' ',
+    )
+    const left = `${sign} ${place.padStart(2 * digits + 1)}  ${(machine ?? 'cluster').padEnd(nameWidth)}  `
+    const room = Math.max(10, width - left.length - time.length - 2)
+    return `${left}${shorten(said, room).padEnd(room)}  ${time}`.trimEnd()
+  }
+  /** Steps at work, for so many milliseconds at least. */
+  const live = (ms = 0): readonly string[] =>
+    [...running].flatMap(([id, { since, text }]) => {
+      if (screen.now() - since < ms) return []
+      const { doing } = stepLabels(id)
+      return line('◐', '', id, text === undefined ? doing : `${doing}: ${text}`, elapsed(screen.now() - since))
+    })
+  const draw = (finished: readonly string[]): void => {
+    if (!screen.interactive) {
+      for (const text of finished) screen.write(`${text}\n`)
+      return
+    }
+    // Up to where the live lines began, and everything from there on is written again.
+    const up = drawn === 0 ? '' : `\u001B[${drawn}A\u001B[J`
+    const lines = live()
+    drawn = lines.length
+    screen.write(`${up}${[...finished, ...lines].map((text) => `${text}\n`).join('')}`)
+  }
+  const tellLong = (): void => {
+    for (const text of live(TELL_AFTER_MS)) screen.write(`${text}\n`)
+  }
+  const timer = screen.interactive ? setInterval(() => draw([]), REDRAW_MS) : setInterval(tellLong, TELL_AFTER_MS)
+  timer.unref()
+
+  return {
+    tell: (text) => draw([text.replace(/\n$/, '')]),
+    event(event) {
+      switch (event.kind) {
+        case 'step-started':
+          running.set(event.step, { since: Date.parse(event.at) })
+          return draw([])
+        case 'step-progress': {
+          const since = running.get(event.step)?.since ?? Date.parse(event.at)
+          running.set(event.step, { since, text: event.text })
+          return draw([])
+        }
+        case 'step-done': {
+          running.delete(event.step)
+          ended += 1
+          const { done } = stepLabels(event.step)
+          if (event.outcome === 'away')
+            return draw([
+              line('○', `${ended}/${plan.steps.length}`, event.step, 'left for another time: it is away', ''),
+            ])
+          const words = event.outcome === 'already' ? `${done} already` : done
+          return draw([line('✔', `${ended}/${plan.steps.length}`, event.step, words, seconds(event.tookMs))])
+        }
+        case 'step-failed': {
+          running.delete(event.step)
+          return draw([
+            line('✖', '', event.step, `${event.step} stopped`, seconds(event.tookMs)),
+            ...problemLines(event.problem),
+          ])
+        }
+        case 'refused':
+          return draw(['✖ stopped by this machine', ...problemLines(event.problem)])
+        case 'started':
+        case 'finished':
+          return undefined
+        default:
+          return event satisfies never
+      }
+    },
+    end() {
+      clearInterval(timer)
+      running.clear()
+      draw([])
+    },
+  }
+}
+
+function problemLines({ what, code, remedy }: ProblemFields): readonly string[] {
+  return [`    ${visible(what)} (${code})`, ...(remedy === undefined ? [] : [`    → ${visible(remedy)}`])]
+}
+
+/** `12.4 s`, `3 min 05 s` */
+function seconds(ms: number): string {
+  if (ms < 60_000) return `${(ms / 1000).toFixed(1)} s`
+  return elapsed(ms)
+}
+
+function elapsed(ms: number): string {
+  const total = Math.max(0, Math.floor(ms / 1000))
+  if (total < 60) return `${total} s`
+  return `${Math.floor(total / 60)} min ${String(total % 60).padStart(2, '0')} s`
+}

@@ -1,0 +1,61 @@
+import type { HostAnswers, StarterAnswers } from '../../../templates/starters/cluster.ts'
+import { formatAddress, parseInterface } from '../../core/spec/ipv4.ts'
+
+/** What `runner.yaml` has to allow for the starter cluster alone, by field. */
+export function allowedFor({ name, firstAddress, firstId }: StarterAnswers): Readonly<Record<string, string>> {
+  const first = parseInterface(firstAddress)?.address ?? 0
+  return {
+    clusters: `[${name}]`,
+    vmids: `['${firstId}-${firstId + 2}']`,
+    hosts: `[${[0, 1, 2].map((step) => formatAddress(first + step)).join(', ')}]`,
+  }
+}
+
+/** The same for machines that exist. */
+export function allowedForHosts({ name, hosts }: HostAnswers): Readonly<Record<string, string>> {
+  return { clusters: `[${name}]`, hosts: `[${hosts.map(({ address }) => address).join(', ')}]` }
+}
+
+/** An example `runner.yaml` that allows exactly what the starter cluster needs. */
+export function starterRunner(answers: StarterAnswers): string {
+  const { clusters = '', vmids, hosts } = allowedFor(answers)
+  return `${head(clusters)}connections:
+  ${answers.connection}:
+    kind: proxmox
+    url: https://pve1.example:8006
+    tokenFile: .slipway/proxmox-token # one line: USER@REALM!TOKENID=UUID, mode 0600
+    tls:
+      check: fingerprint # or: { check: ca, file: pve-root-ca.pem }, { check: system }
+      sha256: '${Array.from({ length: 32 }, () => '00').join(':')}' # Proxmox: node → System → Certificates
+allow:
+  vmids: ${vmids}
+  nodes: [${answers.node}]
+  storages: [${[...new Set([answers.storage, 'local'])].join(', ')}]
+  bridges: [${answers.bridge}]
+  vlans: [] # tags that a provider may give its machines there, such as 30
+  pools: [slipway] # for a provider with this pool, where the rights of the token end
+  hosts: ${hosts}
+${TAIL}`
+}
+
+/** The same for machines that exist. */
+export function starterRunnerForHosts(answers: HostAnswers): string {
+  const { clusters = '', hosts } = allowedForHosts(answers)
+  return `${head(clusters)}allow:
+  hosts: ${hosts}
+${TAIL}`
+}
+
+function head(clusters: string): string {
+  return `# How this machine reaches your network, and what Slipway may do there. Copy to runner.yaml, fill in, chmod 600.
+# What is not allowed here is refused, whatever a repository or an app asks.
+state: .slipway # keys, journal, kept output; never commit it
+clusters: ${clusters}
+`
+}
+
+const TAIL = `  steps: all
+  impact: reboot # the gravest that a step may have: nothing, live, restart, drain, reboot, replace, data-loss
+  destroys: 0 # machines that one run may destroy
+# tools: { helm: /usr/local/bin/helm } # for Cilium, Fleet, and SOPS with Argo CD, whose charts it renders
+`

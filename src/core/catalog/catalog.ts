@@ -1,0 +1,227 @@
+import type { Cni, EngineName, Image } from '../spec/cluster-spec.ts'
+
+// The minor versions that this release supports, and which of them work together. Any patch of a listed minor is
+// accepted. The patches named here are defaults for new clusters; see running-versions.ts for existing ones.
+
+interface KubernetesRelease {
+  /** Default patch for kubeadm. */
+  readonly kubeadm: string
+  /** Default K3s build. */
+  readonly k3s: string
+  /** kubeadm's `PauseVersion`. With another sandbox image in the runtime, kubeadm warns and pulls both. */
+  readonly pause: string
+  /**
+   * Supported series of Docker's `containerd.io` package, the default first. 2.3 is the long-term line.
+   * @see https://containerd.io/releases/#kubernetes-support
+   */
+  readonly containerd: readonly [string, ...string[]]
+}
+
+/** Supported Kubernetes minors, newest first. All of them read `kubeadm.k8s.io/v1beta4`. */
+export const KUBERNETES: Readonly<Record<string, KubernetesRelease>> = {
+  '1.37': { kubeadm: '1.37.3', k3s: '1.37.2+k3s1', pause: '3.10.2', containerd: ['2.3', '2.4'] },
+  '1.36': { kubeadm: '1.36.4', k3s: '1.36.4+k3s1', pause: '3.10.2', containerd: ['2.3', '2.2'] },
+  '1.35': { kubeadm: '1.35.7', k3s: '1.35.7+k3s1', pause: '3.10.1', containerd: ['2.2', '2.1', '1.7'] },
+  '1.34': { kubeadm: '1.34.11', k3s: '1.34.11+k3s1', pause: '3.10.1', containerd: ['2.1', '2.0', '1.7'] },
+}
+
+/** The newest minor that every CNI and engine has a tested release for. */
+export const DEFAULT_KUBERNETES = '1.36'
+
+const EXACT_VERSION = /^[0-9]+\.[0-9]+\.(?:0|[1-9][0-9]{0,2})$/
+const EXACT_K3S_VERSION = /^[0-9]+\.[0-9]+\.(?:0|[1-9][0-9]{0,2})\+k3s[1-9][0-9]?$/
+
+/** `1.36.4` → `1.36`. Works on K3s versions (`1.36.4+k3s1`) too. */
+export function minorOf(version: string): string {
+  return version.split('.').slice(0, 2).join('.')
+}
+
+/** Resolves `1.36` to the default patch and accepts any exact patch. Returns `undefined` for an unsupported minor. */
+export function kubernetesVersion(requested: string): string | undefined {
+  return exactVersion(requested, KUBERNETES[minorOf(requested)]?.kubeadm, EXACT_VERSION)
+}
+
+/** Like {@link kubernetesVersion} for K3s, whose exact versions include the build: `1.36.4+k3s1`. */
+export function k3sVersion(requested: string): string | undefined {
+  return exactVersion(requested, KUBERNETES[minorOf(requested)]?.k3s, EXACT_K3S_VERSION)
+}
+
+function exactVersion(requested: string, defaultVersion: string | undefined, exact: RegExp): string | undefined {
+  if (defaultVersion === undefined) return undefined
+  if (requested === minorOf(defaultVersion)) return defaultVersion
+  return exact.test(requested) ? requested : undefined
+}
+
+function kubernetesRelease(version: string): KubernetesRelease {
+  const release = KUBERNETES[minorOf(version)]
+  if (release === undefined) throw new RangeError(`Kubernetes ${version} is not in the catalogue`)
+  return release
+}
+
+/** The default containerd series for a supported Kubernetes version: `2.3` for 1.36. */
+export function containerdSeries(kubernetes: string): string {
+  return kubernetesRelease(kubernetes).containerd[0]
+}
+
+/** The sandbox image for a supported Kubernetes version. */
+export function pauseImage(kubernetes: string): string {
+  return `registry.k8s.io/pause:${kubernetesRelease(kubernetes).pause}`
+}
+
+/** True if this containerd version (`2.3.7` or `2.3`) is supported with the Kubernetes version. */
+export function containerdFits(containerd: string, kubernetes: string): boolean {
+  return KUBERNETES[minorOf(kubernetes)]?.containerd.includes(minorOf(containerd)) ?? false
+}
+
+/** CRI-O's minor is Kubernetes' minor. */
+export function crioFits(crio: string, kubernetes: string): boolean {
+  return minorOf(crio) === minorOf(kubernetes)
+}
+
+/** A CNI or a GitOps engine. */
+export type Addon = Cni['kind'] | EngineName
+
+export const ADDON_NAMES: Readonly<Record<Addon, string>> = {
+  cilium: 'Cilium',
+  flannel: 'Flannel',
+  calico: 'Calico',
+  flux: 'Flux',
+  argocd: 'Argo CD',
+  fleet: 'Fleet',
+}
+
+export interface AddonRelease {
+  readonly version: string
+  /** Kubernetes minors that it is meant for. */
+  readonly kubernetes: readonly string[]
+  /** Kubernetes minors for which upstream publishes no pairing. They are accepted with a warning. */
+  readonly untested?: readonly string[]
+}
+
+/**
+ * One entry per minor with its default patch, newest first. Sources: the charts of these versions, and the pairs that
+ * Kubespray ships. Keep an entry and its pairings for as long as those Kubernetes minors are supported: without them, a
+ * cluster whose spec omits the version would move to another minor with no spec edit.
+ */
+export const ADDONS: Readonly<Record<Addon, readonly AddonRelease[]>> = {
+  cilium: [
+    { version: '1.20.0', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] },
+    { version: '1.19.3', kubernetes: ['1.35', '1.34', '1.33'] },
+    { version: '1.18.6', kubernetes: ['1.34', '1.33', '1.32'] },
+  ],
+  flannel: [{ version: '0.28.9', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
+  calico: [
+    { version: '3.32.1', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] },
+    { version: '3.31.5', kubernetes: ['1.35', '1.34', '1.33'] },
+    { version: '3.30.6', kubernetes: ['1.34', '1.33', '1.32'] },
+  ],
+  flux: [{ version: '2.9.4', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
+  argocd: [{ version: '3.4.4', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
+  fleet: [{ version: '0.15.6', kubernetes: ['1.36', '1.35', '1.34'], untested: ['1.37'] }],
+}
+
+/** The release that `1.20` or `1.20.3` names, with its exact version. Returns `undefined` for an unknown minor. */
+export function addonRelease(addon: Addon, requested: string): AddonRelease | undefined {
+  const release = ADDONS[addon].find(({ version }) => minorOf(version) === minorOf(requested))
+  const version = exactVersion(requested, release?.version, EXACT_VERSION)
+  return release === undefined || version === undefined ? undefined : { ...release, version }
+}
+
+/** The newest release that a new cluster of this Kubernetes version can use. */
+export function defaultAddonRelease(addon: Addon, kubernetes: string): AddonRelease | undefined {
+  return ADDONS[addon].find((release) => runsOn(release, kubernetes))
+}
+
+/** True if the pairing is accepted, with or without a warning. */
+export function runsOn({ kubernetes: tested, untested = [] }: AddonRelease, kubernetes: string): boolean {
+  return [...tested, ...untested].includes(minorOf(kubernetes))
+}
+
+/** Kubespray releases: what each accepts at least and installs by default. */
+export const KUBESPRAY: Readonly<Record<string, { readonly oldest: string; readonly newest: string }>> = {
+  'v2.31.0': { oldest: '1.33.0', newest: '1.35.4' },
+  'v2.30.0': { oldest: '1.32.0', newest: '1.34.3' },
+}
+
+/**
+ * Operating system images by name, for amd64. They are the publishers' moving `latest`: no checksum can be given here,
+ * so a site that wants one fixed build writes `url`, `file` and `checksum` itself.
+ */
+export const IMAGES: Readonly<Record<string, Image>> = {
+  'debian-13': {
+    name: 'debian-13',
+    url: 'https://cloud.debian.org/images/cloud/trixie/latest/debian-13-generic-amd64.qcow2',
+    file: 'debian-13-generic-amd64.qcow2',
+  },
+  'debian-12': {
+    name: 'debian-12',
+    url: 'https://cloud.debian.org/images/cloud/bookworm/latest/debian-12-generic-amd64.qcow2',
+    file: 'debian-12-generic-amd64.qcow2',
+  },
+  'ubuntu-24.04': {
+    name: 'ubuntu-24.04',
+    url: 'https://cloud-images.ubuntu.com/releases/noble/release/ubuntu-24.04-server-cloudimg-amd64.img',
+    file: 'ubuntu-24.04-server-cloudimg-amd64.qcow2',
+  },
+}
+
+interface Chart {
+  readonly repository: string
+  readonly version: string
+}
+
+/** Charts that components are made of, under their own names; newest releases whose values the templates know. */
+export const CHARTS = {
+  alloy: { repository: 'https://grafana.github.io/helm-charts', version: '1.16.0' },
+  // Its database takes each release (2026.8) after the one before, and none again: the next one here is the next one there.
+  authentik: { repository: 'https://charts.goauthentik.io', version: '2026.8.0' },
+  'ceph-csi-cephfs': { repository: 'https://ceph.github.io/csi-charts', version: '3.17.1' },
+  'cert-manager': { repository: 'https://charts.jetstack.io', version: 'v1.21.1' },
+  'cloudnative-pg': { repository: 'https://cloudnative-pg.github.io/charts', version: '0.29.0' },
+  'csi-driver-nfs': { repository: 'https://kubernetes-csi.github.io/csi-driver-nfs', version: '4.13.6' },
+  'external-dns': { repository: 'https://kubernetes-sigs.github.io/external-dns/', version: '1.21.1' },
+  'gpu-operator': { repository: 'https://helm.ngc.nvidia.com/nvidia', version: 'v26.7.0' },
+  jupyterhub: { repository: 'https://hub.jupyter.org/helm-chart/', version: '4.4.0' },
+  'kube-prometheus-stack': { repository: 'https://prometheus-community.github.io/helm-charts', version: '88.5.3' },
+  metallb: { repository: 'https://metallb.github.io/metallb', version: '0.16.1' },
+  'metrics-server': { repository: 'https://kubernetes-sigs.github.io/metrics-server/', version: '3.13.1' },
+  rancher: { repository: 'https://releases.rancher.com/server-charts/stable', version: '2.15.0' },
+  'tailscale-operator': { repository: 'https://pkgs.tailscale.com/helmcharts', version: '1.102.3' },
+  traefik: { repository: 'https://traefik.github.io/charts', version: '41.3.0' },
+} as const satisfies Readonly<Record<string, Chart>>
+
+/** The newest Kubernetes minor that `kubeVersion` in Rancher's chart allows, by Rancher minor. */
+export const RANCHER_NEWEST_KUBERNETES: Readonly<Record<string, string>> = { '2.15': '1.36' }
+
+export type ChartName = keyof typeof CHARTS
+
+/**
+ * The version of a chart that a spec means: the known one when it names none, and its own when the values of the known one
+ * fit it too, which they do within a major, and below 1.0 within a minor. `undefined` when they may not.
+ */
+export function chartVersion(chart: ChartName, asked: string | undefined): string | undefined {
+  const known = CHARTS[chart].version
+  if (asked === undefined) return known
+  const plain = asked.replace(/^v/, '')
+  if (seriesOf(plain) !== seriesOf(known.replace(/^v/, '')) || plain.split('.').length !== 3) return undefined
+  return known.startsWith('v') ? `v${plain}` : plain
+}
+
+function seriesOf(version: string): string {
+  const [major = '', minor = ''] = version.split('.')
+  return major === '0' ? `0.${minor}` : major
+}
+
+/**
+ * Drivers that the GPU operator of this release has containers of, newest first. 580 is the last branch for Maxwell, Pascal and
+ * Volta.
+ * @see https://docs.nvidia.com/datacenter/cloud-native/gpu-operator/latest/platform-support.html
+ */
+export const GPU_DRIVERS = ['610.57.04', '595.91.07', '580.173.02', '535.309.01'] as const
+
+/** `second-latest` or `595` → `595.91.07`; `undefined` for a branch that there is no container of. */
+export function gpuDriver(branch: string): string | undefined {
+  if (branch === 'latest') return GPU_DRIVERS[0]
+  if (branch === 'second-latest') return GPU_DRIVERS[1]
+  return GPU_DRIVERS.find((version) => version.startsWith(`${branch}.`))
+}

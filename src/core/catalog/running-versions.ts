@@ -1,0 +1,81 @@
+import { type Addon, addonRelease, k3sVersion, kubernetesVersion, minorOf, runsOn } from './catalog.ts'
+import type { Facts, KubernetesFacts, RunningVersions } from '../model/facts.ts'
+import { newestVersion } from './kubernetes-version.ts'
+import type { ClusterSpec, Floating } from '../spec/cluster-spec.ts'
+
+/** The versions that the facts show. While the API is unreachable, these are the last ones observed. */
+export function runningVersions({ kubernetes, gitops, lastVersions }: Facts): RunningVersions {
+  if (kubernetes === undefined) return lastVersions ?? {}
+  const versions = {
+    kubernetes: newestControlPlaneVersion(kubernetes),
+    cilium: kubernetes.cilium,
+    flannel: kubernetes.flannel,
+    ...(gitops === undefined ? {} : { [gitops.engine]: gitops.version }),
+  }
+  return Object.fromEntries(Object.entries(versions).filter(([, version]) => version !== undefined))
+}
+
+/**
+ * The newest version counts, so an interrupted upgrade is completed and never reverted. Workers do not count: one that
+ * was upgraded by hand must not upgrade the cluster. Nor does a host's `upgrading` marker, which may name a mistyped
+ * patch that was never installed.
+ */
+function newestControlPlaneVersion({ version, nodes }: KubernetesFacts): string | undefined {
+  const controlPlanes = Object.values(nodes).filter(({ role }) => role === 'control-plane')
+  return newestVersion([version, ...controlPlanes.map((node) => node.controlPlaneVersion ?? node.kubeletVersion)])
+}
+
+/**
+ * Replaces the catalogue's defaults for bare and omitted versions with the running ones, so that only a spec edit
+ * upgrades a cluster. Returns the same object if nothing differs.
+ */
+export function withRunningVersions(spec: ClusterSpec, running: RunningVersions): ClusterSpec {
+  const { kubernetes, network, gitops, floatingVersions: floating = {} } = spec
+  const { cni } = network
+  const addonVersion = (addon: Addon, resolved: string, how: Floating | undefined): string => {
+    const version = running[addon]
+    const release = version === undefined ? undefined : addonRelease(addon, version)
+    if (how === undefined || release === undefined) return resolved
+    // An omitted version stays on the running minor until the spec asks for a Kubernetes that it does not support.
+    const stays = how === 'minor' ? runsOn(release, kubernetes.version) : minorOf(release.version) === minorOf(resolved)
+    return stays ? release.version : resolved
+  }
+  const version = runningPatch(spec, running.kubernetes) ?? kubernetes.version
+  const cniVersion = addonVersion(cni.kind, cni.version, floating.cni)
+  const engineVersion = addonVersion(gitops.engine, gitops.version, floating.engine)
+  if (version === kubernetes.version && cniVersion === cni.version && engineVersion === gitops.version) return spec
+  return {
+    ...spec,
+    kubernetes: { ...kubernetes, version },
+    network: { ...network, cni: { ...cni, version: cniVersion } },
+    gitops: { ...gitops, version: engineVersion },
+  }
+}
+
+/** Facts end up in package names and URLs here, so they pass the same check as a version in the file. */
+function runningPatch({ kubernetes, floatingVersions }: ClusterSpec, running: string | undefined): string | undefined {
+  if (floatingVersions?.kubernetes === undefined || running === undefined) return undefined
+  if (minorOf(running) !== minorOf(kubernetes.version)) return undefined
+  return kubernetes.distribution === 'k3s' ? k3sVersion(running) : kubernetesVersion(running)
+}
+
+/**
+ * For a restore, a bare version means the backup's patch. If the cluster was patched after the backup, it means that
+ * patch, because surviving kubelets must not be newer than the restored API server.
+ */
+export function withBackupVersion(spec: ClusterSpec, backupVersion: string, facts: Facts): ClusterSpec {
+  const candidates = [backupVersion, runningVersions(facts).kubernetes].flatMap((one) => runningPatch(spec, one) ?? [])
+  const kubernetes = newestVersion(candidates)
+  return kubernetes === undefined ? spec : withRunningVersions(spec, { kubernetes })
+}
+
+/**
+ * For rendering without facts: keeps the CNI version that the committed bundle records, so that `slipway render` agrees
+ * with what the app rendered from facts. A bundle depends on neither the Kubernetes patch nor the engine's version.
+ */
+export function withBundleVersions(spec: ClusterSpec, bundle: ReadonlyMap<string, string>): ClusterSpec {
+  const { kind } = spec.network.cni
+  const marks = new RegExp(`slipway\\.dev/component: ${kind}\\s+slipway\\.dev/version: (\\S+)`)
+  const [version] = [...bundle.values()].flatMap((text) => marks.exec(text)?.[1] ?? [])
+  return version === undefined ? spec : withRunningVersions(spec, { [kind]: version })
+}

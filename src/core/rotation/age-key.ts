@@ -1,0 +1,115 @@
+import * as z from 'zod'
+import type { Instant } from '../model/facts.ts'
+import type { ProblemFields } from '../model/problem.ts'
+import { RotationBase } from './deploy-key.ts'
+import { type Infer, Timestamp } from '../model/stored.ts'
+
+/** Recipients only; identities stay on the runner and in the cluster. */
+const Pair = z.object({ old: z.string(), fresh: z.string(), at: Timestamp })
+
+const IdentityState = z.discriminatedUnion('state', [
+  z.object({ state: z.literal('asked') }),
+  /** The cluster has both identities; the repository is encrypted to the old one. */
+  Pair.extend({ state: z.literal('delivered') }),
+  /** A pull request that re-encrypts the repository is open. */
+  Pair.extend({ state: z.literal('offered'), pull: z.int() }),
+  Pair.extend({ state: z.literal('merged'), pull: z.int(), commit: z.string() }),
+  /** The engine has applied a commit in which nothing is encrypted to the old identity. */
+  Pair.extend({ state: z.literal('verified') }),
+  z.object({ state: z.literal('done'), fresh: z.string(), at: Timestamp }),
+])
+export type IdentityState = Infer<typeof IdentityState>
+
+/**
+ * Replacing the age identity with which a cluster opens the repository's secrets: the new one is made beside the old
+ * one and the cluster gets both, a pull seals the repository to the new one, and once the engine has applied that, the
+ * old one is dropped. At every instant the cluster opens what the default branch holds.
+ */
+export const IdentityRotation = RotationBase.and(IdentityState)
+export type IdentityRotation = Infer<typeof IdentityRotation>
+
+export type IdentityEvent =
+  | { readonly kind: 'delivered'; readonly old: string; readonly fresh: string; readonly at: Instant }
+  | { readonly kind: 'offered'; readonly pull: number; readonly at: Instant }
+  /** Nothing in the repository is sealed to the old recipient. */
+  | { readonly kind: 'nothing-sealed'; readonly at: Instant }
+  | { readonly kind: 'merged'; readonly commit: string; readonly at: Instant }
+  /** The pull was closed, or something was sealed to the old recipient meanwhile: it is offered again. */
+  | { readonly kind: 'stale'; readonly at: Instant }
+  | { readonly kind: 'applied'; readonly at: Instant }
+  | { readonly kind: 'forgotten'; readonly at: Instant }
+  | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
+
+export const IDENTITY_ACTIONS = ['add-identity', 'seal-anew', 'await-applied', 'drop-identity'] as const
+export type IdentityAction = (typeof IDENTITY_ACTIONS)[number]
+
+export type NextIdentityAction =
+  | { readonly by: 'app'; readonly act: 'watch-pull' }
+  | { readonly by: 'runner'; readonly act: IdentityAction }
+  | { readonly by: 'nobody' }
+
+export function nextIdentityAction({ state }: IdentityRotation): NextIdentityAction {
+  switch (state) {
+    case 'asked':
+      return { by: 'runner', act: 'add-identity' }
+    case 'delivered':
+      return { by: 'runner', act: 'seal-anew' }
+    case 'offered':
+      return { by: 'app', act: 'watch-pull' }
+    case 'merged':
+      return { by: 'runner', act: 'await-applied' }
+    case 'verified':
+      return { by: 'runner', act: 'drop-identity' }
+    case 'done':
+      return { by: 'nobody' }
+    default:
+      return state satisfies never
+  }
+}
+
+/** The rotation after an event; what does not fit its state changes nothing. */
+export function advanceIdentity(rotation: IdentityRotation, event: IdentityEvent): IdentityRotation {
+  const { id, cluster, cause, askedAt } = rotation
+  const base = { id, cluster, cause, askedAt }
+  if (event.kind === 'trouble') {
+    const { trouble } = rotation
+    if (rotation.state === 'done') return rotation
+    if (trouble?.problem.code === event.problem.code && trouble.problem.what === event.problem.what) return rotation
+    return { ...rotation, trouble: { problem: event.problem, since: trouble?.since ?? event.at } }
+  }
+  const { at } = event
+  if (event.kind === 'delivered')
+    return rotation.state === 'asked' && event.old !== event.fresh
+      ? { ...base, state: 'delivered', old: event.old, fresh: event.fresh, at }
+      : rotation
+  if (rotation.state === 'asked' || rotation.state === 'done') return rotation
+  const pair = { old: rotation.old, fresh: rotation.fresh }
+  switch (event.kind) {
+    case 'offered':
+      return rotation.state === 'delivered' ? { ...base, ...pair, state: 'offered', pull: event.pull, at } : rotation
+    case 'nothing-sealed':
+      return rotation.state === 'delivered' ? { ...base, ...pair, state: 'verified', at } : rotation
+    case 'merged':
+      return rotation.state === 'offered'
+        ? { ...base, ...pair, state: 'merged', pull: rotation.pull, commit: event.commit, at }
+        : rotation
+    case 'stale':
+      return rotation.state === 'offered' || rotation.state === 'merged' || rotation.state === 'verified'
+        ? { ...base, ...pair, state: 'delivered', at }
+        : rotation
+    case 'applied':
+      return rotation.state === 'merged' ? { ...base, ...pair, state: 'verified', at } : rotation
+    case 'forgotten':
+      return rotation.state === 'verified' ? { ...base, state: 'done', fresh: pair.fresh, at } : rotation
+    default:
+      return event satisfies never
+  }
+}
+
+/** A sealed file's recipients after the change, in their order. */
+export function replaceRecipient(
+  recipients: readonly string[],
+  { old, fresh }: { readonly old: string; readonly fresh: string },
+): readonly string[] {
+  return [...new Set(recipients.map((recipient) => (recipient === old ? fresh : recipient)))]
+}

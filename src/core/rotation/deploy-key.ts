@@ -1,0 +1,196 @@
+import * as z from 'zod'
+import type { Instant } from '../model/facts.ts'
+import type { ProblemFields } from '../model/problem.ts'
+import { type Infer, StoredProblem, Timestamp } from '../model/stored.ts'
+
+/**
+ * Replacing a key that a cluster uses, without a moment in which none works: the new one is added beside the old one,
+ * delivered to the cluster, proved by a fetch that began after the switch, and only then the old one is removed. A
+ * rotation is stored, and each run of the app or a runner takes it one state further.
+ */
+
+/** A deploy key at the forge that Slipway registered: only such a key is ever removed. */
+export const RecordedKey = z.object({
+  /** The forge's ID of the key. */
+  id: z.string(),
+  title: z.string(),
+  /** `ssh-ed25519 AAAA…` or `ssh-rsa AAAA…`, without comment. */
+  publicKey: z.string(),
+  /** `SHA256:…` */
+  fingerprint: z.string(),
+  registeredAt: Timestamp,
+})
+export type RecordedKey = Infer<typeof RecordedKey>
+
+/** Why a key is replaced. */
+const Cause = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('person'), login: z.string(), pull: z.int().exactOptional() }),
+  z.object({ kind: z.literal('calendar'), every: z.string() }),
+  z.object({ kind: z.literal('compromise'), login: z.string(), pull: z.int().exactOptional() }),
+])
+export type Cause = Infer<typeof Cause>
+
+/** The last error of a rotation, and when it first occurred. */
+const RotationFailure = z.object({ problem: StoredProblem, since: Timestamp })
+export type RotationFailure = Infer<typeof RotationFailure>
+
+/** The fields that every kind of rotation has. */
+export const RotationBase = z.object({
+  id: z.string(),
+  cluster: z.string(),
+  cause: Cause,
+  askedAt: Timestamp,
+  /** Cleared by the next transition. */
+  trouble: RotationFailure.exactOptional(),
+})
+
+const RotationState = z.discriminatedUnion('state', [
+  /** Waiting for the runner to generate a key pair. The private key stays there. */
+  z.object({ state: z.literal('asked') }),
+  /** The pair exists, but its public key is not registered yet. */
+  z.object({ state: z.literal('minted'), publicKey: z.string(), fingerprint: z.string() }),
+  /** The forge has both keys; the cluster uses the old one. */
+  z.object({ state: z.literal('added'), fresh: RecordedKey }),
+  /** The cluster has the new key. `stamp` marks the fetch that was requested at the switch. */
+  z.object({ state: z.literal('delivered'), fresh: RecordedKey, stamp: z.string(), at: Timestamp }),
+  /** The engine has fetched with the new key. */
+  z.object({ state: z.literal('verified'), fresh: RecordedKey, at: Timestamp }),
+  /** The forge has only the new key; the runner still has the old private key. */
+  z.object({ state: z.literal('removed'), fresh: RecordedKey, at: Timestamp }),
+  z.object({ state: z.literal('done'), fresh: RecordedKey, at: Timestamp }),
+])
+export type RotationState = Infer<typeof RotationState>
+
+/** The rotation of a cluster's deploy key. */
+export const Rotation = RotationBase.extend({
+  /** Keys that were registered before and must be gone at the end. */
+  old: z.array(RecordedKey),
+  /** Whether the forge has none of them any more. After a compromise this comes first, otherwise near the end. */
+  oldGone: z.boolean(),
+}).and(RotationState)
+export type Rotation = Infer<typeof Rotation>
+
+/** What brought a rotation further, or kept it from going. */
+export type RotationEvent =
+  | { readonly kind: 'minted'; readonly publicKey: string; readonly fingerprint: string }
+  | { readonly kind: 'registered'; readonly key: RecordedKey }
+  | { readonly kind: 'delivered'; readonly fingerprint: string; readonly stamp: string; readonly at: Instant }
+  | { readonly kind: 'verified'; readonly fingerprint: string; readonly at: Instant }
+  | { readonly kind: 'old-removed'; readonly at: Instant }
+  | { readonly kind: 'forgotten'; readonly fingerprint: string; readonly at: Instant }
+  | { readonly kind: 'compromised'; readonly cause: Cause }
+  | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
+
+/** Who has to do what next. */
+export type NextAction =
+  | { readonly by: 'app'; readonly act: 'register' | 'remove-old' }
+  | { readonly by: 'runner'; readonly act: RunnerAction }
+  | { readonly by: 'nobody' }
+
+/** `mint` makes the pair, `deliver` gives it to the cluster, `verify` looks for a fetch, `forget` drops the old half. */
+export const RUNNER_ACTIONS = ['mint', 'deliver', 'verify', 'forget'] as const
+export type RunnerAction = (typeof RUNNER_ACTIONS)[number]
+
+export function nextAction(rotation: Rotation): NextAction {
+  // A key in wrong hands goes first, whatever stops working by that.
+  if (rotation.cause.kind === 'compromise' && !rotation.oldGone) return { by: 'app', act: 'remove-old' }
+  switch (rotation.state) {
+    case 'asked':
+      return { by: 'runner', act: 'mint' }
+    case 'minted':
+      return { by: 'app', act: 'register' }
+    case 'added':
+      return { by: 'runner', act: 'deliver' }
+    case 'delivered':
+      return { by: 'runner', act: 'verify' }
+    case 'verified':
+      return { by: 'app', act: 'remove-old' }
+    case 'removed':
+      return { by: 'runner', act: 'forget' }
+    case 'done':
+      return { by: 'nobody' }
+    default:
+      return rotation satisfies never
+  }
+}
+
+/** The rotation after an event. What does not fit its state was said before or too late, and changes nothing. */
+export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotation {
+  const { id, cluster, cause, askedAt, old, oldGone } = rotation
+  const base = { id, cluster, cause, askedAt, old, oldGone }
+  switch (event.kind) {
+    case 'minted': {
+      const { publicKey, fingerprint } = event
+      const others = old.filter((key) => key.fingerprint !== fingerprint)
+      // One that an earlier rotation registered and did not deliver may be offered again, if nobody mistrusts it.
+      const offered = others.length < old.length
+      if (rotation.state !== 'asked' || (offered && (others.length === 0 || cause.kind === 'compromise')))
+        return rotation
+      return { ...base, old: others, state: 'minted', publicKey, fingerprint }
+    }
+    case 'registered':
+      return rotation.state === 'minted' && rotation.fingerprint === event.key.fingerprint
+        ? { ...base, state: 'added', fresh: event.key }
+        : rotation
+    case 'delivered':
+      return rotation.state === 'added' && rotation.fresh.fingerprint === event.fingerprint
+        ? { ...base, state: 'delivered', fresh: rotation.fresh, stamp: event.stamp, at: event.at }
+        : rotation
+    case 'verified': {
+      if (rotation.state !== 'delivered' || rotation.fresh.fingerprint !== event.fingerprint) return rotation
+      const { fresh } = rotation
+      return { ...base, state: oldGone ? 'removed' : 'verified', fresh, at: event.at }
+    }
+    case 'old-removed':
+      if (rotation.state === 'verified')
+        return { ...base, oldGone: true, state: 'removed', fresh: rotation.fresh, at: event.at }
+      return cause.kind === 'compromise' && !oldGone ? { ...withoutTrouble(rotation), oldGone: true } : rotation
+    case 'forgotten':
+      return rotation.state === 'removed' && rotation.fresh.fingerprint === event.fingerprint
+        ? { ...base, state: 'done', fresh: rotation.fresh, at: event.at }
+        : rotation
+    case 'compromised':
+      return isFinished(rotation) || cause.kind === 'compromise' ? rotation : { ...rotation, cause: event.cause }
+    case 'trouble': {
+      if (isFinished(rotation)) return rotation
+      const { trouble } = rotation
+      if (trouble?.problem.code === event.problem.code && trouble.problem.what === event.problem.what) return rotation
+      return { ...rotation, trouble: { problem: event.problem, since: trouble?.since ?? event.at } }
+    }
+    default:
+      return event satisfies never
+  }
+}
+
+export function isFinished(rotation: Rotation): boolean {
+  return rotation.state === 'done'
+}
+
+function withoutTrouble(rotation: Rotation): Rotation {
+  const { trouble: _, ...rest } = rotation
+  return rest
+}
+
+/** The part of a fingerprint that titles carry and that confirms which key is meant. */
+export const shortFingerprint = (fingerprint: string): string => fingerprint.replace(/^SHA256:/, '').slice(0, 8)
+
+/** Title of a cluster's deploy key at the forge: a later run finds its own by it, a person tells two apart. */
+export function deployKeyTitle(cluster: string, fingerprint: string): string {
+  return `slipway/${cluster} ${shortFingerprint(fingerprint)}`
+}
+
+const DAY_MS = 24 * 3_600_000
+
+/** When a key of this age limit has to be replaced. @param every - `90d` */
+export function dueAt(since: Instant, every: string): Instant {
+  return new Date(Date.parse(since) + Number.parseInt(every, 10) * DAY_MS).toISOString()
+}
+
+/** What stops working when the old key is removed before the cluster has another one. */
+export function revocationImpact(cluster: string): readonly string[] {
+  return [
+    `${cluster} fetches nothing from its repository until the new key is delivered: usually a minute, as long as the runner is up.`,
+    'What runs goes on running; merges reach it only after that.',
+    'Whoever holds the old key cannot read the repository with it any more.',
+  ]
+}

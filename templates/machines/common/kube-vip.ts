@@ -1,0 +1,87 @@
+import type { KubeObject } from '../../../src/core/model/component.ts'
+import type { Endpoint } from '../../../src/core/spec/cluster-spec.ts'
+
+/** Older ones than 1.1 can stall in their election (kube-vip#1377). */
+const IMAGE = 'ghcr.io/kube-vip/kube-vip:v1.2.3'
+const CREDENTIALS = '/etc/kubernetes/admin.conf'
+const NAMESPACE = 'kube-system'
+
+/** What kube-vip runs as, wherever it runs. `kubeconfig` is a file of the node with an administrator's rights. */
+function podSpec({ host, port }: Endpoint, kubeconfig: string): object {
+  const env: Readonly<Record<string, string>> = {
+    address: host,
+    port: String(port),
+    vip_subnet: '32',
+    vip_arp: 'true',
+    cp_enable: 'true',
+    cp_namespace: NAMESPACE,
+    svc_enable: 'false',
+    vip_leaderelection: 'true',
+    vip_leasename: 'plndr-cp-lock',
+    // A slow disk delays leases: with the usual 5, 3 and 1 seconds the address would flap (kube-vip#282).
+    vip_leaseduration: '15',
+    vip_renewdeadline: '10',
+    vip_retryperiod: '2',
+    k8s_config_file: CREDENTIALS,
+  }
+  return {
+    hostNetwork: true,
+    // kube-vip asks the API server of its own node by this name, which its certificate has.
+    hostAliases: [{ ip: '127.0.0.1', hostnames: ['kubernetes'] }],
+    priorityClassName: 'system-node-critical',
+    containers: [
+      {
+        name: 'kube-vip',
+        image: IMAGE,
+        imagePullPolicy: 'IfNotPresent',
+        args: ['manager'],
+        env: Object.entries(env).map(([name, value]) => ({ name, value })),
+        securityContext: { capabilities: { add: ['NET_ADMIN', 'NET_RAW'], drop: ['ALL'] } },
+        volumeMounts: [{ name: 'kubeconfig', mountPath: CREDENTIALS, readOnly: true }],
+      },
+    ],
+    volumes: [{ name: 'kubeconfig', hostPath: { path: kubeconfig, type: 'File' } }],
+  }
+}
+
+/**
+ * kube-vip as a static pod of a control plane that kubeadm makes. Until `kubeadm init` has given `admin.conf` its rights
+ * it can take no lease with it; the runner lends it `super-admin.conf` for that time (kube-vip#684).
+ * @see https://kube-vip.io/docs/installation/static/
+ */
+export function kubeVipPod(endpoint: Endpoint): KubeObject {
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'kube-vip', namespace: NAMESPACE },
+    spec: podSpec(endpoint, CREDENTIALS),
+  }
+}
+
+/**
+ * kube-vip on every K3s server. It asks the server on its own node, so that it needs neither the address that it is about
+ * to take nor Services, which Cilium would bring later.
+ * @see https://kube-vip.io/docs/usage/k3s/
+ */
+export function kubeVipDaemonSet(endpoint: Endpoint): KubeObject {
+  const labels = { 'app.kubernetes.io/name': 'kube-vip' }
+  return {
+    apiVersion: 'apps/v1',
+    kind: 'DaemonSet',
+    metadata: { name: 'kube-vip', namespace: NAMESPACE, labels },
+    spec: {
+      selector: { matchLabels: labels },
+      template: {
+        metadata: { labels },
+        spec: {
+          ...podSpec(endpoint, '/etc/rancher/k3s/k3s.yaml'),
+          nodeSelector: { 'node-role.kubernetes.io/control-plane': 'true' },
+          tolerations: [
+            { effect: 'NoSchedule', operator: 'Exists' },
+            { effect: 'NoExecute', operator: 'Exists' },
+          ],
+        },
+      },
+    },
+  }
+}

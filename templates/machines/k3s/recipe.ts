@@ -1,0 +1,278 @@
+import type { K3sMembership } from '../../../src/core/model/blueprint.ts'
+import { withSundayAsZero } from '../../../src/core/cron.ts'
+import { K3S_BACKENDS } from '../../../src/core/distributions/k3s/flannel.ts'
+import { gatewayApiOwner } from '../../../src/core/distributions/k3s/gateway-api.ts'
+import { manifest, yamlDocument } from '../../../src/core/manifest.ts'
+import { mirrored } from '../../../src/core/mirror.ts'
+import { mirrorApiPath, mirrorApiUrl } from '../../../src/core/registry-mirror.ts'
+import type { ClusterSpec, K3s, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { HostDownload, HostFile, HostRecipe } from '../../../src/core/model/steps/host.ts'
+import type { K3sConfig } from '../../../src/core/model/steps/k3s.ts'
+import { joinedTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
+import { cloudInitFiles } from '../common/cloud-init.ts'
+import { guestAgentPackages } from '../common/guest-agent.ts'
+import type { HostFixes } from '../host-fixes.ts'
+import { k3sUnit, tailnetDropIn } from './unit.ts'
+import { modules, SYSCTLS } from '../common/kernel.ts'
+import { kubeVipDaemonSet } from '../common/kube-vip.ts'
+import { ofDistribution } from '../common/packages.ts'
+import { reservationFlags, reservationOf } from '../common/reserved.ts'
+
+const RELEASES = 'https://github.com/k3s-io/k3s/releases/download/'
+const FOLDER = '/etc/rancher/k3s'
+/** Servers and agents reach the cluster's supervisor where its API is. */
+const API_PORT = 6443
+/** K3s' own default; more would fill the servers' disks, and the runner keeps as many as the file says. */
+const OWN_SNAPSHOTS = 5
+/** First line of the settings: by it preparation tells ours from those of somebody else. */
+const HEADING = 'Slipway'
+
+/**
+ * Everything that preparation leaves on a machine that is to run K3s: the program, its unit and its settings. Where the
+ * machine belongs comes with the step that starts it ({@link k3sMembership}), so a change of that restarts nobody.
+ */
+export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): HostRecipe {
+  const server = machine.role === 'control-plane'
+  const reserved = reservationOf(kubernetes.kubelet, machine)
+  return {
+    hostname: machine.name,
+    repositories: [],
+    packages: ofDistribution(
+      'ca-certificates',
+      'chrony',
+      // Fetches K3s itself.
+      'curl',
+      'iptables',
+      // K3s has no program that copies its file while it runs.
+      ...(server && kubernetes.datastore === 'sqlite' && spec.backup !== undefined ? ['sqlite3'] : []),
+      ...kubernetes.packages,
+      ...guestAgentPackages(machine, fixes),
+    ),
+    downloads: downloads(spec, kubernetes, server),
+    modules: modules(spec),
+    sysctls: SYSCTLS,
+    files: files(spec, kubernetes, machine, fixes),
+    services: [
+      { unit: 'chrony.service', state: 'enabled' },
+      ...['apt-daily.timer', 'apt-daily-upgrade.timer', 'unattended-upgrades.service'].map((unit) => ({
+        unit,
+        state: 'masked' as const,
+      })),
+    ],
+    runtime: {
+      kind: 'k3s',
+      role: server ? 'server' : 'agent',
+      version: kubernetes.version,
+      datastore: kubernetes.datastore,
+    },
+    firewall: { kind: 'none' },
+    ...(reserved === undefined ? {} : { reserved }),
+    swap: 'off',
+    timeSync: true,
+  }
+}
+
+/**
+ * What a machine is told when it comes to the cluster. Taints are registered once, by the kubelet; what the spec says of
+ * them later is kept through the API, like labels.
+ */
+export function k3sMembership(spec: ClusterSpec, kubernetes: K3s): Readonly<Record<string, K3sMembership>> {
+  const first = spec.machines.find(({ role }) => role === 'control-plane')
+  return Object.fromEntries(
+    spec.machines.map((machine) => {
+      const taints: K3sConfig =
+        machine.taints.length === 0
+          ? {}
+          : { 'node-taint': machine.taints.map(({ key, value, effect }) => `${key}=${value ?? ''}:${effect}`) }
+      return [
+        machine.name,
+        {
+          ...(machine === first
+            ? { init: { ...(kubernetes.datastore === 'etcd' ? { 'cluster-init': true } : {}), ...taints } }
+            : {}),
+          join: { server: `https://${bracketed(spec.endpoint.host)}:${spec.endpoint.port}`, ...taints },
+        },
+      ]
+    }),
+  )
+}
+
+/**
+ * The program, checked against the sums of its release. A site that mirrors K3s' releases gets its images from there too,
+ * since it can be expected to reach no registry; everybody else pulls them.
+ * @see https://docs.k3s.io/installation/airgap
+ */
+function downloads({ mirrors }: ClusterSpec, { version }: K3s, server: boolean): readonly HostDownload[] {
+  const upstream = `${RELEASES}v${version.replace('+', '%2B')}`
+  const release = mirrored(upstream, mirrors.binaries)
+  const sums = `${release}/sha256sum-$arch.txt`
+  const program: HostDownload = {
+    path: '/usr/local/bin/k3s',
+    mode: '0755',
+    url: `${release}/k3s$suffix`,
+    sums,
+    restarts: [unitOf(server)],
+  }
+  if (release === upstream) return [program]
+  return [
+    // Before the program: what is started with the new one finds its images.
+    {
+      path: '/var/lib/rancher/k3s/agent/images/k3s-airgap-images.tar.zst',
+      mode: '0644',
+      url: `${release}/k3s-airgap-images-$arch.tar.zst`,
+      sums,
+      restarts: [],
+    },
+    program,
+  ]
+}
+
+function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): readonly HostFile[] {
+  const server = machine.role === 'control-plane'
+  const unit = unitOf(server)
+  const { tailnet, embeddedRegistry } = kubernetes
+  const registries = registriesOf(spec, embeddedRegistry, fixes)
+  return [
+    {
+      path: `${FOLDER}/config.yaml`,
+      mode: '0600',
+      content: manifest([k3sConfig(spec, kubernetes, machine, fixes)], HEADING),
+      restarts: [unit],
+    },
+    ...(registries === undefined
+      ? []
+      : [{ path: `${FOLDER}/registries.yaml`, mode: '0600', content: registries, restarts: [unit] }]),
+    ...(server && spec.endpoint.keptBy === 'kube-vip'
+      ? [
+          {
+            // K3s applies what lies there, and again when it changes.
+            path: '/var/lib/rancher/k3s/server/manifests/slipway-kube-vip.yaml',
+            mode: '0600',
+            content: manifest([kubeVipDaemonSet(spec.endpoint)]),
+            restarts: [],
+          },
+        ]
+      : []),
+    ...(tailnet === undefined
+      ? []
+      : [
+          {
+            path: `/etc/systemd/system/${unit}.d/tailnet.conf`,
+            mode: '0644',
+            content: tailnetDropIn(
+              joinedTailnet(spec, machine) === undefined ? machine.address : undefined,
+              tailnet.interface,
+            ),
+            restarts: [unit],
+          },
+        ]),
+    {
+      path: `/etc/systemd/system/${unit}`,
+      mode: '0644',
+      content: k3sUnit(server ? 'server' : 'agent', fixes),
+      restarts: [unit],
+    },
+    ...cloudInitFiles(machine),
+  ]
+}
+
+/**
+ * `config.yaml` of a machine, without what only matters when it joins. What has to be the same on all servers comes from
+ * the cluster's fields alone.
+ * @see https://docs.k3s.io/cli/server and https://docs.k3s.io/cli/agent
+ */
+function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
+  const { tailnet } = kubernetes
+  const { cni } = spec.network
+  const iface = tailnet?.interface ?? (cni.kind === 'flannel' ? cni.interface : undefined)
+  return {
+    'node-name': machine.name,
+    // A machine with two networks would pick one by itself. That of a tailnet is written when it is known.
+    ...(joinedTailnet(spec, machine) === undefined ? { 'node-ip': [machine.address] } : {}),
+    'token-file': `${FOLDER}/token`,
+    ...(cni.kind === 'flannel' && iface !== undefined ? { 'flannel-iface': iface } : {}),
+    ...kubeletArguments(kubernetes, machine),
+    ...(machine.role === 'control-plane' ? serverConfig(spec, kubernetes, machine, fixes) : {}),
+  }
+}
+
+function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
+  const { cni, pods, services, dnsDomain } = spec.network
+  const disable = disabledComponents(spec, kubernetes)
+  const { tailnet, secretsEncryption, embeddedRegistry } = kubernetes
+  const names = [spec.endpoint.host, ...spec.endpoint.certSANs]
+  return {
+    'https-listen-port': API_PORT,
+    ...(tailnet === undefined || joinedTailnet(spec, machine) !== undefined
+      ? {}
+      : { 'advertise-address': machine.address }),
+    'tls-san': [...new Set(names)],
+    'write-kubeconfig-mode': '0600',
+    'secrets-encryption': secretsEncryption,
+    'cluster-cidr': [pods],
+    'service-cidr': [services],
+    'cluster-domain': dnsDomain,
+    'flannel-backend': cni.kind === 'flannel' ? K3S_BACKENDS[cni.backend] : 'none',
+    ...(cni.kind === 'flannel' ? {} : { 'disable-network-policy': true }),
+    ...(cni.kind === 'cilium' ? { 'disable-kube-proxy': true } : {}),
+    ...(disable.length === 0 ? {} : { disable: [...disable].sort() }),
+    ...(embeddedRegistry ? { 'embedded-registry': true } : {}),
+    ...ownSnapshots(spec, kubernetes, fixes),
+  }
+}
+
+/**
+ * Snapshots that K3s itself keeps on the disk of every server, readable by root: what is left when the runner is lost too.
+ * Those that the runner seals and keeps come beside them.
+ */
+function ownSnapshots({ backup }: ClusterSpec, { datastore }: K3s, fixes: HostFixes): K3sConfig {
+  if (backup === undefined || datastore !== 'etcd') return {}
+  const { schedule } = backup.etcd
+  return {
+    // K3s's cron takes the days 0 to 6. It drops the error for a 7, and then takes no snapshots.
+    'etcd-snapshot-schedule-cron': fixes.has('snapshot-sunday') ? withSundayAsZero(schedule) : schedule,
+    'etcd-snapshot-retention': Math.min(backup.etcd.keep, OWN_SNAPSHOTS),
+  }
+}
+
+function kubeletArguments({ kubelet }: K3s, machine: Machine): K3sConfig {
+  const gates = Object.entries(kubelet.featureGates).map(([gate, on]) => `${gate}=${on}`)
+  const list = [
+    ...(kubelet.maxPods === undefined ? [] : [`max-pods=${kubelet.maxPods}`]),
+    ...(gates.length === 0 ? [] : [`feature-gates=${gates.sort().join(',')}`]),
+    ...reservationFlags(reservationOf(kubelet, machine)),
+  ]
+  return list.length === 0 ? {} : { 'kubelet-arg': list }
+}
+
+/** With the embedded registry every name may come from another node. */
+function registriesOf({ mirrors }: ClusterSpec, embedded: boolean, fixes: HostFixes): string | undefined {
+  const entries = Object.entries(mirrors.containerImages)
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(
+      ([host, endpoint]) =>
+        [host, { endpoint: [fixes.has('mirror-path') ? mirrorEndpoint(endpoint) : endpoint] }] as const,
+    )
+  if (entries.length === 0 && !embedded) return undefined
+  return yamlDocument({ mirrors: Object.fromEntries([...entries, ...(embedded ? [['*', {}] as const] : [])]) })
+}
+
+/** K3s takes any path as the API root. An endpoint that is one already stays as written, so its recipe is unchanged. */
+function mirrorEndpoint(mirror: string): string {
+  const path = new URL(mirror).pathname.replace(/\/$/, '')
+  return path === '' || path === mirrorApiPath(mirror) ? mirror : mirrorApiUrl(mirror)
+}
+
+/** Cilium's Gateway API brings the CRDs in the version that it needs, so K3s must not install them too. */
+function disabledComponents({ network: { cni } }: ClusterSpec, { disable, version }: K3s): readonly string[] {
+  const owner = gatewayApiOwner(version)
+  return cni.kind === 'cilium' && cni.gatewayApi && owner === 'gateway-api-crd' ? [...disable, owner] : disable
+}
+
+function unitOf(server: boolean): string {
+  return server ? 'k3s.service' : 'k3s-agent.service'
+}
+
+function bracketed(host: string): string {
+  return host.includes(':') ? `[${host}]` : host
+}

@@ -1,0 +1,108 @@
+import type { HostFile } from '../../../src/core/model/steps/host.ts'
+import { minorOf, pauseImage } from '../../../src/core/catalog/catalog.ts'
+import { mirrorApiPath, mirrorApiUrl } from '../../../src/core/registry-mirror.ts'
+import type { HostFixes } from '../host-fixes.ts'
+
+export const CONTAINERD_SOCKET = 'unix:///run/containerd/containerd.sock'
+
+/**
+ * containerd's configuration, written whole: the packaged one switches the CRI plugin off. Version 3 of the format is
+ * that of containerd 2.x; `imports` leaves room for drop-ins such as NVIDIA's.
+ * @param registries - Registry host → endpoint to ask first; upstream stays as the fallback.
+ * @see https://github.com/containerd/containerd/blob/main/docs/cri/config.md and docs/hosts.md
+ */
+export function containerdFiles(
+  kubernetesVersion: string,
+  containerd: string,
+  registries: Readonly<Record<string, string>>,
+  fixes: HostFixes,
+): readonly HostFile[] {
+  return [
+    {
+      path: '/etc/containerd/config.toml',
+      mode: '0644',
+      content: minorOf(containerd).startsWith('1.')
+        ? version2(kubernetesVersion)
+        : version3(kubernetesVersion, containerd),
+      restarts: ['containerd.service'],
+    },
+    // Read anew at every pull: no restart.
+    ...Object.entries(registries)
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([host, endpoint]) => ({
+        path: `/etc/containerd/certs.d/${host}/hosts.toml`,
+        mode: '0644',
+        content: hostsToml(host, endpoint, fixes),
+        restarts: [],
+      })),
+    {
+      path: '/etc/crictl.yaml',
+      mode: '0644',
+      content: `runtime-endpoint: ${CONTAINERD_SOCKET}\nimage-endpoint: ${CONTAINERD_SOCKET}\ntimeout: 10\n`,
+      restarts: [],
+    },
+  ]
+}
+
+/**
+ * From 2.3 on containerd asks every container for its processor time once a second, for a kubelet that wants it from
+ * there; that is an alpha feature, off by default, and the asking costs more than all else that an idle node does for
+ * its containers.
+ */
+const STATISTICS = `
+[plugins.'io.containerd.cri.v1.runtime']
+  stats_collect_period = "1m"
+`
+
+function version3(kubernetesVersion: string, containerd: string): string {
+  return `version = 3
+imports = ["/etc/containerd/conf.d/*.toml"]
+
+[plugins.'io.containerd.cri.v1.images'.pinned_images]
+  sandbox = "${pauseImage(kubernetesVersion)}"
+
+[plugins.'io.containerd.cri.v1.images'.registry]
+  config_path = "/etc/containerd/certs.d"
+${/^2\.[012]\b/.test(containerd) ? '' : STATISTICS}
+[plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc]
+  runtime_type = "io.containerd.runc.v2"
+
+[plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc.options]
+  SystemdCgroup = true
+`
+}
+
+function version2(kubernetesVersion: string): string {
+  return `version = 2
+imports = ["/etc/containerd/conf.d/*.toml"]
+
+[plugins."io.containerd.grpc.v1.cri"]
+  sandbox_image = "${pauseImage(kubernetesVersion)}"
+
+[plugins."io.containerd.grpc.v1.cri".registry]
+  config_path = "/etc/containerd/certs.d"
+
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+  runtime_type = "io.containerd.runc.v2"
+
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
+  SystemdCgroup = true
+`
+}
+
+/** docker.io's registry lives at another name than the one people write. */
+function hostsToml(host: string, endpoint: string, fixes: HostFixes): string {
+  const server = host === 'docker.io' ? 'https://registry-1.docker.io' : `https://${host}`
+  // Without `override_path`, containerd appends `/v2` to a path that does not end with it.
+  const overridePath = fixes.has('mirror-path') && !mirrorApiPath(endpoint).endsWith('/v2')
+  return `server = ${toml(server)}
+
+[host.${toml(overridePath ? mirrorApiUrl(endpoint) : endpoint)}]
+  capabilities = ["pull", "resolve"]
+${overridePath ? '  override_path = true\n' : ''}`
+}
+
+/** A TOML basic string; JSON's escapes are a subset of TOML's. */
+function toml(text: string): string {
+  return JSON.stringify(text)
+}

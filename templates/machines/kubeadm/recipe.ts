@@ -1,0 +1,63 @@
+import { containerdSeries, pauseImage } from '../../../src/core/catalog/catalog.ts'
+import type { ClusterSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
+import { cloudInitFiles } from '../common/cloud-init.ts'
+import { CONTAINERD_SOCKET, containerdFiles } from './containerd.ts'
+import { CRIO_SOCKET, crioFiles } from './crio.ts'
+import { firewallRules } from './firewall.ts'
+import { guestAgentPackages } from '../common/guest-agent.ts'
+import type { HostFixes } from '../host-fixes.ts'
+import { IPVS_MODULES, modules, SYSCTLS } from '../common/kernel.ts'
+import { packages, repositories } from '../common/packages.ts'
+import { reservationFiles, reservationOf } from '../common/reserved.ts'
+
+/** Everything that preparation leaves on a Debian or Ubuntu machine that is to run kubeadm's Kubernetes. */
+export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine, fixes: HostFixes): HostRecipe {
+  const { mirrors } = spec
+  const { runtime, version } = kubernetes
+  const crio = runtime.kind === 'crio'
+  const reserved = reservationOf(kubernetes.kubelet, machine)
+  return {
+    hostname: machine.name,
+    repositories: repositories(kubernetes, mirrors),
+    packages: packages(kubernetes, guestAgentPackages(machine, fixes)),
+    modules: [...modules(spec), ...(kubernetes.proxyMode === 'ipvs' ? IPVS_MODULES : [])],
+    sysctls: SYSCTLS,
+    files: [
+      ...(crio
+        ? crioFiles(version, mirrors.containerImages, fixes)
+        : containerdFiles(version, runtime.version ?? containerdSeries(version), mirrors.containerImages, fixes)),
+      ...reservationFiles(reserved),
+      ...cloudInitFiles(machine),
+    ],
+    services: [
+      { unit: crio ? 'crio.service' : 'containerd.service', state: 'enabled' },
+      { unit: 'kubelet.service', state: 'enabled' },
+      { unit: 'chrony.service', state: 'enabled' },
+      // They take the package lock at their own time, and restart containerd and the kubelet under running pods.
+      ...['apt-daily.timer', 'apt-daily-upgrade.timer', 'unattended-upgrades.service'].map((unit) => ({
+        unit,
+        state: 'masked' as const,
+      })),
+      // The kubelet does not start with swap on, and a boot finds more of it than /etc/fstab names: partitions by their
+      // type, and compressed memory.
+      { unit: 'swap.target', state: 'masked' },
+    ],
+    runtime: {
+      kind: runtime.kind,
+      socket: runtimeSocket(kubernetes),
+      sandboxImage: pauseImage(version),
+      registries: mirrors.containerImages,
+    },
+    firewall:
+      kubernetes.firewall === 'managed' ? { kind: 'managed', rules: firewallRules(spec, machine) } : { kind: 'none' },
+    ...(reserved === undefined ? {} : { reserved }),
+    swap: 'off',
+    timeSync: true,
+  }
+}
+
+/** Where the kubelet and kubeadm find the container runtime. */
+export function runtimeSocket({ runtime }: Kubeadm): string {
+  return runtime.kind === 'crio' ? CRIO_SOCKET : CONTAINERD_SOCKET
+}

@@ -1,0 +1,109 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { scaledClock } from '../../sim/clock.ts'
+import type { SimForge } from '../../sim/forge.ts'
+import { simGithub } from '../../sim/github/server.ts'
+import { simGitlab } from '../../sim/gitlab/server.ts'
+import { githubForge } from '../../src/forge/github/index.ts'
+import { gitlabForge } from '../../src/forge/gitlab/index.ts'
+import { localForge } from '../../src/forge/local/index.ts'
+import { openWorkingCopy } from '../../src/forge/local/working-copy.ts'
+import type { Forge, ForgeReader, RepoInfo } from '../../src/ports/forge.ts'
+import { temporaryRepository } from '../unit/cli/console.ts'
+
+/** The repository that every place has. */
+export const FULL = 'home/lab'
+export const FILES: Readonly<Record<string, string>> = {
+  'clusters/home/cluster.yaml': 'kind: Cluster\n',
+  'clusters/home/apps/a.yaml': 'a: ü\n',
+  'README.md': '# lab\n',
+  'slipway.policy.yaml': 'x: 1\n',
+}
+
+/** A forge that hosts: it has pulls, people and keys. */
+interface HostedPlace {
+  readonly name: string
+  readonly start: () => Promise<{ readonly sim: SimForge; readonly forge: Forge }>
+}
+
+export const github: HostedPlace = {
+  name: 'github',
+  start: async () => {
+    const sim = await simGithub({ seed: 1, clock: scaledClock(100) })
+    const credentials = await sim.credentials()
+    if (credentials.kind !== 'github') throw new Error('not GitHub')
+    const forge = githubForge({
+      appId: String(credentials.appId),
+      privateKey: credentials.privateKeyPem,
+      webhookSecrets: [credentials.webhookSecret],
+      apiUrl: credentials.apiUrl,
+    })
+    return { sim, forge }
+  },
+}
+
+export const gitlab: HostedPlace = {
+  name: 'gitlab',
+  start: async () => {
+    const sim = await simGitlab({ seed: 1, clock: scaledClock(100) })
+    const credentials = await sim.credentials()
+    if (credentials.kind !== 'gitlab') throw new Error('not GitLab')
+    const forge = gitlabForge({
+      url: credentials.url,
+      token: credentials.token,
+      webhookSecrets: [credentials.webhookSecret],
+      sshKnownHosts: [sim.knownHosts.trim()],
+    })
+    return { sim, forge }
+  },
+}
+
+/** A repository to read from, and a way to commit to it. */
+interface ReadingPlace extends AsyncDisposable {
+  readonly forge: ForgeReader
+  readonly repo: RepoInfo
+  /** Commits on top of `main`, onto a branch of its own when one is named. */
+  commit(files: Readonly<Record<string, string>>, branch?: string): Promise<string>
+}
+
+const hosted = ({ name, start }: HostedPlace) => ({
+  name,
+  open: async (): Promise<ReadingPlace> => {
+    const { sim, forge } = await start()
+    await sim.createUser('ada')
+    await sim.createRepo(FULL, FILES)
+    await sim.grant(FULL, 'ada', 'write')
+    return {
+      forge,
+      repo: (await forge.repositories()).find(({ fullName }) => fullName === FULL)!,
+      commit: (files, branch = 'main') => sim.commit(FULL, { branch, author: 'ada', files }),
+      [Symbol.asyncDispose]: async () => sim[Symbol.asyncDispose](),
+    }
+  },
+})
+
+const local = {
+  name: 'local',
+  open: async (): Promise<ReadingPlace> => {
+    const place = temporaryRepository(`https://github.com/${FULL}.git`)
+    const commit: ReadingPlace['commit'] = async (files, branch = 'main') => {
+      if (branch !== 'main') place.git('checkout', '--quiet', '-b', branch)
+      for (const [path, text] of Object.entries(files)) {
+        mkdirSync(dirname(join(place.folder, path)), { recursive: true })
+        writeFileSync(join(place.folder, path), text)
+      }
+      place.git('add', '--all')
+      place.git('commit', '--quiet', '--message', 'change')
+      const made = place.git('rev-parse', 'HEAD')
+      if (branch !== 'main') place.git('checkout', '--quiet', 'main')
+      return made
+    }
+    await commit(FILES)
+    const forge = localForge(await openWorkingCopy(place.folder))
+    const [repo] = await forge.repositories()
+    return { forge, repo: repo!, commit, [Symbol.asyncDispose]: async () => place[Symbol.dispose]() }
+  },
+}
+
+/** Everything that can be read from. */
+export const READABLE = [hosted(github), hosted(gitlab), local] as const

@@ -1,0 +1,196 @@
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { webServer, type WebServer } from '../../sim/git/web-server.ts'
+import { makePki } from '../../sim/proxmox/pki.ts'
+import { gitlabForge } from '../../src/forge/gitlab/index.ts'
+import type { Forge } from '../../src/ports/forge.ts'
+
+/** What this GitLab answers; every request is written down. */
+let answer: (url: URL) => Response
+let asked: string[] = []
+let server: WebServer
+let forge: Forge
+const repo = { forge: 'gitlab', id: '7' } as const
+const COMMIT = 'c'.repeat(40)
+
+beforeAll(async () => {
+  server = await webServer((request) => {
+    const url = new URL(request.url)
+    asked.push(`${request.method} ${url.pathname}${url.search}`)
+    return answer(url)
+  })
+  forge = gitlabForge({
+    url: `http://127.0.0.1:${server.port}`,
+    token: 'glpat-for-tests',
+    webhookSecrets: ['for tests'],
+  })
+})
+beforeEach(() => {
+  asked = []
+})
+afterAll(() => server[Symbol.asyncDispose]())
+
+const busy = () =>
+  Response.json({ message: '429 Too Many Requests' }, { status: 429, headers: { 'retry-after': '17' } })
+
+test('a request that GitLab has no time for is sent once, and its wish to wait is heard', async () => {
+  answer = busy
+  await expect(forge.branchHead(repo, 'main')).rejects.toMatchObject({
+    code: 'forge.rate-limited',
+    what: expect.stringContaining('HTTP 429, 429 Too Many Requests'),
+    remedy: expect.stringContaining('after 17 s'),
+    retry: 'later',
+  })
+  expect(asked.length).toBe(1)
+})
+
+test('what is written is sent once, whatever the answer', async () => {
+  answer = (url) => {
+    if (url.pathname.endsWith('/user')) return Response.json({ id: 1, username: 'slipway' })
+    return busy()
+  }
+  await expect(forge.createBranch(repo, 'slipway/x', COMMIT)).rejects.toMatchObject({ code: 'forge.rate-limited' })
+  answer = (url) =>
+    url.pathname.endsWith('/branches')
+      ? new Response('<h1>502 Bad Gateway</h1>', { status: 502, headers: { 'content-type': 'text/html' } })
+      : Response.json({ message: '404 Branch Not Found' }, { status: 404 })
+  asked = []
+  await expect(forge.createBranch(repo, 'slipway/x', COMMIT)).rejects.toMatchObject({
+    code: 'forge.unavailable',
+    what: expect.stringContaining('HTTP 502'),
+  })
+  // Looked, wrote, looked whether it had happened, wrote once more.
+  expect(asked.map((request) => request.split(' ')[0])).toEqual(['GET', 'POST', 'GET', 'POST'])
+})
+
+const MERGE = {
+  iid: 3,
+  title: 'x',
+  state: 'opened',
+  source_branch: 'x',
+  target_branch: 'main',
+  source_project_id: 7,
+  target_project_id: 7,
+  web_url: 'http://gitlab.test/x',
+}
+
+test('a check waits until the merge request knows of a commit that was just made', async () => {
+  let looks = 0
+  answer = ({ pathname }) => {
+    if (pathname.endsWith('/merge_requests/3'))
+      return Response.json({ ...MERGE, sha: ++looks === 1 ? 'b'.repeat(40) : COMMIT })
+    return Response.json(pathname.endsWith('/user') ? { id: 1, username: 'slipway' } : [])
+  }
+  const check = { name: 'slipway', commit: COMMIT, title: '', summary: '', annotations: [], state: 'success' } as const
+  await forge.upsertCheck(repo, 3, check)
+  const [first] = asked.filter((request) => request.startsWith('POST'))
+  expect(first).toBe(`POST /api/v4/projects/7/statuses/${COMMIT}`)
+  expect(looks).toBe(2)
+})
+
+test('where CI runs on merged results, the check is with them', async () => {
+  const merged = 'd'.repeat(40)
+  const pipeline = { id: 9, project_id: 7, sha: merged, ref: 'refs/merge-requests/3/merge' }
+  const merge = { ...MERGE, sha: COMMIT, head_pipeline: pipeline }
+  answer = ({ pathname }) => {
+    if (pathname.endsWith('/merge_requests/3')) return Response.json(merge)
+    if (pathname.endsWith(`/commits/${merged}`)) return Response.json({ id: merged, parent_ids: ['e', COMMIT] })
+    return Response.json(pathname.endsWith('/user') ? { id: 1, username: 'slipway' } : [])
+  }
+  const check = { name: 'slipway', commit: COMMIT, title: '', summary: '', annotations: [], state: 'success' } as const
+  await forge.upsertCheck(repo, 3, check)
+  expect(asked.filter((request) => request.startsWith('POST'))).toEqual([`POST /api/v4/projects/7/statuses/${merged}`])
+})
+
+test('a status is set later when GitLab is at another one of the same commit', async () => {
+  answer = ({ pathname }) =>
+    pathname.includes('/statuses/')
+      ? Response.json({ message: '409 Conflict' }, { status: 409 })
+      : Response.json(pathname.endsWith('/statuses') ? [] : { id: 1, username: 'slipway' })
+  const check = { name: 'slipway', commit: COMMIT, title: '', summary: '', annotations: [], state: 'success' } as const
+  await expect(forge.upsertCheck(repo, undefined, check)).rejects.toMatchObject({ retry: 'later' })
+})
+
+test('a project that is not there for the token says so in words of GitLab', async () => {
+  answer = () => Response.json({ message: '404 Project Not Found' }, { status: 404 })
+  await expect(forge.repository(repo)).rejects.toMatchObject({
+    remedy: expect.stringContaining('member of this project'),
+  })
+})
+
+test('a token that has ended is told as such', async () => {
+  const said = { error: 'invalid_token', error_description: 'Token is expired. Renew it.' }
+  answer = () => Response.json(said, { status: 401 })
+  await expect(forge.branchHead(repo, 'main')).rejects.toMatchObject({
+    code: 'forge.unauthorized',
+    what: expect.stringContaining('Token is expired'),
+  })
+})
+
+test('names and lists are written as GitLab reads them', async () => {
+  answer = () => Response.json({ id: COMMIT })
+  await forge.mergeBase(repo, 'a/b', 'c&d')
+  expect(asked).toEqual(['GET /api/v4/projects/7/repository/merge_base?refs%5B%5D=a%2Fb&refs%5B%5D=c%26d'])
+})
+
+test('a folder that has more files than are listed is a problem, not a shorter folder', async () => {
+  const entries = (page: number, count: number) =>
+    Array.from({ length: count }, (_, i) => ({
+      id: 'a'.repeat(40),
+      path: `clusters/${page}-${i}`,
+      type: 'blob',
+      mode: '100644',
+    }))
+  const pages = (last: number, lastCount: number) => (url: URL) => {
+    const page = Number(url.searchParams.get('page_token') ?? 1)
+    const next = new URL(url)
+    next.searchParams.set('page_token', String(page + 1))
+    const headers = page === last ? {} : { link: `<${next.href}>; rel="next"` }
+    return Response.json(entries(page, page === last ? lastCount : 100), { headers })
+  }
+  answer = pages(100, 99)
+  expect((await forge.listFiles(repo, COMMIT, 'clusters/')).size).toBe(9_999)
+  answer = pages(101, 1)
+  await expect(forge.listFiles(repo, 'd'.repeat(40), 'clusters/')).rejects.toMatchObject({
+    code: 'forge.tree-too-large',
+    retry: 'never',
+  })
+})
+
+test('service accounts are bots, and who is blocked has no right, whatever their role', async () => {
+  const users: Readonly<Record<string, object>> = {
+    ada: { id: 2, username: 'ada', state: 'active' },
+    deployer: { id: 3, username: 'deployer', state: 'active' },
+    gone: { id: 4, username: 'gone', state: 'blocked' },
+  }
+  answer = ({ pathname, searchParams }) => {
+    if (pathname.endsWith('/user')) return Response.json({ id: 1, username: 'slipway' })
+    // A list does not say who is a bot; a single user does.
+    if (pathname.endsWith('/users')) return Response.json([users[searchParams.get('username') ?? '']])
+    if (pathname.includes('/members/all/')) return Response.json({ access_level: 40 })
+    return Response.json({ bot: pathname.endsWith('/users/3') })
+  }
+  expect(await forge.permission(repo, 'ada')).toEqual({ login: 'ada', level: 'admin', bot: false })
+  expect(await forge.permission(repo, 'deployer')).toMatchObject({ bot: true })
+  expect(await forge.permission(repo, 'gone')).toMatchObject({ level: 'none' })
+})
+
+test('a certificate that nobody knows is named with what to do; waiting would not help', async () => {
+  const pki = await makePki(['gitlab.test'], ['127.0.0.1'])
+  const own = createServer({ key: pki.keyPem, cert: pki.certPem })
+  await new Promise<void>((resolve) => own.listen(0, '127.0.0.1', resolve))
+  const { port } = own.address() as AddressInfo
+  const there = gitlabForge({
+    url: `https://127.0.0.1:${port}`,
+    token: 'glpat-for-tests',
+    webhookSecrets: ['for tests'],
+  })
+  await expect(there.branchHead(repo, 'main')).rejects.toMatchObject({
+    code: 'forge.certificate',
+    remedy: expect.stringContaining('NODE_EXTRA_CA_CERTS'),
+    retry: 'later',
+  })
+  await new Promise((resolve) => own.close(resolve))
+  await expect(there.branchHead(repo, 'main')).rejects.toMatchObject({ what: expect.stringContaining('ECONNREFUSED') })
+})

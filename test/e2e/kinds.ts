@@ -1,0 +1,46 @@
+import type { StepKind } from '../../src/core/model/step.ts'
+
+/**
+ * Where a step of each kind is really performed, on simulated machines and over real sockets. The test named here asserts
+ * it with `kindsOf`. A new kind does not compile without a row.
+ */
+export const STORY_OF: { readonly [K in StepKind]: string } = {
+  'fetch-image': 'test/e2e/first-cluster.test.ts',
+  'create-vm': 'test/e2e/first-cluster.test.ts',
+  'start-vm': 'test/e2e/first-cluster.test.ts',
+  'await-host': 'test/e2e/first-cluster.test.ts',
+  'prepare-host': 'test/e2e/first-cluster.test.ts',
+  'attach-disks': 'test/integration/e2e/machines.test.ts',
+  'mount-disks': 'test/integration/e2e/machines.test.ts',
+  'update-packages': 'test/integration/runner/host/update-packages.test.ts',
+  'init-control-plane': 'test/e2e/first-cluster.test.ts',
+  'join-node': 'test/e2e/first-cluster.test.ts',
+  'init-k3s': 'test/integration/e2e/k3s.test.ts',
+  'join-k3s': 'test/integration/e2e/k3s.test.ts',
+  'join-tailnet': 'test/unit/runner/distributions/k3s/tailnet.test.ts',
+  'label-node': 'test/e2e/first-cluster.test.ts',
+  'apply-component': 'test/e2e/first-cluster.test.ts',
+  'remove-component': 'test/unit/runner/cluster/gitops/inventory.test.ts',
+  'register-deploy-key': 'test/e2e/first-cluster.test.ts',
+  'install-engine': 'test/e2e/first-cluster.test.ts',
+  'point-engine': 'test/e2e/first-cluster.test.ts',
+  'await-cluster': 'test/e2e/first-cluster.test.ts',
+  'resize-vm': 'test/integration/e2e/machines.test.ts',
+  'drain-node': 'test/integration/e2e/machines.test.ts',
+  'remove-node': 'test/integration/e2e/machines.test.ts',
+  'destroy-vm': 'test/integration/e2e/machines.test.ts',
+  'upgrade-node': 'test/integration/e2e/upgrade.test.ts',
+  'uncordon-node': 'test/integration/e2e/upgrade.test.ts',
+  'renew-certificates': 'test/integration/runner/distributions/kubeadm/renew-certificates.test.ts',
+  'update-kube-vip': 'test/unit/runner/distributions/kubeadm/kube-vip.test.ts',
+  'reset-host': 'test/unit/runner/host/reset-host.test.ts',
+  'remove-deploy-key': 'test/integration/e2e/destroy.test.ts',
+  'snapshot-etcd': 'test/unit/runner/backup/snapshot-etcd.test.ts',
+}
+
+/** The kinds that a test stands for. */
+export function kindsOf(test: string): readonly string[] {
+  return Object.entries(STORY_OF)
+    .filter(([, file]) => file === test)
+    .map(([kind]) => kind)
+}

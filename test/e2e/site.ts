@@ -1,0 +1,436 @@
+import { execFileSync } from 'node:child_process'
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { actions } from '../../runner/executor/actions.ts'
+import { appClient } from '../../runner/agent/app-client.ts'
+import { backupCluster } from '../../runner/backup/backup-cluster.ts'
+import { fileBackups } from '../../runner/backup/backup-directory.ts'
+import { readRunnerConfig, type RunnerConfig } from '../../runner/config.ts'
+import type { Journal, JournalEntry } from '../../runner/executor/journal.ts'
+import { enroll } from '../../runner/agent/enroll.ts'
+import { factsArchive } from '../../runner/state/facts-archive.ts'
+import { repositoryOf, SIGNING_KEY_FILE, type RunnerIdentity } from '../../runner/state/identity.ts'
+import { gatherFacts } from '../../runner/facts/gather.ts'
+import { fileKeystore, type Keystore } from '../../runner/state/keystore.ts'
+import { openLan } from '../../runner/clients/open-lan.ts'
+import { runnerLoop } from '../../runner/agent/loop.ts'
+import { rotate } from '../../runner/workflows/rotate/rotate.ts'
+import { journalOf, resultNotes } from '../../runner/agent/start.ts'
+import { systemClock } from '../../runner/clients/system-clock.ts'
+import { scaledClock } from '../../sim/clock.ts'
+import type { SimComment, SimForge, SimPull } from '../../sim/forge.ts'
+import { simGithub } from '../../sim/github/server.ts'
+import { simGitlab } from '../../sim/gitlab/server.ts'
+import { simWorld, type SimWorld, type SimWorldOptions } from '../../sim/lan-world/world.ts'
+import { GUIDE_TOKEN } from '../../sim/proxmox/guide-token.ts'
+import type { Exchange } from '../../sim/proxmox/proxmox.ts'
+import { createToken } from '../../src/app/runner-api/enroll-runner.ts'
+import { blueprint } from '../../src/blueprint/blueprint.ts'
+import type { Facts } from '../../src/core/model/facts.ts'
+import { planCluster } from '../../src/core/planner/plan-cluster.ts'
+import { parseClusterSpec } from '../../src/core/spec/parse.ts'
+import { yamlDocument } from '../../src/core/manifest.ts'
+import type { ClusterSpec, EngineName } from '../../src/core/spec/cluster-spec.ts'
+import { readConfig } from '../../src/entry/config.ts'
+import { serve, type Serving } from '../../src/entry/node.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import type { RepoInfo } from '../../src/ports/forge.ts'
+import { newSigningKey } from '../../src/secrets/signing.ts'
+import { starterPolicy } from '../../templates/starters/repository.ts'
+import { starterCluster, STARTER } from '../../templates/starters/cluster.ts'
+import { hastyClock } from '../support/fast-clock.ts'
+import { collectedLog } from '../support/collected-log.ts'
+import { livesOf, worseThanSaid } from './impact.ts'
+
+export const REPOSITORY = 'house/homelab'
+export const FILE = 'clusters/home/cluster.yaml'
+/** A story's waits end within seconds; this is for machines that do ten things at once, and less than a test may take. */
+const PATIENCE_MS = 300_000
+/** How often a story looks. */
+const LOOK_MS = 50
+/** Simulated seconds for each real one. */
+const SPEED = 200
+/** What machines do is no part of what is tested, so nobody waits for it. */
+const WORK_SPEED = 2_000
+/** Waits of runner and app are this much shorter; their clocks show the real time, which requests are signed with. */
+const HASTE = 10
+
+const clockOfRunner = hastyClock(HASTE)
+/** As the app's own: being asked to stop ends a wait without an error. */
+const clockOfApp: Clock = {
+  now: () => systemClock.now(),
+  sleep: (ms, signal) => clockOfRunner.sleep(ms, signal).catch(() => undefined),
+}
+
+/** Called before the runner's journal keeps an entry; what it throws is a journal that cannot be written. */
+type OnEntry = (entry: JournalEntry) => void
+
+function told(journal: Journal, onEntry: OnEntry): Journal {
+  return {
+    entries: (job) => journal.entries(job),
+    async record(entry) {
+      onEntry(entry)
+      await journal.record(entry)
+    },
+  }
+}
+
+const HELM = join(import.meta.dirname, '../../sim/helm/helm.js')
+
+/** Programs that write down their arguments and environment, and then are the real ones. */
+function spies(folder: string, seen: string): string {
+  mkdirSync(folder)
+  writeFileSync(seen, '')
+  for (const name of ['git', 'ssh', 'helm']) {
+    const real = name === 'helm' ? HELM : execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim()
+    const script = `#!/bin/sh\n{ echo "$0" "$@"; env; } >> '${seen}'\nexec '${real}' "$@"\n`
+    writeFileSync(join(folder, name), script, { mode: 0o755 })
+    chmodSync(join(folder, name), 0o755)
+  }
+  return folder
+}
+
+/** A runner in this process. */
+export interface StoryRunner {
+  /** Ends it as a signal would: nothing new starts, and what goes on is told to stop. */
+  stop(): Promise<void>
+}
+
+export interface StorySite extends AsyncDisposable {
+  readonly forge: SimForge
+  readonly world: SimWorld
+  readonly serving: Serving
+  readonly folder: string
+  readonly keys: Keystore
+  readonly logs: string[]
+  /** Requests to Proxmox with their answers, in order. */
+  readonly proxmox: readonly Exchange[]
+  readonly repo: RepoInfo
+  readonly enrolmentToken: string
+  /** What the app was given to keep to itself, by name. */
+  readonly appSecrets: Readonly<Record<string, string>>
+  /** File with the arguments and the environment of every git, ssh and helm that was started. */
+  readonly spied: string
+  /** Kinds of the steps that were really performed, not only found done. */
+  kindsDone(): readonly string[]
+  /** The starter that `slipway init` writes, with the mirrors of this site, which has no Internet. */
+  readonly spec: string
+  /** Starts the enrolled runner with `runner.yaml` as it is now. */
+  startRunner(onEntry?: OnEntry): StoryRunner
+  /** Changes the `allow` section of `runner.yaml`; a runner reads it when it starts. */
+  allow(changes: Readonly<Record<string, unknown>>): void
+  /** Everything about the cluster of this spec as the runner sees it now. */
+  facts(spec?: string): Promise<Facts>
+  /** Ids of the steps that the spec still needs, planned from what the runner sees now. */
+  stepsLeft(spec?: string): Promise<readonly string[]>
+  /** Output of `kubectl` with an administrator's rights; empty when it fails. */
+  kubectl(...argv: readonly string[]): Promise<string>
+  /** How often has happened what must happen once. */
+  effects(): { readonly inits: number; readonly joins: number; readonly vmsMade: number }
+  mergedPull(files: Readonly<Record<string, string | null>>): Promise<SimPull>
+  openPull(
+    files: Readonly<Record<string, string | null>>,
+    more?: { readonly author?: string; readonly from?: string; readonly title?: string },
+  ): Promise<SimPull>
+  /** The plan comment, once the check of the pull's newest commit has ended. */
+  plan(pull: SimPull): Promise<string>
+  /**
+   * The run comment once it says that the run has ended, or whatever `enough` waits for. A run that is done has done no
+   * machine more harm than the comment that {@link plan} last gave had said.
+   */
+  run(pull: SimPull, enough?: (body: string) => boolean): Promise<string>
+  until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T>
+}
+
+export interface StoryOptions {
+  readonly forge?: 'github' | 'gitlab'
+  readonly engine?: EngineName
+  /** The engine decrypts SOPS files, with an age identity that the runner makes. */
+  readonly sops?: boolean
+  readonly world?: SimWorldOptions
+  readonly allow?: Readonly<Record<string, unknown>>
+}
+
+/** A whole Slipway in this process, over real sockets: forge, Proxmox, LAN, app with its SQLite file, enrolled runner. */
+export async function storySite({
+  forge: kind = 'github',
+  engine = 'flux',
+  sops = false,
+  world: worldOptions = {},
+  allow: allowed = {},
+}: StoryOptions = {}): Promise<StorySite> {
+  const folder = mkdtempSync(join(tmpdir(), 'slipway-story-'))
+  const spied = join(folder, 'programs-seen')
+  const path = process.env['PATH'] ?? ''
+  const spyFolder = spies(join(folder, 'spies'), spied)
+  process.env['PATH'] = `${spyFolder}${delimiter}${path}`
+  const done = new Set<string>()
+  const clock = scaledClock(SPEED, WORK_SPEED)
+  const proxmox: Exchange[] = []
+  const forge: SimForge = kind === 'github' ? await simGithub({ seed: 7, clock }) : await simGitlab({ seed: 7, clock })
+  const world = await simWorld({
+    speed: SPEED,
+    workSpeed: WORK_SPEED,
+    seed: 7,
+    ...worldOptions,
+    proxmox: { tokens: [GUIDE_TOKEN], ...worldOptions.proxmox, observe: (exchange) => void proxmox.push(exchange) },
+  })
+  const { log, lines: logs } = collectedLog()
+  await forge.createUser('ada')
+  await forge.createUser('mallory')
+  await forge.createRepo(REPOSITORY, { 'README.md': '# lab\n', 'slipway.policy.yaml': starterPolicy() })
+  await forge.grant(REPOSITORY, 'ada', 'write')
+
+  const credentials = await forge.credentials()
+  const signingKey = await newSigningKey()
+  const appSecrets = {
+    'signing key of the app': signingKey,
+    'webhook secret': credentials.webhookSecret,
+    ...(credentials.kind === 'github'
+      ? // Every short-lived token of the App begins like this.
+        { 'private key of the App': credentials.privateKeyPem, 'forge token': `ghs_${credentials.appId}_` }
+      : { 'forge token': credentials.token }),
+  }
+  const appConfig = readConfig({
+    SLIPWAY_SIGNING_KEY: signingKey,
+    SLIPWAY_DATABASE: join(folder, 'app.sqlite'),
+    SLIPWAY_PUBLIC_URL: 'http://127.0.0.1:1',
+    SLIPWAY_LISTEN: '127.0.0.1:0',
+    ...(credentials.kind === 'github'
+      ? {
+          SLIPWAY_GITHUB_APP_ID: String(credentials.appId),
+          SLIPWAY_GITHUB_API_URL: credentials.apiUrl,
+          SLIPWAY_GITHUB_PRIVATE_KEY: credentials.privateKeyPem,
+          SLIPWAY_GITHUB_WEBHOOK_SECRET: credentials.webhookSecret,
+        }
+      : {
+          SLIPWAY_GITLAB_URL: credentials.url,
+          SLIPWAY_GITLAB_TOKEN: credentials.token,
+          SLIPWAY_GITLAB_WEBHOOK_SECRET: credentials.webhookSecret,
+          SLIPWAY_GITLAB_KNOWN_HOSTS: forge.knownHosts.trim(),
+        }),
+  })
+  const serving = await serve(appConfig, log, clockOfApp)
+  const appUrl = `http://127.0.0.1:${serving.address.port}`
+  await forge.setWebhook(`${appUrl}/webhooks/${kind}`, credentials.webhookSecret)
+
+  writeFileSync(join(folder, 'proxmox-token'), world.proxmox.authorization.replace(/^PVEAPIToken=/, ''), {
+    mode: 0o600,
+  })
+  const runnerYaml = join(folder, 'runner.yaml')
+  const allow = (changes: Readonly<Record<string, unknown>>): void =>
+    writeFileSync(
+      runnerYaml,
+      yamlDocument({
+        app: appUrl,
+        proxy: world.lan.socksUrl,
+        repositories: [REPOSITORY],
+        clusters: ['home'],
+        connections: {
+          lab: {
+            kind: 'proxmox',
+            url: world.proxmox.url,
+            tokenFile: 'proxmox-token',
+            tls: { check: 'fingerprint', sha256: world.proxmox.fingerprint },
+          },
+        },
+        allow: {
+          vmids: ['400-449'],
+          nodes: ['pve1', 'pve2'],
+          storages: ['local', 'local-lvm'],
+          bridges: ['vmbr0'],
+          pools: ['slipway'],
+          hosts: ['10.4.0.0/24'],
+          steps: 'all',
+          ...changes,
+        },
+        tools: { helm: join(spyFolder, 'helm') },
+      }),
+      { mode: 0o600 },
+    )
+  allow(allowed)
+  const config: RunnerConfig = readRunnerConfig(runnerYaml)
+  const keys = fileKeystore(config.state)
+  const repo = (await serving.app.forges.get(kind)!.repositories()).find(({ fullName }) => fullName === REPOSITORY)!
+  const { token } = await createToken(serving.app, [repo])
+  const identity: RunnerIdentity = await enroll({ app: appUrl, token, name: 'closet', config, keys })
+  const offer = identity.repositories.find(({ repository }) => repository === repo.id)!
+  const running = new Set<StoryRunner>()
+
+  const until = async <T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> => {
+    const end = Date.now() + PATIENCE_MS
+    for (;;) {
+      const found = await look()
+      if (found !== undefined) return found
+      if (Date.now() > end) throw new Error(`waited for ${what}\n${logs.slice(-40).join('\n')}`)
+      await sleep(LOOK_MS)
+    }
+  }
+  const ours = async (pull: SimPull, topic: string): Promise<SimComment | undefined> =>
+    (await forge.comments(REPOSITORY, pull.number)).find(
+      ({ byApp, body }) => byApp && body.includes(`slipway:${topic}`),
+    )
+  const specOf = (text: string): ClusterSpec => {
+    const { spec, problems } = parseClusterSpec(text, FILE, { repository: repositoryOf(offer) })
+    if (spec === undefined) throw new Error(problems.map(({ line, what }) => `${line}: ${what}`).join('\n'))
+    return spec
+  }
+  /** For looking only: the lowest fence, and no key is registered. */
+  const lanFor = (spec: ClusterSpec) => ({
+    repository: repo.id,
+    spec,
+    fence: 0,
+    registerDeployKey: async () => {
+      throw new Error('a look registers no deploy key')
+    },
+  })
+  /** What the plans of pulls say, and what the machines were like then. */
+  const said = new Map<number, { readonly comment: string; readonly lives: ReturnType<typeof livesOf> }>()
+  let pulls = 0
+  const mirror = 'http://10.4.0.5'
+
+  const site: StorySite = {
+    forge,
+    world,
+    serving,
+    folder,
+    keys,
+    logs,
+    proxmox,
+    repo,
+    enrolmentToken: token,
+    appSecrets,
+    spied,
+    kindsDone: () => [...done].toSorted(),
+    allow,
+    spec: `${starterCluster({ ...STARTER, engine }).replace(/(engine: \w+) }/, sops ? '$1, secrets: { sops: true } }' : '$1 }')}  mirrors:
+    manifests:
+      https://github.com: ${mirror}/github.com
+      https://raw.githubusercontent.com: ${mirror}/raw.githubusercontent.com
+    charts:
+      https://rancher.github.io: ${mirror}/rancher.github.io
+      https://helm.cilium.io: ${mirror}/helm.cilium.io
+      https://isindir.github.io: ${mirror}/isindir.github.io
+`,
+    async facts(text = site.spec) {
+      const spec = specOf(text)
+      await using lan = await openLan(readRunnerConfig(runnerYaml), keys, lanFor(spec), clockOfRunner)
+      return await gatherFacts(spec, lan)
+    },
+    async stepsLeft(text = site.spec) {
+      const spec = specOf(text)
+      const { plan, problems } = planCluster(spec, blueprint(spec), await site.facts(text))
+      if (plan === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
+      return plan.steps.map(({ id }) => id)
+    },
+    async kubectl(...argv) {
+      const { stdout, exit } = (await world.kube.clusterAt('10.4.0.11:6443')?.kubectl(argv, '')) ?? {
+        stdout: '',
+        exit: 1,
+      }
+      return exit === 0 ? stdout.trimEnd() : ''
+    },
+    effects() {
+      const done = world.hosts.names().flatMap((name) => world.hosts.mutations(name))
+      return {
+        inits: done.filter((what) => what.startsWith('kubeadm init')).length,
+        joins: done.filter((what) => what.startsWith('kubeadm join')).length,
+        vmsMade: proxmox.filter(
+          ({ method, route, status }) =>
+            method === 'POST' && /\/qemu(\/\{vmid\}\/clone)?$/.test(route ?? '') && status === 200,
+        ).length,
+      }
+    },
+    async mergedPull(files) {
+      const pull = await site.openPull(files)
+      await site.plan(pull)
+      return forge.merge(REPOSITORY, pull.number, 'ada')
+    },
+    startRunner(onEntry = () => undefined) {
+      const stop = new AbortController()
+      const ended = (async () => {
+        const config = readRunnerConfig(runnerYaml)
+        const client = await appClient(identity, keys.read(SIGNING_KEY_FILE)!, systemClock)
+        await runnerLoop(
+          {
+            identity,
+            config,
+            keys,
+            archive: factsArchive(keys),
+            client,
+            journal: told(journalOf(keys), (entry) => {
+              onEntry(entry)
+              if (entry.kind === 'done') done.add(entry.step.slice(0, entry.step.indexOf('/')))
+            }),
+            actions,
+            lan: {
+              open: (input) => openLan(config, keys, input, clockOfRunner),
+              gather: gatherFacts,
+              rotate,
+              newestBackup: (repository, cluster) => fileBackups(keys, repository, cluster).list()[0]?.takenAt,
+              backUp: async (lan, _tell, signal) => void (await backupCluster(lan, 'by schedule', signal)),
+              notes: resultNotes,
+            },
+            clock: clockOfRunner,
+            log,
+            version: '0.1.0',
+          },
+          stop.signal,
+        )
+      })()
+      const handle = {
+        async stop() {
+          stop.abort()
+          await ended.catch(() => undefined)
+          running.delete(handle)
+        },
+      }
+      running.add(handle)
+      return handle
+    },
+    openPull: (files, { author = 'ada', from, title = 'change' } = {}) =>
+      forge.openPull(REPOSITORY, {
+        branch: `change-${++pulls}`,
+        files,
+        title,
+        author,
+        ...(from === undefined ? {} : { from }),
+      }),
+    plan: (pull) =>
+      until(`the plan of #${pull.number}`, async () => {
+        const { headSha } = await forge.pull(REPOSITORY, pull.number)
+        const checks = await forge.checks(REPOSITORY, headSha)
+        if (!checks.some(({ name, state }) => name.startsWith('slipway') && state !== 'queued' && state !== 'running'))
+          return undefined
+        const comment = (await ours(pull, 'plan'))?.body
+        if (comment !== undefined) said.set(pull.number, { comment, lives: livesOf(world) })
+        return comment
+      }),
+    run: (pull, enough = (body) => /### .*: (done|stopped|cancelled|refused)/.test(body)) =>
+      until(`the run of #${pull.number}`, async () => {
+        const body = (await ours(pull, 'run'))?.body
+        if (body === undefined || !enough(body)) return undefined
+        // What moved since has been shown anew, and agreed to.
+        if (/### .*: waiting/.test(body)) said.delete(pull.number)
+        const plan = said.get(pull.number)
+        if (plan !== undefined && /### .*: done/.test(body)) {
+          said.delete(pull.number)
+          const worse = worseThanSaid(plan.comment, plan.lives, livesOf(world))
+          if (worse.length > 0) throw new Error(`${worse.join('; ')}\n${plan.comment}`)
+        }
+        return body
+      }),
+    until,
+    async [Symbol.asyncDispose]() {
+      await Promise.all([...running].map((one) => one.stop()))
+      await serving.stop()
+      await forge[Symbol.asyncDispose]()
+      await world.close()
+      process.env['PATH'] = path
+      rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 })
+    },
+  }
+  return site
+}

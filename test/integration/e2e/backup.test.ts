@@ -1,0 +1,40 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { openBackup } from '../../../runner/backup/archive.ts'
+import { fileBackups, fileStream } from '../../../runner/backup/backup-directory.ts'
+import { keys, type FactsDocument } from '../../../src/app/state/documents.ts'
+import { newAgeKey } from '../../../src/secrets/age.ts'
+import { FILE, storySite, type StorySite } from '../../e2e/site.ts'
+
+describe.each(['github', 'gitlab'] as const)('backups of a cluster on %s', (forge) => {
+  let site: StorySite
+  beforeAll(async () => {
+    site = await storySite({ forge })
+  })
+  afterAll(() => site?.[Symbol.asyncDispose]())
+
+  test('a runner backs up what it made by itself, for the person in the file alone, and the app knows how old it is', async () => {
+    const { identity, recipient } = await newAgeKey()
+    site.startRunner()
+    const alone = site.spec.replace(/ {4}- name: w-\{1\.\.2\}[\s\S]*?disk: 60GiB\n/, '')
+    const pull = await site.mergedPull({ [FILE]: `${alone}  backup: { etcd: { recipients: [${recipient}] } }\n` })
+    expect(await site.run(pull)).toContain(': done')
+    const backups = fileBackups(site.keys, site.repo.id, 'home')
+    const record = await site.until('a backup', () => backups.list()[0])
+    expect(record.reason).toBe('by schedule')
+    const { keystore, manifest } = await openBackup(
+      fileStream(backups.path(record)),
+      [identity],
+      async (contents) => contents,
+    )
+    expect(manifest.cluster).toBe('home')
+    expect([...keystore.keys()].map((name) => name.split('/').at(-1))).toEqual(
+      expect.arrayContaining(['deploy-key', 'kubeconfig', 'key', 'cp-1']),
+    )
+    await site.until('the app to know', async () => {
+      const known = await site.serving.app.store.get<FactsDocument>(keys.facts({ forge, id: site.repo.id }, 'home'))
+      return known?.value.facts.backup?.newest?.sha256 === record.sha256 ? known : undefined
+    })
+    // Its time does not come again while this test runs.
+    expect(backups.list()).toHaveLength(1)
+  })
+})

@@ -1,0 +1,62 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { SimPull } from '../../../sim/forge.ts'
+import { kindsOf } from '../../e2e/kinds.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+
+const POLICY = `apiVersion: slipway.dev/v1alpha1
+kind: Policy
+spec:
+  destroy: { approvals: 2, coolingOff: 0s }
+`
+
+describe.each(['gitlab', 'github'] as const)('the end of a cluster on %s', (forge) => {
+  let site: StorySite
+  let first: SimPull
+  const ending = (): string => site.spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
+  const vmids = () => site.world.proxmox.control.vms().map(({ vmid }) => vmid)
+
+  beforeAll(async () => {
+    site = await storySite({ forge, allow: { destroys: 3, impact: 'data-loss' } })
+    await site.forge.createUser('grace')
+    await site.forge.grant(REPOSITORY, 'grace', 'write')
+    await site.forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files: { 'slipway.policy.yaml': POLICY } })
+    site.startRunner()
+    first = await site.mergedPull({ [FILE]: site.spec })
+    await site.run(first, (body) => body.includes(': done'))
+    site.world.proxmox.control.addVm({ vmid: 448, node: 'pve1', running: true, config: { name: 'nas' } })
+  })
+  afterAll(() => site?.[Symbol.asyncDispose]())
+
+  test('a cluster that is to live is not ended by a word', async () => {
+    await site.forge.comment(REPOSITORY, first.number, 'ada', '/slipway destroy home')
+    await site.run(first, (body) => body.includes('is not to be destroyed'))
+    expect(vmids()).toEqual([401, 402, 403, 448])
+  })
+
+  test('two people have to name it; then everything of ours is gone, and nothing else', async () => {
+    const titles = async () => (await site.forge.deployKeys(REPOSITORY)).map(({ title }) => title)
+    const before = await titles()
+    const pull = await site.openPull({ [FILE]: ending() })
+    const plan = await site.plan(pull)
+    expect(plan).toContain('everything in it and on its volumes, 3 nodes')
+    expect(plan).toContain('`/slipway destroy home`')
+
+    await site.forge.merge(REPOSITORY, pull.number, 'ada')
+    expect(await site.run(pull, (body) => body.includes('waiting'))).toContain('2 people have to ask for that')
+    // To go on with a run is not to end a cluster.
+    await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
+    await site.run(pull, (body) => body.includes('this plan is the end of the cluster'))
+    await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway destroy home')
+    await site.run(pull, (body) => body.includes('ada did'))
+    expect(vmids()).toEqual([401, 402, 403, 448])
+
+    await site.forge.comment(REPOSITORY, pull.number, 'grace', '/slipway destroy home')
+    const run = await site.run(pull, (body) => /### .*: (done|stopped)/.test(body))
+    expect(run).toContain('### `home`: done')
+    expect(vmids()).toEqual([448])
+    expect(before.map((title) => title.replace(/ [^ ]*$/, ''))).toEqual(['slipway runner', 'slipway/home'])
+    expect(await titles()).toEqual(before.slice(0, 1))
+    expect(await site.stepsLeft(ending())).toEqual([])
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/destroy.test.ts')]))
+  })
+})

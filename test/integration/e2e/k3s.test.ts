@@ -1,0 +1,88 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { SimPull } from '../../../sim/forge.ts'
+import { kindsOf } from '../../e2e/kinds.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+
+const OLD = '1.35.7+k3s1'
+const NEW = '1.36.4+k3s1'
+
+/** Three servers behind an address that kube-vip keeps, and agents, from the site's mirror of releases. */
+function k3s(site: StorySite, version: string, agents = 2): string {
+  return site.spec
+    .replace(
+      /distribution: kubeadm\n {4}version: .*/,
+      `distribution: k3s\n    version: ${version}\n    disable: [traefik, servicelb]`,
+    )
+    .replace('  network:', '  endpoint: { address: 10.4.0.10 }\n  network:')
+    .replace('name: cp-1', 'name: cp-{1..3}')
+    .replace('id: 401', 'id: 401..')
+    .replace('address: 10.4.0.11/24', 'address: 10.4.0.11../24')
+    .replace('name: w-{1..2}', `name: w-{1..${agents}}`)
+    .replace('id: 402..', 'id: 411..')
+    .replace('address: 10.4.0.12../24', 'address: 10.4.0.21../24')
+    .replace('    manifests:', '    binaries: { https://github.com: http://10.4.0.5/github.com }\n    manifests:')
+}
+
+describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents, on %s', (forge) => {
+  let site: StorySite
+  const versions = () =>
+    site.kubectl(
+      'get',
+      'nodes',
+      '-o',
+      'jsonpath={range .items[*]}{.metadata.name} {.status.nodeInfo.kubeletVersion}{"\\n"}{end}',
+    )
+  /** Five machines take a while: what is waited for at a time is one part of it. */
+  const ended = async (pull: SimPull, ...parts: readonly string[]) => {
+    const over = (body: string) => /: (done|stopped)/.test(body)
+    for (const part of parts) await site.run(pull, (body) => over(body) || body.includes(part))
+    return site.run(pull, over)
+  }
+
+  beforeAll(async () => {
+    site = await storySite({ forge })
+    site.startRunner()
+  })
+  afterAll(() => site?.[Symbol.asyncDispose]())
+
+  test('a pull becomes a cluster whose nodes are all Ready', async () => {
+    const pull = await site.openPull({ [FILE]: k3s(site, OLD) })
+    expect(await site.plan(pull)).toContain('a new cluster of 5 machines, nothing is destroyed')
+    await site.forge.merge(REPOSITORY, pull.number, 'ada')
+    expect(
+      await ended(
+        pull,
+        '`cp-1` booted',
+        '`cp-1` prepared',
+        '`w-2` prepared',
+        '`cp-1` control plane started',
+        '`cp-2` joined',
+        '`cp-3` joined',
+        '`flux` installed',
+      ),
+    ).toContain('### `home`: done')
+    expect(await versions()).toBe(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `${name} v${OLD}`).join('\n'))
+    expect(site.world.kube.clusters[0]?.etcdMembers().map(({ name }) => name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
+    expect(await site.stepsLeft(k3s(site, OLD))).toEqual([])
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/k3s.test.ts')]))
+  })
+
+  test('a version that rises reaches one server after another, then the agents', async () => {
+    const pull = await site.openPull({ [FILE]: k3s(site, NEW) })
+    expect(await site.plan(pull)).toContain(`K3s ${OLD} → ${NEW}`)
+    await site.forge.merge(REPOSITORY, pull.number, 'ada')
+    expect(
+      await ended(pull, ...['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `\`${name}\` takes pods again`)),
+    ).toContain('### `home`: done')
+    expect(await versions()).toBe(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `${name} v${NEW}`).join('\n'))
+    expect(await site.kubectl('get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
+    expect(await site.stepsLeft(k3s(site, NEW))).toEqual([])
+  })
+
+  test('an agent that a pull adds joins', async () => {
+    const more = await site.mergedPull({ [FILE]: k3s(site, NEW, 3) })
+    expect(await ended(more, '`w-3` booted', '`w-3` prepared')).toContain('### `home`: done')
+    expect(await site.kubectl('get', 'nodes', '-o', 'name')).toContain('node/w-3')
+    expect(await site.stepsLeft(k3s(site, NEW, 3))).toEqual([])
+  })
+})

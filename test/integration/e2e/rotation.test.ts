@@ -1,0 +1,76 @@
+import { describe, expect, test } from 'vitest'
+import { canariesOf, leaks, placesOf } from '../../e2e/canaries.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+
+/** Titles of the cluster's own keys at the forge; the runner has one more. */
+async function clusterKeys(site: StorySite) {
+  return (await site.forge.deployKeys(REPOSITORY)).filter(({ title }) => title.startsWith('slipway/home '))
+}
+
+/** The deploy key is replaced on a cluster that is there, because somebody asks for it in a comment. */
+const SITES = [
+  ['flux', 'github'],
+  ['argocd', 'gitlab'],
+  ['fleet', 'github'],
+] as const
+describe.each(SITES)('the deploy key of a cluster that follows its repository with %s on %s', (engine, forge) => {
+  test('is replaced without a commit missed, and nothing is left over', async () => {
+    await using site = await storySite({ engine, forge })
+    site.startRunner()
+    const pull = await site.mergedPull({ [FILE]: site.spec })
+    expect(await site.run(pull)).toContain('### `home`: done')
+    const [before] = await clusterKeys(site)
+    const secrets = canariesOf(site)
+
+    await site.forge.comment(REPOSITORY, pull.number, 'mallory', '/slipway rotate keys home')
+    await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway rotate keys home')
+    const run = await site.run(pull, (body) => body.includes('deploy key replaced'))
+    expect(run).toContain('ada asked for it.')
+    expect(run).toContain('✔ old private half dropped')
+    const [after, ...more] = await clusterKeys(site)
+    expect(more).toEqual([])
+    expect(after).toMatchObject({ readOnly: true })
+    expect(after?.key).not.toBe(before?.key)
+    expect(await site.stepsLeft()).toEqual([])
+
+    const apps = 'clusters/home/apps/later.yaml'
+    await site.forge.commit(REPOSITORY, {
+      branch: 'main',
+      author: 'ada',
+      files: {
+        [apps]: 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: later, namespace: default }\ndata: { a: b }\n',
+        'clusters/home/apps/kustomization.yaml': null,
+      },
+    })
+    await site.until('a commit that came after it', async () =>
+      (await site.kubectl('get', 'configmap', 'later', '-n', 'default', '-o', 'name')) === '' ? undefined : true,
+    )
+    expect(leaks([...secrets, ...canariesOf(site)], await placesOf(site))).toEqual([])
+  })
+})
+
+test('a deploy key in wrong hands goes when its own letters are named, and what that breaks is said before', async () => {
+  await using site = await storySite({ forge: 'gitlab' })
+  site.startRunner()
+  const pull = await site.mergedPull({ [FILE]: site.spec })
+  await site.run(pull)
+  const [before] = await clusterKeys(site)
+  const say = (text: string) => site.forge.comment(REPOSITORY, pull.number, 'ada', text)
+
+  await say('/slipway revoke keys home')
+  const warned = await site.run(pull, (body) => body.includes('/slipway revoke keys home '))
+  expect(warned).toContain('home fetches nothing from its repository until the new key is delivered')
+  expect((await clusterKeys(site)).map(({ key }) => key)).toEqual([before?.key])
+  await say('/slipway revoke keys home AAAAAAAA')
+  await site.run(pull, (body) => body.includes('nothing was done'))
+  expect((await clusterKeys(site)).map(({ key }) => key)).toEqual([before?.key])
+
+  const [, code] = /`\/slipway revoke keys home (\S{8})`/.exec(warned) ?? []
+  await say(`/slipway revoke keys home ${code}`)
+  const done = await site.run(pull, (body) => body.includes('deploy key replaced'))
+  expect(done).toContain('ada said that the old key is in wrong hands, so it went first.')
+  const [after, ...more] = await clusterKeys(site)
+  expect(more).toEqual([])
+  expect(after?.key).not.toBe(before?.key)
+  expect(await site.stepsLeft()).toEqual([])
+})

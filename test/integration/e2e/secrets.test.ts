@@ -1,0 +1,75 @@
+import { describe, expect, test } from 'vitest'
+import { encryptFile } from '../../../src/secrets/sops/index.ts'
+import { yamlDocument } from '../../../src/core/manifest.ts'
+import { FILE, REPOSITORY, storySite } from '../../e2e/site.ts'
+
+const APPS = 'clusters/home/apps'
+const PASSWORD = 'correct horse battery staple'
+
+/** The same secret in the form that each engine can take; which values are sealed is a matter of the form. */
+const FORMS = {
+  secret: {
+    selection: { rule: 'encrypted_regex', value: '^(data|stringData)$' },
+    document: {
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata: { name: 'db', namespace: 'default' },
+      stringData: { password: PASSWORD },
+    },
+  },
+  sopsSecret: {
+    selection: { rule: 'encrypted_suffix', value: 'Templates' },
+    document: {
+      apiVersion: 'isindir.github.com/v1alpha3',
+      kind: 'SopsSecret',
+      metadata: { name: 'db', namespace: 'default' },
+      spec: { secretTemplates: [{ name: 'db', stringData: { password: PASSWORD } }] },
+    },
+  },
+} as const
+
+const SITES = [
+  ['argocd', 'github', 'sopsSecret'],
+  ['flux', 'gitlab', 'secret'],
+  ['fleet', 'gitlab', 'sopsSecret'],
+] as const
+describe.each(SITES)('a secret in the repository of a cluster with %s on %s', (engine, forge, form) => {
+  test('is sealed to the identity that the runner made, and is opened in the cluster only', async () => {
+    await using site = await storySite({ engine, forge, sops: true })
+    site.startRunner()
+    const pull = await site.mergedPull({ [FILE]: site.spec })
+    const run = await site.run(pull)
+    expect(run).toContain('### `home`: done')
+    const recipient = /secrets are sealed to `(age1[0-9a-z]+)`/.exec(run)?.[1]
+    expect(recipient).toBeDefined()
+    expect(await site.stepsLeft()).toEqual([])
+
+    const { selection, document } = FORMS[form]
+    const sealed = await encryptFile(yamlDocument(document), {
+      file: `${APPS}/db.sops.yaml`,
+      format: 'yaml',
+      keyGroups: [[recipient!]],
+      selection,
+      now: new Date(),
+    })
+    const text = Buffer.from(sealed).toString()
+    expect(text).not.toContain(PASSWORD)
+    await site.forge.commit(REPOSITORY, {
+      branch: 'main',
+      author: 'ada',
+      files: {
+        [`${APPS}/db.sops.yaml`]: text,
+        [`${APPS}/kustomization.yaml`]: yamlDocument({
+          apiVersion: 'kustomize.config.k8s.io/v1beta1',
+          kind: 'Kustomization',
+          resources: ['welcome.yaml', 'db.sops.yaml'],
+        }),
+      },
+    })
+    const opened = await site.until('the secret on the cluster', async () => {
+      const found = await site.kubectl('get', 'secret', 'db', '-n', 'default', '-o', 'json')
+      return found === '' ? undefined : (JSON.parse(found) as { readonly data: Readonly<Record<string, string>> })
+    })
+    expect(Buffer.from(opened.data['password'] ?? '', 'base64').toString()).toBe(PASSWORD)
+  })
+})

@@ -1,0 +1,55 @@
+import { describe, expect, test } from 'vitest'
+import { updateDocument } from '../../../src/app/state/update-document.ts'
+import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { pullRequestPrefix } from '../../../src/core/report/pull-request-prefix.ts'
+import { FILE, storySite, type StorySite } from '../../e2e/site.ts'
+
+const LONG_AGO = '2026-01-02T03:04:05.000Z'
+
+/** As if a minute and a half had passed without a word from the runner. */
+async function leaseRunsOut({ serving: { app }, repo }: StorySite): Promise<void> {
+  let job = ''
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, 'home'), (now) => {
+    if (now?.lease === undefined) throw new Error('nobody holds the cluster')
+    job = now.lease.job
+    return { ...now, lease: { ...now.lease, until: LONG_AGO } }
+  })
+  await updateDocument<JobDocument>(app.store, keys.job(job), (now) =>
+    now?.job.state === 'running' ? { ...now, job: { ...now.job, leaseUntil: LONG_AGO } } : undefined,
+  )
+}
+
+describe.each(['gitlab', 'github'] as const)('a runner that dies in the middle, on %s', (forge) => {
+  test('is told of on its pull and on the one that waits behind it, and its return ends both', async () => {
+    await using site = await storySite({ forge })
+    const died = new Promise<void>((resolve) => {
+      const first = site.startRunner(({ step, kind }) => {
+        // Before anything that comes once: kubeadm init would be cut off, and rightly begun anew.
+        if (step === 'prepare-host/cp-1' && kind === 'intent') resolve(first.stop())
+      })
+    })
+    const pull = await site.mergedPull({ [FILE]: site.spec })
+    await died
+    const labelled = site.spec.replace('disk: 40GiB\n', 'disk: 40GiB\n      labels: { homelab/shelf: top }\n')
+    const later = await site.mergedPull({ [FILE]: labelled })
+    expect(await site.run(later, (body) => body.includes('waiting'))).toContain(
+      `The run of ${pullRequestPrefix(forge)}${pull.number} comes first`,
+    )
+
+    await leaseRunsOut(site)
+    await sweep(site.serving.app)
+    const silent = await site.run(pull, (body) => body.includes('no word from runner `closet`'))
+    expect(silent).toContain('start runner `closet` again')
+    expect(silent).toContain('`/slipway cancel`')
+    expect(await site.run(later, (body) => body.includes('no word from runner'))).toContain(
+      'its runner has fallen silent in the middle of it',
+    )
+
+    site.startRunner()
+    expect(await site.run(pull)).toContain('### `home`: done')
+    expect(await site.run(later)).toContain('### `home`: done')
+    expect(site.effects()).toEqual({ inits: 1, joins: 2, vmsMade: 3 })
+    expect(await site.stepsLeft(labelled)).toEqual([])
+  })
+})

@@ -1,0 +1,48 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { kindsOf } from '../../e2e/kinds.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+
+describe.each(['github', 'gitlab'] as const)('a Kubernetes version that rises, on %s', (forge) => {
+  let site: StorySite
+  const at = (version: string): string => site.spec.replace('version: 1.36 #', `version: ${version} #`)
+  const versions = () =>
+    site.kubectl(
+      'get',
+      'nodes',
+      '-o',
+      'jsonpath={range .items[*]}{.metadata.name} {.status.nodeInfo.kubeletVersion}{"\\n"}{end}',
+    )
+
+  beforeAll(async () => {
+    site = await storySite({ forge })
+    site.startRunner()
+    const pull = await site.mergedPull({ [FILE]: at('1.35.4') })
+    await site.run(pull, (body) => body.includes(': done'))
+  })
+  afterAll(() => site?.[Symbol.asyncDispose]())
+
+  test('what Kubernetes does not do is refused in the comment, with what to write instead', async () => {
+    const pull = await site.openPull({ [FILE]: at('1.35.3') })
+    const plan = await site.plan(pull)
+    expect(plan).toContain('Kubernetes does not go back')
+    expect(plan).toContain('write 1.35.4')
+  })
+
+  test('the plan says what happens to whom, the merge does it one node after another, and nothing is left to do', async () => {
+    const pull = await site.openPull({ [FILE]: at('1.36.3') })
+    const plan = await site.plan(pull)
+    expect(plan).toContain('Kubernetes 1.35.4 → 1.36.3')
+    expect(plan).toContain('nothing is destroyed')
+    await site.forge.merge(REPOSITORY, pull.number, 'ada')
+    const run = await site.run(pull)
+    expect(run).toContain('### `home`: done')
+    expect(await versions()).toBe('cp-1 v1.36.3\nw-1 v1.36.3\nw-2 v1.36.3')
+    expect(await site.kubectl('get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
+    expect(await site.stepsLeft(at('1.36.3'))).toEqual([])
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/upgrade.test.ts')]))
+    const kubeadm = (name: string) =>
+      site.world.hosts.mutations(name).filter((what) => what.startsWith('kubeadm upgrade'))
+    expect(kubeadm('cp-1')).toEqual(['kubeadm upgrade apply v1.36.3'])
+    expect(kubeadm('w-2')).toEqual(['kubeadm upgrade node'])
+  })
+})

@@ -1,0 +1,117 @@
+import { describe, expect, test } from 'vitest'
+import { authority, issue } from '../../../../../sim/kube/pki.ts'
+import { bareSite, CP_1, only, W_1, type Site } from '../../../../unit/runner/bare-site.ts'
+
+const YEARS_MS = 3 * 365 * 24 * 3_600_000
+const CERTIFICATE = '/var/lib/kubelet/pki/kubelet-client-current.pem'
+const PLANES = ['cp-2', 'cp-3'].map((name, n) => ({
+  name,
+  address: `10.4.0.${12 + n}`,
+  role: 'control-plane' as const,
+}))
+
+const MAKING = only('await-host', 'prepare-host', 'init-control-plane', 'apply-component', 'join-node', 'await-cluster')
+const nodeOf = async ({ lan }: Site, name: string) => (await lan.kube()).get({ apiVersion: 'v1', kind: 'Node', name })
+const kubeadmCalls = ({ world }: Site, name: string) =>
+  world.hosts.mutations(name).filter((line) => /^kubeadm (init|join|reset)$/.test(line))
+const problems = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
+  outcome.outcome === 'stopped' ? outcome.failed.map(({ problem }) => problem) : []
+
+/** A cluster that runs, and then somebody runs `kubectl delete node`. */
+async function withoutNode(site: Site, name: string) {
+  const plan = site.firstPlan()
+  const made = await site.run(plan, MAKING)
+  if (made.outcome.outcome !== 'succeeded') throw new Error(JSON.stringify(made.outcome))
+  await (await site.lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name })
+  return plan
+}
+const joins =
+  (machine: string) =>
+  ({ id }: { readonly id: string }): boolean =>
+    [`join-node/${machine}`, 'await-cluster/home'].includes(id)
+
+/** What a kubelet has that was off for years. */
+async function outOfDate(site: Site, name: string): Promise<void> {
+  const longAgo = Date.now() - YEARS_MS
+  const { pem, keyPem } = await issue(
+    await authority('kubernetes', longAgo),
+    { commonName: `system:node:${name}`, organizations: ['system:nodes'], usages: ['client'] },
+    longAgo,
+  )
+  site.world.hosts.writeFile(name, CERTIFICATE, pem + keyPem, 0o600)
+}
+
+test('a worker whose Node was deleted by hand comes back by itself, without a second join', async () => {
+  await using site = await bareSite()
+  const plan = await withoutNode(site, 'w-1')
+  const again = await site.run(plan, joins('w-1'))
+  expect(again.outcome).toEqual({ outcome: 'succeeded' })
+  expect(again.done[0]).toBe('join-node/w-1 applied')
+  expect(kubeadmCalls(site, 'w-1')).toEqual(['kubeadm join'])
+  expect((await site.run(plan, joins('w-1'))).done).toEqual(['join-node/w-1 already', 'await-cluster/home already'])
+})
+
+test('a worker whose certificate has run out meanwhile is reset and joins anew', async () => {
+  await using site = await bareSite()
+  const plan = await withoutNode(site, 'w-1')
+  await outOfDate(site, 'w-1')
+  const again = await site.run(plan, joins('w-1'), { ...site.lan, clock: site.clock })
+  expect(again.outcome).toEqual({ outcome: 'succeeded' })
+  expect(kubeadmCalls(site, 'w-1')).toEqual(['kubeadm join', 'kubeadm reset', 'kubeadm join'])
+  expect(site.world.hosts.readFile('w-1', '/var/lib/slipway/making')).toBeUndefined()
+})
+
+test('a worker that somebody reset by hand joins as a new one', async () => {
+  await using site = await bareSite()
+  const plan = await withoutNode(site, 'w-1')
+  const target = plan.steps.flatMap(({ step }) =>
+    step.kind === 'join-node' && step.target.machine === 'w-1' ? [step.target] : [],
+  )[0]!
+  await site.lan.remote.run(target, 'kubeadm reset -f', {}, { timeoutMs: 30_000 })
+  expect((await site.run(plan, joins('w-1'))).outcome).toEqual({ outcome: 'succeeded' })
+  expect(kubeadmCalls(site, 'w-1')).toEqual(['kubeadm join', 'kubeadm reset', 'kubeadm join'])
+})
+
+describe('a control plane whose Node was deleted by hand', () => {
+  const planes = { machines: [CP_1, ...PLANES, W_1], endpoint: '{ address: 10.4.0.10, port: 6443, keptBy: external }' }
+
+  test('comes back marked and tainted as kubeadm does, with its member of etcd', async () => {
+    await using site = await bareSite(planes)
+    const plan = await withoutNode(site, 'cp-2')
+    expect((await site.run(plan, joins('cp-2'))).outcome).toEqual({ outcome: 'succeeded' })
+    expect(kubeadmCalls(site, 'cp-2')).toEqual(['kubeadm join'])
+    expect(await nodeOf(site, 'cp-2')).toMatchObject({
+      metadata: { labels: { 'node-role.kubernetes.io/control-plane': '' } },
+      spec: { taints: [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] },
+    })
+    expect(site.world.kube.clusters.map((cluster) => cluster.etcdMembers().length)).toEqual([3])
+  })
+
+  test('is reset and joins anew when etcd does not have it, as after a restore', async () => {
+    await using site = await bareSite(planes)
+    const plan = await withoutNode(site, 'cp-2')
+    const [cluster] = site.world.kube.clusters
+    const member = cluster!.etcdMembers().find(({ name }) => name === 'cp-2')!
+    cluster!.removeEtcdMember(member.id)
+    expect((await site.run(plan, joins('cp-2'))).outcome).toEqual({ outcome: 'succeeded' })
+    expect(kubeadmCalls(site, 'cp-2')).toEqual(['kubeadm join', 'kubeadm reset', 'kubeadm join'])
+    expect(cluster!.etcdMembers().map(({ name }) => name)).toEqual(['cp-1', 'cp-3', 'cp-2'])
+  })
+
+  test('comes back with a kubelet whose certificate has run out meanwhile', async () => {
+    await using site = await bareSite(planes)
+    const plan = await withoutNode(site, 'cp-2')
+    await outOfDate(site, 'cp-2')
+    expect((await site.run(plan, joins('cp-2'))).outcome).toEqual({ outcome: 'succeeded' })
+    expect(kubeadmCalls(site, 'cp-2')).toEqual(['kubeadm join'])
+  })
+
+  test('is never reset, whatever keeps its kubelet from coming back', async () => {
+    await using site = await bareSite(planes)
+    const plan = await withoutNode(site, 'cp-2')
+    await site.world.hosts.runAsRoot('cp-2', 'rm /var/lib/kubelet/config.yaml')
+    const again = await site.run(plan, joins('cp-2'), { ...site.lan, clock: site.clock })
+    expect(problems(again)).toEqual([expect.objectContaining({ code: 'kubeadm.node-not-back' })])
+    expect(kubeadmCalls(site, 'cp-2')).toEqual(['kubeadm join'])
+  })
+})

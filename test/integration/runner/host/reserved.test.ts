@@ -1,0 +1,81 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { bareSite, CP_1, type Site, W_1, withoutRepository } from '../../../unit/runner/bare-site.ts'
+
+const KEPT = 'reserved: { cpu: 500m, memory: 1Gi }'
+
+describe.each([
+  ['kubeadm', '{ distribution: kubeadm, version: 1.36.3 }', 'kubelet.service'],
+  ['K3s', '{ distribution: k3s, version: 1.36 }', 'k3s-agent.service'],
+])('what a machine of %s keeps from pods', (_name, kubernetes, unit) => {
+  let site: Site
+  beforeAll(async () => {
+    site = await bareSite({
+      prepared: false,
+      kubernetes,
+      cni: '{ kind: flannel }',
+      machines: [CP_1, { ...W_1, more: KEPT }],
+    })
+    const { outcome } = await site.run(site.firstPlan(), withoutRepository)
+    if (outcome.outcome !== 'succeeded') throw new Error(JSON.stringify(outcome))
+  })
+  afterAll(() => site[Symbol.asyncDispose]())
+
+  /** For pods, as the node says: a host here has four cores and 4 GiB, of which the kubelet holds 100 MiB free. */
+  const leftFor = async (name: string) => {
+    const node = await (await site.lan.kube()).get({ apiVersion: 'v1', kind: 'Node', name })
+    const { cpu, memory } = (node!['status'] as { allocatable: { cpu: string; memory: string } }).allocatable
+    return [cpu, Number(memory.replace('Ki', '')) / 1024]
+  }
+  const change = async (from: string, to: string) => {
+    const changed = site.changed((text) => text.replace(from, to))
+    const { plan, problems } = await changed.plan()
+    expect(problems).toEqual([])
+    const { outcome } = await site.run(plan!, withoutRepository, changed.hands)
+    return { plan: plan!, outcome }
+  }
+
+  test('is not for them, on that machine alone', async () => {
+    expect(await leftFor('w-1')).toEqual(['3500m', 4096 - 1024 - 100])
+    expect(await leftFor('cp-1')).toEqual(['4', 4096 - 100])
+  })
+
+  test('is changed by a restart of its kubelet and of no other', async () => {
+    const { plan, outcome } = await change(KEPT, 'reserved: { cpu: 1, memory: 2Gi }')
+    expect(plan.steps.filter(({ machine }) => machine !== undefined).map(({ id, impact }) => [id, impact])).toEqual([
+      ['prepare-host/w-1', 'restart'],
+    ])
+    expect(outcome).toEqual({ outcome: 'succeeded' })
+    expect(site.world.hosts.mutations('w-1').at(-1)).toBe(`systemctl restart ${unit}`)
+    expect(await leftFor('w-1')).toEqual(['3', 4096 - 2048 - 100])
+  })
+
+  test('may be said for all machines, and of one otherwise', async () => {
+    const everywhere = kubernetes.replace(' }', ', kubelet: { systemReserved: { cpu: 250m, memory: 512Mi } } }')
+    const { outcome } = await change(kubernetes, everywhere)
+    expect(outcome).toEqual({ outcome: 'succeeded' })
+    expect(await leftFor('cp-1')).toEqual(['3750m', 4096 - 512 - 100])
+    expect(await leftFor('w-1')).toEqual(['3500m', 4096 - 1024 - 100])
+  })
+
+  test('is theirs again when the file says nothing any more', async () => {
+    const { outcome } = await change(KEPT, 'labels: {}')
+    expect(outcome).toEqual({ outcome: 'succeeded' })
+    expect(await leftFor('cp-1')).toEqual(['4', 4096 - 100])
+    expect(await leftFor('w-1')).toEqual(['4', 4096 - 100])
+    const again = await site.changed((text) => text.replace(KEPT, 'labels: {}')).plan()
+    expect(again.plan?.steps.filter(({ machine }) => machine !== undefined)).toEqual([])
+  })
+
+  test.each([
+    ['{ cpu: 4 }', /it has 4 cores/],
+    ['{ memory: 4Gi }', /it has 4\d+ MiB of memory/],
+  ])('%s, all that there is, is refused before anything is touched', async (all, what) => {
+    const before = site.world.hosts.mutations('w-1').length
+    const { outcome } = await change(KEPT, `reserved: ${all}`)
+    expect(outcome).toMatchObject({
+      outcome: 'stopped',
+      failed: [{ problem: { code: 'host.reserved', what: expect.stringMatching(what) } }],
+    })
+    expect(site.world.hosts.mutations('w-1').length).toBe(before)
+  })
+})

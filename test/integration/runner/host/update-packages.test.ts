@@ -1,0 +1,85 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { gatherFacts } from '../../../../runner/facts/gather.ts'
+import { blueprint } from '../../../../src/blueprint/blueprint.ts'
+import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
+import { kindsOf } from '../../../e2e/kinds.ts'
+import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../../../unit/runner/bare-site.ts'
+
+const W_2 = { name: 'w-2', address: '10.4.0.22', role: 'worker' as const }
+
+describe('updates of the system', () => {
+  let site: Site
+  beforeAll(async () => {
+    site = await bareSite({ prepared: false, machines: [CP_1, W_1, W_2], more: 'upgrades: { osPackages: security }' })
+    const made = await site.run(site.firstPlan(), withoutRepository)
+    if (made.outcome.outcome !== 'succeeded') throw new Error(JSON.stringify(made.outcome))
+  })
+  afterAll(() => site[Symbol.asyncDispose]())
+
+  const host = (name: string) => site.world.hosts.host(name)
+  /** As if a newer version had come out since. */
+  const age = (name: string, ...packages: readonly string[]) => {
+    for (const one of packages)
+      host(name).packages.set(one, { name: one, version: '0.9-1', held: one === 'curl', auto: true })
+  }
+  const plan = async () => {
+    const { plan: made, problems } = planCluster(
+      site.spec,
+      blueprint(site.spec),
+      await gatherFacts(site.spec, site.lan),
+    )
+    if (made === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
+    return { ...made, steps: made.steps.filter(withoutRepository) }
+  }
+  const updates = async () =>
+    (await plan()).steps.flatMap(({ id, step, summary }) => (step.kind === 'update-packages' ? [[id, summary]] : []))
+
+  test('that come from the security archive are planned; what is held stays, and nobody restarts without need', async () => {
+    expect(await updates()).toEqual([])
+    age('w-1', 'openssl', 'curl', 'python3')
+    expect(await updates()).toEqual([['update-packages/w-1', '1 security update: openssl']])
+    const booted = host('w-1').bootId
+    const { outcome, done } = await site.run(await plan())
+    expect(outcome).toEqual({ outcome: 'succeeded' })
+    const applied = done.flatMap((line) => (line.endsWith(' applied') ? [line.split('/')[0]] : []))
+    expect(applied).toEqual(
+      expect.arrayContaining(['drain-node', ...kindsOf('test/integration/runner/host/update-packages.test.ts')]),
+    )
+    expect(host('w-1').packages.get('openssl')).toMatchObject({ version: '3.0.17-1~deb12u3', auto: true })
+    expect(host('w-1').packages.get('curl')).toMatchObject({ version: '0.9-1', held: true })
+    expect(host('w-1').packages.get('python3')).toMatchObject({ version: '0.9-1' })
+    expect(host('w-1').bootId).toBe(booted)
+    expect(await updates()).toEqual([])
+  })
+
+  test('with a new kernel restart the machine, and the run goes on when its kubelet is back', async () => {
+    age('cp-1', 'linux-image-cloud-amd64')
+    const booted = host('cp-1').bootId
+    const { outcome } = await site.run(await plan())
+    expect(outcome).toEqual({ outcome: 'succeeded' })
+    expect(host('cp-1').bootId).not.toBe(booted)
+    expect(await updates()).toEqual([])
+  })
+
+  test('whose restart did not come are seen by what they left', async () => {
+    site.world.hosts.writeFile('w-2', '/run/reboot-required', '*** System restart required ***\n')
+    expect(await updates()).toEqual([['update-packages/w-2', 'a restart that installed updates ask for']])
+    const { outcome } = await site.run(await plan())
+    expect(outcome).toEqual({ outcome: 'succeeded' })
+    expect(await updates()).toEqual([])
+  })
+
+  test('are taken up again where power went in the middle', async () => {
+    age('w-1', 'openssl')
+    const rest = await plan()
+    const booted = host('w-1').bootId
+    // The first script looks, the second installs.
+    site.world.setFaults({ hosts: { rebootDuring: { match: 'bash -s', calls: [2] } } })
+    await site.run(rest)
+    site.world.setFaults({ hosts: {} })
+    expect(host('w-1').bootId).not.toBe(booted)
+    expect((await site.run(await plan())).outcome).toEqual({ outcome: 'succeeded' })
+    expect(await updates()).toEqual([])
+    expect(host('w-1').packages.get('openssl')?.version).toBe('3.0.17-1~deb12u3')
+  })
+})

@@ -1,9 +1,0 @@
-import type { Journal, JournalEntry } from '../../../runner/engine/journal.ts'
-
-export function memoryJournal(): Journal {
-  const lines: JournalEntry[] = []
-  return {
-    record: async (entry) => void lines.push(entry),
-    entries: async (job) => lines.filter((line) => (job ?? line.job) === line.job),
-  }
-}

@@ -1,0 +1,13 @@
+import type { Log } from '../../src/ports/log.ts'
+
+/** A log in memory: `lines` grows by a JSON document for each message, errors in it with their stacks. */
+export function collectedLog(): { readonly log: Log; readonly lines: string[] } {
+  const lines: string[] = []
+  const say = (level: string) => (message: string, fields?: object) =>
+    void lines.push(
+      JSON.stringify({ level, message, ...fields }, (_, value: unknown) =>
+        value instanceof Error ? (value.stack ?? value.message) : value,
+      ),
+    )
+  return { log: { info: say('info'), warn: say('warn'), error: say('error') }, lines }
+}

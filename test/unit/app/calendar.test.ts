@@ -1,0 +1,173 @@
+import { expect, test } from 'vitest'
+import { recordDeployKey } from '../../../src/app/rotation/deploy-key-records.ts'
+import { RETENTION_MS, keys as documentKeys } from '../../../src/app/state/documents.ts'
+import { keyStatus, appTokenRows } from '../../../src/app/rotation/key-status.ts'
+import { requestRotation, rotationOf } from '../../../src/app/rotation/deploy-key.ts'
+import {
+  requestCredentialRotation,
+  credentialRotations,
+  applyCredentialEvent,
+} from '../../../src/app/rotation/credential.ts'
+import { identityRotationOf } from '../../../src/app/rotation/age-key.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { POLICY_FILE } from '../../../src/core/layout.ts'
+import { newAgeKey } from '../../../src/secrets/age.ts'
+import { newSshKey, sshFingerprint } from '../../../src/secrets/ssh-key.ts'
+import { emptyFacts, enrolled } from './fake-runner.ts'
+import { fakeForge } from './fake-forge.ts'
+import { type Harness, harness, homeSpec } from './harness.ts'
+import { merged, SPEC } from './story.ts'
+
+const DAY_MS = 24 * 3_600_000
+const PASSWORD_FILE = 'clusters/home/apps/valkey-valkey.sops.yaml'
+const POLICY = `apiVersion: slipway.dev/v1alpha1
+kind: Policy
+spec:
+  rotation: { deployKeys: 90d, ageIdentities: 365d, credentials: 30d }
+`
+
+/** A cluster with valkey, a registered deploy key and an age identity, as a runner has seen it. */
+async function lived(
+  h: Harness,
+  policy = POLICY,
+): Promise<{ readonly fingerprint: string; readonly recipient: string }> {
+  const runner = await enrolled(h)
+  const { publicKey } = await newSshKey('home')
+  const { fingerprint } = await recordDeployKey(h.app, h.forge.repo, 'home', publicKey)
+  expect(fingerprint).toBe(await sshFingerprint(publicKey))
+  const { recipient } = await newAgeKey()
+  const spec = homeSpec()
+    .replace('gitops: { engine: flux }', 'gitops: { engine: flux, secrets: { sops: true } }')
+    .concat('  components: { valkey: {} }\n')
+  h.forge.push('main', { [POLICY_FILE]: policy })
+  await merged(h, { spec })
+  const facts = {
+    ...emptyFacts('home'),
+    machines: { 'cp-1': { host: { reachable: true, kubeadm: 'this-cluster', certificatesUntil: '2027-02-21' } } },
+    gitops: { engine: 'flux', recipient, deployKey: { fingerprint, registered: true } },
+  }
+  expect((await runner.facts(facts as never)).status).toBe(200)
+  await h.drain()
+  return { fingerprint, recipient }
+}
+
+const look = (h: Harness): Promise<void> => sweep(h.app, { forges: true })
+const credential = async (h: Harness) => (await credentialRotations(h.app, h.forge.repo, 'home'))[0]?.rotation
+
+test('each kind of key is replaced once it is as old as the policy lets it become, and not before', async () => {
+  const h = await harness()
+  await lived(h)
+  const { repo } = h.forge
+  await look(h)
+  expect(await credential(h)).toBeUndefined()
+
+  // A credential counts from when the repository holds it.
+  h.advance(29 * DAY_MS)
+  h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
+  await look(h)
+  h.advance(29 * DAY_MS)
+  await look(h)
+  expect(await credential(h)).toBeUndefined()
+  h.advance(2 * DAY_MS)
+  await look(h)
+  const asked = await credential(h)
+  expect(asked).toMatchObject({ component: 'valkey', cause: { kind: 'calendar', every: '30d' }, state: 'asked' })
+  await look(h)
+  expect((await credential(h))?.id).toBe(asked?.id)
+  expect(await rotationOf(h.app, repo, 'home')).toBeUndefined()
+
+  // From then on it counts from its replacement.
+  const at = await h.store.now()
+  await applyCredentialEvent(h.app, repo, asked!, { kind: 'offered', pull: 9, at })
+  await applyCredentialEvent(h.app, repo, asked!, { kind: 'merged', commit: 'a'.repeat(40), at })
+  await applyCredentialEvent(h.app, repo, asked!, { kind: 'restarted', at })
+  h.advance(29 * DAY_MS)
+  await look(h)
+  expect(await credential(h)).toMatchObject({ id: asked?.id, state: 'done' })
+  h.advance(2 * DAY_MS)
+  await look(h)
+  expect((await credential(h))?.id).not.toBe(asked?.id)
+
+  expect((await rotationOf(h.app, repo, 'home'))?.rotation.cause).toEqual({ kind: 'calendar', every: '90d' })
+  expect(await identityRotationOf(h.app, repo, 'home')).toBeUndefined()
+  h.advance(280 * DAY_MS)
+  await look(h)
+  expect((await identityRotationOf(h.app, repo, 'home'))?.rotation.cause).toEqual({ kind: 'calendar', every: '365d' })
+})
+
+test('a replacement that is over is forgotten in the end, and what it replaced still counts from it', async () => {
+  const h = await harness()
+  await lived(h, POLICY.replace('30d', '120d').replace('deployKeys: 90d, ageIdentities: 365d, ', ''))
+  const { app, forge } = h
+  h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
+  await look(h)
+  h.advance(100 * DAY_MS)
+  await requestCredentialRotation(app, forge.repo, 'home', 'valkey', { kind: 'person', login: 'ada' })
+  const asked = (await credential(h))!
+  const at = await h.store.now()
+  await applyCredentialEvent(app, forge.repo, asked, { kind: 'offered', pull: 9, at })
+  await applyCredentialEvent(app, forge.repo, asked, { kind: 'merged', commit: 'a'.repeat(40), at })
+  h.advance(RETENTION_MS + 1)
+  expect(await credential(h)).toMatchObject({ state: 'merged' })
+  await applyCredentialEvent(app, forge.repo, asked, { kind: 'restarted', at: await h.store.now() })
+  expect(await credential(h)).toMatchObject({ state: 'done' })
+  h.advance(RETENTION_MS + 1)
+  await look(h)
+  expect(await credential(h)).toBeUndefined()
+  h.advance(31 * DAY_MS)
+  await look(h)
+  expect(await credential(h)).toMatchObject({ state: 'asked', cause: { kind: 'calendar', every: '120d' } })
+})
+
+test('a credential whose file is gone from the repository is not replaced', async () => {
+  const h = await harness()
+  await lived(h)
+  h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
+  await look(h)
+  h.forge.push('main', { [PASSWORD_FILE]: null })
+  h.advance(31 * DAY_MS)
+  await look(h)
+  expect(await credential(h)).toBeUndefined()
+})
+
+test('the board has everything with its age and its end, in the comment as well', async () => {
+  const h = await harness({ forge: fakeForge('gitlab') })
+  const { fingerprint, recipient } = await lived(h)
+  h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
+  await look(h)
+  const [status] = await keyStatus(h.app)
+  const day = '2026-11-21'
+  const since = `${day}T12:00:00.000Z`
+  expect(
+    status?.keys.map(({ what, key, since: from, due }) => [what, key, from?.slice(0, 10), due?.slice(0, 10)]),
+  ).toEqual([
+    ['deploy key, Ed25519', fingerprint, day, '2027-02-19'],
+    ['age identity', recipient, day, '2027-11-21'],
+    ['credential', 'valkey', day, '2026-12-21'],
+    ['certificates of its control plane', 'cp-1', undefined, '2027-02-21'],
+  ])
+
+  await h.store.put(
+    documentKeys.ownToken('gitlab'),
+    { forge: 'gitlab', token: { name: 'slipway', createdAt: since, expiresAt: '2027-01-01T00:00:00.000Z' } },
+    undefined,
+  )
+  const number = await merged(h, { spec: `${h.forge.text(h.forge.head('main'), SPEC)}\n# again\n`, branch: 'again' })
+  await requestRotation(h.app, h.forge.repo, 'home', { kind: 'person', login: 'ada', pull: number })
+  await look(h)
+  await h.drain()
+  const comment = h.forge.comments.get(`${number}/run`)
+  expect(comment).toContain('| `the app itself` | token for gitlab | `slipway` | in use | 2026-11-21 | 2027-01-01 |')
+  expect(comment).toContain('| `home` | credential | `valkey` | in use | 2026-11-21 | 2026-12-21 |')
+  expect(comment).toContain('| `home` | certificates of its control plane | `cp-1` | in use |  | 2027-02-21 |')
+  expect(comment).not.toContain('GitHub')
+})
+
+test('of the key at GitHub is said what is known: it has no end', async () => {
+  const h = await harness()
+  await lived(h)
+  expect(await appTokenRows(h.app)).toEqual([
+    expect.objectContaining({ what: 'private key of the GitHub App', note: expect.stringContaining('has no end') }),
+  ])
+  expect(await appTokenRows(h.app, 'gitlab')).toEqual([])
+})

@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest'
+import { recordDeployKey } from '../../../src/app/rotation/deploy-key-records.ts'
+import { keys } from '../../../src/app/state/documents.ts'
+import { revokeDeployKey } from '../../../src/app/rotation/revoke-deploy-key.ts'
+import { FORGE_SWEEP_MS, sweep } from '../../../src/app/events/sweep.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { newSshKey } from '../../../src/secrets/ssh-key.ts'
+import { emptyFacts, enrolled } from './fake-runner.ts'
+import { type Harness, harness, homeSpec } from './harness.ts'
+import { pulled, SPEC } from './story.ts'
+
+const YEAR_MS = 365 * 24 * 3_600_000
+
+/** Does something while the clock is a year ahead, as that of a host may be until it has asked for the time. */
+async function ahead(h: Harness, work: () => Promise<unknown>): Promise<void> {
+  h.advance(YEAR_MS)
+  await work()
+  h.advance(1_000 - YEAR_MS)
+}
+
+const refused = () => new Problem({ code: 'forge.unavailable', what: 'HTTP 502', retry: 'now' })
+
+test('a leaked key that could not be removed while the clock was ahead is removed once it is right', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  h.forge.push('main', { [SPEC]: homeSpec() })
+  await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
+  const publicKey = (await newSshKey('x')).publicKey.split(' ').slice(0, 2).join(' ')
+  const { fingerprint } = await recordDeployKey(h.app, h.forge.repo, 'home', publicKey)
+  const gitops = { engine: 'flux', deployKey: { fingerprint, registered: true } }
+  await runner.facts({ ...emptyFacts('home', runner.name), gitops } as never)
+  await h.drain()
+  const isThere = () => h.forge.keys.some((key) => key.publicKey === publicKey)
+  await ahead(h, async () => {
+    h.forge.failNext('removeDeployKey', refused())
+    await revokeDeployKey(h.app, h.forge.repo, 'home', fingerprint, { kind: 'compromise', login: 'ada' })
+  })
+  expect(isThere()).toBe(true)
+  await sweep(h.app)
+  expect(isThere()).toBe(false)
+  expect((await runner.poll()).body.rotation).toBeDefined()
+})
+
+test('a look at the forges while the clock was ahead does not keep them from being looked at', async () => {
+  const h = await harness()
+  await enrolled(h)
+  await ahead(h, () => sweep(h.app))
+  // Its webhook is lost.
+  h.forge.push('main', { [SPEC]: homeSpec() })
+  h.advance(FORGE_SWEEP_MS)
+  await sweep(h.app)
+  expect(await h.store.get(keys.cluster(h.forge.repo, 'home'))).toBeDefined()
+})
+
+test('what the forge did not show while the clock was ahead is shown once it is right', async () => {
+  const h = await harness()
+  await enrolled(h)
+  await ahead(h, async () => {
+    h.forge.failNext('upsertComment', refused())
+    await pulled(h)
+  })
+  await sweep(h.app)
+  await h.drain()
+  expect(h.forge.comments.size).toBe(1)
+})

@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { enrolled } from './fake-runner.ts'
+import { type Harness, harness } from './harness.ts'
+import { jobOf, merged, pullOf } from './story.ts'
+
+const MINUTE_MS = 60_000
+
+async function look(h: Harness, afterMs: number): Promise<void> {
+  h.advance(afterMs)
+  await sweep(h.app, { forges: true })
+  await h.drain()
+}
+
+const now = async (h: Harness): Promise<string> => h.store.now()
+
+test('a command whose webhook never came is carried out by the next look at the forge, once', async () => {
+  const h = await harness()
+  await enrolled(h)
+  const number = await merged(h)
+  await look(h, MINUTE_MS)
+  h.advance(10 * MINUTE_MS)
+  h.forge.say(number, 'ada', '/slipway status', { at: await now(h) })
+  h.forge.say(number, 'ada', '/slipway cancel home', { at: await now(h) })
+  // Its webhook may still be on its way.
+  await look(h, 1_000)
+  expect((await pullOf(h, number))?.answer).toBeUndefined()
+  h.forge.failNext('permission', new Error('the forge is down'))
+  await look(h, 4 * MINUTE_MS)
+  expect(await jobOf(h)).toMatchObject({ state: 'cancelled' })
+  await look(h, 4 * MINUTE_MS)
+  expect((await pullOf(h, number))?.answer?.text).toContain('`home`: ')
+  // Said again by somebody who was told: what was carried out stays so.
+  const commentId = h.forge.say(number, 'ada', '/slipway apply home', { at: await now(h) })
+  await h.hint({ kind: 'comment-added', number, commentId })
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  await look(h, 4 * MINUTE_MS)
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+})
+
+test('what was said before the app first looked, or hours ago, is no command any more', async () => {
+  const h = await harness()
+  await enrolled(h)
+  const number = await merged(h)
+  h.forge.say(number, 'ada', '/slipway cancel home', { at: await now(h) })
+  await look(h, 10 * MINUTE_MS)
+  h.advance(10 * MINUTE_MS)
+  h.forge.say(number, 'ada', '/slipway cancel home', { at: await now(h) })
+  await look(h, 121 * MINUTE_MS)
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+})

@@ -1,0 +1,112 @@
+import { describe, expect, test } from 'vitest'
+import { keys } from '../../../src/app/state/documents.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { type Harness, harness, homeSpec } from './harness.ts'
+import { jobOf, pulled, pullOf, SPEC } from './story.ts'
+
+const TOO_LARGE = `# ${'x'.repeat(1024 * 1024)}\n`
+const BROKEN = new Problem({ code: 'forge.unavailable', what: 'no answer', retry: 'later' })
+
+/** A pull with these files, not told of by any webhook. */
+function silently(h: Harness, branch: string, files: Readonly<Record<string, string>>): number {
+  h.forge.push(branch, files)
+  return h.forge.open(branch, { fork: true, author: 'mallory' })
+}
+
+test('a sweep goes on behind a pull that cannot be followed', async () => {
+  const h = await harness()
+  const first = silently(h, 'first', { [SPEC]: homeSpec(['w-1']) })
+  const second = silently(h, 'second', { [SPEC]: homeSpec(['w-2']) })
+  h.forge.push('main', { [SPEC]: homeSpec() })
+  h.forge.failNext('pull', BROKEN)
+  await sweep(h.app, { forges: true })
+  await h.drain()
+  expect(await pullOf(h, first)).toBeUndefined()
+  expect(await pullOf(h, second)).toMatchObject({ state: 'open' })
+  expect((await h.store.get(keys.branch(h.forge.repo)))?.value).toMatchObject({ commit: h.forge.head('main') })
+  expect(h.logged.join('\n')).toContain(`ada/homelab#${first}`)
+})
+
+describe.each([
+  ['a cluster file', SPEC],
+  ['a bundle file', 'clusters/home/gitops/flux-system/gotk-sync.yaml'],
+  ['the policy', 'slipway.policy.yaml'],
+  ['the rules for secrets', '.sops.yaml'],
+])('%s that is too large to be read', (_, path) => {
+  test('is a problem of its pull, and planned once', async () => {
+    const h = await harness()
+    const number = silently(h, 'large', { [SPEC]: homeSpec(), [path]: TOO_LARGE })
+    await sweep(h.app, { forges: true })
+    await h.drain()
+    const check = h.forge.checks.get(h.forge.head('large'))
+    expect(check?.state).toBe('failure')
+    expect(check?.annotations).toContainEqual(expect.objectContaining({ code: 'forge.file-too-large' }))
+    expect(h.forge.comments.get(`${number}/plan`)).toBeDefined()
+    expect(h.logged.filter((line) => line.startsWith('warn'))).toEqual([])
+  })
+})
+
+test('a policy on the default branch that is too large allows nothing and stops nothing', async () => {
+  const h = await harness()
+  h.forge.push('main', { 'slipway.policy.yaml': TOO_LARGE })
+  const number = await pulled(h)
+  expect(h.forge.comments.get(`${number}/plan`)).toContain('policy on the default branch cannot be read')
+  h.forge.merge(number)
+  await h.hint({ kind: 'pull-changed', number })
+  expect((await jobOf(h))?.state).toBe('waiting')
+})
+
+test('a pull that touches too many clusters is told so, and none is planned', async () => {
+  const h = await harness()
+  const many = (count: number) =>
+    Object.fromEntries(Array.from({ length: count }, (_, i) => [`clusters/c-${i}/cluster.yaml`, 'kind: Cluster\n']))
+  const enough = silently(h, 'enough', many(50))
+  await h.hint({ kind: 'pull-changed', number: enough })
+  expect(h.forge.comments.get(`${enough}/plan`)).not.toContain('Nothing was planned')
+  const over = silently(h, 'over', many(51))
+  await h.hint({ kind: 'pull-changed', number: over })
+  expect(h.forge.comments.get(`${over}/plan`)).toContain('touches 51 clusters, at most 50')
+  expect(h.forge.checks.get(h.forge.head('over'))).toMatchObject({
+    state: 'failure',
+    annotations: [{ code: 'pull.too-many-clusters', line: 1 }],
+  })
+})
+
+test('a pull whose cluster file has the wrong ending is told so', async () => {
+  const h = await harness()
+  const number = silently(h, 'ending', { 'clusters/home/cluster.yml': homeSpec() })
+  await h.hint({ kind: 'pull-changed', number })
+  expect(h.forge.comments.get(`${number}/plan`)).toContain('Call it cluster.yaml.')
+  expect(h.forge.checks.get(h.forge.head('ending'))).toMatchObject({
+    state: 'failure',
+    annotations: [{ code: 'spec.file-name', file: 'clusters/home/cluster.yml', line: 1 }],
+  })
+})
+
+test('a folder that is too large to be listed fails the check of its pull', async () => {
+  const h = await harness()
+  const number = silently(h, 'wide', { [SPEC]: homeSpec() })
+  h.forge.failNext('listFiles', new Problem({ code: 'forge.tree-too-large', what: 'too many files', retry: 'never' }))
+  await h.hint({ kind: 'pull-changed', number })
+  expect(h.forge.checks.get(h.forge.head('wide'))?.state).toBe('failure')
+  expect(h.forge.comments.get(`${number}/plan`)).toContain('Nothing was planned')
+})
+
+test('a branch that the app may not push to has its plan, and what is missing is said', async () => {
+  const h = await harness()
+  const what = 'writing a commit at GitLab: HTTP 403, You are not allowed to push into this branch'
+  h.forge.failNext('commitFiles', new Problem({ code: 'forge.forbidden', what, retry: 'later' }))
+  const number = await pulled(h)
+  const comment = h.forge.comments.get(`${number}/plan`)
+  expect(comment).toContain('The bundle was not committed')
+  expect(comment).toContain('not allowed to push into this branch')
+  expect(comment).toContain('merge to run it')
+  expect(h.forge.checks.get(h.forge.head('add-home'))).toMatchObject({
+    state: 'failure',
+    title: expect.stringContaining('bundle of home'),
+  })
+  await h.hint({ kind: 'check-rerequested', commit: h.forge.head('add-home'), number })
+  expect(h.forge.comments.get(`${number}/plan`)).not.toContain('The bundle was not committed')
+  expect(h.forge.checks.get(h.forge.head('add-home'))?.state).toBe('success')
+})

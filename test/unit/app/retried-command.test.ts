@@ -1,0 +1,95 @@
+import { expect, test } from 'vitest'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
+import { type Harness, harness } from './harness.ts'
+import { jobOf, merged, pullOf } from './story.ts'
+
+/** Longer than the longest wait between two tries of a delivery. */
+const NEXT_TRY_MS = 1_800_001
+
+async function stops(h: Harness, runner: FakeRunner): Promise<string> {
+  const { order, fence } = await runner.take()
+  const problem = { code: 'kubeadm.preflight', what: 'swap is on', retry: 'later' } as const
+  const report = numbered([
+    { kind: 'started', runner: 'closet', steps: 1 },
+    { kind: 'step-failed', step: 'join-node/w-1', problem, tookMs: 10 },
+    { kind: 'finished', outcome: 'stopped', notes: [] },
+  ])
+  await runner.events(order.id, fence, report)
+  await h.drain()
+  return order.id
+}
+
+async function say(h: Harness, number: number, body: string): Promise<void> {
+  const commentId = h.forge.say(number, 'ada', body)
+  await h.hint({ kind: 'comment-added', number, commentId })
+}
+
+async function later(h: Harness): Promise<void> {
+  h.advance(NEXT_TRY_MS)
+  await sweep(h.app)
+  await h.drain()
+}
+
+test('a word to go on that could not be heard at first does nothing after somebody said to stop', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  const number = await merged(h)
+  const stopped = await stops(h, runner)
+  h.forge.failNext('permission', new Error('the forge is down'))
+  await say(h, number, '/slipway apply home')
+  h.advance(1_000)
+  await say(h, number, '/slipway cancel home')
+  await later(h)
+  expect(await jobOf(h)).toMatchObject({ state: 'stopped', order: { id: stopped } })
+  expect((await pullOf(h, number))?.answer?.text).toContain('was stopped by somebody after you wrote that')
+  // Said again it counts.
+  await say(h, number, '/slipway apply home')
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+})
+
+test('a comment that says to stop and then to go on does both', async () => {
+  const h = await harness()
+  const number = await merged(h)
+  const first = (await jobOf(h))?.order.id
+  await say(h, number, '/slipway cancel home\n/slipway apply home')
+  const job = await jobOf(h)
+  expect(job).toMatchObject({ state: 'queued' })
+  expect(job?.order.id).not.toBe(first)
+})
+
+test('of a comment whose second command fails the first is not done again', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  const number = await merged(h)
+  await stops(h, runner)
+  h.forge.failNext('pull', new Error('the forge is down'))
+  await say(h, number, '/slipway apply home\n/slipway plan')
+  await stops(h, runner)
+  await later(h)
+  // Done again, the first would have queued it.
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.looking' } })
+  expect((await pullOf(h, number))?.answer?.text).toMatch(/^`home`: is queued\.\n\n`home`: is looked at again; [^\n]*$/)
+})
+
+test('a word that comes late is none for a plan that nobody had seen then', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  const number = await merged(h)
+  const stray = { connection: 'lab', node: 'pve1', vmid: 499, name: 'w-9', disks: [{ volume: 'v', sizeGiB: 40 }] }
+  const goes = async (...names: readonly string[]): Promise<void> => {
+    h.advance(1_000)
+    const strays = names.map((name, at) => ({ ...stray, name, vmid: stray.vmid - at }))
+    await runner.facts({ ...emptyFacts('home'), strays })
+    await h.drain()
+  }
+  await goes('w-9')
+  h.forge.failNext('permission', new Error('the forge is down'))
+  await say(h, number, '/slipway apply home')
+  await goes('w-9', 'photos')
+  await later(h)
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.approvals' } })
+  expect((await pullOf(h, number))?.answer?.text).toContain('has another plan since you wrote that')
+  await say(h, number, '/slipway apply home')
+  expect(JSON.stringify(await jobOf(h))).toContain('ada')
+})

@@ -1,0 +1,181 @@
+import { describe, expect, test } from 'vitest'
+import { revokeRunner } from '../../../src/app/runner-api/enroll-runner.ts'
+import { clusterStatus } from '../../../src/app/state/status.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { LEASE_MS } from '../../../src/core/model/job.ts'
+import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
+import { type Harness, harness, homeSpec } from './harness.ts'
+import { jobOf, merged, SPEC } from './story.ts'
+
+const STARTED = { kind: 'started', runner: 'closet', steps: 2 } as const
+const BEGUN = { kind: 'step-started', step: 'create-vm/cp-1' } as const
+const DONE = { kind: 'finished', outcome: 'succeeded', notes: [] } as const
+
+const commentOf = ({ forge }: Harness, number: number): string => forge.comments.get(`${number}/run`) ?? ''
+
+async function swept(h: Harness): Promise<void> {
+  await sweep(h.app)
+  await h.drain()
+}
+
+async function say(h: Harness, text: string): Promise<void> {
+  await h.hint({ kind: 'comment-added', number: 1, commentId: h.forge.say(1, 'ada', text) })
+}
+
+/** A job whose runner did something, and then no more. */
+async function died(h: Harness, facts = false) {
+  const runner = await enrolled(h)
+  await merged(h)
+  if (facts) {
+    await runner.facts(emptyFacts('home'))
+    await h.drain()
+  }
+  const { order, fence } = await runner.take()
+  await runner.events(order.id, fence, numbered([STARTED, BEGUN]))
+  await h.drain()
+  h.advance(LEASE_MS + 1)
+  return { runner, order, fence }
+}
+
+async function laterMerge(h: Harness): Promise<number> {
+  h.forge.push('more', { [SPEC]: homeSpec(['w-1', 'w-2']) })
+  const number = h.forge.open('more')
+  await h.hint({ kind: 'pull-changed', number })
+  h.forge.merge(number)
+  await h.hint({ kind: 'pull-changed', number })
+  return number
+}
+
+async function finish(h: Harness, runner: FakeRunner): Promise<void> {
+  const { order, fence } = await runner.take()
+  await runner.events(order.id, fence, numbered([STARTED, DONE]))
+  await h.drain()
+}
+
+describe('a runner that died in the middle', () => {
+  test('is told of on the page of its run and by slipway status', async () => {
+    const h = await harness()
+    const { runner, order } = await died(h)
+    const page = await (await runner.handler.request(`/runs/${order.id}`)).text()
+    expect(page).toContain('No word from runner closet since 12:00 UTC: 0 of 2 steps done by then.')
+    expect(await clusterStatus(h.app)).toMatchObject([{ cluster: 'home', silentSince: '2026-11-21T12:00:03.000Z' }])
+  })
+
+  test('is told of in the comment, with each way out, and the comment stays as it is', async () => {
+    const h = await harness()
+    await died(h)
+    await swept(h)
+    expect(commentOf(h, 1)).toContain('### `home`: running, but no word from runner `closet` since 12:00 UTC')
+    expect(commentOf(h, 1)).toContain('it had begun: `cp-1`')
+    expect(commentOf(h, 1)).toContain('start runner `closet` again')
+    expect(commentOf(h, 1)).toContain('No other runner is enrolled that could take it over')
+    expect(commentOf(h, 1)).toContain('`/slipway cancel`')
+    expect(h.forge.deployments.at(-1)?.description).toBe('running, but runner closet has fallen silent')
+    const before = commentOf(h, 1)
+    h.advance(3 * 3_600_000)
+    await swept(h)
+    expect(commentOf(h, 1)).toBe(before)
+  })
+
+  test('goes on when it returns', async () => {
+    const h = await harness()
+    const { runner } = await died(h)
+    await swept(h)
+    await finish(h, runner)
+    expect(await jobOf(h)).toMatchObject({ state: 'succeeded' })
+    expect(commentOf(h, 1)).toContain('### `home`: done')
+  })
+
+  test('keeps later merges waiting, and their comments say why and for whom', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    await merged(h)
+    const { order, fence } = await runner.take()
+    await runner.events(order.id, fence, numbered([STARTED, BEGUN]))
+    const second = await laterMerge(h)
+    expect(commentOf(h, second)).toContain('The run of #1 comes first: runner `closet` is at it, 0 of 2 steps done')
+
+    h.advance(LEASE_MS + 1)
+    await swept(h)
+    expect(commentOf(h, second)).toContain('### `home`: waiting, and no word from runner `closet` since 12:00 UTC')
+    expect(commentOf(h, second)).toContain('`/slipway cancel`')
+
+    await say(h, '/slipway cancel')
+    expect(commentOf(h, 1)).toContain('is given up: runner `closet` had fallen silent')
+    await swept(h)
+    expect(commentOf(h, second)).toContain('### `home`: queued')
+    expect((await runner.events(order.id, fence, numbered([DONE], 3))).body.lease).toBe('lost')
+    const next = await runner.take()
+    expect(next.order).toMatchObject({ pull: second, commit: h.forge.head('main') })
+  })
+
+  test('a merge that another one overtook while both waited says so', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    await merged(h)
+    await runner.take()
+    const second = await laterMerge(h)
+    h.forge.push('most', { [SPEC]: homeSpec(['w-1', 'w-2', 'w-3']) })
+    const third = h.forge.open('most')
+    await h.hint({ kind: 'pull-changed', number: third })
+    h.forge.merge(third)
+    await h.hint({ kind: 'pull-changed', number: third })
+    expect(commentOf(h, second)).toContain(`#${third} was merged as well and holds this change too`)
+    expect(commentOf(h, third)).toContain('The run of #1 comes first')
+  })
+
+  test('another runner takes over, although the plan was made with facts of the first', async () => {
+    const h = await harness()
+    const { runner, order, fence } = await died(h, true)
+    const other = await enrolled(h, 'attic')
+    await swept(h)
+    expect(commentOf(h, 1)).toContain('Or the other runner of this repository takes the run over by itself')
+
+    const asked = await other.poll()
+    expect(asked.body.job).toBeUndefined()
+    expect(asked.body.factsWanted).toEqual([{ repository: '4711', cluster: 'home', commit: h.forge.head('main') }])
+    await other.facts(emptyFacts('home', 'attic', '2026-11-21T12:05:00.000Z'))
+    await h.drain()
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { id: order.id } })
+    const taken = await other.take()
+    expect(taken.fence).toBeGreaterThan(fence)
+    expect(taken.order.factsHash).not.toBe(order.factsHash)
+    // The first one is back too late: what it reports counts no more.
+    expect((await runner.events(order.id, fence, numbered([DONE], 3))).body.lease).toBe('lost')
+    await other.events(taken.order.id, taken.fence, numbered([STARTED, DONE]))
+    await h.drain()
+    expect(commentOf(h, 1)).toContain('### `home`: done')
+  })
+
+  test('facts of another runner change nothing while the lease lasts', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    await merged(h)
+    await runner.facts(emptyFacts('home'))
+    await h.drain()
+    const { order, fence } = await runner.take()
+    const other = await enrolled(h, 'attic')
+    await other.facts(emptyFacts('home', 'attic', '2026-11-21T12:05:00.000Z'))
+    await h.drain()
+    expect(await jobOf(h)).toMatchObject({ state: 'running', runner: 'closet' })
+    expect((await runner.events(order.id, fence, numbered([STARTED]))).body.lease).toBe('held')
+  })
+
+  test('that was revoked is not asked for: another one is', async () => {
+    const h = await harness()
+    await died(h)
+    await revokeRunner(h.app, 'closet')
+    await swept(h)
+    expect(commentOf(h, 1)).toContain('that runner was revoked; enrol another one')
+    const other = await enrolled(h, 'attic')
+    await finish(h, other)
+    expect(await jobOf(h)).toMatchObject({ state: 'succeeded' })
+  })
+
+  test('answers to commands say so, too', async () => {
+    const h = await harness()
+    await died(h)
+    await say(h, '/slipway apply')
+    expect(commentOf(h, 1)).toContain('is with runner `closet`, of which there was no word since 12:00 UTC')
+  })
+})

@@ -1,0 +1,562 @@
+import { describe, expect, test } from 'vitest'
+import { syncDefaultBranch } from '../../../src/app/jobs/sync-default-branch.ts'
+import { recordDeployKey } from '../../../src/app/rotation/deploy-key-records.ts'
+import { deriveCluster } from '../../../src/app/repository/derive-cluster.ts'
+import { syncPullRequest } from '../../../src/app/pull-requests/sync-pull-request.ts'
+import { receiveWebhook } from '../../../src/app/events/receive-webhook.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { newSshKey } from '../../../src/secrets/ssh-key.ts'
+import { applied } from '../core/plan-spec.ts'
+import { emptyFacts, enrolled, numbered } from './fake-runner.ts'
+import { harness, homeSpec } from './harness.ts'
+import { jobOf, merged, pulled, pullOf, SPEC } from './story.ts'
+
+const POLICY = (spec: string): string => `apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n${spec}`
+
+const destroyed = (spec: string): string => spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
+
+test('clusters that had the same machines before a pull are no matter of that pull', async () => {
+  const h = await harness()
+  const files = { home: 'clusters/home/cluster.yaml', lab: 'clusters/lab/cluster.yaml' }
+  const lab = homeSpec(['v-1'], 'lab')
+  h.forge.push('main', { [files.home]: homeSpec(), [files.lab]: lab })
+  const codes = async (branch: string, changed: Record<string, string>): Promise<readonly string[]> => {
+    h.forge.push(branch, changed)
+    await h.hint({ kind: 'pull-changed', number: h.forge.open(branch) })
+    return (h.forge.checks.get(h.forge.head(branch))?.annotations ?? []).map(({ code }) => code)
+  }
+  expect(await codes('cores', { [files.home]: homeSpec().replace('cores: 4', 'cores: 6') })).toEqual([])
+  expect(await codes('end', { [files.lab]: destroyed(lab) })).toEqual(['plan.destroy-unseen'])
+  const more = { [files.home]: homeSpec(['w-1', 'v-1']), [files.lab]: homeSpec(['v-1', 'v-2'], 'lab') }
+  expect(await codes('more', more)).toEqual(['spec.id-taken', 'spec.address-taken'])
+})
+
+describe('a pull that adds a cluster', () => {
+  test('gets a plan, a check and the bundle as a commit on its branch', async () => {
+    const h = await harness()
+    const number = await pulled(h)
+    expect(h.logged).toEqual([])
+    const head = h.forge.head('add-home')
+    expect(h.forge.writes).toEqual(['commit add-home', `comment ${number}/plan`, `check ${head.slice(0, 7)}`])
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('merge to run it')
+    expect(h.forge.checks.get(head)).toMatchObject({ state: 'success', annotations: [] })
+    expect(h.forge.text(head, 'clusters/home/gitops/flux-system/gotk-sync.yaml')).toContain('forge.test/ada/homelab')
+    expect((await pullOf(h, number))?.reviews['home']?.digest).toMatch(/^[0-9a-f]{64}$/)
+    expect(await jobOf(h)).toBeUndefined()
+    // The webhook of our own commit changes nothing.
+    await h.hint({ kind: 'pull-changed', number })
+    expect(h.forge.writes).toHaveLength(3)
+    // Asked for again, the check is written although it says the same: GitHub waits for it.
+    await h.hint({ kind: 'check-rerequested', commit: head, number })
+    expect(h.forge.writes.slice(3)).toEqual([`check ${head.slice(0, 7)}`])
+  })
+
+  test('is queued once it is merged, with the reviewed digest and the commit of the default branch', async () => {
+    const h = await harness()
+    const number = await merged(h)
+    const reviewed = (await pullOf(h, number))?.reviews['home']
+    const commit = h.forge.head('main')
+    const order = { cluster: 'home', commit, pull: number, planDigest: reviewed?.digest, repository: '4711' }
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order })
+    expect(h.forge.deployments).toMatchObject([{ environment: 'slipway/home', commit, state: 'queued' }])
+  })
+
+  test('and has mistakes gets all of them on their lines, and no bundle', async () => {
+    const h = await harness()
+    const number = await pulled(h, {
+      spec: homeSpec().replace('10.4.0.21/24', '10.4.0.11/24').replace('role: worker', 'rolle: worker'),
+    })
+    const check = h.forge.checks.get(h.forge.head('add-home'))
+    expect(check?.state).toBe('failure')
+    expect(check?.annotations.length).toBeGreaterThanOrEqual(1)
+    for (const annotation of check?.annotations ?? []) {
+      expect(annotation).toMatchObject({ file: SPEC, line: 15 })
+      expect(annotation.column).toBeGreaterThan(1)
+    }
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('rolle')
+    expect(h.forge.writes.filter((write) => write.startsWith('commit'))).toEqual([])
+  })
+
+  test('says that a key of another kind stays until it is rotated', async () => {
+    const h = await harness()
+    const spec = homeSpec().replace('gitops: {', 'gitops: { keyType: rsa-4096,')
+    const first = await pulled(h, { spec })
+    expect(h.forge.comments.get(`${first}/plan`)).not.toContain('deploy key stays')
+    await recordDeployKey(h.app, h.forge.repo, 'home', (await newSshKey('')).publicKey)
+    const number = await pulled(h, { spec, branch: 'other' })
+    expect(h.forge.comments.get(`${number}/plan`)).toContain(
+      'The deploy key stays Ed25519 until it is replaced; comment `/slipway rotate keys home` after the merge for one of RSA 4096.',
+    )
+  })
+
+  test.each(['clusters/home/workloads', 'workloads/home'])(
+    'moves the apps folder to %s: no seed takes the place of the manifests that run',
+    async (folder) => {
+      const h = await harness()
+      await merged(h)
+      const spec = homeSpec().replace('gitops: {', `gitops: { apps: ${folder},`)
+      const warning = `⚠ \`${folder}\` holds no files`
+      const number = await pulled(h, { spec, branch: 'move' })
+      expect(h.forge.text(h.forge.head('move'), 'clusters/home/gitops/components/apps.yaml')).toContain(folder)
+      expect(h.forge.text(h.forge.head('move'), `${folder}/kustomization.yaml`)).toBeUndefined()
+      expect(h.forge.comments.get(`${number}/plan`)).toContain(warning)
+      h.forge.push('move', { [`${folder}/shop.yaml`]: 'a: 1\n' })
+      await h.hint({ kind: 'pull-changed', number })
+      expect(h.forge.comments.get(`${number}/plan`)).not.toContain(warning)
+    },
+  )
+
+  test('outside clusters/ plans nothing and is not talked to, but its check is green', async () => {
+    const h = await harness()
+    h.forge.push('docs', { 'README.md': 'x\n', 'clusters/README.md': 'y\n' })
+    const number = h.forge.open('docs')
+    await h.hint({ kind: 'pull-changed', number })
+    expect([...h.forge.comments]).toEqual([])
+    expect(h.forge.checks.get(h.forge.head('docs'))).toMatchObject({ state: 'success', title: 'no cluster is touched' })
+  })
+
+  test('touches two clusters: one comment, a job for each', async () => {
+    const h = await harness()
+    const lab = homeSpec(['v-1'], 'lab').replaceAll('10.4.0.', '10.5.0.').replaceAll('id: 4', 'id: 5')
+    h.forge.push('two', { [SPEC]: homeSpec(), 'clusters/lab/cluster.yaml': lab })
+    const number = h.forge.open('two')
+    await h.hint({ kind: 'pull-changed', number })
+    const comment = h.forge.comments.get(`${number}/plan`)
+    expect(comment).toContain('`home`')
+    expect(comment).toContain('`lab`')
+    h.forge.merge(number)
+    await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
+    expect(await jobOf(h, 'home')).toMatchObject({ state: 'queued' })
+    expect(await jobOf(h, 'lab')).toMatchObject({ state: 'queued' })
+  })
+
+  test('that gives a cluster another name is refused, unless it was destroyed', async () => {
+    const h = await harness()
+    await merged(h)
+    const annotations = async (branch: string) => {
+      h.forge.push(branch, { [SPEC]: null, 'clusters/house/cluster.yaml': homeSpec(['w-1'], 'house') })
+      await h.hint({ kind: 'pull-changed', number: h.forge.open(branch) })
+      return h.forge.checks.get(h.forge.head(branch))?.annotations
+    }
+    expect(await annotations('rename')).toMatchObject([
+      {
+        file: 'clusters/house/cluster.yaml',
+        what: '"cp-1" has the VM id 401, already that of "cp-1" in the cluster "home", whose file this pull removes',
+        remedy: expect.stringContaining('A cluster keeps its name') as string,
+      },
+    ])
+    await merged(h, { spec: destroyed(homeSpec()), branch: 'end' })
+    expect(await annotations('next')).toEqual([])
+  })
+
+  test('with machines of another cluster is refused on its lines', async () => {
+    const h = await harness()
+    await merged(h)
+    const lab = homeSpec(['v-1'], 'lab').replaceAll('10.4.0.', '10.5.0.')
+    h.forge.push('lab', { 'clusters/lab/cluster.yaml': lab })
+    const number = h.forge.open('lab')
+    await h.hint({ kind: 'pull-changed', number })
+    expect(h.forge.comments.get(`${number}/plan`)).toContain(
+      '"v-1" has the VM id 411, already that of "w-1" in the cluster "home"',
+    )
+    expect(h.forge.checks.get(h.forge.head('lab'))?.annotations).toMatchObject([
+      { file: 'clusters/lab/cluster.yaml', line: 14, code: 'spec.id-taken' },
+      { file: 'clusters/lab/cluster.yaml', line: 15, code: 'spec.id-taken' },
+    ])
+    h.forge.push('lab', { 'clusters/lab/cluster.yaml': lab.replaceAll('id: 4', 'id: 5') })
+    await h.hint({ kind: 'pull-changed', number })
+    expect(h.forge.checks.get(h.forge.head('lab'))?.annotations ?? []).toEqual([])
+  })
+
+  test('with machines of a cluster that is to be destroyed is told what settles it', async () => {
+    const h = await harness()
+    h.forge.push('main', { 'clusters/home/cluster.yaml': destroyed(homeSpec()) })
+    h.forge.push('lab', { 'clusters/lab/cluster.yaml': homeSpec(['w-1'], 'lab') })
+    const number = h.forge.open('lab')
+    await h.hint({ kind: 'pull-changed', number })
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('Once "home" is destroyed, delete its folder')
+  })
+
+  test('does not get the bundle committed where the policy says no: the check is red until somebody does', async () => {
+    const h = await harness()
+    h.forge.push('main', { 'slipway.policy.yaml': POLICY('  bundles: { commit: false }\n') })
+    await pulled(h)
+    expect(h.forge.writes.filter((write) => write.startsWith('commit'))).toEqual([])
+    const check = h.forge.checks.get(h.forge.head('add-home'))
+    expect(check).toMatchObject({ state: 'failure', title: expect.stringContaining('bundle of home') })
+  })
+
+  test('and breaks the policy gets that on its line', async () => {
+    const h = await harness()
+    h.forge.push('rules', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: sometimes }\n') })
+    const number = h.forge.open('rules')
+    await h.hint({ kind: 'pull-changed', number })
+    const check = h.forge.checks.get(h.forge.head('rules'))
+    expect(check).toMatchObject({ state: 'failure', annotations: [{ file: 'slipway.policy.yaml', line: 4 }] })
+  })
+
+  test('cannot loosen the policy that it is judged by', async () => {
+    const h = await harness()
+    h.forge.push('main', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: never }\n') })
+    h.forge.push('add-home', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: replace }\n') })
+    const number = await pulled(h)
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('/slipway apply')
+  })
+})
+
+describe('webhooks', () => {
+  test('that come twice, late or in the wrong order have one effect', async () => {
+    const h = await harness()
+    h.forge.push('add-home', { [SPEC]: homeSpec() })
+    const number = h.forge.open('add-home')
+    const hint = { kind: 'pull-changed', number } as const
+    expect(await h.deliver(hint, 'd1')).toBe('recorded')
+    expect(await h.deliver(hint, 'd1')).toBe('duplicate')
+    await h.drain()
+    expect(await h.deliver(hint, 'd1')).toBe('duplicate')
+    const commit = h.forge.merge(number)
+    await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
+    const job = await jobOf(h)
+    const writes = h.forge.writes.length
+    await h.hint(hint, 'd3')
+    await h.hint(hint, 'd2')
+    await h.hint({ kind: 'branch-pushed', branch: 'main', commit }, 'd4')
+    expect(await jobOf(h)).toEqual(job)
+    expect(h.forge.writes.slice(writes)).toEqual([])
+  })
+
+  test('processed side by side leave one comment and one commit', async () => {
+    const h = await harness()
+    h.forge.push('add-home', { [SPEC]: homeSpec() })
+    const number = h.forge.open('add-home')
+    await Promise.all([1, 2, 3].map(() => syncPullRequest(h.app, h.forge.repo, number)))
+    await h.drain()
+    const head = h.forge.head('add-home')
+    expect(h.forge.writes).toEqual(['commit add-home', `comment ${number}/plan`, `check ${head.slice(0, 7)}`])
+    expect((await pullOf(h, number))?.head).toBe(head)
+  })
+
+  test('of one merge, processed side by side, make one job and leave no other', async () => {
+    const h = await harness()
+    h.forge.push('add-home', { [SPEC]: homeSpec() })
+    const number = await pulled(h)
+    const commit = h.forge.merge(number)
+    const merged = { kind: 'branch-pushed', branch: 'main', commit } as const
+    await Promise.all([h.hint(merged, 'p1'), h.hint({ kind: 'pull-changed', number }, 'p2'), h.hint(merged, 'p3')])
+    await h.drain()
+    expect((await h.app.store.list('job/')).length).toBe(1)
+  })
+
+  test('with a wrong signature leave nothing behind', async () => {
+    const h = await harness()
+    const request = { headers: { 'x-signature': 'wrong' }, body: new TextEncoder().encode('{}') }
+    expect(await receiveWebhook(h.app, 'github', request)).toMatchObject({ outcome: 'refused' })
+    expect(await receiveWebhook(h.app, 'gitlab', request)).toMatchObject({ outcome: 'refused' })
+    expect(await h.store.list('')).toEqual([])
+  })
+
+  test('that were lost are made up for by the sweep', async () => {
+    const h = await harness()
+    h.forge.push('add-home', { [SPEC]: homeSpec() })
+    const number = h.forge.open('add-home')
+    await sweep(h.app)
+    await h.drain()
+    expect(h.forge.comments.has(`${number}/plan`)).toBe(true)
+    h.forge.merge(number)
+    await sweep(h.app)
+    expect(await jobOf(h)).toBeUndefined()
+    h.advance(300_000)
+    await sweep(h.app)
+    await h.drain()
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
+  })
+
+  test('whose processing meets a forge that is down are processed later', async () => {
+    const h = await harness()
+    h.forge.push('add-home', { [SPEC]: homeSpec() })
+    const number = h.forge.open('add-home')
+    const down = new Problem({ code: 'forge.unavailable', what: 'GitHub answered 503', retry: 'later' })
+    h.forge.failNext('listFiles', down)
+    await h.hint({ kind: 'pull-changed', number })
+    expect(h.forge.comments.size).toBe(0)
+    h.advance(20_000)
+    await sweep(h.app)
+    h.advance(20_000)
+    await sweep(h.app)
+    await h.drain()
+    expect(h.forge.comments.has(`${number}/plan`)).toBe(true)
+    expect(await h.store.list('inbox/')).toEqual([])
+  })
+})
+
+describe('a pull from a fork', () => {
+  test('is planned from its text: no commit, no facts, no question to a runner', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    await merged(h)
+    const { order, fence } = await runner.take()
+    await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: [] }]))
+    const secretive = { ...emptyFacts('home'), images: { 'lab/pve1/local': ['image-of-the-house.qcow2'] } }
+    await runner.facts(secretive)
+    await h.drain()
+    h.forge.writes.splice(0)
+    const number = await pulled(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'theirs', fork: true })
+    const comment = h.forge.comments.get(`${number}/plan`)
+    expect(comment).toContain('fork')
+    expect(comment).not.toContain('closet')
+    expect(comment).not.toContain('image-of-the-house')
+    expect(h.forge.writes.filter((write) => write.startsWith('commit'))).toEqual([])
+    expect(h.forge.checks.get(h.forge.head('theirs'))?.state).toBe('success')
+    h.advance(180_000)
+    expect((await runner.poll({ idle: false })).body.factsWanted).toEqual([])
+    // New facts do not change what is said there.
+    await runner.facts({ ...secretive, takenAt: '2026-11-21T13:00:00.000Z', images: {} })
+    await h.drain()
+    expect(h.forge.comments.get(`${number}/plan`)).toBe(comment)
+  })
+
+  test('waits for a person once merged', async () => {
+    const h = await harness()
+    await merged(h)
+    const number = await merged(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'theirs', fork: true })
+    expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.not-reviewed' } })
+    h.forge.say(number, 'ada', '/slipway apply')
+    await h.hint({ kind: 'comment-added', number, commentId: '1' })
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
+  })
+
+  test('that brings another bundle than its spec implies is followed by a pull that corrects it', async () => {
+    const h = await harness()
+    await merged(h)
+    h.forge.push('theirs', { 'clusters/home/gitops/extra.yaml': 'a: 1\n' })
+    const number = h.forge.open('theirs', { fork: true })
+    await h.hint({ kind: 'pull-changed', number })
+    const before = await jobOf(h)
+    h.forge.merge(number)
+    await h.hint({ kind: 'pull-changed', number })
+    await h.hint({ kind: 'pull-changed', number })
+    const offers = h.forge.writes.filter((write) => write.startsWith('pull slipway/bundle-home-'))
+    expect(offers).toHaveLength(1)
+    const branch = offers[0]!.slice('pull '.length)
+    expect(h.forge.text(h.forge.head(branch), 'clusters/home/gitops/extra.yaml')).toBeUndefined()
+    expect(await jobOf(h)).toEqual(before)
+  })
+})
+
+describe('after the merge', () => {
+  test('a plan that became worse than reviewed waits and says what moved', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    const number = await pulled(h)
+    const facts = {
+      ...emptyFacts('home'),
+      strays: [
+        {
+          connection: 'lab',
+          node: 'pve1',
+          vmid: 499,
+          name: 'w-9',
+          disks: [{ volume: 'local-zfs:vm-499-disk-0', sizeGiB: 40 }],
+        },
+      ],
+    }
+    // Nobody sees these facts before the merge.
+    await runner.facts(facts)
+    h.crash()
+    h.forge.merge(number)
+    await h.hint({ kind: 'pull-changed', number })
+    const job = await jobOf(h)
+    expect(job).toMatchObject({ state: 'waiting', why: { code: 'policy.approvals' } })
+    expect(JSON.stringify(job)).toContain('w-9')
+    expect((await runner.poll()).body.job).toBeUndefined()
+  })
+
+  test('with nothing left to do says which sizes nobody could compare', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    const number = await pulled(h)
+    const info = await h.forge.repository(h.forge.repo)
+    const { plan } = await deriveCluster(h.app, info, h.forge.head('add-home'), 'home', undefined)
+    const facts = applied(plan!, emptyFacts('home'))
+    const { 'w-1': silent, ...machines } = facts.machines
+    await runner.facts({ ...facts, machines: { ...machines, 'w-1': { host: silent!.host! } } })
+    h.forge.merge(number)
+    await h.hint({ kind: 'pull-changed', number })
+    const notes = ['nothing had to be changed', expect.stringContaining('the size of w-1')]
+    expect(await jobOf(h)).toMatchObject({ state: 'succeeded', notes })
+  })
+
+  test('destroying takes two people and the time to think again', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    h.forge.people.set('grace', 'write')
+    const number = await merged(h)
+    const stray = { connection: 'lab', node: 'pve1', vmid: 499, name: 'w-9', disks: [{ volume: 'v', sizeGiB: 40 }] }
+    await runner.facts({ ...emptyFacts('home'), strays: [stray] })
+    await h.drain()
+    const say = async (who: string): Promise<unknown> => {
+      const commentId = h.forge.say(number, who, '/slipway apply')
+      await h.hint({ kind: 'comment-added', number, commentId })
+      const job = await jobOf(h)
+      return job?.state === 'waiting' ? job.why.code : job?.state
+    }
+    expect(await say('ada')).toBe('policy.approvals')
+    expect(await say('Ada')).toBe('policy.approvals')
+    expect(await say('grace')).toBe('policy.cooling-off')
+    h.advance(11 * 60_000)
+    await sweep(h.app)
+    expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  })
+
+  test('what was pushed without a pull waits; what was there before Slipway is left alone', async () => {
+    const h = await harness()
+    h.forge.push('main', { [SPEC]: homeSpec() })
+    await sweep(h.app)
+    await h.drain()
+    expect(await jobOf(h)).toBeUndefined()
+    expect(h.forge.writes).toEqual([])
+    const commit = h.forge.push('main', { [SPEC]: homeSpec(['w-1', 'w-2']) })
+    await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
+    expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.not-reviewed' }, order: { commit } })
+  })
+
+  test('a force push that keeps the file takes its job along, as runners want commits of the branch', async () => {
+    const h = await harness()
+    const { forge } = h
+    await forge.createBranch(forge.repo, 'before', forge.head('main'))
+    const number = await merged(h)
+    const commit = forge.push('rewritten', { [SPEC]: homeSpec() }, 'before')
+    await forge.createBranch(forge.repo, 'main', commit)
+    await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { commit, pull: number } })
+  })
+
+  test('a newer merge overtakes one that nobody took', async () => {
+    const h = await harness()
+    await merged(h)
+    const first = await jobOf(h)
+    const number = await merged(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'more' })
+    const second = await jobOf(h)
+    const deployed = Object.fromEntries(h.forge.deployments.map(({ commit, state }) => [commit, state]))
+    expect(deployed).toEqual({ [first!.order.commit]: 'inactive', [second!.order.commit]: 'queued' })
+    expect(second).toMatchObject({ state: 'queued', order: { pull: number } })
+    expect(second?.order.id).not.toBe(first?.order.id)
+    const old = await h.store.get<{ job: unknown }>(`job/${first?.order.id}`)
+    expect(old?.value.job).toMatchObject({ state: 'superseded', byJob: second?.order.id })
+  })
+
+  test('taking the cluster file away touches nothing and ends what waits', async () => {
+    const h = await harness()
+    await merged(h)
+    h.forge.push('bye', { [SPEC]: null })
+    const number = h.forge.open('bye')
+    await h.hint({ kind: 'pull-changed', number })
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('no machine is touched')
+    h.forge.merge(number)
+    await h.hint({ kind: 'pull-changed', number })
+    expect(await jobOf(h)).toMatchObject({ state: 'cancelled' })
+  })
+})
+
+test('a merge looked at several times at once is one job that knows its pull', async () => {
+  const h = await harness()
+  const number = await pulled(h)
+  h.forge.merge(number)
+  await Promise.all(Array.from({ length: 6 }, () => syncDefaultBranch(h.app, h.forge.repo)))
+  await h.drain()
+  expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
+  const made = h.logged.filter((line) => line.startsWith('info job made'))
+  expect(made).toHaveLength(1)
+  expect((await pullOf(h, number))?.jobs['home']).toBe((await jobOf(h))?.order.id)
+})
+
+describe('a command', () => {
+  test.each([
+    ['a reader', { author: 'eve', level: 'read' as const }],
+    ['a stranger', { author: 'mallory' }],
+    ['a bot', { author: 'ada', bot: true }],
+  ])('of %s does nothing and gets no answer', async (_, { author, ...rest }) => {
+    const h = await harness()
+    const number = await merged(h, { fork: true })
+    expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
+    const { level, ...options } = { level: undefined, ...rest }
+    if (level) h.forge.people.set(author, level)
+    const before = h.forge.comments.get(`${number}/run`)
+    const commentId = h.forge.say(number, author, '/slipway apply', options)
+    await h.hint({ kind: 'comment-added', number, commentId })
+    expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
+    expect(h.forge.comments.get(`${number}/run`)).toBe(before)
+  })
+
+  test('in a comment that was changed does nothing, and its author is told once, however the app came to know', async () => {
+    const h = await harness()
+    const number = await merged(h, { fork: true })
+    await sweep(h.app, { forges: true })
+    h.advance(60_000)
+    h.forge.say(number, 'ada', '/slipway apply', { edited: true, at: await h.store.now() })
+    h.advance(300_000)
+    await sweep(h.app, { forges: true })
+    await h.drain()
+    expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
+    expect(h.forge.comments.get(`${number}/run`)).toContain('Please write it again')
+    const commentId = h.forge.say(number, 'ada', '/slipway status', { edited: true })
+    await h.hint({ kind: 'comment-added', number, commentId })
+    const told = (await pullOf(h, number))?.answer
+    expect(told?.text).toContain('Please write it again')
+    h.advance(60_000)
+    await h.hint({ kind: 'comment-added', number, commentId })
+    expect((await pullOf(h, number))?.answer).toEqual(told)
+  })
+
+  test('counts with the permission of the moment in which it is carried out', async () => {
+    const h = await harness()
+    const number = await merged(h, { fork: true })
+    h.forge.people.set('grace', 'write')
+    const commentId = h.forge.say(number, 'grace', '/slipway apply')
+    await h.deliver({ kind: 'comment-added', number, commentId })
+    h.forge.people.set('grace', 'read')
+    await h.drain()
+    expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
+  })
+
+  test('never runs what is not merged', async () => {
+    const h = await harness()
+    const number = await pulled(h)
+    const commentId = h.forge.say(number, 'ada', '/slipway apply')
+    await h.hint({ kind: 'comment-added', number, commentId })
+    expect(await jobOf(h)).toBeUndefined()
+    expect(h.forge.comments.get(`${number}/run`)).toContain('Merge this pull')
+  })
+
+  test('is carried out once, however often it is told of', async () => {
+    const h = await harness()
+    const number = await merged(h)
+    const commentId = h.forge.say(number, 'ada', '/slipway cancel')
+    await h.hint({ kind: 'comment-added', number, commentId })
+    expect(await jobOf(h)).toMatchObject({ state: 'cancelled', by: 'ada' })
+    h.forge.say(number, 'ada', '/slipway apply')
+    await h.hint({ kind: 'comment-added', number, commentId: '2' })
+    expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+    await h.hint({ kind: 'comment-added', number, commentId })
+    expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  })
+
+  test('to plan makes the plan again, with the facts of now', async () => {
+    const h = await harness()
+    const number = await pulled(h)
+    h.advance(60_000)
+    const commentId = h.forge.say(number, 'ada', 'thanks!\n/slipway plan')
+    const before = (await pullOf(h, number))?.plannedAt
+    await h.hint({ kind: 'comment-added', number, commentId })
+    expect((await pullOf(h, number))?.plannedAt).not.toBe(before)
+  })
+})
+
+test('what cannot be planned yet is refused in the comment, by its field and code', async () => {
+  const h = await harness()
+  const number = await pulled(h, { spec: homeSpec().replace('kind: flannel', 'kind: calico') })
+  const comment = h.forge.comments.get(`${number}/plan`)
+  expect(comment).toMatch(/calico.* in network\.cni is not yet supported/)
+  expect(comment).toContain('spec.not-yet-supported')
+})

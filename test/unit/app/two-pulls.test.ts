@@ -1,0 +1,197 @@
+import { describe, expect, test } from 'vitest'
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { factsAfter } from '../core/apply-step.ts'
+import type { Facts } from '../../../src/core/model/facts.ts'
+import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
+import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
+import { fakeForge } from './fake-forge.ts'
+import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
+import { type Harness, harness, homeSpec } from './harness.ts'
+import { jobOf, merged, pulled, SPEC } from './story.ts'
+
+/** The first machine gets a label: a change beside that of the workers, which Git merges with it. */
+const labelled = (spec: string): string =>
+  spec.replace('name: cp-1, role: control-plane,', 'name: cp-1, role: control-plane, labels: { shelf: top },')
+const MORE = homeSpec(['w-1', 'w-2'])
+const BOTH = { [SPEC]: labelled(MORE) }
+
+async function finish(h: Harness, runner: FakeRunner): Promise<void> {
+  const { order, fence } = await runner.take()
+  await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: [] }]))
+  await h.drain()
+}
+
+test.each([['its webhook'], ['that of the push']])(
+  'of two pulls that change one file the second runs as well, whether %s comes first',
+  async (first) => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    await merged(h)
+    await finish(h, runner)
+    const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
+    const worker = await pulled(h, { spec: MORE, branch: 'worker' })
+    h.forge.merge(label)
+    await h.hint({ kind: 'pull-changed', number: label })
+    await finish(h, runner)
+
+    const commit = h.forge.merge(worker, BOTH)
+    if (first === 'that of the push') await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
+    await h.hint({ kind: 'pull-changed', number: worker })
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { commit, pull: worker } })
+    expect(h.forge.comments.get(`${worker}/run`)).toContain('### `home`: queued')
+  },
+)
+
+test('of two merges that are first looked at together, one has the run and the other says so', async () => {
+  const h = await harness()
+  await merged(h)
+  const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
+  const worker = await pulled(h, { spec: MORE, branch: 'worker' })
+  h.forge.merge(worker)
+  h.forge.merge(label, BOTH)
+  await h.hint({ kind: 'pull-changed', number: worker })
+  await h.hint({ kind: 'pull-changed', number: label })
+  expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: label } })
+  const held = `### \`home\`: in the run of #${label}`
+  expect(h.forge.comments.get(`${worker}/run`)).toContain(held)
+  // It stays what it was when others follow.
+  await merged(h, { spec: homeSpec(['w-1', 'w-2', 'w-3']), branch: 'later' })
+  await sweep(h.app, { forges: true })
+  expect(h.forge.comments.get(`${worker}/run`)).toContain(held)
+})
+
+test('a push after a merge is not taken for a part of it', async () => {
+  const h = await harness()
+  await merged(h)
+  const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
+  h.forge.merge(label)
+  h.forge.push('main', BOTH)
+  await h.hint({ kind: 'pull-changed', number: label })
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.not-reviewed' } })
+  expect(h.forge.comments.get(`${label}/run`)).toContain('its file was changed again on the default branch')
+})
+
+/** What a runner sees once everything that the file asks for is there. */
+function factsOf(h: Harness, text: string): Facts {
+  const spec = parseClusterSpec(text, SPEC, { repository: h.forge.info.git }).spec!
+  const nothing = emptyFacts('home')
+  const { plan } = planCluster(spec, blueprint(spec), nothing)
+  return plan!.steps.reduce((facts, { step }) => factsAfter(step, facts), nothing)
+}
+
+describe('an open pull whose file has changed on the default branch', () => {
+  test('is planned as merging it would leave the file, and takes nothing newer back', async () => {
+    const h = await harness()
+    const runner = await enrolled(h)
+    await merged(h)
+    await runner.facts(factsOf(h, homeSpec()))
+    await h.drain()
+    const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
+    const before = h.forge.comments.get(`${label}/plan`)
+    expect(before).toContain('nothing is destroyed')
+    await merged(h, { spec: MORE, branch: 'worker' })
+    expect((await runner.facts(factsOf(h, MORE))).status).toBe(200)
+    await h.drain()
+
+    const plan = h.forge.comments.get(`${label}/plan`)
+    expect(plan).not.toBe(before)
+    expect(plan).toContain('nothing is destroyed')
+    expect(plan).not.toContain('lost for good')
+    expect(plan).toContain('merged with `main`')
+    h.forge.merge(label, BOTH)
+    await h.hint({ kind: 'pull-changed', number: label })
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: label } })
+  })
+
+  test('in the same lines gets no plan, but is told to settle them', async () => {
+    const h = await harness()
+    await merged(h)
+    const six = await pulled(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 6'), branch: 'six' })
+    await merged(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 8'), branch: 'eight' })
+    await h.hint({ kind: 'check-rerequested', commit: h.forge.head('six'), number: six })
+    expect(h.forge.comments.get(`${six}/plan`)).toContain('main has changed this file as well')
+    expect(h.forge.checks.get(h.forge.head('six'))).toMatchObject({
+      state: 'failure',
+      annotations: [{ code: 'pull.conflict', file: SPEC }],
+    })
+  })
+
+  test('has mistakes that only both changes together make', async () => {
+    const h = await harness()
+    await merged(h, { spec: homeSpec(['w-1', 'w-2', 'w-3']) })
+    const base = homeSpec(['w-1', 'w-2', 'w-3'])
+    const one = await pulled(h, { spec: base.replace('id: 401', 'id: 420'), branch: 'one' })
+    await merged(h, { spec: base.replace('id: 413', 'id: 420'), branch: 'other' })
+    await h.hint({ kind: 'check-rerequested', commit: h.forge.head('one'), number: one })
+    expect(h.forge.comments.get(`${one}/plan`)).toContain('clusters/home/cluster.yaml merged with main')
+    expect(h.forge.checks.get(h.forge.head('one'))?.state).toBe('failure')
+  })
+})
+
+test('a word for one pull is none for the plan of another that was merged meanwhile', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  const three = homeSpec(['w-1', 'w-2', 'w-3'])
+  for (const person of ['alice', 'mallory']) h.forge.people.set(person, 'write')
+  await merged(h, { spec: three })
+  await runner.facts(factsOf(h, three))
+  await h.drain()
+  const one = await merged(h, { spec: MORE, branch: 'one' })
+  const two = await merged(h, { spec: homeSpec(), branch: 'two' })
+  const say = async (number: number, who: string): Promise<string | undefined> => {
+    const commentId = h.forge.say(number, who, '/slipway apply home')
+    await h.hint({ kind: 'comment-added', number, commentId })
+    return h.forge.comments.get(`${number}/run`)
+  }
+  expect(await say(one, 'alice')).toContain(`the plan is that of #${two}, so nothing was started`)
+  await say(two, 'mallory')
+  expect(await jobOf(h)).toMatchObject({
+    state: 'waiting',
+    order: { pull: two },
+    why: { code: 'policy.approvals', what: expect.stringContaining('mallory did') },
+  })
+  await say(two, 'alice')
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.cooling-off' } })
+})
+
+test('another pull is named as its forge links it: on GitLab #1 would be an issue', async () => {
+  const h = await harness({ forge: fakeForge('gitlab') })
+  const runner = await enrolled(h)
+  h.forge.people.set('alice', 'write')
+  const three = homeSpec(['w-1', 'w-2', 'w-3'])
+  await merged(h, { spec: three })
+  await runner.facts(factsOf(h, three))
+  await h.drain()
+  const one = await merged(h, { spec: MORE, branch: 'one' })
+  const two = await merged(h, { spec: homeSpec(), branch: 'two' })
+  await h.hint({ kind: 'comment-added', number: one, commentId: h.forge.say(one, 'alice', '/slipway apply home') })
+  expect(h.forge.comments.get(`${one}/run`)).toContain(`the plan is that of !${two}, so nothing was started`)
+})
+
+test('of two clusters that would have the same machines the one that is merged second waits until that is settled', async () => {
+  const h = await harness()
+  await merged(h)
+  const named = (name: string): string =>
+    homeSpec(['v-1'], name).replaceAll('10.4.0.', '10.5.0.').replaceAll('id: 4', 'id: 5')
+  const opened = async (name: string, spec = named(name), branch = name): Promise<number> => {
+    h.forge.push(branch, { [`clusters/${name}/cluster.yaml`]: spec })
+    const number = h.forge.open(branch)
+    await h.hint({ kind: 'pull-changed', number })
+    return number
+  }
+  const merge = async (number: number): Promise<void> => {
+    h.forge.merge(number)
+    await h.hint({ kind: 'pull-changed', number })
+  }
+  const [lab, den] = [await opened('lab'), await opened('den')]
+  await merge(lab)
+  await merge(den)
+  expect(await jobOf(h, 'lab')).toMatchObject({ state: 'queued' })
+  expect(await jobOf(h, 'den')).toMatchObject({ state: 'waiting', why: { code: 'spec.id-taken' } })
+  expect(h.forge.comments.get(`${den}/run`)).toContain('already that of "cp-1" in the cluster "lab"')
+
+  await merge(await opened('lab', named('lab').replaceAll('10.5.0.', '10.6.0.').replaceAll('id: 5', 'id: 6'), 'moved'))
+  expect(await jobOf(h, 'lab')).toMatchObject({ state: 'queued' })
+  expect(await jobOf(h, 'den')).toMatchObject({ state: 'queued' })
+})

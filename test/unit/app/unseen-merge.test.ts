@@ -1,0 +1,162 @@
+import { describe, expect, test } from 'vitest'
+import { deriveCluster } from '../../../src/app/repository/derive-cluster.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { applied } from '../core/plan-spec.ts'
+import { emptyFacts, enrolled } from './fake-runner.ts'
+import { type Harness, harness, homeSpec } from './harness.ts'
+import { jobOf, pulled, pullOf, SPEC } from './story.ts'
+
+const SECOND_MS = 1_000
+
+/** Says something, and has it carried out some seconds later, as it is when a webhook takes its way. */
+async function say(h: Harness, number: number, text: string): Promise<string | undefined> {
+  const commentId = h.forge.say(number, 'ada', text, { at: await h.store.now() })
+  await h.deliver({ kind: 'comment-added', number, commentId })
+  h.advance(2 * SECOND_MS)
+  await h.drain()
+  return h.forge.comments.get(`${number}/run`)
+}
+
+async function look(h: Harness): Promise<void> {
+  h.advance(300 * SECOND_MS)
+  await sweep(h.app, { forges: true })
+  await h.drain()
+}
+
+/** A pull that is opened and merged before anybody looks. */
+async function mergedUnseen(h: Harness, files: Readonly<Record<string, string>> = { [SPEC]: homeSpec() }) {
+  h.forge.push('quick', files)
+  const number = h.forge.open('quick')
+  h.forge.merge(number, {}, await h.store.now())
+  return number
+}
+
+const WAITS = 'nobody has seen this plan'
+
+describe('a pull that was merged before the app looked at it', () => {
+  test.each([['its webhook'], ['that of the push']])('says why it waits when %s comes first', async (first) => {
+    const h = await harness()
+    await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
+    const number = await mergedUnseen(h)
+    const push = { kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') } as const
+    if (first === 'that of the push') await h.hint(push)
+    await h.hint({ kind: 'pull-changed', number })
+    await h.hint(push)
+    expect(await jobOf(h)).toMatchObject({
+      state: 'waiting',
+      order: { pull: number },
+      why: { code: 'plan.not-reviewed' },
+    })
+    const comment = h.forge.comments.get(`${number}/run`)
+    expect(comment).toContain(WAITS)
+    expect(comment).toContain('/slipway apply')
+    expect(await say(h, number, '/slipway status')).toContain('`home`: waits')
+    await say(h, number, '/slipway apply')
+    expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  })
+
+  test('is found by a later look when no webhook told of it', async () => {
+    const h = await harness()
+    await look(h)
+    const number = await mergedUnseen(h)
+    await look(h)
+    expect(h.forge.comments.get(`${number}/run`)).toContain(WAITS)
+  })
+
+  test('since its last commit has the clusters of that one', async () => {
+    const h = await harness()
+    await look(h)
+    h.forge.push('quick', { 'README.md': 'hello\n' })
+    const number = h.forge.open('quick')
+    await h.hint({ kind: 'pull-changed', number })
+    h.forge.push('quick', { [SPEC]: homeSpec() })
+    h.forge.merge(number)
+    await look(h)
+    expect(h.forge.comments.get(`${number}/run`)).toContain(WAITS)
+    await say(h, number, '/slipway apply')
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
+  })
+
+  test('after somebody had closed it is found by a later look', async () => {
+    const h = await harness()
+    await look(h)
+    const number = await pulled(h)
+    const pull = h.forge.pull.bind(h.forge)
+    h.forge.pull = async (...asked) => ({ ...(await pull(...asked))!, state: 'closed' })
+    await h.hint({ kind: 'pull-changed', number })
+    h.forge.pull = pull
+    h.forge.merge(number, {}, await h.store.now())
+    await look(h)
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
+  })
+
+  test('while it was planned has its clusters all the same', async () => {
+    const h = await harness()
+    await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
+    h.forge.push('quick', { [SPEC]: homeSpec() })
+    const number = h.forge.open('quick')
+    const repository = h.forge.repository.bind(h.forge)
+    h.forge.repository = async (repo) => {
+      h.forge.repository = repository
+      h.forge.merge(number)
+      return repository(repo)
+    }
+    await h.hint({ kind: 'pull-changed', number })
+    await h.hint({ kind: 'pull-changed', number })
+    expect(h.forge.comments.get(`${number}/run`)).toContain(WAITS)
+  })
+
+  test('and touches no cluster has nothing said about it, and its commands are answered', async () => {
+    const h = await harness()
+    const home = await pulled(h)
+    h.forge.merge(home)
+    await h.hint({ kind: 'pull-changed', number: home })
+    const number = await mergedUnseen(h, { 'README.md': 'hello\n' })
+    await h.hint({ kind: 'pull-changed', number })
+    expect((await pullOf(h, number))?.clusters).toEqual({})
+    expect(h.forge.comments.get(`${number}/run`)).toBeUndefined()
+    expect(await say(h, number, '/slipway status')).toContain('This pull touches no cluster; name one.')
+  })
+
+  test('and before the app was there is run by one word, and answered', async () => {
+    const h = await harness()
+    const number = await mergedUnseen(h)
+    await look(h)
+    expect(await jobOf(h)).toBeUndefined()
+    expect(await say(h, number, '/slipway apply home')).toContain('`home`: is queued.')
+    expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
+  })
+})
+
+test('a word for its plan is none for another one that came meanwhile', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  const number = await mergedUnseen(h)
+  await h.hint({ kind: 'pull-changed', number })
+  const { plan } = await deriveCluster(h.app, h.forge.info, h.forge.head('main'), 'home', undefined)
+  const { 'w-1': _, ...machines } = applied(plan!, emptyFacts('home')).machines
+  h.advance(SECOND_MS)
+  const commentId = h.forge.say(number, 'ada', '/slipway apply')
+  await h.deliver({ kind: 'comment-added', number, commentId })
+  h.crash()
+  h.advance(SECOND_MS)
+  await runner.facts({ ...emptyFacts('home'), machines })
+  await h.drain()
+  await look(h)
+  expect(h.forge.comments.get(`${number}/run`)).toContain('has another plan since you wrote that')
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
+})
+
+test('a command on a pull to another branch does nothing', async () => {
+  const h = await harness()
+  const home = await pulled(h)
+  h.forge.merge(home)
+  await h.hint({ kind: 'pull-changed', number: home })
+  h.forge.push('release', {})
+  h.forge.push('fix', { 'README.md': 'hello\n' })
+  const number = h.forge.open('fix', { base: 'release' })
+  expect(await say(h, number, '/slipway cancel home')).toBeUndefined()
+  h.forge.merge(number)
+  expect(await say(h, number, '/slipway cancel home')).toBeUndefined()
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+})

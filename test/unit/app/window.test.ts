@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest'
+import { deriveCluster } from '../../../src/app/repository/derive-cluster.ts'
+import { sweep } from '../../../src/app/events/sweep.ts'
+import { applied } from '../core/plan-spec.ts'
+import { emptyFacts, enrolled } from './fake-runner.ts'
+import { harness, homeSpec } from './harness.ts'
+import { jobOf, merged, pulled } from './story.ts'
+
+const HOUR_MS = 3_600_000
+/** It is Saturday, 12:00. */
+const OPEN = "{ days: [sat], from: '11:00', to: '13:00' }"
+const ON_FRIDAY = "{ days: [fri], from: '22:00', to: '02:00' }"
+
+/** A cluster that runs, and a merge that restarts its machines. */
+async function restarting(window: string) {
+  const h = await harness()
+  const runner = await enrolled(h)
+  const spec = `${homeSpec()}  upgrades: { window: ${window} }\n`
+  const first = await pulled(h, { spec })
+  const info = await h.forge.repository(h.forge.repo)
+  const { plan } = await deriveCluster(h.app, info, h.forge.head('add-home'), 'home', undefined)
+  const facts = applied(plan!, emptyFacts('home'))
+  await runner.facts(facts)
+  h.forge.merge(first)
+  await h.hint({ kind: 'pull-changed', number: first })
+  const number = await merged(h, { spec: spec.replace('memory: 8GiB', 'memory: 16GiB'), branch: 'larger' })
+  return {
+    h,
+    runner,
+    facts,
+    number,
+    comment: (topic: 'plan' | 'run') => h.forge.comments.get(`${number}/${topic}`),
+    after: async (ms: number) => {
+      h.advance(ms)
+      await sweep(h.app)
+      await h.drain()
+      return jobOf(h)
+    },
+  }
+}
+
+test('a merge in the window begins at once; what nobody took by its end waits for the next one', async () => {
+  const { h, runner, comment, after } = await restarting(OPEN)
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  h.advance(HOUR_MS)
+  expect((await runner.poll()).body.job).toBeUndefined()
+  expect(await after(0)).toMatchObject({ state: 'waiting', why: { code: 'plan.window' } })
+  expect(comment('run')).toContain('opens at 2026-11-28 11:00 UTC')
+})
+
+test('what has begun goes on past the end, with another runner too', async () => {
+  const { h, runner, facts } = await restarting(OPEN)
+  expect((await runner.take()).order.cluster).toBe('home')
+  const attic = await enrolled(h, 'attic')
+  h.advance(2 * HOUR_MS)
+  await attic.facts({ ...facts, runner: 'attic', takenAt: '2026-11-21T14:00:00.000Z' })
+  await h.drain()
+  expect((await attic.take()).order.cluster).toBe('home')
+})
+
+test('a merge before it says so in the plan and begins by itself, and then a runner has its whole time', async () => {
+  const { h, runner, comment, after } = await restarting(ON_FRIDAY)
+  expect(comment('plan')).toContain('so it begins from 22:00 to 02:00 UTC on fri, or at once with `/slipway apply`')
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.window' } })
+  expect(comment('run')).toContain('which opens at 2026-11-27 22:00 UTC')
+  expect(await after(6 * 24 * HOUR_MS)).toMatchObject({ state: 'waiting' })
+  const job = await after(10 * HOUR_MS)
+  expect(job).toMatchObject({ state: 'queued' })
+  expect(Date.parse(job!.order.expiresAt)).toBeGreaterThan(h.app.clock.now() + 72 * HOUR_MS)
+  expect((await runner.take()).order.cluster).toBe('home')
+})
+
+test('who asks for it need not wait', async () => {
+  const { h, number } = await restarting(ON_FRIDAY)
+  const commentId = h.forge.say(number, 'ada', '/slipway apply')
+  await h.hint({ kind: 'comment-added', number, commentId })
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+})

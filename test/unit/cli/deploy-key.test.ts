@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest'
+import type { Lan } from '../../../runner/clients/lan.ts'
+import { awaitRemoval } from '../../../src/cli/session/deploy-key.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+
+test('an old deploy key is gone once it is refused, and not when a connection is lost', async () => {
+  const answers = ['let in', 'git.unreachable', 'let in', 'git.unreachable', 'git.refused']
+  let asked = 0
+  const lan = {
+    clock: { now: () => 0, sleep: async () => undefined },
+    forge: {
+      async probeDeployKey(which?: string) {
+        const answer = which === 'old' ? answers[asked++] : 'let in'
+        if (answer !== 'let in') throw new Problem({ code: answer ?? '', what: 'git ls-remote', retry: 'now' })
+      },
+    },
+  } as unknown as Lan
+  const at = { lan, page: 'https://git.example', show: () => undefined, signal: new AbortController().signal }
+  await awaitRemoval(at, 'SHA256:old')
+  expect(asked).toBe(answers.length)
+})

@@ -1,0 +1,650 @@
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { type Document, parseAllDocuments } from 'yaml'
+import { policyProblems } from '../../../runner/agent/verification/policy.ts'
+import { readRunnerConfig } from '../../../runner/config.ts'
+import { noFacts } from '../../../src/core/model/facts.ts'
+import type { Plan } from '../../../src/core/model/plan.ts'
+import { parsePolicy } from '../../../src/core/policy/policy.ts'
+import { parseConfigFile } from '../../../src/secrets/sops/index.ts'
+import { slipway, temporaryRepository } from './console.ts'
+
+const ORIGIN = 'git@github.com:ada/homelab.git'
+const CLUSTER = 'clusters/home/cluster.yaml'
+
+/** A repository as `slipway init` leaves it. */
+async function started(...more: readonly string[]) {
+  const repository = temporaryRepository(ORIGIN)
+  await slipway(repository.folder, ['init', 'home', ...more])
+  return repository
+}
+const change = (folder: string, path: string, from: string | RegExp, to: string): void => {
+  const text = readFileSync(join(folder, path), 'utf8')
+  const changed = text.replace(from, to)
+  expect(changed).not.toBe(text)
+  writeFileSync(join(folder, path), changed)
+}
+
+test('a token that stands where the name of its file belongs is not shown', async () => {
+  using repository = await started()
+  const { folder } = repository
+  const secret = '11111111-2222-3333-4444-555555555555'
+  const text = readFileSync(join(folder, 'runner.example.yaml'), 'utf8')
+  const config = text.replace(/tokenFile: \S+/, `tokenFile: 'root@pam!slipway=${secret}'`)
+  writeFileSync(join(folder, 'runner.yaml'), config, { mode: 0o600 })
+  for (const argv of [['status'], ['status', '--json'], ['doctor']]) {
+    const { out, err } = await slipway(folder, argv)
+    expect(out + err).toContain('root@pam!slipway=[token]')
+    expect(out + err).not.toContain(secret)
+  }
+})
+
+test('editors find the schemas that the files name, and a newer release replaces only its own', async () => {
+  using repository = await started()
+  const { folder } = repository
+  const named = (path: string): string => {
+    const [, schema = ''] =
+      /^# yaml-language-server: \$schema=(\S+)\n/.exec(readFileSync(join(folder, path), 'utf8')) ?? []
+    return readFileSync(join(folder, dirname(path), schema), 'utf8')
+  }
+  const written = named(CLUSTER)
+  expect(JSON.parse(written)).toMatchObject({ title: 'Slipway cluster' })
+  expect(JSON.parse(named('slipway.policy.yaml'))).toMatchObject({ title: 'Slipway policy' })
+  change(folder, 'schema/cluster.schema.json', '"lifecycle"', '"older"')
+  expect((await slipway(folder, ['schema', '--json'])).json[0]).toMatchObject({
+    files: [{ changed: true }, { changed: false }],
+  })
+  expect(named(CLUSTER)).toBe(written)
+  writeFileSync(join(folder, 'schema/policy.schema.json'), '{}')
+  expect(await slipway(folder, ['schema'])).toMatchObject({ status: 1, err: expect.stringContaining('cli.schema') })
+  expect(named('slipway.policy.yaml')).toBe('{}')
+})
+
+describe('init', () => {
+  test('writes a repository that validates, plans and renders as it is', async () => {
+    using repository = temporaryRepository(ORIGIN)
+    const { folder } = repository
+    const { status, out } = await slipway(folder, ['init', 'lab-2', '--engine', 'argocd', '--first-id', '900'])
+    expect(status).toBe(0)
+    expect(out).toContain('Next: make clusters/lab-2/cluster.yaml yours, then run slipway validate')
+    expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
+    expect(await slipway(folder, ['plan'])).toMatchObject({ status: 2 })
+    expect(await slipway(folder, ['render'])).toMatchObject({ status: 0 })
+    expect(existsSync(join(folder, 'clusters/lab-2/gitops'))).toBe(true)
+    expect(parsePolicy(readFileSync(join(folder, 'slipway.policy.yaml'), 'utf8'), 'p').problems).toEqual([])
+    chmodSync(join(folder, 'runner.example.yaml'), 0o600)
+    const runner = readRunnerConfig(join(folder, 'runner.example.yaml'))
+    expect(runner.clusters).toEqual(['lab-2'])
+    expect(runner.allow.vmids).toEqual(['900-902'])
+    const { json } = await slipway(folder, ['plan', '--json'])
+    const [made] = json[0]!['clusters'] as { readonly plan: Plan }[]
+    expect(policyProblems(made!.plan, noFacts(made!.plan.cluster), undefined, runner)).toEqual([])
+  })
+
+  test('starts from machines that exist, with the host keys that their owner has accepted', async () => {
+    using repository = temporaryRepository(ORIGIN)
+    const { folder } = repository
+    const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'
+    writeFileSync(join(folder, 'known'), `192.168.1.20 ssh-rsa AAAAB3\n192.168.1.20,mini ${key}\ngithub.com ${key}\n`)
+    const command = ['--known-hosts', 'known', 'init', 'mini', '--distribution', 'k3s', '--host', 'ada@192.168.1.20']
+    const unknown = await slipway(folder, [...command, '192.168.1.21'])
+    expect(unknown.err).toContain('the SSH host key of 192.168.1.21 is not in')
+    expect(existsSync(join(folder, 'clusters'))).toBe(false)
+    expect(await slipway(folder, command)).toMatchObject({ status: 0, err: '' })
+    const text = readFileSync(join(folder, 'clusters/mini/cluster.yaml'), 'utf8')
+    expect(text).toContain(`host: 192.168.1.20\n      user: ada`)
+    expect(text).toContain(`hostKey: ${key}\n`)
+    expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
+    chmodSync(join(folder, 'runner.example.yaml'), 0o600)
+    const runner = readRunnerConfig(join(folder, 'runner.example.yaml'))
+    const { json } = await slipway(folder, ['plan', '--json'])
+    const [made] = json[0]!['clusters'] as { readonly plan: Plan }[]
+    expect(made!.plan.steps.map(({ id }) => id)).toContain('init-k3s/cp-1')
+    expect(policyProblems(made!.plan, noFacts(made!.plan.cluster), undefined, runner)).toEqual([])
+  })
+
+  test('takes the gateway of the network that its first address is in', async () => {
+    using repository = temporaryRepository(ORIGIN)
+    const { folder } = repository
+    expect(await slipway(folder, ['init', '--first-address', '192.168.1.40/24'])).toMatchObject({ status: 0 })
+    expect(readFileSync(join(folder, CLUSTER), 'utf8')).toContain('gateway: 192.168.1.1\n')
+    expect((await slipway(folder, ['init', '--first-address', '192.168.1.400/24'])).err).toContain('"192.168.1.400/24"')
+  })
+
+  test('names the next command as this one was typed', async () => {
+    using repository = temporaryRepository(ORIGIN)
+    const environment = { npm_command: 'exec' }
+    const { out } = await slipway('/', ['-C', repository.folder, 'init'], { environment })
+    expect(out).toContain(`then run npx slipway -C ${repository.folder} validate`)
+    const { err } = await slipway('/', ['-C', `${repository.folder}/none`, 'validate'])
+    expect(err).toContain(`there is no folder ${repository.folder}/none`)
+  })
+
+  test('never overwrites, and says what it kept', async () => {
+    using repository = temporaryRepository(ORIGIN)
+    const { folder } = repository
+    const mine: Record<string, string> = {
+      [CLUSTER]: 'mine\n',
+      'slipway.policy.yaml': 'mine too\n',
+      '.sops.yaml': 'creation_rules: []\n',
+      'clusters/home/apps/mine.yaml': 'a: 1\n',
+    }
+    for (const [path, text] of Object.entries(mine)) {
+      mkdirSync(dirname(join(folder, path)), { recursive: true })
+      writeFileSync(join(folder, path), text)
+    }
+    writeFileSync(join(folder, '.gitignore'), 'node_modules\n.slipway/')
+    const { json } = await slipway(folder, ['init', '--json'])
+    const files = json[0]?.['files'] as readonly { readonly path: string; readonly outcome: string }[]
+    expect(Object.fromEntries(files.map(({ path, outcome }) => [path, outcome]))).toEqual({
+      '.gitignore': 'extended',
+      [CLUSTER]: 'kept',
+      'slipway.policy.yaml': 'kept',
+      '.sops.yaml': 'kept',
+      'runner.example.yaml': 'written',
+      'schema/cluster.schema.json': 'written',
+      'schema/policy.schema.json': 'written',
+    })
+    for (const [path, text] of Object.entries(mine)) expect(readFileSync(join(folder, path), 'utf8')).toBe(text)
+    expect(readdirSync(join(folder, 'clusters/home/apps'))).toEqual(['mine.yaml'])
+    const ignored = readFileSync(join(folder, '.gitignore'), 'utf8')
+    expect(ignored.startsWith('node_modules\n.slipway/\n')).toBe(true)
+    expect(ignored.split('\n').filter((line) => line === '.slipway/')).toHaveLength(1)
+  })
+
+  test('gives a second cluster its own ids and addresses, and what the first one got', async () => {
+    using repository = await started('--engine', 'fleet')
+    const { folder } = repository
+    const { status, out } = await slipway(folder, ['init', 'lab'])
+    expect(status).toBe(0)
+    const text = readFileSync(join(folder, 'clusters/lab/cluster.yaml'), 'utf8')
+    expect(text).toContain('id: 404\n')
+    expect(text).toContain('address: 10.4.0.14/24\n')
+    const recipient = /age1[a-z0-9]+/.exec(readFileSync(join(folder, CLUSTER), 'utf8'))![0]
+    expect(text).toContain(`backup: { etcd: { recipients: [${recipient}] } }`)
+    const { config } = parseConfigFile('.sops.yaml', readFileSync(join(folder, '.sops.yaml'), 'utf8'))
+    expect(config.rules?.map(({ pathRegex, keyGroups }) => [pathRegex, keyGroups])).toEqual(
+      ['home', 'lab'].map((name) => [String.raw`^clusters/${name}/.*\.sops\.ya?ml$`, [[recipient]]]),
+    )
+    expect(out).toContain("clusters: [lab], vmids: ['404-406'], hosts: [10.4.0.14, 10.4.0.15, 10.4.0.16]")
+    expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
+    const refused = await slipway(folder, ['init', 'third', '--first-id', '403'])
+    expect(refused).toMatchObject({ status: 1, out: expect.stringContaining('has the VM id 403') as string })
+    expect(existsSync(join(folder, 'clusters/third'))).toBe(false)
+  })
+
+  test('says what a second cluster lacks where nobody is known to seal to', async () => {
+    using repository = await started()
+    const { folder } = repository
+    change(folder, CLUSTER, /^ {2}backup: .*\n/m, '')
+    const { out } = await slipway(folder, ['init', 'lab'])
+    expect(out).toContain('lab has no backup')
+    expect(out).toContain(String.raw`  - path_regex: ^clusters/lab/.*\.sops\.ya?ml$`)
+    expect(readFileSync(join(folder, '.sops.yaml'), 'utf8')).not.toContain('lab')
+  })
+
+  test('keeps the recovery key from Git, from others and from the screen', async () => {
+    using repository = temporaryRepository(ORIGIN)
+    const { folder, git } = repository
+    const { out, err } = await slipway(folder, ['init'])
+    const file = '.slipway/recovery.agekey'
+    const identity = readFileSync(join(folder, file), 'utf8')
+    const secret = /^AGE-SECRET-KEY-1\S+$/m.exec(identity)![0]
+    expect(out + err).not.toContain(secret)
+    expect(statSync(join(folder, file)).mode & 0o777).toBe(0o600)
+    const recipient = /age1[a-z0-9]+/.exec(identity)![0]
+    expect(readFileSync(join(folder, '.sops.yaml'), 'utf8')).toContain(recipient)
+    git('add', '--all')
+    expect(git('ls-files').split('\n')).not.toContain(file)
+    expect(git('grep', '--cached', '-c', 'age1', '--', '.sops.yaml')).toContain('.sops.yaml')
+  })
+
+  test('does not take the private half for the public one, nor show it', async () => {
+    using repository = temporaryRepository(ORIGIN)
+    const secret = 'AGE-SECRET-KEY-1QQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQ'
+    const { status, out, err } = await slipway(repository.folder, ['init', '--recovery', secret])
+    expect(status).toBe(1)
+    expect(out + err).not.toContain(secret)
+    expect(readdirSync(repository.folder)).toEqual(['.git'])
+  })
+})
+
+describe('validate', () => {
+  test('shows all mistakes of all files at once, each on its place', async () => {
+    using repository = await started()
+    const { folder } = repository
+    change(folder, CLUSTER, 'bridge: vmbr0', 'brigde: vmbr0')
+    change(folder, CLUSTER, 'cores: 2', 'cores: 0')
+    change(folder, 'slipway.policy.yaml', 'onMerge: reboot', 'onMerge: sometimes')
+    const { status, out } = await slipway(folder, ['validate'])
+    expect(status).toBe(1)
+    expect(out).toMatch(/✖ clusters\/home\/cluster\.yaml\n/)
+    expect(out).toContain('did you mean "bridge"?')
+    expect(out).toMatch(/\n {2}\d+:\d+ +.*cores/)
+    expect(out).toContain('✖ slipway.policy.yaml')
+    expect(out).toMatch(/\d problems\. Nothing was changed\.\n$/)
+    const { json } = await slipway(folder, ['validate', '--json'])
+    const [cluster] = json[0]!['clusters'] as { readonly problems: readonly Record<string, unknown>[] }[]
+    expect(cluster?.problems[0]).toMatchObject({ file: CLUSTER, line: expect.any(Number), column: expect.any(Number) })
+  })
+
+  test('an empty file is told what fills it', async () => {
+    using repository = await started()
+    const { folder } = repository
+    for (const path of [CLUSTER, 'runner.yaml']) writeFileSync(join(folder, path), '', { mode: 0o600 })
+    expect((await slipway(folder, ['validate'])).out).toContain('Delete it, then run: slipway init home')
+    rmSync(join(folder, CLUSTER))
+    await slipway(folder, ['init', 'home'])
+    expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
+    expect((await slipway(folder, ['plan'])).err).toContain('Copy runner.example.yaml over it')
+  })
+
+  test('counts one machine as one', async () => {
+    using repository = await started()
+    change(repository.folder, CLUSTER, /^ {4}- name: w-[^]*(?=^ {2}gitops:)/m, '')
+    expect((await slipway(repository.folder, ['validate'])).out).toContain('✔ home: 1 machine, ')
+  })
+
+  test('finds clusters that would have the same machines', async () => {
+    using repository = await started()
+    const { folder } = repository
+    await slipway(folder, ['init', 'lab'])
+    const lab = 'clusters/lab/cluster.yaml'
+    change(folder, lab, 'id: 405..', 'id: 402..')
+    const { out, status } = await slipway(folder, ['validate'])
+    expect(status).toBe(1)
+    expect(out).toContain(`✖ ${lab}`)
+    const taken = '"w-1" has the VM id 402, already that of "w-1" in the cluster "home"'
+    expect(out).toContain(taken)
+    for (const argv of [['plan'], ['plan', 'lab'], ['validate', 'lab'], ['apply', 'lab']])
+      expect(await slipway(folder, argv)).toMatchObject({ status: 1, out: expect.stringContaining(taken) as string })
+    expect(await slipway(folder, ['doctor'])).toMatchObject({
+      out: expect.stringMatching(/cluster lab: its file has 2 problems/) as string,
+    })
+    // Another Proxmox has ids of its own.
+    change(folder, lab, 'connection: lab', 'connection: attic')
+    expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
+  })
+
+  test('of two clusters with the same machines the one that was there first is in order', async () => {
+    using repository = await started()
+    const { folder, git } = repository
+    git('add', '--all')
+    git('commit', '--quiet', '--message', 'home')
+    await slipway(folder, ['init', 'attic'])
+    const attic = 'clusters/attic/cluster.yaml'
+    change(folder, attic, 'id: 405..', 'id: 402..')
+    const taken = 'already that of "w-1" in the cluster "home"'
+    const told = async (): Promise<void> => {
+      expect(await slipway(folder, ['validate', 'home'])).toMatchObject({ status: 0 })
+      expect((await slipway(folder, ['validate', 'attic'])).out).toContain(taken)
+      expect((await slipway(folder, ['validate'])).out).toContain(taken)
+    }
+    await told()
+    git('add', '--all')
+    git('commit', '--quiet', '--message', 'attic')
+    await told()
+    change(folder, attic, 'spec:\n', 'spec:\n  lifecycle: destroy\n')
+    expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
+  })
+
+  test('reads a commit instead of the disk when asked', async () => {
+    using repository = await started()
+    const { folder, git } = repository
+    git('add', '--all')
+    git('commit', '--quiet', '--message', 'good')
+    change(folder, CLUSTER, 'cores: 2', 'cores: 0')
+    expect(await slipway(folder, ['validate'])).toMatchObject({ status: 1 })
+    expect(await slipway(folder, ['validate', '--at', 'HEAD'])).toMatchObject({ status: 0 })
+    expect((await slipway(folder, ['validate', '--at', 'nowhere'])).err).toContain('git.commit')
+    expect((await slipway(folder, ['validate', '--at', '--output=x'])).status).toBe(1)
+  })
+
+  test('works from a folder below, and on a folder that is named', async () => {
+    using repository = await started()
+    expect(await slipway(join(repository.folder, 'clusters/home'), ['validate'])).toMatchObject({ status: 0 })
+    expect(await slipway('/', ['validate', '-C', repository.folder])).toMatchObject({ status: 0 })
+    expect(await slipway('/', ['-C', repository.folder, 'validate', 'clusters/home/cluster.yaml'])).toMatchObject({
+      status: 0,
+    })
+  })
+
+  test('says which clusters there are, and how to start when there is none', async () => {
+    using repository = await started()
+    expect((await slipway(repository.folder, ['validate', 'hone'])).err).toContain('→ There is home.')
+    const elsewhere = await slipway(repository.folder, ['validate', 'examples/lab/clusters/lab/cluster.yaml'])
+    expect(elsewhere.err).toContain('examples/lab/clusters/lab/cluster.yaml is no cluster of ')
+    using empty = temporaryRepository()
+    expect((await slipway(empty.folder, ['validate'])).err).toContain('→ Start one: slipway init')
+  })
+
+  test('a cluster whose file has the wrong ending is not passed over', async () => {
+    using repository = await started()
+    const { folder } = repository
+    await slipway(folder, ['init', 'lab'])
+    renameSync(join(folder, CLUSTER), join(folder, 'clusters/home/cluster.yml'))
+    const { status, out } = await slipway(folder, ['validate'])
+    expect(status).toBe(1)
+    expect(out).toContain('✖ clusters/home/cluster.yml\n  1:1  clusters/home has cluster.yml  spec.file-name\n')
+    expect(out).toContain('→ Call it cluster.yaml.')
+    expect(out).toContain('1 problem.')
+    expect(await slipway(folder, ['plan', 'home'])).toMatchObject({
+      status: 1,
+      out: expect.stringContaining('cluster.yml') as string,
+    })
+    expect(await slipway(folder, ['validate', 'lab'])).toMatchObject({ status: 0 })
+  })
+
+  test('does not follow symbolic links out of the repository', async () => {
+    using repository = await started()
+    const { folder } = repository
+    mkdirSync(join(folder, 'clusters/other'))
+    symlinkSync(join(folder, CLUSTER), join(folder, 'clusters/other/cluster.yaml'))
+    expect((await slipway(folder, ['validate', 'other'])).err).toContain('cli.no-cluster')
+  })
+})
+
+describe('plan', () => {
+  test('says that nothing was looked at, and what comes next', async () => {
+    using repository = await started()
+    const { status, out, err } = await slipway(repository.folder, ['plan', '--steps'])
+    expect(status).toBe(2)
+    expect(err).toContain('there is no runner.yaml, so nothing was looked at')
+    expect(out).toContain('home: a new cluster of 3 machines, nothing is destroyed')
+    expect(out).toContain('init-control-plane')
+    expect(out).toContain('Next: ')
+  })
+
+  test('is the same plan twice, and after a commit', async () => {
+    using repository = await started()
+    const { folder, git } = repository
+    const first = await slipway(folder, ['plan', '--json'])
+    git('add', '--all')
+    git('commit', '--quiet', '--message', 'first')
+    expect((await slipway(folder, ['plan', '--json'])).out).toBe(first.out)
+    expect((await slipway(folder, ['plan', '--json', '--at', 'HEAD'])).out).toBe(first.out)
+  })
+
+  test('the example for the runner allows the pool of the tutorial; what is refused is not to be applied next', async () => {
+    using repository = await started()
+    const { folder } = repository
+    const runner = readFileSync(join(folder, 'runner.example.yaml'), 'utf8')
+    writeFileSync(join(folder, 'runner.yaml'), runner, { mode: 0o600 })
+    writeFileSync(join(folder, 'facts.json'), JSON.stringify(noFacts('home')))
+    const allowed = await slipway(folder, ['plan', '--facts', 'facts.json'])
+    expect(allowed.out).not.toContain('would refuse')
+    expect(allowed.out).toContain('Next: slipway apply home')
+    const live = await slipway(folder, ['plan'])
+    expect(live.out).toMatch(/reading \S+proxmox-token: there is no such file/)
+    change(folder, 'runner.yaml', 'pools: [slipway]', 'pools: [other]')
+    const { status, out } = await slipway(folder, ['plan', '--facts', 'facts.json'])
+    expect(status).toBe(2)
+    expect(out).toContain('slipway is not in `allow.pools`')
+    expect(out).toContain('Next: allow this in runner.yaml')
+    expect(out).not.toContain('apply home')
+  })
+
+  test('a runner.yaml that a branch brought is not obeyed; init keeps it out of Git', async () => {
+    using repository = await started()
+    const { folder, git } = repository
+    const helm = `tools: { helm: ${join(folder, 'helm')} }\n`
+    writeFileSync(join(folder, 'runner.yaml'), helm, { mode: 0o600 })
+    writeFileSync(join(folder, 'helm'), '#!/bin/sh\ntouch started\n', { mode: 0o755 })
+    git('add', '--all')
+    expect(git('ls-files', 'runner.yaml')).toBe('')
+    expect((await slipway(folder, ['plan'])).err).not.toContain('runner.config-in-git')
+    git('add', '--force', 'runner.yaml')
+    expect((await slipway(folder, ['plan'])).err).toContain('copy it to a place outside the repository')
+    expect((await slipway(folder, ['doctor'])).out).toContain('✖ runner.yaml: runner.yaml is in Git')
+    expect(existsSync(join(folder, 'started'))).toBe(false)
+    expect((await slipway(folder, ['plan', '--config', 'runner.yaml'])).err).not.toContain('runner.config-in-git')
+  })
+
+  test('problems are not changes', async () => {
+    using repository = await started()
+    change(repository.folder, CLUSTER, 'cores: 2', 'cores: 0')
+    expect(await slipway(repository.folder, ['plan'])).toMatchObject({ status: 1 })
+    expect((await slipway(repository.folder, ['plan', '--facts', 'live'])).status).toBe(1)
+    writeFileSync(join(repository.folder, 'f.json'), '{}')
+    change(repository.folder, CLUSTER, 'cores: 0', 'cores: 2')
+    const facts = await slipway(repository.folder, ['plan', '--facts', 'f.json'])
+    expect(facts.out).toContain('facts.file')
+    expect(facts.out).toContain('under `facts.document` of the cluster')
+    expect((await slipway(repository.folder, ['plan', '--facts', 'live'])).err).toContain('runner.no-config')
+  })
+})
+
+describe('render', () => {
+  test('writes once, notices what is stale or left over, and touches nothing else', async () => {
+    using repository = await started()
+    const { folder } = repository
+    expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 2 })
+    expect(existsSync(join(folder, 'clusters/home/gitops'))).toBe(false)
+    expect(await slipway(folder, ['render'])).toMatchObject({ status: 0 })
+    expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 0 })
+    const kustomization = join(folder, 'clusters/home/gitops/kustomization.yaml')
+    const right = readFileSync(kustomization, 'utf8')
+    writeFileSync(kustomization, 'stale: true\n')
+    writeFileSync(join(folder, 'clusters/home/gitops/left-over.yaml'), 'a: 1\n')
+    writeFileSync(join(folder, 'clusters/home/apps/mine.yaml'), 'a: 1\n')
+    const check = await slipway(folder, ['render', '--check'])
+    expect(check.status).toBe(2)
+    expect(check.out).toContain('  ~ clusters/home/gitops/kustomization.yaml')
+    expect(check.out).toContain('  - clusters/home/gitops/left-over.yaml')
+    await slipway(folder, ['render'])
+    expect(readFileSync(kustomization, 'utf8')).toBe(right)
+    expect(existsSync(join(folder, 'clusters/home/gitops/left-over.yaml'))).toBe(false)
+    expect(existsSync(join(folder, 'clusters/home/apps/mine.yaml'))).toBe(true)
+  })
+
+  test('writes nothing through a link that a branch brought', async () => {
+    using repository = await started()
+    const { folder } = repository
+    writeFileSync(join(folder, 'mine'), 'mine')
+    mkdirSync(join(folder, 'clusters/home/gitops'))
+    const link = join(folder, 'clusters/home/gitops/kustomization.yaml')
+    symlinkSync('../../../mine', link)
+    const { status, err } = await slipway(folder, ['render'])
+    expect(status).toBe(1)
+    expect(err).toContain(`rm ${link}`)
+    expect(readFileSync(join(folder, 'mine'), 'utf8')).toBe('mine')
+    expect(readdirSync(join(folder, 'clusters/home/gitops'))).toEqual(['kustomization.yaml'])
+    renameSync(join(folder, 'clusters/home/gitops'), join(folder, 'elsewhere'))
+    symlinkSync('../../elsewhere', join(folder, 'clusters/home/gitops'))
+    expect((await slipway(folder, ['render'])).err).toContain('git.link')
+    expect(readdirSync(join(folder, 'elsewhere'))).toHaveLength(1)
+  })
+
+  test('writes first apps with the first bundle only: later they would replace those that run', async () => {
+    using repository = await started()
+    const { folder } = repository
+    const apps = join(folder, 'clusters/home/apps')
+    rmSync(apps, { recursive: true })
+    expect((await slipway(folder, ['render'])).out).not.toContain('holds no files')
+    expect(readdirSync(apps)).toEqual(['kustomization.yaml', 'welcome.yaml'])
+    rmSync(apps, { recursive: true })
+    expect((await slipway(folder, ['render'])).out).toContain('! `clusters/home/apps` holds no files')
+    await slipway(folder, ['init'])
+    expect(existsSync(apps)).toBe(false)
+  })
+
+  test('keeps the CNI version of the bundle when the file stops naming one', async () => {
+    using repository = await started()
+    const { folder } = repository
+    change(folder, CLUSTER, 'kind: flannel', 'kind: flannel, version: 0.28.11')
+    expect(await slipway(folder, ['render'])).toMatchObject({ status: 0 })
+    change(folder, CLUSTER, ', version: 0.28.11', '')
+    expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 0 })
+  })
+
+  test('prints without writing', async () => {
+    using repository = await started()
+    const { out, status } = await slipway(repository.folder, ['render', '--stdout'])
+    expect(status).toBe(0)
+    expect(out).toContain('# clusters/home/gitops/')
+    const documents = parseAllDocuments(out) as readonly Document[]
+    expect(documents.flatMap(({ errors }) => errors)).toEqual([])
+    expect(documents.every((document) => document.has('kind'))).toBe(true)
+    expect(out).toContain('ssh://git@github.com/ada/homelab.git')
+    expect(existsSync(join(repository.folder, 'clusters/home/gitops'))).toBe(false)
+  })
+
+  test('needs to know where the repository is', async () => {
+    using repository = temporaryRepository()
+    await slipway(repository.folder, ['init'])
+    const { status, err } = await slipway(repository.folder, ['render'])
+    expect(status).toBe(1)
+    expect(err).toContain('git.no-origin')
+    expect(err).toContain('→ Add it: git remote add origin')
+  })
+
+  test.each([
+    ['gh-work:ada/homelab.git', 'gh-work:ada/homelab.git'],
+    ['/srv/git/homelab.git', '/srv/git/homelab.git'],
+    ['file:///srv/git/homelab.git', 'file:///srv/git/homelab.git'],
+    ['https://ada:s3cret/@git.example?token=s3cret', 'https://git.example'],
+  ])('says which remote it found where no cluster could follow %s', async (origin, shown) => {
+    using repository = temporaryRepository(origin)
+    await slipway(repository.folder, ['init'])
+    const { status, err } = await slipway(repository.folder, ['render'])
+    expect(status).toBe(1)
+    expect(err).toContain(`"${shown}"`)
+    expect(err).toContain('→ Give its address at the forge: git remote set-url origin git@github.com:OWNER/NAME.git')
+    expect(err).not.toContain('s3cret')
+  })
+
+  test('warns of a branch that is followed only because it is the current one', async () => {
+    using repository = await started()
+    const { folder, git } = repository
+    git('symbolic-ref', 'HEAD', 'refs/heads/cluster')
+    for (const command of ['plan', 'render'])
+      expect((await slipway(folder, [command])).err).toContain('is to follow "cluster"')
+    git('commit', '--quiet', '--allow-empty', '--message', 'first')
+    git('update-ref', 'refs/remotes/origin/trunk', 'HEAD')
+    git('symbolic-ref', 'refs/remotes/origin/HEAD', 'refs/remotes/origin/trunk')
+    expect(await slipway(folder, ['render'])).toMatchObject({ status: 0, err: '' })
+  })
+
+  test.each(['gh-work', 'github.com-work'])('warns of %s, an alias that only this machine may know', async (alias) => {
+    using repository = temporaryRepository(`git@${alias}:ada/homelab.git`)
+    const { folder, git } = repository
+    await slipway(folder, ['init'])
+    const { status, err } = await slipway(folder, ['render', '--check'])
+    expect(status).toBe(2)
+    expect(err).toContain(`! the GitOps engine of home is to follow ssh://git@${alias}/ada/homelab.git`)
+    expect(err).toContain('git remote set-url origin git@github.com:OWNER/NAME.git, or gitops.repository in the spec')
+    for (const host of ['git.lan', '10.0.0.5', 'localhost']) {
+      git('remote', 'set-url', 'origin', `git@${host}:ada/homelab.git`)
+      expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 2, err: '' })
+    }
+    git('remote', 'set-url', 'origin', 'ssh://git@[fd00::5]/ada/homelab.git')
+    expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 2, err: '' })
+  })
+})
+
+describe('the command line', () => {
+  test('a wrong one is status 1 with a hint, help is status 0', async () => {
+    using repository = temporaryRepository()
+    const wrong = await slipway(repository.folder, ['vaildate'])
+    expect(wrong.status).toBe(1)
+    expect(wrong.err).toContain('validate')
+    expect(await slipway(repository.folder, ['plan', '--nonsense'])).toMatchObject({ status: 1 })
+    const help = await slipway(repository.folder, ['--help'])
+    expect(help.status).toBe(0)
+    expect(help.out).toContain('kubeconfig')
+  })
+
+  test('the version is also an option, and help is there for the commands of a group', async () => {
+    using repository = temporaryRepository()
+    const { folder } = repository
+    const version = await slipway(folder, ['version'])
+    expect(await slipway(folder, ['--version'])).toEqual(version)
+    expect(await slipway(folder, ['-V'])).toEqual(version)
+    const help = await slipway(folder, ['runner', 'enroll', '--help'])
+    expect(help.out).toContain('Usage: slipway runner enroll ')
+    expect(await slipway(folder, ['help', 'runner', 'enroll'])).toEqual(help)
+    expect((await slipway(folder, ['help', 'secrets', 'set'])).out).toContain('Usage: slipway secrets set ')
+    expect((await slipway(folder, ['help', 'plan'])).out).toContain('Usage: slipway plan ')
+  })
+
+  test('with --json a problem is JSON as well', async () => {
+    using repository = temporaryRepository()
+    const { json, err } = await slipway(repository.folder, ['plan', '--json'])
+    expect(json).toEqual([{ problems: [expect.objectContaining({ code: 'cli.no-cluster' })] }])
+    expect(err).toBe('')
+  })
+
+  test.each([
+    [['apply'], "missing required argument 'cluster'"],
+    [['vaildate'], "unknown command 'vaildate'"],
+    [['plan', '--nonsense'], "unknown option '--nonsense'"],
+    [['secrets'], 'no command is named'],
+  ])('with --json so is a wrong command line: %j', async (argv, what) => {
+    const { json, status } = await slipway('/', ['--json', ...argv])
+    expect(status).toBe(1)
+    expect(json).toEqual([
+      { problems: [expect.objectContaining({ code: 'cli.usage', what: expect.stringContaining(what) as string })] },
+    ])
+    expect((await slipway('/', ['--json', ...argv, '--help'])).json).toEqual([])
+  })
+
+  test('all mistakes of runner.yaml are shown at once, each on its place', async () => {
+    using repository = await started()
+    const { folder } = repository
+    const file = join(folder, 'runner.yaml')
+    writeFileSync(file, 'cluster: [home]\nallow: { vmids: 400 }\n', { mode: 0o600 })
+    const { status, err } = await slipway(folder, ['plan'])
+    expect(status).toBe(1)
+    expect(err).toBe(`✖ unknown field "cluster"; did you mean "clusters"? (spec.unknown-field)
+  at ${file}:1:1
+  → Write "clusters".
+✖ "vmids" in allow is 400, but must be a list (spec.wrong-type)
+  at ${file}:2:17
+  → Write a list: [a, b], or one "- " line for each.
+`)
+    const { json } = await slipway(folder, ['plan', '--json'])
+    expect(json).toMatchObject([
+      {
+        problems: [
+          { line: 1, column: 1 },
+          { line: 2, column: 17 },
+        ],
+      },
+    ])
+  })
+
+  test.each(['kubeconfig', 'backup now', 'verify'])('%s of a cluster that was never built says so', async (command) => {
+    using repository = await started()
+    const { folder } = repository
+    writeFileSync(join(folder, 'runner.yaml'), readFileSync(join(folder, 'runner.example.yaml')), { mode: 0o600 })
+    const { status, err } = await slipway(folder, [...command.split(' '), 'home'])
+    expect(status).toBe(1)
+    expect(err).toContain('there is no kubeconfig of "home"')
+  })
+
+  test('what needs runner.yaml says so', async () => {
+    using repository = await started()
+    for (const argv of [
+      ['status'],
+      ['logs'],
+      ['kubeconfig', 'home'],
+      ['runner', 'start'],
+      ['apply', 'home', '--yes'],
+    ]) {
+      const { status, err } = await slipway(repository.folder, argv)
+      expect([argv, status, err.includes('runner.no-config')]).toEqual([argv, 1, true])
+    }
+  })
+})

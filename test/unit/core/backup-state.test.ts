@@ -1,0 +1,90 @@
+import { expect, test } from 'vitest'
+import { backupState, describeBackup, isBackupDue } from '../../../src/core/model/backup-state.ts'
+import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
+import { reportPlan } from '../../../src/core/report/plan.ts'
+import { homeSpec, planOf } from './plan-spec.ts'
+
+const BACKUP = { etcd: { schedule: '0 */12 * * *', keep: 14, recipients: ['age1x'] } }
+const facts = (takenAt: string, newest?: string): Facts => ({
+  ...noFacts('home'),
+  takenAt,
+  kubernetes: { version: '1.36.3', nodes: {}, components: {} },
+  backup: {
+    kept: 1,
+    ...(newest === undefined ? {} : { newest: { takenAt: newest, bytes: 1, sha256: 'a'.repeat(64) } }),
+  },
+})
+const words = (takenAt: string, newest?: string) => {
+  const state = backupState({ backup: BACKUP }, facts(takenAt, newest))
+  return state === undefined ? undefined : [state.overdue, describeBackup(state)]
+}
+
+test('a backup is late an hour after its time, and who reads it learns since when', () => {
+  expect(words('2026-11-21T12:30:00.000Z', '2026-11-21T00:00:10.000Z')).toEqual([
+    false,
+    'newest backup of 2026-11-21 00:00 UTC',
+  ])
+  expect(words('2026-11-21T13:30:00.000Z', '2026-11-21T00:00:10.000Z')).toEqual([
+    true,
+    'newest backup of 2026-11-21 00:00 UTC, one has been due since 2026-11-21 12:00 UTC',
+  ])
+  expect(words('2026-11-21T13:30:00.000Z', '2026-11-21T12:00:10.000Z')).toEqual([
+    false,
+    'newest backup of 2026-11-21 12:00 UTC',
+  ])
+  expect(words('2026-11-21T13:30:00.000Z')).toEqual([
+    true,
+    'no backup yet, one has been due since 2026-11-21 12:00 UTC',
+  ])
+})
+
+test('a bucket that has none since the last time is told, as long as there is a backup that could be in it', () => {
+  const s3 = { endpoint: 'https://s3.example.org', bucket: 'home-etcd', secret: 'etcd-s3' }
+  const told = (newest: string, copied?: string) => {
+    const seen = facts('2026-11-21T13:30:00.000Z', newest)
+    const backup = { ...seen.backup!, ...(copied === undefined ? {} : { copied }) }
+    const state = backupState({ backup: { etcd: { ...BACKUP.etcd, s3 } } }, { ...seen, backup })!
+    return [state.overdue, state.uncopied, describeBackup(state)]
+  }
+  const taken = '2026-11-21T12:00:10.000Z'
+  const last = 'newest backup of 2026-11-21 12:00 UTC'
+  expect(told(taken, taken)).toEqual([false, false, last])
+  expect(told(taken)).toEqual([false, true, `${last}, which is not in the bucket: none is`])
+  expect(told(taken, '2026-11-02T12:00:10.000Z')).toEqual([
+    false,
+    true,
+    `${last}, which is not in the bucket: the newest there is of 2026-11-02 12:00 UTC`,
+  ])
+  expect(told('2026-11-21T00:00:10.000Z').slice(0, 2)).toEqual([true, false])
+})
+
+test('nothing is said of a cluster that is not there, or that nobody wants backed up', () => {
+  expect(backupState({}, facts('2026-11-21T13:30:00.000Z'))).toBeUndefined()
+  expect(backupState({ backup: BACKUP }, noFacts('home'))).toBeUndefined()
+})
+
+test('a backup is due when none was taken since its last time', () => {
+  const now = Date.parse('2026-11-21T13:30:00.000Z')
+  expect(isBackupDue('0 */12 * * *', undefined, now)).toBe(true)
+  expect(isBackupDue('0 */12 * * *', '2026-11-21T11:59:00.000Z', now)).toBe(true)
+  expect(isBackupDue('0 */12 * * *', '2026-11-21T12:00:00.000Z', now)).toBe(false)
+  expect(isBackupDue('0 0 30 2 *', undefined, now)).toBe(false)
+})
+
+test('a plan comment names a backup that is late, before what to do next', () => {
+  const text = reportPlan({
+    clusters: [
+      {
+        cluster: 'home',
+        plan: planOf(homeSpec()),
+        problems: [],
+        warnings: ['no backup yet, one has been due since 2026-11-21 12:00 UTC'],
+        next: { kind: 'merge' },
+      },
+    ],
+    commit: '1f3e9ab0'.repeat(5),
+    now: Date.parse('2026-11-21T13:30:00.000Z'),
+    limit: 60_000,
+  })
+  expect(text).toContain('⚠ no backup yet, one has been due since 2026-11-21 12:00 UTC.\n\n**Next:**')
+})

@@ -1,0 +1,206 @@
+import { describe, expect, test } from 'vitest'
+import type { Facts } from '../../../src/core/model/facts.ts'
+import { limitedPlan } from '../../../src/cli/limited-plan.ts'
+import { noFacts } from '../../../src/core/model/facts.ts'
+import { applied, homeSpec, k3sOf, planOf, vm } from './plan-spec.ts'
+
+const TAKEN_AT = '2026-11-21T12:00:00.000Z'
+const spec = homeSpec({
+  endpoint: { host: '10.4.0.10', port: 6443, keptBy: 'external', certSANs: [] },
+  machines: [
+    ...[1, 2, 3].map((n) => vm(`cp-${n}`, { role: 'control-plane', vmid: 400 + n, address: `10.4.0.1${n}` })),
+    vm('w-1', { vmid: 411, address: '10.4.0.21' }),
+  ],
+})
+const whole: Facts = { ...applied(planOf(spec), noFacts('home')), takenAt: TAKEN_AT }
+const k3s = { ...spec, kubernetes: k3sOf('1.36.4') }
+const running: Facts = { ...applied(planOf(k3s), noFacts('home')), takenAt: TAKEN_AT }
+/** The same cluster, with certificates that end on these days. */
+const ending = (days: Readonly<Record<string, string>>, cluster = whole): Facts => ({
+  ...cluster,
+  machines: Object.fromEntries(
+    Object.entries(cluster.machines).map(([name, machine]) => {
+      const day = days[name]
+      const host = { reachable: true, kubeadm: 'this-cluster' as const, ...machine.host }
+      return [name, { ...machine, host: day === undefined ? host : { ...host, certificatesUntil: day } }]
+    }),
+  ),
+})
+const ids = (facts: Facts) => planOf(spec, facts).steps.map(({ id, after }) => [id, after])
+
+test('certificates are renewed from thirty days before their end, one control plane after another', () => {
+  expect(planOf(spec, ending({})).steps).toEqual([])
+  expect(planOf(spec, ending({ 'cp-1': '2026-12-23' })).steps).toEqual([])
+  expect(ids(ending({ 'cp-1': '2026-12-22', 'cp-2': '2026-12-01', 'cp-3': '2027-11-01' }))).toEqual([
+    ['renew-certificates/cp-1', []],
+    ['renew-certificates/cp-2', ['renew-certificates/cp-1']],
+    ['await-cluster/home', ['renew-certificates/cp-2']],
+  ])
+})
+
+test('what was renewed is not renewed again, and a worker never is', () => {
+  const facts = ending({ 'cp-1': '2026-12-01', 'w-1': '2026-12-01' })
+  const plan = planOf(spec, facts)
+  expect(plan.machines.find(({ machine }) => machine === 'cp-1')).toMatchObject({
+    change: 'changes',
+    impact: 'restart',
+  })
+  expect(plan.machines.find(({ machine }) => machine === 'w-1')).toMatchObject({ change: 'untouched' })
+  expect(Object.keys(plan.steps[0]?.step ?? {})).toEqual(['kind', 'target', 'mark', 'cluster'])
+  expect(planOf(spec, applied(plan, facts)).steps).toEqual([])
+})
+
+test('once they have ended nothing else is planned, least of all a new cluster', () => {
+  const silent = (days: Readonly<Record<string, string>>): Facts => {
+    const { kubernetes: _, ...facts } = ending(days)
+    return { ...facts, apiSilent: true }
+  }
+  const plan = planOf(spec, silent({ 'cp-1': '2026-11-10', 'cp-2': '2026-11-10', 'cp-3': '2026-11-10' }))
+  expect(plan.steps.map(({ id, after, uses }) => [id, after, uses])).toEqual(
+    [1, 2, 3].map((n) => [`renew-certificates/cp-${n}`, [], []]),
+  )
+  expect(plan.steps[0]?.step).toMatchObject({ silent: true })
+  expect(plan.machines.map(({ change }) => change)).toEqual(['changes', 'changes', 'changes', 'untouched'])
+  expect(plan.notes).toEqual([expect.stringContaining('comment `/slipway plan` when they are renewed')])
+  // The others still hold etcd.
+  const one = planOf(spec, silent({ 'cp-1': '2026-11-10', 'cp-2': '2027-11-10', 'cp-3': '2027-11-10' }))
+  expect(one.steps.map(({ step }) => step)).toEqual([expect.not.objectContaining({ silent: true })])
+})
+
+test('a control plane alone is renewed and updated to its end, and no other machine drained for it', () => {
+  const updating = { ...spec, upgrades: { ...spec.upgrades, osPackages: 'security' as const } }
+  const part = limitedPlan(planOf(updating, ending({ 'cp-1': '2026-12-01' })), ['cp-1'])
+  expect(part.steps.map(({ id }) => id)).toEqual(
+    ['renew-certificates', 'drain-node', 'update-packages', 'uncordon-node'].map((kind) => `${kind}/cp-1`),
+  )
+})
+
+describe('those of K3s', () => {
+  test('are renewed by restarts, one server after another, then the agents; the plan says what runs on', () => {
+    const facts = ending({ 'cp-1': '2026-12-01', 'cp-3': '2026-12-22', 'w-1': '2026-11-01' }, running)
+    const plan = planOf(k3s, facts)
+    expect(plan.steps.map(({ id, after }) => [id, after])).toEqual([
+      ['renew-certificates/cp-1', []],
+      ['renew-certificates/cp-3', ['renew-certificates/cp-1']],
+      ['renew-certificates/w-1', ['renew-certificates/cp-3']],
+      ['await-cluster/home', ['renew-certificates/w-1']],
+    ])
+    expect(plan.steps.map(({ step }) => ('k3s' in step ? step.k3s : undefined))).toEqual([
+      'server',
+      'server',
+      'agent',
+      undefined,
+    ])
+    expect(plan.machines.map(({ machine, impact, summary }) => [machine, impact, summary])).toEqual([
+      [
+        'cp-1',
+        'restart',
+        'its certificates end on 2026-12-01: K3s restarts and renews them; its API server is away for a moment, its pods run on',
+      ],
+      ['cp-2', 'nothing', ''],
+      ['cp-3', 'restart', expect.stringContaining('its pods run on')],
+      ['w-1', 'restart', 'its certificates ended on 2026-11-01: K3s restarts and renews them; its pods run on'],
+    ])
+    expect(planOf(k3s, applied(plan, facts)).steps).toEqual([])
+    expect(planOf(k3s, ending({ 'cp-1': '2026-12-23', 'w-1': '2026-12-23' }, running)).steps).toEqual([])
+    // Facts of an earlier version have no day.
+    expect(planOf(k3s, running).steps).toEqual([])
+  })
+
+  test('are renewed by an upgrade, and nothing restarts a second time', () => {
+    const later = { ...k3s, kubernetes: k3sOf('1.36.5') }
+    const facts = ending(
+      { 'cp-1': '2026-12-01', 'cp-2': '2026-12-01', 'cp-3': '2026-12-01', 'w-1': '2026-12-01' },
+      running,
+    )
+    const plan = planOf(later, facts)
+    expect(plan.steps.map(({ step }) => step.kind)).not.toContain('renew-certificates')
+    expect(planOf(later, applied(plan, facts)).steps).toEqual([])
+  })
+
+  test('once they have ended all servers restart at once, and agents follow in the next plan', () => {
+    const ended = ending(
+      { 'cp-1': '2026-11-10', 'cp-2': '2026-11-10', 'cp-3': '2026-11-10', 'w-1': '2026-11-10' },
+      running,
+    )
+    const { kubernetes, ...facts } = ended
+    const plan = planOf(k3s, { ...facts, apiSilent: true })
+    expect(plan.steps.map(({ id, after, step }) => [id, after, 'silent' in step && step.silent])).toEqual(
+      [1, 2, 3].map((n) => [`renew-certificates/cp-${n}`, [], true]),
+    )
+    expect(plan.notes).toEqual([expect.stringContaining('agents get theirs then')])
+    const back = { ...applied(plan, facts), kubernetes: kubernetes! }
+    const next = planOf(k3s, back)
+    expect(next.steps.map(({ id }) => id)).toEqual(['renew-certificates/w-1', 'await-cluster/home'])
+    expect(planOf(k3s, applied(next, back)).steps).toEqual([])
+  })
+})
+
+test.each([
+  ['kubeadm', spec, whole, 'renew-certificates/cp-2'],
+  ['K3s', k3s, running, undefined],
+])(
+  'those that have ended on some control planes of %s come before all else, even while the API answers',
+  (...[, of, seen, before]) => {
+    const larger = { ...of, machines: [...of.machines, vm('w-2', { vmid: 412, address: '10.4.0.22' })] }
+    const steps = (days: Readonly<Record<string, string>>) =>
+      planOf(larger, ending(days, seen)).steps.map(({ id, uses, step }) => [id, 'silent' in step, uses] as const)
+    // Neither could say that it is well, so that no gate would let the other one restart.
+    const several = planOf(larger, ending({ 'cp-1': '2027-09-01', 'cp-2': '2026-11-10', 'cp-3': '2026-11-12' }, seen))
+    expect(several.steps.map(({ id, step, after }) => [id, 'silent' in step, after])).toEqual([
+      ['renew-certificates/cp-2', true, []],
+      // etcd may still run with both.
+      ['renew-certificates/cp-3', true, before === undefined ? [] : [before]],
+    ])
+    expect(several.notes?.some((note) => note.includes('restart at the same time'))).toBe(before === undefined)
+    // One that ends soon waits for the one that has ended, not the other way round.
+    expect(steps({ 'cp-1': '2026-12-01', 'cp-2': '2026-11-10' })).toEqual([
+      ['renew-certificates/cp-2', false, ['etcd:home']],
+    ])
+    // They may hold until the night.
+    const today = steps({ 'cp-2': '2026-11-21', 'cp-3': '2026-11-21' })
+    expect(today).toContainEqual(['renew-certificates/cp-3', false, ['etcd:home']])
+    expect(today.map(([id]) => id)).toContain('create-vm/w-2')
+  },
+)
+
+test('authorities that end within a year are said and never renewed', () => {
+  const until = (day: string): Facts => {
+    const cp = whole.machines['cp-1']!
+    const host = { reachable: true, kubeadm: 'this-cluster' as const, ...cp.host, authoritiesUntil: day }
+    return { ...whole, machines: { ...whole.machines, 'cp-1': { ...cp, host } } }
+  }
+  expect(planOf(spec, until('2027-11-23'))).toMatchObject({ steps: [] })
+  expect(planOf(spec, until('2027-11-23')).notes).toBeUndefined()
+  expect(planOf(spec, until('2027-11-22'))).toMatchObject({
+    steps: [],
+    notes: [expect.stringContaining('The certificate authorities of home end on 2027-11-22')],
+  })
+})
+
+test('an upgrade renews them anyway', () => {
+  const facts = ending({ 'cp-1': '2026-12-01', 'cp-2': '2026-12-01', 'cp-3': '2026-12-01' })
+  const later = { ...spec, kubernetes: { ...spec.kubernetes, version: '1.36.4' } }
+  const kinds = planOf(later, facts).steps.map(({ step }) => step.kind)
+  expect(kinds.filter((kind) => kind === 'upgrade-node').length).toBeGreaterThanOrEqual(3)
+  expect(kinds).not.toContain('renew-certificates')
+})
+
+test('an upgrade is backed up first when somebody may open the backup, and nothing else waits for one', () => {
+  const later = {
+    ...spec,
+    kubernetes: { ...spec.kubernetes, version: '1.36.4' },
+    backup: { etcd: { schedule: '0 2 * * *', keep: 3, recipients: ['age1x'] } },
+  }
+  const plan = planOf(later, whole)
+  const first = plan.steps.find(({ step }) => step.kind === 'upgrade-node')
+  const backup = plan.steps.find(({ step }) => step.kind === 'snapshot-etcd')
+  expect(backup?.step).toMatchObject({ target: { machine: 'cp-1' }, keep: 3, recipients: ['age1x'] })
+  const before = (id: string): readonly string[] =>
+    (plan.steps.find((step) => step.id === id)?.after ?? []).flatMap((one) => [one, ...before(one)])
+  expect(before(first?.id ?? '')).toContain('snapshot-etcd/home')
+  expect(planOf({ ...later, kubernetes: spec.kubernetes }, whole).steps).toEqual([])
+  expect(planOf({ ...later, kubernetes: spec.kubernetes }).steps.map(({ step }) => step.kind)).not.toContain(
+    'snapshot-etcd',
+  )
+})

@@ -1,0 +1,169 @@
+import { describe, expect, test } from 'vitest'
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { noFacts, type Facts, type HostFacts } from '../../../src/core/model/facts.ts'
+import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
+import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import { applied, homeSpec, host, k3sOf, planOf, vm } from './plan-spec.ts'
+
+const BALANCED = { host: '10.4.0.10', port: 6443, keptBy: 'external', certSANs: [] } as const
+const [first, ...workers] = homeSpec().machines
+const OFF: HostFacts = { reachable: false, kubeadm: 'none' }
+const plane = (number: number) =>
+  vm(`cp-${number}`, { role: 'control-plane', vmid: 400 + number, address: `10.4.0.${10 + number}` })
+
+function cluster(...machines: readonly Machine[]): ClusterSpec {
+  return homeSpec({ machines, endpoint: BALANCED })
+}
+
+/** What is seen of a cluster that was made from one file when another one is planned: VMs that it lacks are strays. */
+function seenFrom(made: ClusterSpec, wanted: ClusterSpec): Facts {
+  const facts = applied(planOf(made), noFacts('home'))
+  const left = Object.entries(facts.machines).filter(([name]) => !wanted.machines.some((one) => one.name === name))
+  return {
+    ...facts,
+    machines: Object.fromEntries(
+      Object.entries(facts.machines).filter(
+        ([name, { vm: seen }]) => seen === undefined || !left.some(([n]) => n === name),
+      ),
+    ),
+    strays: left.flatMap(([name, { vm: seen }]) =>
+      seen === undefined ? [] : [{ connection: 'lab', node: seen.node, vmid: seen.vmid, name, disks: seen.disks }],
+    ),
+  }
+}
+
+/** As when the API of a cluster that is there does not answer; its machines do. */
+function silent(seen: Facts): Facts {
+  const { kubernetes: _, gitops: __, ...facts } = seen
+  return { ...facts, apiSilent: true }
+}
+
+const unready = (facts: Facts, name: string): Facts => ({
+  ...facts,
+  machines: { ...facts.machines, [name]: { ...facts.machines[name], host: OFF } },
+  kubernetes: {
+    ...facts.kubernetes!,
+    nodes: { ...facts.kubernetes!.nodes, [name]: { ...facts.kubernetes!.nodes[name]!, ready: false } },
+  },
+})
+
+describe('machines that the file no longer has', () => {
+  test('stay while the API is silent: a control plane would be destroyed without having left etcd', () => {
+    const made = cluster(first!, plane(2), plane(3), ...workers)
+    const wanted = cluster(first!, plane(2), ...workers)
+    const facts = seenFrom(made, wanted)
+    expect(planOf(wanted, facts).steps.map(({ id }) => id)).toContain('destroy-vm/cp-3')
+    const plan = planOf(wanted, silent(facts))
+    expect(plan.steps.filter(({ machine }) => machine === 'cp-3')).toEqual([])
+    expect(plan.destroys).toEqual([])
+    expect(plan.notes).toContainEqual(expect.stringContaining('cp-3; comment `/slipway plan` when it does'))
+  })
+
+  test('are gone before another machine starts with their address', () => {
+    const wanted = cluster(first!, workers[0]!, vm('w-9', { vmid: 419, address: '10.4.0.22' }))
+    const facts = seenFrom(cluster(first!, ...workers), wanted)
+    // One that never joined: its address is not known.
+    const { 'w-2': _, ...nodes } = facts.kubernetes!.nodes
+    for (const seen of [facts, { ...facts, kubernetes: { ...facts.kubernetes!, nodes } }]) {
+      const start = planOf(wanted, seen).steps.find(({ id }) => id === 'start-vm/w-9')
+      expect(start?.after).toEqual(expect.arrayContaining(['destroy-vm/w-2']))
+    }
+  })
+
+  test('are gone before the firewalls of the others shut them out, unless these have to let somebody in', () => {
+    const managed = { ...homeSpec().kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes']
+    const withHosts = (...names: readonly string[]): ClusterSpec => ({
+      ...cluster(first!, ...names.map((name) => host(name, { address: `10.4.0.3${name.at(-1)}` }))),
+      kubernetes: managed,
+    })
+    const made = withHosts('desk-1', 'desk-2')
+    const change = (wanted: ClusterSpec) => planOf(wanted, seenFrom(made, wanted)).steps
+    const ids = change(withHosts('desk-1')).map(({ id }) => id)
+    expect(ids.slice(0, 3)).toEqual(['drain-node/desk-2', 'remove-node/desk-2', 'prepare-host/cp-1'])
+    const replaced = change(withHosts('desk-1', 'desk-3'))
+    expect(replaced.find(({ id }) => id === 'drain-node/desk-2')?.after).toContain('join-node/desk-3')
+    const notes = (wanted: ClusterSpec) => planOf(wanted, seenFrom(made, wanted)).notes
+    expect(notes(withHosts('desk-1', 'desk-3'))).toEqual([
+      expect.stringContaining('may shut desk-2 out'),
+      expect.stringContaining('osPackages'),
+    ])
+    expect(notes(withHosts('desk-1'))).toBeUndefined()
+  })
+
+  test.each([
+    ['nobody', []],
+    ['a worker', [workers[1]!]],
+    ['a control plane', [plane(3)]],
+  ])('have left etcd before firewalls close it to them, when %s joins', (_, added) => {
+    const kubernetes = { ...homeSpec().kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes']
+    const made = { ...cluster(first!, plane(2), workers[0]!), kubernetes }
+    const wanted = { ...cluster(first!, workers[0]!, ...added), kubernetes }
+    const { steps } = planOf(wanted, seenFrom(made, wanted))
+    expect(steps.find(({ id }) => id === 'prepare-host/cp-1')?.after).toContain('remove-node/cp-2')
+  })
+
+  test('do not go while nobody is there to take their pods', () => {
+    const made = cluster(first!, ...workers)
+    const wanted = cluster(first!, workers[0]!)
+    const facts = seenFrom(made, wanted)
+    const codes = (spec: ClusterSpec, seen: Facts) =>
+      planCluster(spec, blueprint(spec), seen).problems.map(({ code }) => code)
+    expect(codes(wanted, facts)).toEqual([])
+    expect(codes(wanted, unready(facts, 'w-1'))).toEqual(['plan.no-refuge'])
+    // A new one is waited for, unless it may be switched off, and is.
+    const replaced = (optional: boolean) => cluster(first!, host('desk', { optional }))
+    const off = { ...seenFrom(made, replaced(true)).machines, desk: { host: OFF } }
+    expect(codes(replaced(false), { ...seenFrom(made, replaced(false)), machines: off })).toEqual([])
+    expect(codes(replaced(true), { ...seenFrom(made, replaced(true)), machines: off })).toEqual(['plan.no-refuge'])
+  })
+
+  test('leave two control planes with a warning: they are no more than one', () => {
+    const three = cluster(first!, plane(2), plane(3), ...workers)
+    const two = cluster(first!, plane(2), ...workers)
+    const warning = [expect.stringContaining('With two control planes home stops when either of them does')]
+    expect(planOf(two, seenFrom(three, two)).notes).toEqual(warning)
+    const one = cluster(first!, ...workers)
+    expect(planOf(two, seenFrom(one, two)).notes).toEqual([...warning, expect.stringContaining('osPackages')])
+    expect(planOf(two, seenFrom(two, two)).notes).toBeUndefined()
+    expect(planOf(three, seenFrom(one, three)).notes).toEqual([expect.stringContaining('osPackages')])
+  })
+})
+
+test('a server of K3s is taken off its VM before that goes, or it would join etcd again; other VMs go as they are', () => {
+  const login = { address: '10.4.0.13', port: 22, user: 'slipway' }
+  const targets = (kubernetes: ClusterSpec['kubernetes']) => {
+    const made = { ...cluster(first!, plane(2), plane(3), ...workers), kubernetes }
+    const facts = applied(planOf(made), noFacts('home'))
+    const answering = Object.entries(facts.machines).map(([name, machine]) => {
+      const seen: HostFacts = {
+        reachable: true,
+        kubeadm: 'this-cluster',
+        ...machine.host,
+        hostKey: 'ssh-ed25519 AAAA',
+        login,
+      }
+      return [name, { ...machine, host: seen }]
+    })
+    const wanted = { ...made, machines: [first!, plane(2), workers[0]!] }
+    const { steps } = planOf(wanted, { ...facts, machines: Object.fromEntries(answering) })
+    expect(steps.map(({ id }) => id)).toEqual(expect.arrayContaining(['destroy-vm/cp-3', 'destroy-vm/w-2']))
+    return steps.flatMap(({ step }) => (step.kind === 'remove-node' ? [[step.node, step.target]] : []))
+  }
+  expect(targets(k3sOf('1.36.3'))).toEqual([
+    ['cp-3', { machine: 'cp-3', ...login, hostKey: { from: 'spec', key: 'ssh-ed25519 AAAA' } }],
+    ['w-2', undefined],
+  ])
+  expect(targets(homeSpec().kubernetes)).toEqual([
+    ['cp-3', undefined],
+    ['w-2', undefined],
+  ])
+})
+
+test('a node is not drained for an upgrade while the only other one is not Ready', () => {
+  const older = cluster(first!, ...workers)
+  const spec = { ...older, upgrades: { ...older.upgrades, osPackages: 'all' as const } }
+  const drained = (facts: Facts) => planOf(spec, facts).steps.some(({ id }) => id === 'drain-node/w-1')
+  const facts = seenFrom(older, older)
+  expect(drained(facts)).toBe(true)
+  expect(drained(unready(facts, 'w-2'))).toBe(false)
+})

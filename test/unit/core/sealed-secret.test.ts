@@ -1,0 +1,68 @@
+import { describe, expect, test } from 'vitest'
+import type { Component } from '../../../src/core/model/component.ts'
+import {
+  orphanedCredentialWarnings,
+  missingCredentials,
+  missingCredentialWarnings,
+  encryptedSecretFile,
+  secretManifest,
+  secretSelection,
+} from '../../../src/core/encrypted-secret.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+
+const spec = (engine: ClusterSpec['gitops']['engine']): Pick<ClusterSpec, 'gitops'> => ({
+  gitops: { engine, apps: 'clusters/home/apps' } as ClusterSpec['gitops'],
+})
+const dns: Component = {
+  name: 'dns',
+  namespace: 'external-dns',
+  source: { from: 'path', path: 'x' },
+  waitsFor: [],
+  owner: 'engine',
+  stateful: false,
+  secrets: ['dns-token'],
+  credentials: [{ secret: 'dns-token', keys: [{ name: 'token', text: 'of the provider', from: 'asked' }] }],
+}
+
+describe('credentials that components declare', () => {
+  test('are missing until their file is there', () => {
+    const [missing] = missingCredentials(spec('flux'), [dns], new Set())
+    expect(missing).toMatchObject({ namespace: 'external-dns', secret: 'dns-token' })
+    const file = encryptedSecretFile(spec('flux'), missing!)
+    expect(file).toBe('clusters/home/apps/external-dns-dns-token.sops.yaml')
+    expect(missingCredentials(spec('flux'), [dns], new Set([file]))).toEqual([])
+  })
+
+  test('are named with the way to them, which begins with an identity where the cluster has none', () => {
+    const words = (sops: boolean) => {
+      const gitops = { ...spec('flux').gitops, secrets: { sops } }
+      return missingCredentialWarnings({ name: 'home', gitops }, [dns], [])
+    }
+    expect(words(true)).toMatch(/does not start before; `slipway secrets new home` makes and seals it$/)
+    expect(words(false)).toMatch(
+      /before; set `gitops\.secrets\.sops` to true and merge that first, .* then `slipway secrets/,
+    )
+  })
+
+  test('are left behind by what goes, but not by what keeps data and stays', () => {
+    const file = encryptedSecretFile(spec('flux'), { namespace: dns.namespace, secret: 'dns-token' })
+    const left = (before: Component) =>
+      orphanedCredentialWarnings(spec('flux'), { before: [before], now: [] }, new Set([file]))
+    expect(left(dns)).toContain(file)
+    expect(left({ ...dns, stateful: true })).toBeUndefined()
+  })
+
+  test.each(['flux', 'argocd', 'fleet'] as const)(
+    'have the form that %s opens, and its values are what is sealed',
+    (engine) => {
+      const object = secretManifest(spec(engine), { namespace: 'a', secret: 'b' }, { k: 'v' })
+      const { rule, value } = secretSelection(spec(engine))
+      const isSealed = (key: string): boolean =>
+        rule === 'encrypted_suffix' ? key.endsWith(value) : new RegExp(value).test(key)
+      const clear = JSON.stringify(object, (key, inner: unknown) => (isSealed(key) ? undefined : inner))
+      expect(JSON.stringify(object)).toContain('"v"')
+      expect(clear).not.toContain('"v"')
+      expect(clear).toContain('"name":"b"')
+    },
+  )
+})

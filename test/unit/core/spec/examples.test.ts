@@ -1,0 +1,157 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Ajv2020 } from 'ajv/dist/2020.js'
+import { describe, expect, test } from 'vitest'
+import { parse as parseYaml, stringify } from 'yaml'
+import { specPages } from '../../../../docs/spec-pages.ts'
+import { blueprint } from '../../../../src/blueprint/blueprint.ts'
+import { noFacts } from '../../../../src/core/model/facts.ts'
+import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
+import { clusterJsonSchema } from '../../../../src/core/spec/json-schema.ts'
+import { supportOf } from '../../../../src/core/spec/support.ts'
+import { example, parse, ROOT } from './home.ts'
+
+const REFERENCE = ['a-proxmox-cilium', 'b-k3s-gpu-lab', 'c-kubespray-hosts', 'd-k3s-tailnet']
+
+interface Written {
+  readonly spec: Readonly<Record<'kubernetes' | 'endpoint' | 'upgrades' | 'backup', Readonly<Record<string, unknown>>>>
+}
+
+/** What is left of a file without the fields that this release refuses. */
+function supported(value: unknown, path: readonly (string | number)[]): unknown {
+  if (Array.isArray(value)) return value.map((item: unknown, at) => supported(item, [...path, at]))
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(
+    Object.entries(value).flatMap(([name, inner]) => {
+      const verdict = supportOf([...path, name], inner)
+      if (verdict === 'yes') return [[name, inner]]
+      return verdict === 'deeper' ? [[name, supported(inner, [...path, name])]] : []
+    }),
+  )
+}
+
+test('home can be planned', () => {
+  const { path, text } = example('home')
+  const { spec, problems } = parse(text, path)
+  expect(problems).toEqual([])
+  expect(spec?.name).toBe('home')
+})
+
+describe.each(REFERENCE)('%s', (name) => {
+  const { path, text } = example(name)
+  const { spec, problems } = parse(text, path)
+
+  test('has no fault, only what cannot be planned yet', () => {
+    expect(problems.filter(({ code }) => code !== 'spec.not-yet-supported')).toEqual([])
+    expect(problems.length).toBeGreaterThan(0)
+    expect(spec).toBeUndefined()
+    expect(text).toMatch(/^# Some fields are not supported yet\./m)
+  })
+
+  test('every field that is refused is named at its place', () => {
+    const lines = text.split('\n')
+    for (const { what, line, column } of problems) {
+      const rest = lines[line - 1]?.slice(column - 1) ?? ''
+      expect(
+        what.split(' ').some((word) => rest.includes(word.replaceAll('"', ''))),
+        `${what} at ${rest}`,
+      ).toBe(true)
+    }
+  })
+})
+
+describe('the JSON schema', () => {
+  const validate = new Ajv2020({ strict: false, validateFormats: false }).compile(clusterJsonSchema())
+
+  test.each([...REFERENCE, 'home'])('takes %s', (name) => {
+    validate(parseYaml(example(name).text))
+    expect(validate.errors).toBeNull()
+  })
+
+  test('refuses an unknown field', () => {
+    expect(validate(parseYaml(example('home').text.replace('storage:', 'storrage:')))).toBe(false)
+  })
+
+  test('describes every field', () => {
+    const bare: string[] = []
+    const walk = (schema: ReturnType<typeof clusterJsonSchema>, path: string) => {
+      for (const [name, inner] of Object.entries(schema.properties ?? {})) {
+        if ((inner.description ?? '') === '') bare.push(`${path}.${name}`)
+        walk(inner, `${path}.${name}`)
+      }
+      for (const inner of [...(schema.anyOf ?? []), ...(schema.oneOf ?? [])]) walk(inner, path)
+      if (schema.items !== undefined) walk(schema.items, path)
+      if (typeof schema.additionalProperties === 'object') walk(schema.additionalProperties, `${path}.*`)
+    }
+    walk(clusterJsonSchema(), '')
+    expect(bare).toEqual([])
+  })
+})
+
+test.each([...specPages()])('%s is up to date; `npm run docs` writes it', (path, text) => {
+  expect(readFileSync(join(ROOT, path), 'utf8')).toBe(text)
+})
+
+test('the reference marks what cannot be planned yet, and nothing else', () => {
+  const page = specPages().get('docs/reference/spec.md') ?? ''
+  const isMarked = (start: string): boolean => {
+    const at = page.indexOf(start)
+    if (at < 0) throw new Error(`the reference has no ${start}`)
+    const [line = '', next = ''] = page.slice(at).split(/\n+/, 2)
+    return (start.startsWith('#') ? next : line).includes('**Not yet')
+  }
+  const refused = [
+    '| `machines[] (VM).performance.pinnedCores`',
+    '| `network.cni (calico).mtu`',
+    '### components.longhorn',
+  ]
+  const planned = [
+    '| `machines[].taints`',
+    '| `machines[] (VM).extraDisks`',
+    '| `network.cni (cilium).mtu`',
+    '| `upgrades.parallel`',
+    '### components.traefik',
+  ]
+  expect([refused.filter((start) => !isMarked(start)), planned.filter(isMarked)]).toEqual([[], []])
+})
+
+/** An example without what is refused today. */
+function plannable(name: string): ReturnType<typeof parse> {
+  const { path, text } = example(name)
+  // Rancher is refused beside Fleet.
+  const alone = text.replace(/^ +rancher: .*\n/m, '')
+  return parse(stringify(supported(parseYaml(alone), [])), path)
+}
+
+test.each([
+  ['a-proxmox-cilium', ['cephfs', 'cephfs-classes']],
+  ['b-k3s-gpu-lab', ['jupyterhub', 'jupyterhub-route']],
+] as const)('%s has its components in the bundle', (name, wanted) => {
+  const { components, bundle } = blueprint(plannable(name).spec!)
+  expect(components.map((component) => component.name)).toEqual(expect.arrayContaining([...wanted]))
+  for (const component of wanted)
+    expect([...bundle.keys()].some((file) => file.includes(`/components/${component}`))).toBe(true)
+})
+
+// Kubespray is another way to make a cluster, and is refused as a whole.
+test.each(REFERENCE.filter((name) => name !== 'c-kubespray-hosts'))(
+  '%s makes a plan with its distribution, addresses and backups',
+  (name) => {
+    const { text } = example(name)
+    const { spec: planned, problems: left } = plannable(name)
+    expect(left).toEqual([])
+    const { plan, problems: refused } = planCluster(planned!, blueprint(planned!), noFacts(name))
+    expect(refused).toEqual([])
+    expect(plan?.steps.map(({ id }) => id)).toEqual(
+      expect.arrayContaining(planned!.machines.map((machine) => `prepare-host/${machine.name}`)),
+    )
+    const { kubernetes, endpoint, upgrades, backup } = (parseYaml(text) as Written).spec
+    const { volumes: _, ...saved } = backup ?? {}
+    expect((supported(parseYaml(text), []) as Written).spec).toMatchObject({
+      kubernetes,
+      ...(endpoint === undefined ? {} : { endpoint }),
+      ...(upgrades === undefined ? {} : { upgrades }),
+      ...(backup === undefined ? {} : { backup: saved }),
+    })
+  },
+)

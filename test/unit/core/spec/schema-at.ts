@@ -1,0 +1,24 @@
+import type { JsonSchema } from '../../../../src/core/spec/json-schema.ts'
+
+/** The schema at a path of words such as `spec.machines.gpus.sharing`; lists, names and alternatives are passed through. */
+export function schemaAt(schema: JsonSchema, path: string): JsonSchema | undefined {
+  let found: readonly JsonSchema[] = alternatives(schema)
+  for (const word of path.split('.')) {
+    found = found.flatMap((one) => {
+      const inner = one.properties?.[word]
+      return inner === undefined ? [] : alternatives(inner)
+    })
+    if (found.length === 0) return undefined
+  }
+  return found[0]
+}
+
+/** A schema and everything that it may be instead or contain as list entry or named entry. */
+function alternatives(schema: JsonSchema): readonly JsonSchema[] {
+  return [
+    schema,
+    ...[...(schema.anyOf ?? []), ...(schema.oneOf ?? [])].flatMap(alternatives),
+    ...(schema.items === undefined ? [] : alternatives(schema.items)),
+    ...(typeof schema.additionalProperties === 'object' ? alternatives(schema.additionalProperties) : []),
+  ]
+}

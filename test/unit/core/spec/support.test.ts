@@ -1,0 +1,93 @@
+import { expect, test } from 'vitest'
+import { clusterJsonSchema, type JsonSchema } from '../../../../src/core/spec/json-schema.ts'
+import { schemaAt } from './schema-at.ts'
+import { supportOf } from '../../../../src/core/spec/support.ts'
+import { home, parse } from './home.ts'
+
+/** Paths of every field in the schema, with `*` for names and list entries. */
+function pathsOf(schema: JsonSchema, path: readonly string[]): readonly (readonly string[])[] {
+  return [
+    ...Object.entries(schema.properties ?? {}).flatMap(([name, inner]) => [
+      [...path, name],
+      ...pathsOf(inner, [...path, name]),
+    ]),
+    ...[...(schema.anyOf ?? []), ...(schema.oneOf ?? [])].flatMap((form) => pathsOf(form, path)),
+    ...(schema.items === undefined ? [] : pathsOf(schema.items, [...path, '*'])),
+    ...(typeof schema.additionalProperties === 'object' ? pathsOf(schema.additionalProperties, [...path, '*']) : []),
+  ]
+}
+
+test('every field of the schema is either planned or refused', () => {
+  const paths = new Map(pathsOf(clusterJsonSchema(), []).map((path) => [path.join('.'), path]))
+  const refused = [...paths.values()]
+    .filter((path) => supportOf(path, 'some text') === 'no')
+    .map((path) => path.join('.'))
+  // Sections of which parts are planned do not take a text: those are maps.
+  const sections = [...paths.values()].filter((path) => supportOf(path, {}) === 'deeper')
+  expect(paths.size).toBeGreaterThan(250)
+  expect(refused).toEqual(
+    expect.arrayContaining([
+      'spec.access',
+      'spec.backup',
+      'spec.upgrades',
+      'spec.machines.*.performance.pinnedCores',
+      'spec.kubernetes.nodePrefix',
+    ]),
+  )
+  expect(sections.map((path) => path.join('.'))).toContain('spec.kubernetes')
+})
+
+test.each(['gpu-device-plugin', 'longhorn', 'snapshots'])('component %s is refused, even without settings', (name) => {
+  expect(schemaAt(clusterJsonSchema(), `spec.components.${name}`)).toBeDefined()
+  const { problems, spec } = parse(home(['  gitops:', `  components: { ${name}: {} }\n  gitops:`]))
+  expect(problems.map(({ code, what }) => [code, what])).toEqual([
+    ['spec.not-yet-supported', `${name} in components is not yet supported`],
+  ])
+  expect(spec).toBeUndefined()
+})
+
+test.each([
+  ['K3s without CoreDNS', ['distribution: kubeadm', 'distribution: k3s\n    disable: [coredns]'], '"coredns"'],
+  ['an interval of Argo CD', ['engine: flux', 'engine: argocd, interval: 30m'], 'interval in gitops'],
+  ['Calico', ['kind: flannel', 'kind: calico'], 'kind "calico"'],
+  ['flow metrics', ['kind: flannel', 'kind: cilium, hubble: { metrics: [dns] }'], 'metrics in network.cni.hubble'],
+] as const)('%s is refused by name', (_name, change, what) => {
+  const { problems } = parse(home(change))
+  expect(problems.map(({ code }) => code)).toEqual(['spec.not-yet-supported'])
+  expect(problems[0]?.what).toContain(what)
+})
+
+test('backups of volumes are refused with what saves them today', () => {
+  const bucket = "{ endpoint: 'https://s3.example.org', bucket: volumes, secret: s3 }"
+  const { problems } = parse(home(['  gitops:', `  backup: { volumes: { s3: ${bucket} } }\n  gitops:`]))
+  expect(problems).toMatchObject([
+    { code: 'spec.not-yet-supported', remedy: expect.stringContaining('install Velero yourself') },
+  ])
+})
+
+test.each([
+  ['CRI-O', ['version: 1.36', 'version: 1.36\n    runtime: crio']],
+  ['K3s', ['distribution: kubeadm', 'distribution: k3s\n    disable: [traefik, servicelb]']],
+] as const)('%s can be planned', (_name, change) => {
+  expect(parse(home(change)).problems).toEqual([])
+})
+
+test.each(['flux', 'argocd', 'fleet'])('%s can be planned', (engine) => {
+  expect(parse(home(['engine: flux', `engine: ${engine}, secrets: { sops: true }`])).spec?.gitops.engine).toBe(engine)
+})
+
+test('what says the same as the default is not refused', () => {
+  const text = home(['disk: 40GiB }', 'disk: 40GiB, optional: false, performance: { hugePages: false } }'])
+  expect(parse(text).problems).toEqual([])
+})
+
+test.each([
+  ['a word for the pod network', ['cni: { kind: flannel }', 'cni: flannel'], '`cni: { kind: flannel }`'],
+  ['a word for the engine', ['gitops: { engine: flux }', 'gitops: flux'], '`gitops: { engine: flux }`'],
+  ['a list of components', ['  gitops:', '  components: [metallb, traefik]\n  gitops:'], 'with `{}` as the value'],
+  ['a component that is true', ['  gitops:', '  components: { traefik: true }\n  gitops:'], '`traefik: {}`'],
+] as const)('%s is of the wrong form, and not unsupported', (_name, change, remedy) => {
+  const { problems } = parse(home(change))
+  expect(problems.map(({ code }) => code)).toEqual(['spec.wrong-type'])
+  expect(problems[0]?.remedy).toContain(remedy)
+})

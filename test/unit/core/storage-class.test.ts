@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest'
+import { components } from '../../../src/core/spec/document/component-settings.ts'
+import { storageClassWarnings } from '../../../src/core/storage-class.ts'
+import { componentsOf } from '../../../templates/components/index.ts'
+import { homeSpec } from './plan-spec.ts'
+
+const classes = (wanted: object) => {
+  const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'], ...wanted }
+  return componentsOf(homeSpec({ components: components.parse({ cephfs }) }))
+}
+const words = (wanted: object) => storageClassWarnings({ before: classes({}), now: classes(wanted) })
+
+test('a storage class that is there takes no other settings, which the plan comment says with the way on', () => {
+  expect(words({ classes: [{ name: 'cephfs', default: true, reclaim: 'Retain' }] })).toMatch(
+    /`kubectl delete storageclass cephfs`; volumes that are there stay as they were made$/,
+  )
+  expect(words({ fsid: '11111111-2d0e-4f6a-9c55-2f6f2b1f0a11' })).toMatch(
+    /delete storageclass cephfs cephfs-retain`.*can no longer be mounted/,
+  )
+})
+
+test('it may cease to be the default, and others may come', () => {
+  expect(words({ classes: [{ name: 'cephfs' }, { name: 'another', reclaim: 'Retain' }] })).toBeUndefined()
+  expect(words({ monitors: ['10.4.0.43'] })).toBeUndefined()
+})

@@ -1,0 +1,92 @@
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { scaledClock } from '../../../sim/clock.ts'
+import type { SimForge } from '../../../sim/forge.ts'
+import { simGitlab } from '../../../sim/gitlab/server.ts'
+import { gitlabForge } from '../../../src/forge/gitlab/index.ts'
+import type { Check, Forge, RepoInfo } from '../../../src/ports/forge.ts'
+
+let sim: SimForge
+let forge: Forge
+
+beforeAll(async () => {
+  // Half a second until a pipeline is made: later than the first look for it, sooner than the second.
+  sim = await simGitlab({ seed: 1, clock: scaledClock(4) })
+  const credentials = await sim.credentials()
+  if (credentials.kind !== 'gitlab') throw new Error('not GitLab')
+  const { url, token, webhookSecret } = credentials
+  forge = gitlabForge({ url, token, webhookSecrets: [webhookSecret], sshKnownHosts: [sim.knownHosts.trim()] })
+  await sim.createUser('ada')
+})
+afterAll(async () => sim[Symbol.asyncDispose]())
+
+const SPEC = 'clusters/home/cluster.yaml'
+
+async function repository(name: string, files: Readonly<Record<string, string>> = {}): Promise<RepoInfo> {
+  await sim.createRepo(name, { [SPEC]: 'kind: Cluster\n', ...files })
+  await sim.grant(name, 'ada', 'write')
+  return (await forge.repositories()).find(({ fullName }) => fullName === name)!
+}
+
+const checkOf = (commit: string, state: Check['state'] = 'failure'): Check => ({
+  name: 'slipway',
+  commit,
+  state,
+  title: 'a title',
+  summary: '',
+  annotations: [],
+})
+
+/** The pipeline that GitLab looks at where pipelines must succeed. */
+async function headPipeline(repo: RepoInfo, number: number): Promise<{ source: string; status: string } | null> {
+  const credentials = await sim.credentials()
+  if (credentials.kind !== 'gitlab') throw new Error('not GitLab')
+  const answer = await fetch(`${credentials.url}/api/v4/projects/${repo.id}/merge_requests/${number}`, {
+    headers: { 'private-token': credentials.token },
+  })
+  return ((await answer.json()) as { head_pipeline: { source: string; status: string } | null }).head_pipeline
+}
+
+test('a check counts for its merge request although another branch has the same commit', async () => {
+  const repo = await repository('home/one')
+  const open = (branch: string, files: Readonly<Record<string, string>>) =>
+    sim.openPull('home/one', { branch, files, title: branch, author: 'ada' })
+  const { number, headSha } = await open('cluster', { [SPEC]: 'kind: Clister\n' })
+  await forge.createBranch(repo, 'another', headSha)
+  await forge.upsertCheck(repo, number, checkOf(headSha))
+  expect(await headPipeline(repo, number)).toMatchObject({ source: 'external', status: 'failed' })
+})
+
+test('a check joins the pipeline that CI makes a moment later, and stays there', async () => {
+  const repo = await repository('home/two', { '.gitlab-ci.yml': 'test: { script: [true] }\n' })
+  const { number, headSha } = await sim.openPull('home/two', {
+    branch: 'cluster',
+    files: { [SPEC]: 'kind: Clister\n' },
+    title: 'cluster',
+    author: 'ada',
+  })
+  await forge.upsertCheck(repo, number, checkOf(headSha))
+  const joined = { source: 'merge_request_event', status: 'failed' }
+  expect(await headPipeline(repo, number)).toMatchObject(joined)
+  await forge.upsertCheck(repo, number, checkOf(headSha))
+  expect((await sim.checks('home/two', headSha)).length).toBe(1)
+})
+
+test('a problem is told on its line, also where the merge request left that line alone', async () => {
+  const lines = Array.from({ length: 30 }, (_, at) => `line: ${at + 1}`)
+  const repo = await repository('home/three', { [SPEC]: `${lines.join('\n')}\n`, 'other.yaml': 'a: 1\n' })
+  const { number, headSha } = await sim.openPull('home/three', {
+    branch: 'cluster',
+    files: { [SPEC]: `${['new: 1', 'new: 2', ...lines].join('\n')}\n` },
+    title: 'cluster',
+    author: 'ada',
+  })
+  const problem = { code: 'spec.taken', what: 'taken', retry: 'never', column: 1 } as const
+  const annotations = [
+    { ...problem, file: SPEC, line: 2 },
+    { ...problem, file: SPEC, line: 25 },
+    { ...problem, file: 'other.yaml', line: 1 },
+  ]
+  await forge.upsertCheck(repo, number, { ...checkOf(headSha), annotations })
+  const told = await sim.annotations('home/three', headSha)
+  expect(told.map(({ path, line }) => `${path}:${line}`)).toEqual([`${SPEC}:2`, `${SPEC}:25`])
+})

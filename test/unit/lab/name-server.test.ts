@@ -1,0 +1,36 @@
+import { describe, expect, test } from 'vitest'
+import { answerTo } from '../../../lab/name-server.ts'
+
+const A = 1
+const AAAA = 28
+
+function query(name: string, type: number): Buffer {
+  const labels = name.split('.').flatMap((label) => [label.length, ...Buffer.from(label)])
+  return Buffer.from([0xab, 0xcd, 1, 0, 0, 1, 0, 0, 0, 0, 0, 1, ...labels, 0, 0, type, 0, 1, /* EDNS */ 0, 0, 41])
+}
+
+describe('the name server of the lab', () => {
+  const names = new Map([['n-1.lab', '198.18.0.11']])
+
+  test('knows a machine, in any case, and gives its address', () => {
+    const answer = answerTo(query('N-1.lab', A), names)!
+    expect(answer.readUInt16BE(0)).toBe(0xabcd)
+    expect(answer.readUInt16BE(2) & 0xf).toBe(0)
+    expect(answer.readUInt16BE(6)).toBe(1)
+    expect([...answer.subarray(-4)]).toEqual([198, 18, 0, 11])
+  })
+
+  test('knows that there is nothing of another kind, and no other name', () => {
+    const other = answerTo(query('n-1.lab', AAAA), names)!
+    expect([other.readUInt16BE(2) & 0xf, other.readUInt16BE(6)]).toEqual([0, 0])
+    const unknown = answerTo(query('deb.debian.org', A), names)!
+    expect([unknown.readUInt16BE(2) & 0xf, unknown.readUInt16BE(6)]).toEqual([3, 0])
+  })
+
+  test('says nothing to what is no question', () => {
+    const answer = answerTo(query('n-1.lab', A), names)!
+    expect(answerTo(answer, names)).toBeUndefined()
+    for (let length = 0; length < 24; length++)
+      expect(answerTo(query('n-1.lab', A).subarray(0, length), names)).toBeUndefined()
+  })
+})

@@ -1,0 +1,107 @@
+import { expect, test } from 'vitest'
+import { parse } from 'yaml'
+import { argocd } from '../../../argocd/index.ts'
+import { fleet } from '../../../fleet/index.ts'
+import type { KubeObject } from '../../../src/core/model/component.ts'
+import { componentsOf } from '../../../templates/components/index.ts'
+import { sampleSpec } from './sample.ts'
+
+const COMMIT = 'c'.repeat(40)
+
+/** A GitRepo of three bundles; those that are not ready say why. */
+function gitRepo(bundles: readonly { readonly bundleState: string; readonly message?: string }[], counts: object = {}) {
+  const count = (state: string) => bundles.filter(({ bundleState }) => bundleState === state).length
+  return {
+    apiVersion: 'fleet.cattle.io/v1alpha1',
+    kind: 'GitRepo',
+    metadata: { name: 'slipway', generation: 1 },
+    spec: { bundles: [{}, {}, {}] },
+    status: {
+      commit: COMMIT,
+      pollingCommit: COMMIT,
+      gitJobStatus: 'Current',
+      observedGeneration: 1,
+      conditions: [{ type: 'Ready', status: bundles.length === 0 ? 'True' : 'False', message: 'not all are ready' }],
+      summary: {
+        desiredReady: 3,
+        ready: 3 - bundles.length,
+        errApplied: count('ErrApplied'),
+        notReady: count('NotReady'),
+        waitApplied: count('WaitApplied'),
+        nonReadyResources: bundles.map((bundle, i) => ({ name: `slipway-${i}`, ...bundle })),
+        ...counts,
+      },
+    },
+  }
+}
+
+const WAITS = { bundleState: 'ErrApplied', message: 'dependent bundle(s) are not ready: [slipway-monitoring]' }
+
+test('with Fleet a component without its Secret, and what waits for it, hold nothing back', () => {
+  const status = fleet.readStatus([
+    gitRepo([{ bundleState: 'NotReady', message: 'Deployment is not available' }, WAITS]),
+  ])
+  expect(status).toEqual({ state: 'ready', commit: COMMIT })
+})
+
+test('with Fleet a bundle that cannot be applied is a failure, in its own words', () => {
+  const status = fleet.readStatus([gitRepo([WAITS, { bundleState: 'ErrApplied', message: 'cannot unmarshal number' }])])
+  expect(status).toMatchObject({ state: 'failed', message: 'slipway-1: cannot unmarshal number' })
+})
+
+test('Fleet has not come to a commit before each of its bundles was applied', () => {
+  for (const repo of [gitRepo([{ bundleState: 'WaitApplied' }]), gitRepo([], { desiredReady: 0, ready: 0 })])
+    expect(fleet.readStatus([repo])).toMatchObject({ state: 'progressing' })
+})
+
+test('Fleet has come to a commit once the cluster has what was made of it, whatever the GitRepo counts by then', () => {
+  const deployment = (name: string, { commit = COMMIT, applied = 'new', ready = true, message = '' }) => ({
+    apiVersion: 'fleet.cattle.io/v1alpha1',
+    kind: 'BundleDeployment',
+    metadata: { name: `slipway-${name}`, labels: { 'fleet.cattle.io/commit': commit } },
+    spec: { deploymentID: 'new' },
+    status: {
+      appliedDeploymentID: applied,
+      ready,
+      conditions: [{ type: 'Deployed', status: message === '' ? 'True' : 'False', message }],
+    },
+  })
+  const state = (...deployments: readonly KubeObject[]) => fleet.readStatus([gitRepo([])], deployments).state
+  const waiting = deployment('monitoring-route', { applied: 'old', message: WAITS.message })
+  expect(state(deployment('apps', {}), deployment('monitoring', { ready: false }), waiting)).toBe('ready')
+  expect(state(deployment('apps', { commit: 'b'.repeat(40) }))).toBe('progressing')
+  expect(state(deployment('apps', { applied: 'old' }))).toBe('progressing')
+  // What it waits for is ready by now: it comes with the next try.
+  expect(state(deployment('monitoring', {}), waiting)).toBe('progressing')
+})
+
+/** An Application as its bundle has it, with such a status. */
+function application(name: string, status: object): KubeObject {
+  const spec = {
+    ...sampleSpec('argocd'),
+    components: { 'cert-manager': { issuer: { selfSigned: true }, certificates: [] } },
+  }
+  const text = argocd.render(spec, componentsOf(spec)).get(`clusters/home/gitops/components/${name}.yaml`)
+  return { ...(parse(text ?? '') as KubeObject), status }
+}
+
+const synced = (health: string) => ({ sync: { status: 'Synced', revision: COMMIT }, health: { status: health } })
+const refused = {
+  sync: { status: 'OutOfSync', revision: COMMIT },
+  health: { status: 'Missing' },
+  operationState: { phase: 'Running', message: 'one or more objects failed to apply: no endpoints available' },
+}
+
+test('with Argo CD a component may fail until what it waits for is healthy', () => {
+  const root = { ...application('apps', synced('Healthy')), metadata: { name: 'slipway' } }
+  const issuers = application('cert-manager-issuers', refused)
+  const status = (health: string) => argocd.readStatus([root], [application('cert-manager', synced(health)), issuers])
+  expect(status('Progressing')).toEqual({ state: 'ready', commit: COMMIT })
+  expect(status('Healthy')).toMatchObject({ state: 'failed', message: expect.stringContaining('cert-manager-issuers') })
+})
+
+test('Argo CD tries for ever what waits for something else, and a chart until its values can be mended', () => {
+  const limit = (name: string) => application(name, {})['spec']
+  expect(limit('cert-manager-issuers')).toMatchObject({ syncPolicy: { retry: { limit: -1, refresh: true } } })
+  expect(limit('cert-manager')).toMatchObject({ syncPolicy: { retry: { limit: 10 } } })
+})

@@ -1,0 +1,114 @@
+import { expect, test } from 'vitest'
+import { type Acceptance, acceptJob, verifyJobRequest } from '../../../../runner/agent/verification/accept-job.ts'
+import { deriveText } from '../../../../src/app/repository/derive-cluster.ts'
+import type { FactsDocument } from '../../../../src/app/state/documents.ts'
+import { noFacts } from '../../../../src/core/model/facts.ts'
+import { PLANNER } from '../../../../src/core/model/plan.ts'
+import type { RepoInfo } from '../../../../src/ports/forge.ts'
+import { jobText, newSigningKey, signerFrom, type Signer } from '../../../../src/secrets/signing.ts'
+import { home } from '../../core/spec/home.ts'
+import { applied } from '../../core/plan-spec.ts'
+
+const sha = (digit: string): string => digit.repeat(40)
+/** The default branch, oldest first, and a commit that is not on it. */
+const [BEFORE, MERGED, TIP, ASIDE] = [sha('a'), sha('b'), sha('c'), sha('d')]
+const UNCHANGED = { [MERGED]: home(), [TIP]: home(), [ASIDE]: home() }
+const ORDER = {
+  id: 'j1',
+  repository: '77',
+  cluster: 'home',
+  commit: MERGED,
+  planner: PLANNER,
+  planDigest: '0'.repeat(64),
+  createdAt: '2026-11-21T12:00:00.000Z',
+  expiresAt: '2026-11-25T12:00:00.000Z',
+}
+
+/** How a job for a merged commit is refused; its digest is nobody's, so one that gets as far as the plan is refused for that. */
+async function refusal(
+  texts: Readonly<Record<string, string>>,
+  begun: string | undefined,
+  { commit = MERGED, now = 0, facts = noFacts('home'), planDigest = ORDER.planDigest } = {},
+): Promise<string> {
+  const history = [BEFORE, MERGED, TIP]
+  const offer = { repository: '77', fullName: 'jane/homelab', sshUrl: 'ssh://git@git.example.org/jane/homelab.git' }
+  const parts = {
+    identity: { repositories: [{ ...offer, branch: 'main', knownHosts: ['git.example.org ssh-ed25519 AAAA'] }] },
+    keys: { read: () => (begun === undefined ? undefined : `${begun}\n`), path: (name: string) => name },
+    mirror: () => ({
+      fetch: async () => TIP,
+      isAncestor: async (a: string, b: string) => history.includes(a) && history.indexOf(a) <= history.indexOf(b),
+      readFile: async (at: string) => texts[at],
+    }),
+    config: {
+      repositories: [offer.fullName],
+      clusters: ['*'],
+      allow: { hosts: ['10.4.0.0/24'], destroys: 0, backupRecipients: [] },
+    },
+    archive: { byHash: () => facts },
+    now,
+  } as unknown as Acceptance
+  return acceptJob({ ...ORDER, commit, planDigest, factsHash: 'f'.repeat(64) }, 1, parts).then(
+    () => 'accepted',
+    ({ code }: { readonly code: string }) => code,
+  )
+}
+
+test('a change that the default branch has taken back is not performed; one that was begun is', async () => {
+  const fewer = home(['w-{1..2}', 'w-{1..1}'])
+  expect(await refusal({ [MERGED]: fewer, [TIP]: home() }, BEFORE)).toBe('runner.changed-since')
+  expect(await refusal({ [MERGED]: fewer }, BEFORE)).toBe('runner.changed-since')
+  expect(await refusal({ [MERGED]: fewer, [TIP]: fewer }, BEFORE)).toBe('runner.digest')
+  expect(await refusal({ [MERGED]: fewer, [TIP]: home() }, MERGED)).toBe('runner.digest')
+})
+
+test('the runner resolves a bare version from the same facts as the app', async () => {
+  const git = {
+    sshUrl: 'ssh://git@git.example.org/jane/homelab.git',
+    branch: 'main',
+    knownHosts: ['git.example.org ssh-ed25519 AAAA'],
+  }
+  const derive = (text: string, facts?: FactsDocument) =>
+    deriveText({ git } as unknown as RepoInfo, text, 'home', facts).plan!
+  const facts = applied(derive(home(['version: 1.36', 'version: 1.36.1'])), noFacts('home'))
+  const plan = derive(home(), { facts } as FactsDocument)
+  expect(plan.steps).toEqual([])
+  expect(await refusal(UNCHANGED, BEFORE, { facts, planDigest: plan.digest })).toBe('accepted')
+})
+
+test('a job is not performed once it has expired', async () => {
+  const end = Date.parse(ORDER.expiresAt)
+  expect(await refusal(UNCHANGED, BEFORE, { now: end - 1 })).toBe('runner.digest')
+  expect(await refusal(UNCHANGED, BEFORE, { now: end })).toBe('runner.job-expired')
+})
+
+test('a commit that is not on the default branch is not performed, though its file is the same', async () => {
+  expect(await refusal(UNCHANGED, undefined)).toBe('runner.digest')
+  expect(await refusal(UNCHANGED, undefined, { commit: ASIDE })).toBe('runner.not-merged')
+})
+
+test('a commit that does not follow the one applied last is not performed', async () => {
+  expect(await refusal(UNCHANGED, TIP)).toBe('runner.older-commit')
+  // The branch was written anew.
+  expect(await refusal(UNCHANGED, ASIDE)).toBe('runner.older-commit')
+})
+
+test('an order is opened only as the app has signed it, and with its fence', async () => {
+  const [app, stranger] = [await signerFrom(await newSigningKey()), await signerFrom(await newSigningKey())]
+  const order = JSON.stringify(ORDER)
+  const signedBy = async (signer: Signer) => ({
+    order,
+    fence: 3,
+    leaseUntil: ORDER.expiresAt,
+    signature: await signer.sign(jobText(3, order)),
+  })
+  const job = await signedBy(app)
+  expect(await verifyJobRequest(job, app.publicKey)).toEqual(ORDER)
+  for (const forged of [
+    await signedBy(stranger),
+    { ...job, order: order.replace(MERGED, ASIDE) },
+    { ...job, fence: 4 },
+    { ...job, signature: '' },
+  ])
+    await expect(verifyJobRequest(forged, app.publicKey)).rejects.toMatchObject({ code: 'runner.job-signature' })
+})

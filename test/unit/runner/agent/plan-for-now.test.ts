@@ -1,0 +1,69 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { revalidatePlan } from '../../../../runner/agent/verification/revalidate-plan.ts'
+import { policyProblems } from '../../../../runner/agent/verification/policy.ts'
+import { readRunnerConfig, type RunnerConfig } from '../../../../runner/config.ts'
+import { blueprint } from '../../../../src/blueprint/blueprint.ts'
+import { noFacts } from '../../../../src/core/model/facts.ts'
+import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
+import { applied, homeSpec, planOf } from '../../core/plan-spec.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'slipway-now-'))
+afterAll(() => rmSync(folder, { recursive: true, force: true }))
+
+const config = (impact: string): RunnerConfig => {
+  const file = join(folder, 'runner.yaml')
+  writeFileSync(
+    file,
+    `repositories: [jane/homelab]
+clusters: [home]
+connections: { lab: { kind: proxmox, url: https://10.4.0.2:8006, tokenFile: token, tls: { check: system } } }
+allow: { hosts: [10.4.0.0/24], vmids: [400-449], nodes: [pve1, pve2], storages: [local, local-zfs], bridges: [vmbr0], steps: all, impact: ${impact} }
+`,
+    { mode: 0o600 },
+  )
+  return readRunnerConfig(file)
+}
+
+const spec = homeSpec()
+const living = applied(planOf(spec), noFacts('home'))
+const tainted = homeSpec({
+  machines: spec.machines.map((machine) =>
+    machine.name === 'w-1' ? { ...machine, taints: [{ key: 'gpu', value: 'yes', effect: 'NoExecute' }] } : machine,
+  ),
+})
+
+test('a plan that was made as if there were no cluster yet does not get past the policy of its runner', () => {
+  const plan = planOf(tainted)
+  const job = { plan, spec: tainted, blueprint: blueprint(tainted), facts: noFacts('home') }
+  expect(policyProblems(plan, noFacts('home'), 'jane/homelab', config('live'))).toEqual([])
+  expect(revalidatePlan(job, noFacts('home'), config('live'))).toMatchObject({ plan })
+  expect(revalidatePlan(job, living, config('live'))).toMatchObject({
+    refusal: { code: 'runner.denied', what: expect.stringContaining('label-node/w-1: its impact is drain') },
+  })
+  expect(revalidatePlan(job, living, config('drain'))).toMatchObject({ plan })
+})
+
+test('a plan from when the API was silent is left alone once it answers, if members have to change', () => {
+  const { kubernetes: _, gitops: __, ...rest } = living
+  const silent = { ...rest, apiSilent: true as const }
+  const job = (wanted: ClusterSpec) => ({
+    plan: planOf(wanted, silent),
+    spec: wanted,
+    blueprint: blueprint(wanted),
+    facts: silent,
+  })
+  const nfs = homeSpec({ kubernetes: { ...spec.kubernetes, packages: ['nfs-common'] } as typeof spec.kubernetes })
+  expect(planOf(nfs, living).steps.map(({ id }) => id)).toContain('prepare-host/cp-1')
+  expect(revalidatePlan(job(nfs), living, config('drain'))).toMatchObject({
+    refusal: { code: 'runner.planned-silent' },
+  })
+  // While it is silent the rest is done, and the end says that there may be more.
+  expect(revalidatePlan(job(nfs), silent, config('drain'))).toMatchObject({
+    plan: job(nfs).plan,
+    notes: [expect.stringContaining('keep their settings')],
+  })
+  expect(revalidatePlan(job(spec), living, config('drain'))).toMatchObject({ plan: job(spec).plan })
+})

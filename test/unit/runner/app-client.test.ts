@@ -1,0 +1,80 @@
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { afterAll, expect, test } from 'vitest'
+import { appClient, enrollAtApp } from '../../../runner/agent/app-client.ts'
+import { systemClock } from '../../../runner/clients/system-clock.ts'
+import { noFacts } from '../../../src/core/model/facts.ts'
+import { signedResponseText } from '../../../src/core/model/wire.ts'
+import { newSigningKey, signerFrom } from '../../../src/secrets/signing.ts'
+
+const ENROLMENT = { wire: 1, name: 'closet', signingKey: 'AAAA', gitKey: 'ssh-ed25519 AAAA' } as const
+const [ours, stranger] = [await signerFrom(await newSigningKey()), await signerFrom(await newSigningKey())]
+const clientOf = async (app: string) =>
+  appClient({ app, runner: 'r1', appKey: ours.publicKey }, await newSigningKey(), systemClock)
+
+let sent = 0
+const PART = Buffer.alloc(256 * 1024, 0x20)
+/** Whoever answers at the app's address, and never stops. */
+const server = createServer((_request, response) => {
+  response.writeHead(200, { 'content-type': 'application/json' })
+  const more = (): void => {
+    while (!response.destroyed && sent < 512 * 1024 * 1024) {
+      sent += PART.length
+      if (!response.write(PART)) {
+        response.once('drain', more)
+        return
+      }
+    }
+    response.end()
+  }
+  more()
+})
+await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+afterAll(() => new Promise<void>((resolve) => server.close(() => resolve())))
+
+test('an answer without end is cut off, not kept in memory', async () => {
+  const app = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  await expect(enrollAtApp(app, 'slw_x', ENROLMENT)).rejects.toMatchObject({ code: 'runner.app-unreachable' })
+  expect(sent).toBeLessThan(64 * 1024 * 1024)
+})
+
+/** Asks somebody who answers `{}` with status 200, and has a signature for it. */
+async function ask(signature: (answer: Parameters<typeof signedResponseText>[0]) => Promise<string>): Promise<void> {
+  await using answering = createServer((request, response) => {
+    const nonce = String(request.headers['slipway-nonce'])
+    void signature({ nonce, status: 200, bodySha256: sha256('{}') }).then((signed) =>
+      response.writeHead(200, { 'slipway-signature': signed, connection: 'close' }).end('{}'),
+    )
+  })
+  await once(answering.listen(0, '127.0.0.1'), 'listening')
+  const client = await clientOf(`http://127.0.0.1:${(answering.address() as AddressInfo).port}`)
+  await client.facts('77', noFacts('home'))
+}
+
+const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
+
+test('an answer counts only as the app has signed it, and for the request that it answers', async () => {
+  const refused = { code: 'runner.app-signature' }
+  await expect(ask((answer) => ours.sign(signedResponseText(answer)))).resolves.toBeUndefined()
+  await expect(ask(async () => '')).rejects.toMatchObject(refused)
+  await expect(ask((answer) => stranger.sign(signedResponseText(answer)))).rejects.toMatchObject(refused)
+  for (const other of [{ nonce: 'of an earlier request' }, { status: 409 }, { bodySha256: sha256('[]') }])
+    await expect(ask((answer) => ours.sign(signedResponseText({ ...answer, ...other })))).rejects.toMatchObject(refused)
+})
+
+test.each(['http://app.invalid', 'http://192.0.2.1:8080', 'http://127.0.0.1.invalid', 'ftp://localhost'])(
+  'neither a request nor a token is sent to %s',
+  async (app) => {
+    await expect(clientOf(app)).rejects.toMatchObject({ code: 'runner.app-http' })
+    await expect(enrollAtApp(app, 'slw_x', ENROLMENT)).rejects.toMatchObject({ code: 'runner.app-http' })
+  },
+)
+
+test.each(['https://app.invalid', 'http://localhost:8080', 'http://127.0.0.2', 'http://[::1]'])(
+  '%s has TLS, or is this very machine',
+  async (app) => {
+    await expect(clientOf(app)).resolves.toBeDefined()
+  },
+)

@@ -1,0 +1,125 @@
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { fileBackups, type BackupDirectory } from '../../../../runner/backup/backup-directory.ts'
+import type { BackupRecord } from '../../../../runner/backup/backup-record.ts'
+import { fileKeystore } from '../../../../runner/state/keystore.ts'
+
+let state: string
+let backups: BackupDirectory
+beforeEach(() => {
+  state = mkdtempSync(join(tmpdir(), 'slipway-backups-'))
+  backups = fileBackups(fileKeystore(state), 'local', 'home')
+})
+afterEach(() => rmSync(state, { recursive: true }))
+
+async function* sealed() {
+  yield Buffer.from('sealed')
+}
+const take = (takenAt: string, about: Partial<BackupRecord> = {}): Promise<BackupRecord> =>
+  backups.write(
+    {
+      cluster: 'home',
+      takenAt,
+      reason: 'by hand',
+      node: 'cp-1',
+      kubernetesVersion: '1.36.3',
+      revision: 1,
+      snapshotBytes: 6,
+      recipients: [],
+      ...about,
+    },
+    sealed(),
+  )
+const LONG_AGO_S = 1_000_000_000
+const leave = (name: string): void => {
+  writeFileSync(join(backups.folder, name), 'x')
+  utimesSync(join(backups.folder, name), LONG_AGO_S, LONG_AGO_S)
+}
+
+test('the newest stay, and what was never finished goes', async () => {
+  await take('2026-11-19T12:00:00.000Z')
+  await take('2026-11-20T12:00:00.000Z')
+  const taken = await take('2026-11-21T12:00:00.000Z')
+  leave('home-20261118T120000000Z.tar.age.new')
+  await backups.prune(2, taken)
+  expect(readdirSync(backups.folder).toSorted()).toEqual([
+    'home-20261120T120000000Z.json',
+    'home-20261120T120000000Z.tar.age',
+    'home-20261121T120000000Z.json',
+    'home-20261121T120000000Z.tar.age',
+  ])
+})
+
+test('of a lost cluster the newest stays, however many the one has that was made in its place', async () => {
+  const lost = { authority: 'sha256:lost' }
+  const made = { authority: 'sha256:made' }
+  await take('2026-11-17T12:00:00.000Z', lost)
+  await take('2026-11-18T12:00:00.000Z', lost)
+  for (const day of [19, 20]) await take(`2026-11-${day}T12:00:00.000Z`, made)
+  await backups.prune(2, await take('2026-11-21T12:00:00.000Z', made))
+  expect(backups.list().map(({ takenAt }) => takenAt.slice(0, 10))).toEqual(['2026-11-21', '2026-11-20', '2026-11-18'])
+})
+
+test('a sealed file without a record that can be read stays', async () => {
+  const taken = await take('2026-11-21T12:00:00.000Z')
+  leave('home-20251121T120000000Z.tar.age')
+  leave('home-20251121T120000000Z.json')
+  // The system refuses to read this one, as it does another user's.
+  mkdirSync(join(backups.folder, 'home-20251120T120000000Z.json'))
+  await backups.prune(1, taken)
+  expect(readdirSync(backups.folder)).toHaveLength(5)
+  expect(backups.list()).toEqual([taken])
+})
+
+test('what was just taken stays although the clock was set back', async () => {
+  await take('2026-11-21T12:00:00.000Z')
+  await take('2026-11-21T13:00:00.000Z')
+  const taken = await take('2026-11-20T12:00:00.000Z')
+  await backups.prune(2, taken)
+  expect(backups.list().map(({ takenAt }) => takenAt)).toEqual(['2026-11-21T13:00:00.000Z', '2026-11-20T12:00:00.000Z'])
+})
+
+test('one that a clock which was ahead has dated is not the newest until then', async () => {
+  const now = Date.parse('2026-11-21T13:00:00.000Z')
+  await take('2031-01-01T00:00:00.000Z')
+  expect(backups.newest(now)).toBeUndefined()
+  const taken = await take('2026-11-21T12:00:00.000Z')
+  expect(backups.newest(now)).toEqual(taken)
+})
+
+test('what a clock that was ahead has dated goes before what was taken since', async () => {
+  for (const day of [18, 19]) await take(`2027-11-${day}T12:00:00.000Z`)
+  for (const day of [20, 21, 22]) await backups.prune(3, await take(`2026-11-${day}T12:00:00.000Z`))
+  const dates = (now?: number) => backups.list(now).map(({ takenAt }) => takenAt.slice(0, 10))
+  expect(dates()).toEqual(['2026-11-22', '2026-11-21', '2026-11-20'])
+  await take('2027-11-18T12:00:00.000Z')
+  expect(dates(Date.parse('2026-11-23T12:00:00.000Z'))).toEqual([
+    '2026-11-22',
+    '2026-11-21',
+    '2026-11-20',
+    '2027-11-18',
+  ])
+})
+
+test('as long as nobody knows of which cluster the next one is, and until it is there, all keep what they had', async () => {
+  const made = { authority: 'sha256:made' }
+  for (const day of [18, 19, 20]) await take(`2026-11-${day}T12:00:00.000Z`, made)
+  await backups.prune(3, { takenAt: '2026-11-21T12:00:00.000Z' })
+  expect(backups.list()).toHaveLength(3)
+  await backups.prune(3, await take('2026-11-21T12:00:00.000Z'))
+  expect(backups.list()).toHaveLength(4)
+  await backups.prune(2, { takenAt: '2026-11-22T12:00:00.000Z' })
+  expect(backups.list().map(({ takenAt }) => takenAt.slice(0, 10))).toEqual(['2026-11-21', '2026-11-20', '2026-11-19'])
+})
+
+test('what was removed while it was copied does not come back', async () => {
+  const old = await take('2026-11-20T12:00:00.000Z')
+  const taken = await take('2026-11-21T12:00:00.000Z')
+  await backups.prune(1, taken)
+  backups.noteCopied(old, 'https://s3.example/home')
+  backups.noteCopied(taken, 'https://s3.example/home')
+  expect(backups.list()).toEqual([{ ...taken, copiedTo: 'https://s3.example/home' }])
+  expect(readdirSync(backups.folder)).toHaveLength(2)
+})

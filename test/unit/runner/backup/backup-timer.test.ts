@@ -1,0 +1,92 @@
+import { expect, test } from 'vitest'
+import { backupTimer, type AppliedCluster } from '../../../../runner/backup/backup-timer.ts'
+import { homeSpec } from '../../core/plan-spec.ts'
+
+const MINUTE = 60_000
+const NIGHT = Date.parse('2026-11-21T02:00:00.000Z')
+
+function timer(names: readonly string[], start: number) {
+  let now = start
+  let fails = false
+  const taken: string[] = []
+  const newest = new Map<string, string>()
+  const held: PromiseWithResolvers<void>[] = []
+  let hold = false
+  const clusters: AppliedCluster[] = names.map((name) => ({
+    repository: 'r1',
+    spec: homeSpec({ name, backup: { etcd: { schedule: '0 2 * * *', keep: 3, recipients: ['age1x'] } } }),
+  }))
+  const made = backupTimer({
+    clusters: async () => clusters,
+    newest({ spec }) {
+      if (spec.name === 'unreadable') throw new Error('EACCES: permission denied')
+      return newest.get(spec.name)
+    },
+    async backUp({ spec }, signal) {
+      taken.push(spec.name)
+      if (fails) throw new Error('no answer')
+      if (hold) {
+        const until = Promise.withResolvers<void>()
+        held.push(until)
+        signal.addEventListener('abort', () => until.reject(new Error('stopped')))
+        await until.promise
+      }
+      newest.set(spec.name, new Date(now).toISOString())
+    },
+    clock: { now: () => now, sleep: async () => undefined },
+    log: { info: () => undefined, warn: () => undefined, error: () => undefined },
+  })
+  return {
+    taken,
+    /** Passes time and lets it look, until what it began has ended. */
+    async at(time: number) {
+      now = time
+      made.look()
+      for (let turn = 0; turn < 20; turn++) await Promise.resolve()
+      return taken.splice(0)
+    },
+    fail: (value: boolean) => (fails = value),
+    hold: (value: boolean) => (hold = value),
+    rest: () => made.rest(),
+  }
+}
+
+test('a backup is taken once for each of its times, and at once when there is none', async () => {
+  const site = timer(['home'], NIGHT - 60 * MINUTE)
+  expect(await site.at(NIGHT - 60 * MINUTE)).toEqual(['home'])
+  expect(await site.at(NIGHT - 30 * MINUTE)).toEqual([])
+  expect(await site.at(NIGHT)).toEqual(['home'])
+  expect(await site.at(NIGHT + MINUTE)).toEqual([])
+  expect(await site.at(NIGHT + 24 * 60 * MINUTE)).toEqual(['home'])
+})
+
+test('one that fails is tried again after a while, and does not keep the others', async () => {
+  const site = timer(['home', 'lab'], NIGHT)
+  site.fail(true)
+  expect(await site.at(NIGHT)).toEqual(['home', 'lab'])
+  site.fail(false)
+  expect(await site.at(NIGHT + 2 * MINUTE)).toEqual([])
+  expect(await site.at(NIGHT + 16 * MINUTE)).toEqual(['home', 'lab'])
+})
+
+test('a cluster whose backups cannot be looked at does not keep the others', async () => {
+  const site = timer(['unreadable', 'home'], NIGHT)
+  expect(await site.at(NIGHT)).toEqual(['home'])
+})
+
+test('one that is being taken makes room for work, and is taken afterwards', async () => {
+  const site = timer(['home'], NIGHT)
+  site.hold(true)
+  expect(await site.at(NIGHT)).toEqual(['home'])
+  expect(await site.at(NIGHT + 5 * MINUTE)).toEqual([])
+  await site.rest()
+  site.hold(false)
+  expect(await site.at(NIGHT + 5 * MINUTE)).toEqual(['home'])
+})
+
+test('a clock that is set back holds none up', async () => {
+  const site = timer(['home'], NIGHT)
+  site.fail(true)
+  expect(await site.at(NIGHT + 60 * MINUTE)).toEqual(['home'])
+  expect(await site.at(NIGHT)).toEqual(['home'])
+})

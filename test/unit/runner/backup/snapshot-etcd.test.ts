@@ -1,0 +1,56 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { targetOf } from '../../../../runner/host/ssh-target.ts'
+import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
+import type { Plan } from '../../../../src/core/model/plan.ts'
+import type { PlannedStep, Step } from '../../../../src/core/model/step.ts'
+import { newAgeKey } from '../../../../src/secrets/age.ts'
+import { kindsOf } from '../../../e2e/kinds.ts'
+import { bareSite, CP_1, only } from '../bare-site.ts'
+
+test('a backup before something dangerous is taken once for one reason, of one cluster and for the same people', async () => {
+  await using site = await bareSite({ machines: [CP_1] })
+  const plan = site.firstPlan()
+  expect((await site.run(plan, only('prepare-host', 'init-control-plane'))).outcome).toEqual({ outcome: 'succeeded' })
+  const before = (reason: string, ...others: readonly string[]): Plan => {
+    const step: Step = {
+      kind: 'snapshot-etcd',
+      target: targetOf(site.spec.machines[0]!, site.lan),
+      mark: ownerMark(site.spec, 'cp-1'),
+      cluster: 'home',
+      recipients: [recipient, ...others],
+      keep: 3,
+      reason,
+    }
+    const planned: PlannedStep = {
+      id: 'snapshot-etcd/home',
+      step,
+      after: [],
+      impact: 'nothing',
+      summary: '',
+      uses: [],
+    }
+    return { ...plan, steps: [planned] }
+  }
+  const { recipient } = await newAgeKey()
+  const first = await site.run(before('before the upgrade'))
+  expect(first.done).toEqual(['snapshot-etcd/home applied'])
+  expect(first.done.map((line) => line.slice(0, line.indexOf('/')))).toEqual(
+    kindsOf('test/unit/runner/backup/snapshot-etcd.test.ts'),
+  )
+  expect((await site.run(before('before the upgrade'))).done).toEqual(['snapshot-etcd/home already'])
+  const somebody = (await newAgeKey()).recipient
+  expect((await site.run(before('before the upgrade', somebody))).done).toEqual(['snapshot-etcd/home applied'])
+  // A cluster of that name was destroyed and made anew within these hours.
+  const folder = site.lan.backups.folder
+  for (const name of readdirSync(folder).filter((found) => found.endsWith('.json'))) {
+    const record = JSON.parse(readFileSync(join(folder, name), 'utf8')) as object
+    writeFileSync(join(folder, name), JSON.stringify({ ...record, authority: `sha256:${'0'.repeat(64)}` }))
+  }
+  expect((await site.run(before('before the upgrade'))).done).toEqual(['snapshot-etcd/home applied'])
+  expect((await site.run(before('before another one'))).done).toEqual(['snapshot-etcd/home applied'])
+  expect(site.lan.backups.list().map(({ reason }) => reason)).toEqual(
+    expect.arrayContaining(['before the upgrade', 'before another one']),
+  )
+})

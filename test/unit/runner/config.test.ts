@@ -1,0 +1,90 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, describe, expect, test } from 'vitest'
+import { readRunnerConfig } from '../../../runner/config.ts'
+import { FileProblems } from '../../../src/core/model/problem.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'slipway-config-'))
+afterAll(() => rmSync(folder, { recursive: true, force: true }))
+
+/** Every mistake that is found in a `runner.yaml`, as `line:column what → remedy`. */
+function mistakes(text: string): readonly string[] {
+  const file = join(folder, 'runner.yaml')
+  writeFileSync(file, text, { mode: 0o600 })
+  try {
+    readRunnerConfig(file)
+    return []
+  } catch (error) {
+    if (!(error instanceof FileProblems)) throw error
+    return error.problems.map(({ line, column, what, remedy }) => `${line}:${column} ${what} → ${remedy}`)
+  }
+}
+
+describe('mistakes in runner.yaml', () => {
+  test('are all named, each on its line and with what to do', () => {
+    const text = `cluster: [home]
+connections:
+  lab:
+    kind: proxmox
+    url: pve1
+    tls: { check: system }
+allow:
+  vmids: 400
+  templates: [9000]
+  impact: rebot
+  steps: [clone-vm, start-vm]
+`
+    expect(mistakes(text)).toEqual([
+      '1:1 unknown field "cluster"; did you mean "clusters"? → Write "clusters".',
+      '3:3 "tokenFile" is missing in connections.lab → Add "tokenFile": text.',
+      '5:10 "url" in connections.lab is "pve1", which is not valid there → It must be an address such as https://pve1.lan:8006.',
+      '8:10 "vmids" in allow is 400, but must be a list → Write a list: [a, b], or one "- " line for each.',
+      '9:15 entry 1 of "templates" in allow is 9000, but must be text → Put it in quotes: "9000".',
+      expect.stringMatching(/^10:11 "impact" in allow is "rebot"; did you mean "reboot"\? → Take one of: nothing, /),
+      expect.stringMatching(/^11:11 entry 1 of "steps" in allow is "clone-vm".* → Take one of: fetch-image, /),
+    ])
+  })
+
+  test.each([
+    ['vmids: [4xx]', 'It must be an id or a range of ids such as 400-449.'],
+    ['buckets: [home-etcd]', 'It must be an address with a bucket such as https://s3.example.org/home-etcd.'],
+    ['backupRecipients: [ada]', 'It must be an age recipient, age1….'],
+    ['steps: every', 'Take one of: all.'],
+    ['steps: [a, b, c, d, e, f, g, h, i, j, k]', 'Take one of: fetch-image, '],
+  ])('%s', (line, remedy) => {
+    expect(mistakes(`allow:\n  ${line}\n`)[0]).toContain(remedy)
+  })
+
+  test('of YAML itself are explained too', () => {
+    expect(mistakes('clusters: [home]\n\tallow: {}\n')).toEqual([
+      '2:1 this line is indented with a tab → Indent with spaces only.',
+    ])
+  })
+
+  test('never show what could be a secret', () => {
+    const uuid = '7e1f3c52-90ab-4cde-8f01-23456789abcd'
+    const text = `app: ${uuid}
+proxy: http://ada:hunter22@proxy.lan
+connections:
+  lab: { kind: proxmox, url: root@pam!slipway=${uuid}, token: ${uuid}, tokenFile: t, tls: { check: system } }
+allow:
+  backupRecipients: [AGE-SECRET-KEY-1QQQQ]
+`
+    const found = mistakes(text)
+    expect(found).toHaveLength(5)
+    expect(found.join('\n')).not.toMatch(/7e1f3c52|hunter22|1QQQQ/)
+  })
+
+  test('read as one problem where there is place for one only', () => {
+    const file = join(folder, 'runner.yaml')
+    writeFileSync(file, 'cluster: [home]\nstat: x\n', { mode: 0o600 })
+    expect(() => readRunnerConfig(file)).toThrow(
+      expect.objectContaining({
+        code: 'runner.config',
+        what: '1:1 unknown field "cluster"; did you mean "clusters"?; 2:1 unknown field "stat"; did you mean "state"?',
+        where: file,
+      }),
+    )
+  })
+})

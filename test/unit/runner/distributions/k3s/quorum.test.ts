@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest'
+import { assertRemainingServersHealthy } from '../../../../../runner/distributions/k3s/etcd-quorum.ts'
+import type { Lan } from '../../../../../runner/clients/lan.ts'
+import { impatientClock } from '../../../../support/fast-clock.ts'
+import { homeSpec, k3sOf, vm } from '../../../core/plan-spec.ts'
+
+const context = { progress: () => undefined, signal: new AbortController().signal, deadline: 0 }
+const NAMES = ['cp-1', 'cp-2', 'cp-3', 'cp-4', 'cp-5']
+const node = (name: string, ready: boolean) => ({
+  apiVersion: 'v1',
+  kind: 'Node',
+  metadata: { name },
+  status: { conditions: [{ type: 'Ready', status: ready ? 'True' : 'Unknown' }] },
+})
+
+/** Five servers, of which some are lost, and three are in the spec. */
+function servers(lost: readonly string[]): Lan {
+  const nodes = NAMES.map((name) => node(name, !lost.includes(name)))
+  const machines = NAMES.slice(0, 3).map((name) => vm(name, { role: 'control-plane' }))
+  return {
+    spec: homeSpec({ kubernetes: k3sOf('1.36.3'), machines }),
+    clock: impatientClock({ now: () => 0, sleep: async () => undefined }),
+    kube: async () => ({
+      get: async ({ name }: { name: string }) => nodes.find(({ metadata }) => metadata.name === name),
+    }),
+    remote: {
+      run: async () => ({ exit: 0, stderr: '', stdout: `etcd=ok\nnodes=${JSON.stringify({ items: nodes })}\n` }),
+    },
+  } as unknown as Lan
+}
+
+test('two lost servers do not keep each other in etcd; one that runs stays until the others are well', async () => {
+  const left = await assertRemainingServersHealthy(servers(['cp-4', 'cp-5']), context, 'cp-4')
+  expect(left.map(({ name }) => name)).toEqual(['cp-1', 'cp-2', 'cp-3', 'cp-5'])
+  await expect(assertRemainingServersHealthy(servers(['cp-5']), context, 'cp-4')).rejects.toMatchObject({
+    code: 'etcd.quorum',
+  })
+  // Without cp-5 two of four would be well, and that is no majority.
+  await expect(assertRemainingServersHealthy(servers(['cp-3', 'cp-4', 'cp-5']), context, 'cp-5')).rejects.toMatchObject(
+    {
+      code: 'etcd.quorum',
+    },
+  )
+})

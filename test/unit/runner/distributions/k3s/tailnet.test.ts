@@ -1,0 +1,193 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { kindsOf } from '../../../../e2e/kinds.ts'
+import { bareSite, CP_1, only, W_1, withoutRepository, type Site } from '../../bare-site.ts'
+
+const K3S = '{ distribution: k3s, version: 1.36, tailnet: { connection: home-tailnet } }'
+const W_2 = { name: 'w-2', address: '10.4.0.22', role: 'worker' } as const
+const tailnetSite = (machines = [CP_1, W_1]) =>
+  bareSite({ kubernetes: K3S, cni: '{ kind: flannel }', tailscale: true, machines })
+const problems = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
+  outcome.outcome === 'stopped' ? outcome.failed.map(({ problem }) => problem) : []
+
+describe('machines that join a tailnet', () => {
+  let site: Site
+  let key: string
+  beforeAll(async () => {
+    site = await tailnetSite()
+    key = site.world.hosts.tailnet.newKey()
+    site.useTailnetKey(key)
+  })
+  afterAll(() => site?.[Symbol.asyncDispose]())
+
+  test('become nodes at its addresses, reached at those of the LAN', async () => {
+    const plan = site.firstPlan()
+    expect(plan.steps.find(({ id }) => id === 'join-tailnet/w-1')).toMatchObject({
+      impact: 'live',
+      summary: 'joins the tailnet with the key of "home-tailnet"',
+    })
+    const run = await site.run(plan, withoutRepository)
+    expect(problems(run)).toEqual([])
+    const applied = run.done.flatMap((line) => /^([a-z0-9-]+)\/.* applied$/.exec(line)?.[1] ?? [])
+    expect(applied).toEqual(expect.arrayContaining([...kindsOf('test/unit/runner/distributions/k3s/tailnet.test.ts')]))
+    expect(run.done.indexOf('join-tailnet/w-1 applied')).toBeLessThan(run.done.indexOf('join-k3s/w-1 applied'))
+    const nodes = await (await site.lan.kube()).list('v1', 'Node')
+    const addresses = nodes.map(({ status }) => JSON.stringify(status)).join()
+    expect(addresses).toMatch(/100\.101\.1\.\d/)
+    expect(addresses).not.toContain('10.4.0.')
+    const settings = site.world.hosts.readFile('cp-1', '/etc/rancher/k3s/config.yaml.d/40-tailnet.yaml')
+    expect(settings).toMatch(/^node-ip: (100\.101\.1\.\d)\nadvertise-address: \1\n$/)
+    expect(site.world.hosts.tailnet.names()).toEqual(['cp-1', 'w-1'])
+  })
+
+  test('the key is in no file, command, event or plan', async () => {
+    const { hosts } = site.world
+    for (const name of ['cp-1', 'w-1']) {
+      const { stdout } = await hosts.runAsRoot(
+        name,
+        'ls -A /run/slipway; grep -rl tskey- /etc /var/lib /run 2>/dev/null; true',
+      )
+      expect(stdout).toBe('')
+    }
+    expect(
+      JSON.stringify([site.firstPlan(), hosts.commands(), hosts.processes(), hosts.mutations('w-1')]),
+    ).not.toContain(key)
+  })
+
+  test('a second pass changes nothing, and nothing is left to plan', async () => {
+    const before = ['cp-1', 'w-1'].map((name) => site.world.hosts.mutations(name).length)
+    const again = await site.run(site.firstPlan(), withoutRepository)
+    expect(problems(again)).toEqual([])
+    expect(again.done.filter((line) => line.endsWith(' applied'))).toEqual([])
+    expect(['cp-1', 'w-1'].map((name) => site.world.hosts.mutations(name).length)).toEqual(before)
+    const { plan } = await site.changed((text) => text).plan()
+    expect(plan?.steps.map(({ id }) => id)).toEqual(['point-engine/flux', 'await-cluster/home'])
+  })
+
+  test('whose login ends within a month are named with each plan', async () => {
+    const { tailnet } = site.world.hosts
+    const inDays = (days: number) => new Date(site.lan.clock.now() + days * 86_400_000).toISOString()
+    tailnet.limitLogin('cp-1', inDays(90))
+    tailnet.limitLogin('w-1', inDays(20))
+    const { plan } = await site.changed((text) => text).plan()
+    expect(plan?.notes).toEqual([
+      `From ${inDays(20).slice(0, 10)} on nothing reaches w-1, whose login to the tailnet ends; switch off key expiry among the tailnet's machines`,
+    ])
+  })
+
+  test('one whose login has ended joins again, though the key had ended too and was replaced', async () => {
+    const { tailnet } = site.world.hosts
+    tailnet.expireLogin('w-1')
+    tailnet.expireKey(key)
+    const { plan } = await site.changed((text) => text).plan()
+    expect(plan?.steps.map(({ id }) => id)).toContain('join-tailnet/w-1')
+    expect(problems(await site.run(plan!, only('join-tailnet')))).toMatchObject([{ code: 'tailnet.key-refused' }])
+    site.useTailnetKey(tailnet.newKey())
+    expect(problems(await site.run(plan!, only('join-tailnet')))).toEqual([])
+    expect((await site.changed((text) => text).plan()).plan?.steps.map(({ id }) => id)).not.toContain(
+      'join-tailnet/w-1',
+    )
+  })
+
+  test('given back, they are in it no more', async () => {
+    const ended = site.changed((text) => text.replace('spec:\n', 'spec:\n  lifecycle: destroy\n'))
+    const { plan } = await ended.plan()
+    expect(plan?.steps[0]?.summary).toContain("it leaves the tailnet if it joined with the runner's key")
+    expect(problems(await site.run(plan!, only('reset-host'), ended.hands))).toEqual([])
+    expect(site.world.hosts.tailnet.names()).toEqual([])
+  })
+})
+
+describe('a machine that does not join', () => {
+  let site: Site
+  beforeAll(async () => {
+    site = await tailnetSite([CP_1, W_1, W_2])
+    await site.run(site.firstPlan(), only('prepare-host'))
+  })
+  afterAll(() => site?.[Symbol.asyncDispose]())
+
+  const join = async (name: string) =>
+    site.run(site.firstPlan(), ({ step, machine }) => step.kind === 'join-tailnet' && machine === name)
+  const host = (name: string) => site.world.hosts.host(name)
+  /** As its owner does it. */
+  const loggedIn = async (name: string) => {
+    const key = site.world.hosts.tailnet.newKey()
+    const { exit } = await site.world.hosts.runAsRoot(name, `tailscale up --auth-key=${key}`)
+    expect(exit).toBe(0)
+  }
+
+  test.each([
+    ['has ended', (key: string) => site.world.hosts.tailnet.expireKey(key)],
+    ['was for one machine', (key: string) => void site.world.hosts.tailnet.register('phone', key)],
+  ])('for a key that %s says so, and another key is the way on', async (_what, spoil) => {
+    const key = site.world.hosts.tailnet.newKey({ reusable: false })
+    spoil(key)
+    site.useTailnetKey(key)
+    const [problem] = problems(await join('w-1'))
+    expect(problem).toMatchObject({ code: 'tailnet.key-refused', where: 'tailnet-key' })
+    expect(problem?.remedy).toContain('Make a new auth key')
+    expect(JSON.stringify(problem)).not.toContain(key)
+    const { stdout } = await site.world.hosts.runAsRoot(
+      'w-1',
+      'ls -A /run/slipway /var/lib/slipway/tailnet 2>/dev/null; true',
+    )
+    expect(stdout.trim()).toBe('/run/slipway:')
+  })
+
+  test('since it waits for approval says so, and goes on when it has it', async () => {
+    const { tailnet } = site.world.hosts
+    site.useTailnetKey(tailnet.newKey({ preApproved: false }))
+    expect(problems(await join('w-1'))).toMatchObject([{ code: 'tailnet.not-approved' }])
+    expect(problems(await join('w-1'))).toMatchObject([{ code: 'tailnet.not-approved' }])
+    tailnet.approve('w-1')
+    expect((await join('w-1')).done).toEqual(['join-tailnet/w-1 already'])
+  })
+
+  test('since it is in it already is left alone, and stays in it when it is given back', async () => {
+    await loggedIn('w-2')
+    const before = host('w-2').mutations.length
+    expect((await join('w-2')).done).toEqual(['join-tailnet/w-2 already'])
+    expect(host('w-2').mutations).toHaveLength(before)
+    await site.world.hosts.runAsRoot('w-2', 'tailscale down')
+    expect(problems(await join('w-2'))).toMatchObject([{ code: 'tailnet.stopped' }])
+    await site.world.hosts.runAsRoot('w-2', 'tailscale up; systemctl stop tailscaled')
+    expect(problems(await join('w-2'))).toMatchObject([
+      { code: 'tailnet.stopped', remedy: expect.stringContaining('systemctl enable') as string },
+    ])
+    await site.world.hosts.runAsRoot('w-2', 'systemctl start tailscaled')
+    const ended = site.changed((text) => text.replace('spec:\n', 'spec:\n  lifecycle: destroy\n'))
+    const { plan } = await ended.plan()
+    const reset = await site.run(
+      plan!,
+      ({ step, machine }) => step.kind === 'reset-host' && machine === 'w-2',
+      ended.hands,
+    )
+    expect(problems(reset)).toEqual([])
+    expect(site.world.hosts.tailnet.names()).toContain('w-2')
+    expect(host('w-2').mutations.map(({ what }) => what)).not.toContain('tailscale logout')
+  })
+
+  test('since somebody else’s login has ended is not logged in over it', async () => {
+    site.world.hosts.tailnet.expireLogin('w-2')
+    expect(problems(await join('w-2'))).toMatchObject([{ code: 'tailnet.login-ended' }])
+  })
+
+  test('at once, for the answer of its login was lost, is in it all the same', async () => {
+    site.useTailnetKey(site.world.hosts.tailnet.newKey({ reusable: false }))
+    // Two looks, then the login.
+    site.world.setFaults({ hosts: { connectionResetAfter: { calls: [3] } } })
+    const run = await join('cp-1')
+    site.world.setFaults({ hosts: {} })
+    expect(problems(run)).toEqual([])
+    expect(host('cp-1').mutations.filter(({ what }) => what === 'tailscale up')).toHaveLength(1)
+    const { stdout } = await site.world.hosts.runAsRoot('cp-1', 'ls -A /run/slipway')
+    expect(stdout).toBe('')
+  })
+
+  test('since Tailscale is not there says so before K3s starts', async () => {
+    await site.world.hosts.runAsRoot('cp-1', 'rm /usr/bin/tailscale')
+    expect(problems(await site.run(site.firstPlan(), ({ machine }) => machine === 'cp-1'))).toMatchObject([
+      { code: 'tailnet.not-installed' },
+    ])
+    expect(host('cp-1').mutations.map(({ what }) => what)).not.toContain('k3s server')
+  })
+})

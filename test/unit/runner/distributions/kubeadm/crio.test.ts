@@ -1,0 +1,41 @@
+import { expect, test } from 'vitest'
+import type { ActionContext } from '../../../../../runner/executor/action.ts'
+import { etcdState } from '../../../../../runner/distributions/kubeadm/etcd-quorum.ts'
+import { bareSite, withoutRepository } from '../../bare-site.ts'
+
+const context: ActionContext = {
+  progress: () => undefined,
+  signal: new AbortController().signal,
+  deadline: Number.MAX_SAFE_INTEGER,
+}
+
+test('kubeadm with CRI-O: its socket is used to make nodes, to ask etcd, and to take them back', async () => {
+  await using site = await bareSite({
+    kubernetes: '{ distribution: kubeadm, version: 1.36.3, runtime: crio }',
+    cni: '{ kind: flannel }',
+  })
+  const { hosts } = site.world
+  const { outcome } = await site.run(site.firstPlan(), withoutRepository)
+  expect(outcome).toEqual({ outcome: 'succeeded' })
+  const nodes = await (await site.lan.kube()).list('v1', 'Node')
+  expect(
+    nodes.map(({ metadata, ...node }) => [
+      metadata.name,
+      (node as unknown as { status: { nodeInfo: { containerRuntimeVersion: string } } }).status.nodeInfo
+        .containerRuntimeVersion,
+    ]),
+  ).toEqual([
+    ['cp-1', 'cri-o://1.36.3'],
+    ['w-1', 'cri-o://1.36.3'],
+  ])
+  expect(hosts.host('w-1').packages.get('cri-o')?.held).toBe(true)
+  expect(hosts.host('w-1').packages.has('containerd.io')).toBe(false)
+  const { members } = await etcdState(site.lan, context)
+  expect(members.map(({ name, healthy }) => [name, healthy])).toEqual([['cp-1', true]])
+
+  const without = site.changed((text) => text.slice(0, text.indexOf('    - name: w-1')))
+  const { plan } = await without.plan()
+  // The machine is not in the file any more, so it is named here as the runner last saw it.
+  const gone = plan?.steps.filter(({ machine }) => machine === 'w-1').map(({ step }) => step.kind)
+  expect(gone).toEqual(['drain-node', 'remove-node'])
+})

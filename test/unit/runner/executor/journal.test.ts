@@ -1,0 +1,58 @@
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, expect, test } from 'vitest'
+import { fileJournal, type JournalEntry } from '../../../../runner/executor/journal.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'slipway-journal-'))
+afterEach(() => rmSync(folder, { recursive: true, force: true }))
+
+const entry = (number: number, job = 'j-1'): JournalEntry => ({
+  at: '2026-11-21T12:00:00.000Z',
+  job,
+  step: `start-vm/w-${number}`,
+  kind: 'intent',
+})
+
+test('a line that a power loss cut short is passed over, and others of other jobs are not mixed in', async () => {
+  const path = join(folder, 'journal.jsonl')
+  const journal = fileJournal(path)
+  expect(await journal.entries('j-1')).toEqual([])
+  await journal.record(entry(1))
+  await journal.record(entry(2, 'j-2'))
+  appendFileSync(path, '{"at":"2026-11-21T12:0')
+  expect(await journal.entries('j-1')).toEqual([entry(1)])
+  await journal.record(entry(3))
+  expect(await journal.entries('j-1')).toEqual([entry(1), entry(3)])
+})
+
+test('it keeps the newest entries and two files of bounded size', async () => {
+  const path = join(folder, 'state', 'journal.jsonl')
+  const journal = fileJournal(path, 1_000)
+  for (let number = 1; number <= 100; number += 1) await journal.record(entry(number))
+  const kept = await journal.entries('j-1')
+  expect(kept.at(-1)).toEqual(entry(100))
+  expect(kept.length).toBeGreaterThan(5)
+  expect(kept.length).toBeLessThan(30)
+  const files = [path, `${path}.1`].filter((file) => existsSync(file))
+  for (const file of files) expect(statSync(file).size).toBeLessThan(1_200)
+})
+
+test('what is recorded at the same moment is written once each, in its order', async () => {
+  const path = join(folder, 'together', 'journal.jsonl')
+  const journal = fileJournal(path)
+  const numbers = Array.from({ length: 50 }, (_, at) => at + 1)
+  await Promise.all(numbers.map((number) => journal.record(entry(number))))
+  expect(await journal.entries('j-1')).toEqual(numbers.map((number) => entry(number)))
+})
+
+test('a journal that cannot be written says so to everybody who waits, and goes on when it can', async () => {
+  const path = join(folder, 'refused', 'journal.jsonl')
+  const journal = fileJournal(path)
+  mkdirSync(path)
+  const outcomes = await Promise.allSettled([journal.record(entry(1)), journal.record(entry(2))])
+  expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'rejected'])
+  rmSync(path, { recursive: true })
+  await journal.record(entry(3))
+  expect(await journal.entries('j-1')).toEqual([entry(3)])
+})

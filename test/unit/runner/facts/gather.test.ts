@@ -1,0 +1,260 @@
+import { expect, test } from 'vitest'
+import { factsArchive } from '../../../../runner/state/facts-archive.ts'
+import { gatherFacts } from '../../../../runner/facts/gather.ts'
+import { lanAccess } from '../../../../runner/agent/start.ts'
+import { noFacts } from '../../../../src/core/model/facts.ts'
+import { hostFacts } from '../../../../runner/facts/host-facts.ts'
+import type { Lan } from '../../../../runner/clients/lan.ts'
+import { systemClock } from '../../../../runner/clients/system-clock.ts'
+import { GUIDE_TOKEN } from '../../../../sim/proxmox/guide-token.ts'
+import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
+import { Problem } from '../../../../src/core/model/problem.ts'
+import { FactsJson } from '../../../../src/core/model/wire.ts'
+import { homeSpec, host } from '../../core/plan-spec.ts'
+import { clusterText, MAKING, parsed, vmSite } from '../vm-site.ts'
+
+test('before anything is made there is nothing but the images', async () => {
+  await using site = await vmSite()
+  const facts = await gatherFacts(site.spec, site.lan)
+  expect(facts).toMatchObject({
+    cluster: 'home',
+    machines: { 'cp-1': {} },
+    images: { 'lab/pve1/local': [] },
+    strays: [],
+    artifacts: {},
+  })
+  expect(facts.machines['cp-1']).toEqual({})
+  expect(facts.kubernetes).toBeUndefined()
+  expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
+})
+
+test('a machine that was made shows with its disk, its host key and its system', async () => {
+  await using site = await vmSite()
+  await site.run(site.lan, site.plan(), MAKING)
+  const facts = await gatherFacts(site.spec, site.lan)
+  expect(facts.machines['cp-1']).toMatchObject({
+    vm: {
+      node: 'pve1',
+      vmid: 401,
+      owner: 'this-cluster',
+      cores: 2,
+      memoryMiB: 4096,
+      disks: [{ sizeGiB: 40 }],
+      running: true,
+    },
+    host: {
+      reachable: true,
+      hostKey: site.lan.keys.hostKey('cp-1'),
+      login: { address: '10.4.0.11', port: 22, user: site.spec.providers['pve']?.user },
+      os: { id: 'debian', version: '13', arch: 'amd64' },
+      kubeadm: 'none',
+    },
+  })
+  expect(facts.images['lab/pve1/local']).toEqual([site.spec.providers['pve']?.image.file])
+  expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
+  expect(site.plan(site.spec, facts).steps.map(({ step }) => step.kind)).not.toContain('create-vm')
+})
+
+test('a disk that somebody attached comes after the one that the machine starts from', async () => {
+  await using site = await vmSite()
+  await site.run(site.lan, site.plan(), MAKING)
+  site.world.proxmox.control.setConfig(401, { sata0: 'local-lvm:vm-401-photos,size=500G' })
+  const facts = await gatherFacts(site.spec, site.lan)
+  expect(facts.machines['cp-1']?.vm?.disks.map(({ sizeGiB }) => sizeGiB)).toEqual([40, 500])
+  expect(site.plan(site.spec, facts).steps.map(({ step }) => step.kind)).not.toContain('resize-vm')
+})
+
+test('whose files kubeadm left on a host is told by the mark', async () => {
+  await using site = await vmSite()
+  await site.run(site.lan, site.plan(), MAKING)
+  const [machine = ''] = site.world.hosts.names()
+  const host = async () => (await gatherFacts(site.spec, site.lan)).machines['cp-1']?.host
+  site.world.hosts.writeFile(machine, '/etc/kubernetes/kubelet.conf', 'x')
+  expect((await host())?.kubeadm).toBe('another')
+  site.world.hosts.writeFile(machine, '/var/lib/slipway/cluster', `${ownerMark(site.spec, 'cp-1')}\n`)
+  site.world.hosts.writeFile(machine, '/var/lib/slipway/prepared', `${'a'.repeat(64)}\n`)
+  expect(await host()).toMatchObject({ kubeadm: 'this-cluster', recipeDigest: 'a'.repeat(64) })
+  site.world.hosts.writeFile(machine, '/var/lib/slipway/cluster', `${ownerMark(site.spec, 'cp-2')}\n`)
+  expect((await host())?.kubeadm).toBe('another')
+})
+
+test('a machine that is in the cluster tells that there is one, though nobody has the credentials; one of another cluster does not', async () => {
+  await using site = await vmSite()
+  await site.run(site.lan, site.plan(), MAKING)
+  const [machine = ''] = site.world.hosts.names()
+  const put = (path: string, text: string) => site.world.hosts.writeFile(machine, path, text)
+  put('/etc/kubernetes/admin.conf', 'certificate-authority-data: of somebody else')
+  expect(await gatherFacts(site.spec, site.lan)).not.toHaveProperty('apiSilent')
+  expect(site.lan.keys.kubeconfig()).toBeUndefined()
+  put('/etc/kubernetes/admin.conf', '')
+  put('/var/lib/slipway/cluster', `${ownerMark(site.spec, 'cp-1')}\n`)
+  expect(await gatherFacts(site.spec, site.lan)).toHaveProperty('apiSilent')
+})
+
+test('a machine that answers and cannot run a script is not taken for an empty one', async () => {
+  await using site = await vmSite()
+  await site.run(site.lan, site.plan(), MAKING)
+  const run = async () => ({ exit: 126, stdout: '', stderr: 'bash: /usr/bin/timeout: Input/output error\n' })
+  const facts = await gatherFacts(site.spec, { ...site.lan, remote: { ...site.lan.remote, run } })
+  expect(facts.machines['cp-1']?.host).toEqual({ reachable: false, kubeadm: 'none' })
+})
+
+test('a machine of this cluster that the spec lacks is a stray; those of others are not', async () => {
+  await using site = await vmSite()
+  const { control } = site.world.proxmox
+  const vm = (vmid: number, description: string) =>
+    control.addVm({ vmid, node: 'pve2', config: { name: `vm-${vmid}`, description, scsi0: 'local-lvm:vm-d,size=8G' } })
+  vm(450, ownerMark(site.spec, 'w-9'))
+  vm(451, ownerMark(site.spec, 'w-9').replace('cluster=home', 'cluster=other'))
+  vm(452, 'my own')
+  const { strays } = await gatherFacts(site.spec, site.lan)
+  expect(strays).toEqual([
+    { connection: 'lab', node: 'pve2', vmid: 450, name: 'w-9', disks: [{ volume: 'local-lvm:vm-d', sizeGiB: 8 }] },
+  ])
+})
+
+test('a hypervisor that is down leaves its machines out, unless they answer themselves', async () => {
+  await using site = await vmSite()
+  site.world.lan.unregister('10.4.0.2', 8006)
+  const facts = await gatherFacts(site.spec, site.lan)
+  expect(facts).toMatchObject({ machines: {}, images: {}, strays: [] })
+  site.world.lan.register('10.4.0.2', 8006, Number(new URL(site.world.proxmox.url).port))
+  await site.run(site.lan, site.plan(), MAKING)
+  site.world.lan.unregister('10.4.0.2', 8006)
+  const later = await gatherFacts(site.spec, await site.lanOf(site.spec))
+  expect(later.machines['cp-1']).toMatchObject({ host: { reachable: true } })
+  expect(later.machines['cp-1']?.vm).toBeUndefined()
+})
+
+test('a node that is away takes nothing with it but its own machines', async () => {
+  await using site = await vmSite()
+  await site.run(site.lan, site.plan(), MAKING)
+  const { control } = site.world.proxmox
+  for (const vmid of [601, 602]) control.addVm({ vmid, node: 'pve2', config: { name: 'nas' } })
+  control.setFaults({ serverError: { probability: 1, match: '/nodes/pve2/' } })
+  const grown = parsed(clusterText({ memory: '8GiB' }))
+  const seen = await gatherFacts(grown, site.lan)
+  expect(site.plan(grown, seen).steps.map(({ id }) => id)).toContain('resize-vm/cp-1')
+  expect(site.plan(grown, seen).notes).toEqual([expect.stringContaining('osPackages')])
+  control.setFaults({ serverError: { probability: 1, match: '/nodes/pve1/' } })
+  const facts = await gatherFacts(grown, site.lan)
+  expect(facts.machines['cp-1']).toEqual({ host: expect.objectContaining({ reachable: true }) })
+})
+
+test('a machine that answers is not gone because its VM is not shown', async () => {
+  await using site = await vmSite()
+  await site.run(site.lan, site.plan(), MAKING)
+  const [host = ''] = site.world.hosts.names()
+  // The host goes on: what is taken away is what the token sees.
+  site.world.proxmox.control.removeVm(401)
+  const facts = await gatherFacts(site.spec, site.lan)
+  expect(facts.machines['cp-1']).toMatchObject({ hidden: true, host: { reachable: true } })
+  expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
+  await site.world.hosts.crash(host)
+  expect((await gatherFacts(site.spec, await site.lanOf(site.spec))).machines['cp-1']).toEqual({})
+  // One that was restored from a backup, and is off.
+  const api = site.lan.proxmox('lab')
+  const blind = { ...site.lan, proxmox: () => ({ ...api, vms: async () => ({ read: [], unread: new Map() }) }) }
+  expect((await gatherFacts(site.spec, blind)).machines['cp-1']).toEqual({})
+  site.world.proxmox.control.addVm({ vmid: 401, node: 'pve1' })
+  expect((await gatherFacts(site.spec, blind)).machines['cp-1']).toEqual({ hidden: true })
+})
+
+test('a VM that is being made is nobody’s yet', async () => {
+  await using site = await vmSite()
+  for (const config of [{ lock: 'create' }, { lock: 'clone', description: ' qmclone temporary file' }]) {
+    site.world.proxmox.control.addVm({ vmid: 401, node: 'pve1', config })
+    const plan = site.plan(site.spec, await gatherFacts(site.spec, site.lan))
+    expect(plan.steps.map(({ id }) => id)).toContain('create-vm/cp-1')
+  }
+})
+
+test('an id is taken, though by a VM outside the pool that the token sees', async () => {
+  await using site = await vmSite({
+    source: 'image: debian-13\n      pool: slipway',
+    world: { proxmox: { tokens: [GUIDE_TOKEN] } },
+  })
+  expect((await gatherFacts(site.spec, site.lan)).machines['cp-1']).toEqual({})
+  site.world.proxmox.control.addVm({ vmid: 401, node: 'pve2', config: { name: 'home-assistant' } })
+  expect((await gatherFacts(site.spec, site.lan)).machines['cp-1']).toEqual({ hidden: true })
+  // Whoever ends a cluster wants nothing of a machine that was never made.
+  const end = { ...site.spec, lifecycle: 'destroy' as const }
+  expect((await gatherFacts(end, site.lan)).machines['cp-1']).toEqual({})
+})
+
+test('where machines are copied from a template, no right on images is needed', async () => {
+  const { '/storage/local': _, ...privileges } = GUIDE_TOKEN.privileges
+  await using site = await vmSite({
+    source: 'template: 9000\n      pool: slipway',
+    world: { proxmox: { tokens: [{ ...GUIDE_TOKEN, privileges }] } },
+  })
+  expect((await gatherFacts(site.spec, site.lan)).images).toEqual({})
+})
+
+test('an API that does not answer is told from a cluster that was never made', async () => {
+  await using site = await vmSite()
+  let forgotten = 0
+  const silent = {
+    ...site.lan,
+    kube: async () => {
+      throw new Problem({ code: 'kube.unreachable', what: 'nobody answers', retry: 'now' })
+    },
+  }
+  expect(await gatherFacts(site.spec, silent)).not.toHaveProperty('apiSilent')
+  const keys = { ...site.lan.keys, kubeconfig: () => 'credentials', forgetKubeconfig: () => void (forgotten += 1) }
+  const facts = await gatherFacts(site.spec, { ...silent, keys })
+  expect(facts).toMatchObject({ apiSilent: true })
+  expect(forgotten).toBe(0)
+  // Nothing is left of one that was destroyed, and the next of its name takes nobody's place.
+  expect(await gatherFacts({ ...site.spec, lifecycle: 'destroy' }, { ...silent, keys })).not.toHaveProperty('apiSilent')
+  expect(forgotten).toBe(1)
+  expect(facts.kubernetes).toBeUndefined()
+  expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
+})
+
+test('a machine that the file has no more is known from one look to the next', async () => {
+  await using site = await vmSite()
+  const nuc = { host: { reachable: true, kubeadm: 'this-cluster' as const } }
+  factsArchive(site.keys).keep('local', { ...noFacts('home'), machines: { nuc } })
+  site.lan.keys.recordKubeconfig('of a cluster that is there')
+  const kube = async () => {
+    throw new Problem({ code: 'kube.unreachable', what: 'nobody answers', retry: 'now' })
+  }
+  const facts = await lanAccess(site.config, site.keys).gather(site.spec, { ...site.lan, kube })
+  expect(facts.machines).toMatchObject({ nuc })
+})
+
+test('a destroyed cluster is over although an optional laptop is off, or is in another cluster by now', async () => {
+  await using site = await vmSite()
+  const silent = {
+    ...site.lan,
+    keys: { ...site.lan.keys, kubeconfig: () => 'credentials', forgetKubeconfig: () => undefined },
+    kube: async () => {
+      throw new Problem({ code: 'kube.unreachable', what: 'nobody answers', retry: 'now' })
+    },
+  }
+  const seen = (optional: boolean, stdout?: string) => {
+    const laptop = host('laptop', { address: '10.4.0.77', optional })
+    const run = async () => {
+      if (stdout === undefined) throw new Problem({ code: 'ssh.unreachable', what: 'it is off', retry: 'now' })
+      return { exit: 0, stdout, stderr: '' }
+    }
+    const ended = { ...site.spec, lifecycle: 'destroy' as const, machines: [...site.spec.machines, laptop] }
+    return gatherFacts(ended, { ...silent, remote: { ...silent.remote, run } })
+  }
+  expect(await seen(true)).not.toHaveProperty('apiSilent')
+  expect(await seen(false)).toHaveProperty('apiSilent')
+  expect(await seen(false, 'kubeadm=yes\n')).not.toHaveProperty('apiSilent')
+  const ours = `kubeadm=yes\nmark=${ownerMark(site.spec, 'laptop')}\n`
+  expect(await seen(true, ours)).toHaveProperty('apiSilent')
+})
+
+test('a day that there is not, told by a machine, is in no facts', async () => {
+  const told = async (stdout: string) => {
+    const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
+    const laptop = host('laptop')
+    return hostFacts(homeSpec({ machines: [laptop] }), laptop, { remote, clock: systemClock } as unknown as Lan)
+  }
+  expect(await told('until=2026-12-31\n')).toMatchObject({ tailnetUntil: '2026-12-31' })
+  expect(await told('until=2026-13-45\n')).not.toHaveProperty('tailnetUntil')
+})

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest'
+import type { Remote } from '../../../../runner/clients/remote.ts'
+import { bareSite, CP_1, only } from '../bare-site.ts'
+
+/** As apt says it on Debian 12. */
+const WORDS =
+  'E: Failed to fetch http://198.18.0.1:37971/site/download.docker.com/linux/debian/gpg  Could not connect to 198.18.0.1:37971 (198.18.0.1). - connect (111: Connection refused)\nE: Download Failed\n'
+
+/** Hosts on which each preparation fails so often, and which are only looked at once it may succeed. */
+function away(remote: Remote, tries: number, stderr: string): Remote {
+  let left = tries
+  return {
+    ...remote,
+    run: async (target, script, parameters, options) => {
+      if (parameters['MODE'] === 'check' && left > 0)
+        return { exit: 0, stdout: 'needed a package\nsettled check\n', stderr: '' }
+      if (parameters['MODE'] === 'apply' && left-- > 0) return { exit: 1, stdout: '', stderr }
+      return remote.run(target, script, parameters, options)
+    },
+  }
+}
+
+test('a mirror that is away for a minute is named, and stops no run; what a person has to mend does', async () => {
+  await using site = await bareSite({ prepared: false, machines: [CP_1] })
+  const prepare = (tries: number, stderr: string) =>
+    site.run(site.firstPlan(), only('prepare-host'), { ...site.lan, remote: away(site.lan.remote, tries, stderr) })
+  expect((await prepare(2, 'E: No space left on device\n')).outcome).toMatchObject({ outcome: 'stopped' })
+  // More tries than any other failure is given.
+  const { outcome, events } = await prepare(6, WORDS)
+  expect(outcome).toEqual({ outcome: 'succeeded' })
+  expect(events).toContainEqual(
+    expect.objectContaining({ text: expect.stringMatching(/^trying again: .*198\.18\.0\.1:37971/) }),
+  )
+})

@@ -1,0 +1,48 @@
+import fs, { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { fileKeystore } from '../../../runner/state/keystore.ts'
+
+const { writeSync } = fs
+/** Bytes that the disk still takes. */
+let free: number
+let folder: string
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'slipway-keystore-'))
+  free = Number.POSITIVE_INFINITY
+  // One call writes a block and no more, as on a disk that is nearly full.
+  fs.writeSync = (fd: number, content: string | NodeJS.ArrayBufferView, at?: unknown): number => {
+    if (free <= 0) throw new Error('ENOSPC: no space left on device, write')
+    const from = typeof at === 'number' ? at : 0
+    const part = Buffer.from(content as Uint8Array).subarray(from, from + Math.min(4096, free))
+    free -= part.length
+    return writeSync(fd, part)
+  }
+  syncBuiltinESMExports()
+})
+afterEach(() => {
+  fs.writeSync = writeSync
+  syncBuiltinESMExports()
+  rmSync(folder, { recursive: true, force: true })
+})
+
+const LONG = `${'ü'.repeat(5_000)}end\n`
+
+test('a file is written to its end, however little one call takes', async () => {
+  const keys = fileKeystore(folder)
+  keys.write('kubeconfig', LONG)
+  expect(keys.read('kubeconfig')).toBe(LONG)
+  expect(await keys.readOrMake('other', async () => LONG)).toBe(LONG)
+})
+
+test('on a full disk the file from before stays, and nothing is left beside it', async () => {
+  const keys = fileKeystore(folder)
+  keys.write('kubeconfig', 'before')
+  free = 6_000
+  expect(() => keys.write('kubeconfig', LONG)).toThrow('ENOSPC')
+  await expect(keys.readOrMake('other', async () => LONG)).rejects.toThrow('ENOSPC')
+  expect(keys.read('kubeconfig')).toBe('before')
+  expect(readdirSync(folder)).toEqual(['format', 'kubeconfig'])
+})

@@ -1,0 +1,158 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { AppClient } from '../../../runner/agent/app-client.ts'
+import { fileKeystore } from '../../../runner/state/keystore.ts'
+import { type RunnerParts, runnerLoop } from '../../../runner/agent/loop.ts'
+import { canonical } from '../../../src/core/canonical.ts'
+import { PLANNER } from '../../../src/core/model/plan.ts'
+import {
+  type EventsRequest,
+  type PollResponse,
+  type RotationTaskRequest,
+  RotationReport,
+} from '../../../src/core/model/wire.ts'
+import { jobText, newSigningKey, rotationText, signerFrom } from '../../../src/secrets/signing.ts'
+
+let folder: string
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'slipway-loop-'))
+})
+afterEach(() => rmSync(folder, { recursive: true, force: true }))
+
+test('a rotation is looked at before facts are gathered, for which its order would not wait', async () => {
+  const stop = new AbortController()
+  let now = Date.parse('2026-11-21T12:00:00.000Z')
+  const app = await signerFrom(await newSigningKey())
+  const order: RotationTaskRequest = {
+    id: 'r1',
+    repository: '77',
+    cluster: 'home',
+    act: 'mint',
+    expiresAt: new Date(now + 150_000).toISOString(),
+  }
+  const text = canonical(order)
+  const answer: PollResponse = {
+    rotation: { order: text, fence: 1, signature: await app.sign(rotationText(1, text)) },
+    factsWanted: [{ repository: '77', cluster: 'home', commit: 'a'.repeat(40) }],
+    paceMs: 1_000,
+  }
+  const reports: RotationReport[] = []
+  const client = {
+    poll: async () => answer,
+    rotation: async (report: RotationReport) => void reports.push(report),
+  } as unknown as AppClient
+  const warned: string[] = []
+  const log = {
+    info: () => undefined,
+    warn: (message: string) => {
+      warned.push(message)
+      // A look at a cluster that does not answer.
+      if (message.startsWith('gathering')) now += 200_000
+    },
+    error: () => undefined,
+  }
+  // It is enrolled for no repository, so that both are refused as soon as they are begun.
+  const parts = {
+    identity: { name: 'closet', appKey: app.publicKey, repositories: [] },
+    config: { file: 'runner.yaml', allow: { steps: 'all' } },
+    keys: fileKeystore(folder),
+    archive: { newest: () => ({}) },
+    client,
+    lan: {},
+    clock: {
+      now: () => now,
+      sleep: async () => stop.abort(),
+    },
+    log,
+    version: '0.1.0',
+  } as unknown as RunnerParts<never>
+  await runnerLoop(parts, stop.signal)
+  expect(reports).toMatchObject([{ id: 'r1', result: { kind: 'trouble', problem: { code: 'runner.denied' } } }])
+  expect(warned).toEqual([expect.stringContaining('rotation for home'), 'gathering facts of home'])
+})
+
+test('what nobody foresaw in a rotation is told to the app, which would ask for the same act every second', async () => {
+  const stop = new AbortController()
+  const now = Date.parse('2026-11-21T12:00:00.000Z')
+  const app = await signerFrom(await newSigningKey())
+  const text = canonical({
+    id: 'r1',
+    repository: '77',
+    cluster: 'home',
+    act: 'mint',
+    expiresAt: new Date(now + 150_000).toISOString(),
+  })
+  const reports: RotationReport[] = []
+  const parts = {
+    identity: { name: 'closet', appKey: app.publicKey, repositories: null },
+    config: { file: 'runner.yaml', allow: { steps: 'all' } },
+    keys: fileKeystore(folder),
+    archive: { newest: () => ({}) },
+    client: {
+      poll: async () => ({
+        rotation: { order: text, fence: 1, signature: await app.sign(rotationText(1, text)) },
+        factsWanted: [],
+        paceMs: 1_000,
+      }),
+      rotation: async (report: RotationReport) => void reports.push(RotationReport.parse(report)),
+    },
+    lan: {},
+    clock: { now: () => now, sleep: async () => stop.abort() },
+    log: { info: () => undefined, warn: () => undefined, error: () => undefined },
+    version: '0.1.0',
+  } as unknown as RunnerParts<never>
+  await runnerLoop(parts, stop.signal)
+  expect(reports).toMatchObject([{ id: 'r1', result: { kind: 'trouble', problem: { code: 'runner.unexpected' } } }])
+})
+
+test('a job that the app was too long away for is left running, and not said to have failed', async () => {
+  const stop = new AbortController()
+  let now = Date.parse('2026-11-21T12:00:00.000Z')
+  const app = await signerFrom(await newSigningKey())
+  const text = canonical({
+    id: 'job-1',
+    repository: '77',
+    cluster: 'home',
+    commit: 'a'.repeat(40),
+    planner: PLANNER,
+    planDigest: 'b'.repeat(64),
+    createdAt: new Date(now).toISOString(),
+    expiresAt: new Date(now + 3_600_000).toISOString(),
+  })
+  const job = { order: text, fence: 1, leaseUntil: '', signature: await app.sign(jobText(1, text)) }
+  const told: string[] = []
+  let polls = 0
+  // Its repository cannot be fetched, which is found out after the lease has run out.
+  const offer = { repository: '77', fullName: 'ada/home', sshUrl: 'ssh://git@127.0.0.1:1/ada/home.git', branch: 'main' }
+  const parts = {
+    identity: { name: 'closet', appKey: app.publicKey, repositories: [{ ...offer, knownHosts: [] }] },
+    config: { file: 'runner.yaml', allow: { steps: 'all' } },
+    keys: fileKeystore(folder),
+    archive: { newest: () => ({}) },
+    client: {
+      async poll() {
+        if (++polls === 1) return { job, factsWanted: [], paceMs: 1_000 }
+        stop.abort()
+        return { factsWanted: [], paceMs: 1_000 }
+      },
+      async events(_job: string, { events }: EventsRequest) {
+        told.push(...events.map(({ kind }) => kind))
+        throw new Error('the app does not answer')
+      },
+    },
+    lan: {},
+    clock: {
+      now: () => now,
+      async sleep() {
+        now += 100_000
+        await new Promise((resolve) => setImmediate(resolve))
+      },
+    },
+    log: { info: () => undefined, warn: () => undefined, error: () => undefined },
+    version: '0.1.0',
+  } as unknown as RunnerParts<never>
+  await runnerLoop(parts, stop.signal)
+  expect([polls, told]).toEqual([2, []])
+})

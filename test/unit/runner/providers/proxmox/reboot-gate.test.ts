@@ -1,0 +1,96 @@
+import { expect, test } from 'vitest'
+import type { ProxmoxApi } from '../../../../../runner/providers/proxmox/api.ts'
+import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Plan } from '../../../../../src/core/model/plan.ts'
+import { bareSite, CP_1, impatient, only, type Site } from '../../bare-site.ts'
+
+const HA = {
+  machines: [
+    CP_1,
+    ...[2, 3].map((n) => ({ name: `cp-${n}`, address: `10.4.0.1${n}`, role: 'control-plane' as const })),
+  ],
+  endpoint: '{ address: 10.4.0.10, port: 6443, keptBy: external }',
+}
+const MAKING = only('await-host', 'prepare-host', 'init-control-plane', 'apply-component', 'join-node', 'await-cluster')
+const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
+  outcome.outcome === 'stopped' ? outcome.failed.map(({ step, problem }) => `${step}: ${problem.code}`) : []
+
+const MARK = 'slipway:cluster=home;machine=cp-1;repo=git.example/jane/homelab'
+const GROWS: Plan['steps'][number] = {
+  id: 'resize-vm/cp-1',
+  step: {
+    kind: 'resize-vm',
+    connection: 'lab',
+    machine: 'cp-1',
+    vmid: 401,
+    mark: MARK,
+    cores: 4,
+    memoryMiB: 8192,
+    diskGiB: 40,
+    restart: true,
+  },
+  after: [],
+  impact: 'reboot',
+  summary: '',
+  uses: [],
+}
+
+/** A hypervisor under the hosts of a site: a shutdown cuts the power, and a started machine boots once the runner waits. */
+function hypervisor({ lan, world }: Site) {
+  const changes: string[] = []
+  const size = { cores: 4, sockets: 1, memory: '8192', scsi0: 'local-lvm:vm-401-disk-0,size=40G' }
+  let [config, runsWith]: object[] = [
+    { ...size, memory: '4096' },
+    { ...size, memory: '4096' },
+  ]
+  let off = false
+  let running = true
+  const api = {
+    findVm: async () => ({ vmid: 401, node: 'pve1', name: 'cp-1', running, description: MARK, config }),
+    get: async () => runsWith,
+    async change(_method: string, path: string) {
+      changes.push(path)
+      config = size
+      if (path.endsWith('/config')) return
+      runsWith = size
+      running = path.endsWith('/start')
+      if (running) off = true
+      else await world.hosts.crash('cp-1')
+    },
+  } as unknown as ProxmoxApi
+  const clock: Lan['clock'] = {
+    now: () => lan.clock.now(),
+    async sleep(ms, signal) {
+      if (off) await world.hosts.start('cp-1')
+      off = false
+      await lan.clock.sleep(ms, signal)
+    },
+  }
+  const hands: Lan = { ...lan, clock, proxmox: () => api }
+  return { hands, changes }
+}
+
+test('a control plane is rebooted when etcd goes on without it, and etcd is whole again after it', async () => {
+  await using site = await bareSite(HA)
+  const plan = site.firstPlan()
+  expect(failures(await site.run(plan, MAKING))).toEqual([])
+  const { hands, changes } = hypervisor(site)
+  const resized = { ...plan, steps: [GROWS] }
+  await site.world.hosts.crash('cp-3')
+  expect(failures(await site.run(resized, undefined, impatient(hands)))).toEqual(['resize-vm/cp-1: etcd.quorum'])
+  expect(changes).toEqual([])
+  await site.world.hosts.start('cp-3')
+  const { outcome, events } = await site.run(resized, undefined, hands)
+  expect(outcome).toEqual({ outcome: 'succeeded' })
+  expect(changes).toEqual(['config', 'status/shutdown', 'status/start'].map((call) => `/nodes/pve1/qemu/401/${call}`))
+  expect(events).toContainEqual(
+    expect.objectContaining({ text: expect.stringMatching(/^waiting for etcd: member cp-1 is not healthy/) }),
+  )
+})
+
+test('before there is a cluster nobody is asked', async () => {
+  await using site = await bareSite(HA)
+  const { hands, changes } = hypervisor(site)
+  expect(failures(await site.run({ ...site.firstPlan(), steps: [GROWS] }, undefined, hands))).toEqual([])
+  expect(changes).toHaveLength(3)
+})

@@ -1,0 +1,62 @@
+import { expect, test } from 'vitest'
+import { gatherFacts } from '../../../runner/facts/gather.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { StepKind } from '../../../src/core/model/step.ts'
+import { clusterText, parsed, STEP_KINDS_WITHOUT_REPOSITORY, vmSite } from './vm-site.ts'
+
+const KINDS: readonly StepKind[] = [
+  ...STEP_KINDS_WITHOUT_REPOSITORY.filter((kind) => kind !== 'install-engine'),
+  'drain-node',
+  'remove-node',
+  'destroy-vm',
+]
+
+/** The first so many of three control planes, behind an address that somebody else keeps. */
+function planes(count: number): ClusterSpec {
+  const text = clusterText().replace(
+    '  network:',
+    '  endpoint: { address: 10.4.0.10, port: 6443, keptBy: external }\n$&',
+  )
+  const [line = ''] = /^ {4}- \{ name: cp-1.*\n/m.exec(text) ?? []
+  const lines = Array.from({ length: count }, (_, at) =>
+    line
+      .replace('cp-1', `cp-${at + 1}`)
+      .replace('401', `40${at + 1}`)
+      .replace('.11/', `.1${at + 1}/`),
+  )
+  return parsed(text.replace(line, lines.join('')))
+}
+
+test('etcd lets go of a control plane before its VM goes, and before another one takes its place, whatever Nodes say', async () => {
+  await using site = await vmSite()
+  const members = () =>
+    site.world.kube.clusters[0]!.etcdMembers().map(({ name, running }) => (running ? name : `${name}!`))
+  const three = planes(3)
+  const lan = await site.lanOf(three)
+  const plan = async (spec: ClusterSpec) => site.plan(spec, await gatherFacts(spec, await site.lanOf(spec)))
+  expect((await site.run(lan, site.plan(three), KINDS)).outcome).toEqual({ outcome: 'succeeded' })
+  const kube = await lan.kube()
+  const node = (name: string) => ({ apiVersion: 'v1', kind: 'Node', name })
+
+  // Somebody has destroyed cp-3 and deleted its Node; etcd still counts it.
+  const proxmox = lan.proxmox('lab')
+  await proxmox.change('POST', '/nodes/pve1/qemu/403/status/stop', {}, { timeoutMs: 60_000 })
+  await proxmox.change('DELETE', '/nodes/pve1/qemu/403', { purge: 1 }, { timeoutMs: 60_000 })
+  await kube.delete(node('cp-3'))
+  expect(members()).toEqual(['cp-1', 'cp-2', 'cp-3!'])
+  expect((await site.run(lan, await plan(three), KINDS)).outcome).toEqual({ outcome: 'succeeded' })
+  expect(members()).toEqual(['cp-1', 'cp-2', 'cp-3'])
+
+  // One was cut off before kubeadm marked it as a control plane, the other one has no Node.
+  const marked = 'node-role.kubernetes.io/control-plane'
+  await kube.patch(node('cp-2'), { metadata: { labels: { [marked]: null } } })
+  await kube.delete(node('cp-3'))
+  const one = planes(1)
+  const smaller = await plan(one)
+  expect(smaller.steps.filter(({ step }) => step.kind === 'remove-node')).toMatchObject([{ step: { role: 'worker' } }])
+  expect((await site.run(await site.lanOf(one), smaller, KINDS)).done).toEqual(
+    expect.arrayContaining(['destroy-vm/cp-2 applied', 'destroy-vm/cp-3 applied']),
+  )
+  expect(members()).toEqual(['cp-1'])
+  expect(await kube.version()).toBe('v1.36.3')
+})

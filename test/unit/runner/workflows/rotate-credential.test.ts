@@ -1,0 +1,203 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { GitMirror } from '../../../../runner/agent/git-mirror.ts'
+import { fileKeystore } from '../../../../runner/state/keystore.ts'
+import { fileLanKeys } from '../../../../runner/state/file-keys.ts'
+import type { Lan } from '../../../../runner/clients/lan.ts'
+import { rotateCredential } from '../../../../runner/workflows/rotate/rotate-credential.ts'
+import { credentialsOf } from '../../../../src/blueprint/credentials.ts'
+import { manifest } from '../../../../src/core/manifest.ts'
+import { secretManifest, secretSelection } from '../../../../src/core/encrypted-secret.ts'
+import { newAgeKey } from '../../../../src/secrets/age.ts'
+import { decryptFile, encryptFile, inspectFile, parseIdentities } from '../../../../src/secrets/sops/index.ts'
+import { systemClock } from '../../../../runner/clients/system-clock.ts'
+import { components } from '../../../../src/core/spec/document/component-settings.ts'
+import { sampleSpec } from '../../renderers/sample.ts'
+
+const MERGED = 'a'.repeat(40)
+const LATER = 'b'.repeat(40)
+const { signal } = new AbortController()
+
+let folder: string
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'slipway-credential-'))
+})
+afterEach(() => rmSync(folder, { recursive: true, force: true }))
+
+test('a credential that was changed and sealed anew since the merge still ends its replacement', async () => {
+  const sample = sampleSpec('flux')
+  const spec = { ...sample, components: { valkey: {} } }
+  const [declared] = credentialsOf(spec, 'valkey')
+  const { file, secret } = declared!
+  const keys = fileLanKeys(fileKeystore(folder), '77', 'home', systemClock)
+  const sealed = async (password: string, recipient: string): Promise<string> => {
+    const clear = manifest([secretManifest(spec, declared!, { password })])
+    const options = { file, format: 'yaml', keyGroups: [[recipient]], selection: secretSelection(spec) } as const
+    return new TextDecoder().decode(await encryptFile(clear, { ...options, now: new Date() }))
+  }
+  // The identity that could open what was merged has been replaced meanwhile.
+  const files = new Map([
+    [MERGED, await sealed('first', (await newAgeKey()).recipient)],
+    [LATER, await sealed('second', (await keys.ageKey()).recipient)],
+  ])
+  const mirror = {
+    isAncestor: async (ancestor: string, commit: string) => ancestor <= commit,
+    readFile: async (commit: string, path: string) => (path === file ? files.get(commit) : undefined),
+  } as unknown as GitMirror
+  let live = 'first'
+  let restarts = 0
+  let now = 0
+  const deployment = {
+    metadata: { generation: 1 },
+    spec: { replicas: 1 },
+    status: { observedGeneration: 1, updatedReplicas: 1, availableReplicas: 1, replicas: 1 },
+  }
+  const lan = {
+    spec,
+    keys,
+    clock: {
+      now: () => now,
+      async sleep(ms: number) {
+        now += ms
+      },
+    },
+    engine: {
+      watched: () => [],
+      readStatus: () => ({ state: 'ready', commit: LATER }),
+      openers: [],
+    },
+    kube: async () => ({
+      list: async () => [],
+      get: async ({ kind, name }: { readonly kind: string; readonly name: string }) =>
+        kind !== 'Secret'
+          ? deployment
+          : name === secret
+            ? { data: { password: Buffer.from(live).toString('base64') } }
+            : undefined,
+      async patch() {
+        restarts += 1
+        return deployment
+      },
+    }),
+  } as unknown as Lan
+  const restart = () =>
+    rotateCredential({ act: 'restart-readers', id: 'r1', component: 'valkey', commit: MERGED, mirror, signal }, lan)
+  expect(await restart()).toEqual({ kind: 'waiting' })
+  expect(restarts).toBe(0)
+  live = 'second'
+  expect(await restart()).toEqual({ kind: 'restarted' })
+  expect(restarts).toBe(1)
+  files.delete(LATER)
+  expect(await restart()).toEqual({ kind: 'waiting', message: `${file} is not in the commit that is applied` })
+})
+
+test.each([
+  [
+    'flux',
+    `apiVersion: v1
+kind: Secret
+metadata:
+    name: valkey
+    namespace: valkey
+    labels:
+        team: shop
+type: Opaque
+stringData:
+    # for the exporter
+    metrics: mine
+    password: first
+`,
+  ],
+  [
+    'argocd',
+    `apiVersion: isindir.github.com/v1alpha3
+kind: SopsSecret
+metadata:
+    name: valkey
+    namespace: valkey
+spec:
+    secretTemplates:
+        - name: other
+          stringData:
+            password: mine
+        - name: valkey
+          labels:
+            team: shop
+          data:
+            ca: bWluZQ==
+            password: Zmlyc3Q=
+          stringData:
+            metrics: mine
+`,
+  ],
+  [
+    'flux',
+    `apiVersion: v1
+kind: Secret
+metadata:
+    name: mine
+stringData:
+    password: mine
+---
+apiVersion: v1
+kind: Secret
+metadata:
+    name: valkey
+    namespace: valkey
+type: Opaque
+stringData:
+    password: first
+`,
+  ],
+] as const)('with %s a new value leaves what else somebody wrote into the file as it is', async (engine, clear) => {
+  const spec = { ...sampleSpec(engine, undefined, true), components: { valkey: {} } }
+  const { file } = credentialsOf(spec, 'valkey')[0]!
+  const keys = fileLanKeys(fileKeystore(folder), '77', 'home', systemClock)
+  const { recipient, identity } = await keys.ageKey()
+  const { rule, value } = secretSelection(spec)
+  const options = { file, format: 'yaml', identities: parseIdentities(identity, { file: 'age-key' }) } as const
+  const sealed = await encryptFile(clear, {
+    ...options,
+    keyGroups: [[recipient]],
+    selection: { rule, value },
+    now: new Date(),
+  })
+  const files: Readonly<Record<string, string>> = {
+    [file]: new TextDecoder().decode(sealed),
+    '.sops.yaml': `creation_rules: [{ ${rule}: ${JSON.stringify(value)}, age: ${recipient} }]\n`,
+  }
+  const mirror = { fetch: async () => MERGED, readFile: async (_: string, path: string) => files[path] }
+  const lan = { spec, keys, clock: systemClock } as unknown as Lan
+  const result = await rotateCredential(
+    { act: 'seal-credential', id: 'r1', component: 'valkey', mirror: mirror as unknown as GitMirror, signal },
+    lan,
+  )
+  if (result.kind !== 'sealed') throw new Error(result.kind)
+  const now = result.files[file]!
+  const text = new TextDecoder().decode(await decryptFile(now, options))
+  const made = /^ +password: ([\w-]{43})$/m.exec(text)?.[1]
+  expect(made).toBeDefined()
+  const wanted =
+    engine === 'flux'
+      ? clear.replace('first', made!)
+      : `${clear.replace(/ +password: Zmlyc3Q=\n/, '')}            password: ${made}\n`
+  expect(text).toBe(wanted)
+  const key = (content: string) => inspectFile(content, options).keyGroups[0]?.age[0]?.enc
+  expect(key(now)).not.toBe(key(files[file]!))
+})
+
+test.each([
+  ['postgresql', { postgresql: { storage: { size: '1Gi' }, secret: 'postgresql' } }, 'nobody here knows what reads'],
+  ['monitoring', { monitoring: {} }, 'nobody here knows what reads'],
+  ['tailscale-operator', { 'tailscale-operator': {} }, 'client_id, client_secret'],
+] as const)('a credential of %s is replaced by a person', async (component, wanted, what) => {
+  const lan = { spec: { ...sampleSpec('flux'), components: components.parse(wanted) } } as unknown as Lan
+  const mirror = {} as GitMirror
+  const task = { act: 'seal-credential', id: 'r-1', component, mirror, signal } as const
+  await expect(rotateCredential(task, lan)).rejects.toMatchObject({
+    what: expect.stringContaining(what),
+    remedy: expect.stringContaining('slipway secrets set'),
+  })
+})

@@ -1,0 +1,295 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { argocd } from '../../../../argocd/index.ts'
+import { flux } from '../../../../flux/index.ts'
+import { type GitMirror, MAX_FILE_BYTES } from '../../../../runner/agent/git-mirror.ts'
+import { fileKeystore } from '../../../../runner/state/keystore.ts'
+import { fileLanKeys } from '../../../../runner/state/file-keys.ts'
+import type { Lan } from '../../../../runner/clients/lan.ts'
+import { checkApplied, rotateIdentity } from '../../../../runner/workflows/rotate/rotate-identity.ts'
+import { systemClock } from '../../../../runner/clients/system-clock.ts'
+import type { KubeObject } from '../../../../src/core/model/component.ts'
+import type { GitopsEngine } from '../../../../src/core/model/gitops-engine.ts'
+import { Problem } from '../../../../src/core/model/problem.ts'
+import { newAgeKey } from '../../../../src/secrets/age.ts'
+import { encryptFile } from '../../../../src/secrets/sops/index.ts'
+import { sampleSpec } from '../../renderers/sample.ts'
+
+const FILE = 'clusters/home/secrets/db.sops.yaml'
+const COMMIT = 'a'.repeat(40)
+const { signal } = new AbortController()
+
+/** The runner trusts no one: whom the repository is sealed to is its own matter. */
+describe('sealing the repository anew', () => {
+  let folder: string
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'slipway-identity-'))
+  })
+  afterEach(() => rmSync(folder, { recursive: true, force: true }))
+
+  async function site() {
+    const keys = fileLanKeys(fileKeystore(folder), '77', 'home', systemClock)
+    const [old, fresh] = [(await keys.ageKey()).recipient, (await keys.nextAgeKey()).recipient]
+    const sealed = await encryptFile('stringData:\n  password: hunter2\n', {
+      file: FILE,
+      format: 'yaml',
+      keyGroups: [[old]],
+      now: new Date(),
+    })
+    const files = new Map([
+      [FILE, new TextDecoder().decode(sealed)],
+      ['README.md', `sealed to ${old}\n`],
+    ])
+    const mirror: GitMirror = {
+      fetch: async () => COMMIT,
+      isAncestor: async () => true,
+      readFile: async (_commit, path) => {
+        const text = files.get(path)
+        return text !== undefined && text.length > MAX_FILE_BYTES ? undefined : text
+      },
+      filesWith: async (_commit, text) =>
+        [...files].flatMap(([path, content]) => (content.includes(text) ? [path] : [])),
+    }
+    // Nothing else of a LAN is used by this act.
+    const lan = { spec: sampleSpec('flux'), keys, clock: systemClock } as unknown as Lan
+    return { old, fresh, mirror, lan, files, keys }
+  }
+
+  test('takes the sealed files alone, and sends ciphertext', async () => {
+    const { old, fresh, mirror, lan } = await site()
+    const result = await rotateIdentity({ act: 'seal-anew', old, fresh, mirror, signal }, lan)
+    expect(result).toMatchObject({ kind: 'sealed', commit: COMMIT })
+    const { files } = result as { readonly files: Readonly<Record<string, string>> }
+    expect(Object.keys(files)).toEqual([FILE])
+    expect(files[FILE]).toContain(fresh)
+    expect(files[FILE]).not.toContain(old)
+    expect(JSON.stringify(result)).not.toMatch(/hunter2|AGE-SECRET-KEY/)
+  })
+
+  test('is refused for a recipient that was not made here', async () => {
+    const { old, fresh, mirror, lan } = await site()
+    const stranger = (await newAgeKey()).recipient
+    for (const pair of [
+      { old, fresh: stranger },
+      { old: stranger, fresh },
+      { old: fresh, fresh: old },
+    ])
+      await expect(rotateIdentity({ act: 'seal-anew', ...pair, mirror, signal }, lan)).rejects.toMatchObject({
+        code: 'rotation.other-identity',
+      })
+    await expect(
+      rotateIdentity({ act: 'drop-identity', old, fresh: stranger, mirror, signal }, lan),
+    ).rejects.toMatchObject({ code: 'rotation.other-identity' })
+    expect((await lan.keys.ageIdentities()).split('\n')).toHaveLength(2)
+  })
+
+  test.each([
+    ['longer than a file may be', (text: string) => `${text}#${' '.repeat(MAX_FILE_BYTES)}\n`, /longer than 1024 KiB/],
+    [
+      'sealed and damaged',
+      (text: string) => text.replace(/lastmodified: .*/, 'mac: twice'),
+      /duplicate key|invalid SOPS metadata/,
+    ],
+  ])('ends nothing while a file is %s: the cluster may need its old identity for it', async (_, spoil, why) => {
+    const { old, fresh, mirror, lan, files, keys } = await site()
+    const before = await keys.ageKey()
+    const text = files.get(FILE) ?? ''
+    files.set(FILE, spoil(text))
+    for (const act of ['seal-anew', 'await-applied', 'drop-identity'] as const)
+      await expect(rotateIdentity({ act, old, fresh, commit: COMMIT, mirror, signal }, lan)).rejects.toMatchObject({
+        code: 'rotation.unreadable-file',
+        where: FILE,
+      })
+    await expect(rotateIdentity({ act: 'seal-anew', old, fresh, mirror, signal }, lan)).rejects.toThrow(why)
+    expect(await keys.ageKey()).toEqual(before)
+  })
+
+  test('ends with nothing dropped when something was sealed to the old recipient since the last look', async () => {
+    const { old, fresh, mirror, keys, files } = await site()
+    const applied: KubeObject[] = []
+    // Somebody's state folder was lost once, and the cluster alone has what this file is sealed to.
+    const [lost, unused] = [await newAgeKey(), await newAgeKey()]
+    files.set('lost.sops.yaml', (files.get(FILE) ?? '').replaceAll(old, lost.recipient))
+    const there = [(await keys.ageKey()).identity, lost.identity, unused.identity].join('\n')
+    const kube = {
+      get: async () => ({ data: { 'age.agekey': Buffer.from(there).toString('base64') } }),
+      apply: async (objects: readonly KubeObject[]) => void applied.push(...objects),
+    }
+    const lan = {
+      spec: sampleSpec('flux'),
+      keys,
+      clock: systemClock,
+      engine: {
+        credentials: (_: unknown, { ageIdentity }: { readonly ageIdentity: string }) => [
+          {
+            apiVersion: 'v1',
+            kind: 'Secret',
+            metadata: { name: 'sops-age' },
+            stringData: { 'age.agekey': ageIdentity },
+          },
+        ],
+      },
+      kube: async () => kube,
+    } as unknown as Lan
+    const drop = () => rotateIdentity({ act: 'drop-identity', old, fresh, mirror, signal }, lan)
+    expect(await drop()).toEqual({ kind: 'stale' })
+    expect((await keys.ageIdentities()).split('\n')).toHaveLength(2)
+    expect(applied).toEqual([])
+    const sealed = files.get(FILE) ?? ''
+    files.delete(FILE)
+    expect(await drop()).toEqual({ kind: 'forgotten' })
+    expect((await keys.ageKey()).recipient).toBe(fresh)
+    const left = [(await keys.ageKey()).identity, lost.identity].join('\n')
+    expect(applied).toMatchObject([{ stringData: { 'age.agekey': left } }])
+    // The report was lost, and it is asked again: the switch is over, whatever was sealed meanwhile.
+    files.set(FILE, sealed)
+    expect(await drop()).toEqual({ kind: 'forgotten' })
+    expect(applied).toHaveLength(2)
+  })
+
+  test('asks the forge again when the engine has a commit that came after the last fetch', async () => {
+    const { old, fresh, mirror, keys, files } = await site()
+    files.delete(FILE)
+    const newer = 'd'.repeat(40)
+    const fetched = new Set([COMMIT])
+    const behind: GitMirror = {
+      ...mirror,
+      async fetch() {
+        // The first look fetches before it asks the engine, which has come further meanwhile.
+        if (asked) fetched.add(newer)
+        return COMMIT
+      },
+      async isAncestor(_, later) {
+        if (!fetched.has(later)) throw new Problem({ code: 'git.unreachable', what: 'no such commit', retry: 'now' })
+        return true
+      },
+    }
+    let asked = false
+    const kube = {
+      get: async () => ({ kind: 'GitRepository' }),
+      async list() {
+        asked = true
+        return [{ kind: 'Kustomization', metadata: { name: 'apps' } }]
+      },
+    }
+    const engine = {
+      watched: () => [{ kind: 'GitRepository' }],
+      readStatus: () => ({ state: 'ready', commit: COMMIT }),
+      openers: [{ apiVersion: 'v1', kind: 'Kustomization', read: () => ({ opened: true, commit: newer }) }],
+    }
+    const lan = { spec: sampleSpec('flux'), keys, clock: systemClock, engine, kube: async () => kube } as unknown as Lan
+    const task = { act: 'await-applied', old, fresh, commit: COMMIT, mirror: behind, signal } as const
+    expect(await rotateIdentity(task, lan)).toEqual({ kind: 'applied' })
+  })
+})
+
+/** What each engine says of the commit that it has applied, as its controllers write it. */
+describe('looking for an applied commit', () => {
+  const [before, merged, foreign] = ['b', 'c', 'f'].map((letter) => letter.repeat(40)) as [string, string, string]
+  const mirror = {
+    fetch: async () => merged,
+    async isAncestor(commit: string, later: string) {
+      if (later === foreign) throw new Error(`fatal: Not a valid commit name ${later}`)
+      return commit === later
+    },
+  } as unknown as GitMirror
+  const look = (engine: GitopsEngine, objects: readonly KubeObject[]) =>
+    checkApplied(merged, mirror, {
+      engine,
+      spec: sampleSpec(engine.name, undefined, true),
+      kube: async () => ({
+        get: async ({ kind, name }: { readonly kind: string; readonly name: string }) =>
+          objects.find((object) => object.kind === kind && object.metadata.name === name),
+        list: async (_: string, kind: string) => objects.filter((object) => object.kind === kind),
+      }),
+    } as unknown as Lan)
+
+  test('Flux: of other repositories, and of what is suspended, no commit of ours is awaited', async () => {
+    const settled = (commit: string) => ({
+      observedGeneration: 1,
+      lastAppliedRevision: `main@sha1:${commit}`,
+      conditions: [{ type: 'Ready', status: 'True', reason: 'ReconciliationSucceeded', message: '' }],
+    })
+    const kustomization = (name: string, commit: string, spec: object = {}) => ({
+      apiVersion: 'kustomize.toolkit.fluxcd.io/v1',
+      kind: 'Kustomization',
+      metadata: { name, namespace: 'flux-system', generation: 1 },
+      spec: { sourceRef: { kind: 'GitRepository', name: 'flux-system' }, decryption: { provider: 'sops' }, ...spec },
+      status: settled(commit),
+    })
+    const repository = {
+      apiVersion: 'source.toolkit.fluxcd.io/v1',
+      kind: 'GitRepository',
+      metadata: { name: 'flux-system', namespace: 'flux-system', generation: 1 },
+      status: settled(merged),
+    }
+    const ours = [repository, kustomization('flux-system', merged)]
+    const others = [
+      kustomization('team', foreign, { sourceRef: { kind: 'GitRepository', name: 'team' } }),
+      kustomization('namesake', foreign, {
+        sourceRef: { kind: 'GitRepository', name: 'flux-system', namespace: 'team' },
+      }),
+      kustomization('paused', before, { suspend: true }),
+    ]
+    expect(await look(flux, [...ours, kustomization('apps', merged), ...others])).toEqual({ applied: merged })
+    expect(await look(flux, [...ours, kustomization('apps', before), ...others])).toEqual({ missing: '' })
+  })
+
+  test('Argo CD: each Application that brings sealed files has to be there, not only the first of all', async () => {
+    const application = (
+      name: string,
+      commit: string,
+      kind: string,
+      more: { spec?: object; status?: object } = {},
+    ) => ({
+      apiVersion: 'argoproj.io/v1alpha1',
+      kind: 'Application',
+      metadata: { name, namespace: 'argocd' },
+      spec: {
+        source: { repoURL: sampleSpec('argocd').gitops.repository.sshUrl, targetRevision: 'main', ...more.spec },
+      },
+      status: {
+        sync: { status: 'Synced', revision: commit },
+        health: { status: 'Healthy' },
+        operationState: { phase: 'Succeeded', message: '', syncResult: { revision: commit } },
+        resources: [{ kind, name: 'db', status: 'Synced' }],
+        ...more.status,
+      },
+    })
+    const root = application('slipway', merged, 'Application')
+    const opened = {
+      apiVersion: 'isindir.github.com/v1alpha3',
+      kind: 'SopsSecret',
+      metadata: { name: 'db' },
+      status: { message: 'Healthy' },
+    }
+    const apps = (commit: string, status = {}) => application('apps', commit, 'SopsSecret', { status })
+    const others = [
+      application('chart', before, 'ConfigMap'),
+      application('team', foreign, 'SopsSecret', { spec: { repoURL: 'ssh://git@git.example/team/apps.git' } }),
+    ]
+    const differs = { resources: [{ kind: 'SopsSecret', name: 'db', status: 'OutOfSync' }] }
+    const lookAt = (each: KubeObject) => look(argocd, [root, each, opened, ...others])
+    expect(await lookAt(apps(before))).toEqual({ missing: '' })
+    expect(await lookAt(apps(merged, { ...differs, operationState: { phase: 'Running' } }))).toEqual({ missing: '' })
+    expect(await lookAt(apps(merged))).toEqual({ applied: merged })
+    expect(await lookAt(apps(merged, differs))).toEqual({ applied: merged })
+    const conditions = [{ type: 'ComparisonError', message: 'kustomize build failed' }]
+    expect(await lookAt(apps(before, { conditions }))).toEqual({
+      missing: 'Application apps: ComparisonError: kustomize build failed',
+    })
+    // A sync that failed counts for its own commit: a revert leaves nothing to sync that would take its place.
+    const failed = (revision: string, status = 'Synced') =>
+      application('slipway', merged, 'Application', {
+        status: {
+          sync: { status, revision: merged },
+          operationState: { phase: 'Failed', message: 'a hook failed', syncResult: { revision } },
+        },
+      })
+    expect(await look(argocd, [failed(before)])).toEqual({ applied: merged })
+    expect(await look(argocd, [failed(merged)])).toEqual({ missing: 'a hook failed' })
+    expect(await look(argocd, [failed(before, 'OutOfSync')])).toEqual({ missing: 'a hook failed' })
+  })
+})

@@ -1,0 +1,170 @@
+import { expect, test } from 'vitest'
+import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
+import type { Lan } from '../../../../runner/clients/lan.ts'
+import { servers } from '../../../../runner/workflows/verify/objects.ts'
+import { verifyCluster } from '../../../../runner/workflows/verify/verify-cluster.ts'
+import type { KubeObject } from '../../../../src/core/model/component.ts'
+import { components } from '../../../../src/core/spec/document/component-settings.ts'
+import { host } from '../../core/plan-spec.ts'
+import { impatientClock } from '../../../support/fast-clock.ts'
+import { sampleSpec } from '../../renderers/sample.ts'
+
+interface Cluster {
+  readonly nodes?: Readonly<Record<string, boolean>>
+  /** What the pod on a node says at its end. */
+  readonly said?: Readonly<Record<string, string>>
+  readonly defaultClass?: boolean
+  /** Whether pods start. */
+  readonly starts?: boolean
+  readonly gpus?: Readonly<Record<string, number>>
+  /** Whether each Secret that is asked for is there. */
+  readonly secrets?: boolean
+}
+
+const ready = (is: boolean): object => ({ conditions: [{ type: 'Ready', status: is ? 'True' : 'False' }] })
+
+/** An API that does with objects what controllers and kubelets would. */
+function api({
+  nodes = { 'cp-1': true, 'w-1': true },
+  said = {},
+  defaultClass = false,
+  starts = true,
+  gpus = {},
+  secrets = false,
+}: Cluster) {
+  const kept = new Map<string, KubeObject>()
+  const names = Object.keys(nodes)
+  const podOf = (object: KubeObject): KubeObject => {
+    const node = (object['spec'] as { readonly nodeName?: string }).nodeName ?? 'w-1'
+    const message = said[node] ?? 'end=yes\n'
+    const containerStatuses = [{ state: { terminated: { reason: 'Completed', message } } }]
+    return { ...object, status: { phase: 'Succeeded', containerStatuses } }
+  }
+  const kube = {
+    async get({ kind, name }: ObjectRef) {
+      if (kind === 'Secret') return secrets ? { apiVersion: 'v1', kind, metadata: { name } } : undefined
+      const object = kept.get(`${kind}/${name}`)
+      return object !== undefined && kind === 'Pod' ? podOf(object) : object
+    },
+    async list(_version: string, kind: string) {
+      const of = (name: string, fields: object): KubeObject => ({
+        apiVersion: 'v1',
+        kind,
+        metadata: { name },
+        ...fields,
+      })
+      if (kind === 'Node')
+        return names.map((name) => {
+          const allocatable = { 'nvidia.com/gpu': String(gpus[name] ?? 0) }
+          return of(name, { status: { ...ready(nodes[name]!), allocatable } })
+        })
+      if (kind === 'StorageClass')
+        return defaultClass
+          ? [
+              {
+                apiVersion: 'storage.k8s.io/v1',
+                kind,
+                metadata: { name: 'fast', annotations: { 'storageclass.kubernetes.io/is-default-class': 'true' } },
+              },
+            ]
+          : []
+      return names.map((name, i) =>
+        of(`answer-${name}`, { spec: { nodeName: name }, status: { podIP: `10.0.0.${i}`, ...ready(starts) } }),
+      )
+    },
+    apply: async (objects: readonly KubeObject[]) =>
+      objects.forEach((object) => kept.set(`${object.kind}/${object.metadata.name}`, object)),
+    delete: async ({ kind, name }: ObjectRef) => void kept.delete(`${kind}/${name}`),
+  } as unknown as KubeApi
+  return { kube, kept }
+}
+
+async function verified(cluster: Cluster, wanted: object = {}, machines = sampleSpec('flux').machines) {
+  const { kube, kept } = api(cluster)
+  const clock = impatientClock({ now: () => 0, sleep: async () => undefined })
+  const spec = { ...sampleSpec('flux'), machines, components: components.parse(wanted) }
+  const lan = { spec, clock, kube: async () => kube } as unknown as Lan
+  const found: string[] = []
+  await verifyCluster({
+    lan,
+    signal: new AbortController().signal,
+    found: ({ about, state, what }) => void found.push(`${state} ${about}: ${what}`),
+    progress: () => undefined,
+  })
+  expect(kept.has('Namespace/slipway-verify')).toBe(false)
+  return found
+}
+
+test('a cluster in which everything works', async () => {
+  expect(await verified({ defaultClass: true })).toEqual([
+    'fine nodes: all 2 are Ready',
+    'fine pods: those on 2 nodes reach each other',
+    'fine large packets: arrive whole',
+    'fine service names: are known and lead to pods, on every node',
+    'fine volumes: class fast makes one, and keeps what is written',
+    'not-looked-at addresses for the LAN: nothing in the spec gives Services any',
+  ])
+})
+
+test('GPUs are counted as pods may ask for them', async () => {
+  const gpus = { vendor: 'nvidia', driver: 'operator', driverBranch: 'latest' } as const
+  const machines = [
+    host('cp-1', { gpus: { ...gpus, count: 1, sharing: { timeSlicing: 4 } } }),
+    host('w-1', { gpus: { ...gpus, count: 'all' } }),
+  ]
+  const looked = async (offered: Readonly<Record<string, number>>) =>
+    (await verified({ gpus: offered }, { 'gpu-operator': {} }, machines)).filter((line) => line.includes('GPUs'))
+  expect(await looked({ 'cp-1': 4, 'w-1': 2 })).toEqual(['fine GPUs: for pods: 4 on cp-1, 2 on w-1'])
+  expect(await looked({ 'cp-1': 1 })).toEqual(['problem GPUs: for pods: 1 of 4 on cp-1, 0 on w-1'])
+})
+
+test('Secrets that nobody has brought, and monitors that a node does not reach', async () => {
+  const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'] }
+  const found = await verified({ said: { 'w-1': 'monitor=10.4.0.41\nend=yes\n' } }, { cephfs })
+  expect(found).toContain('problem secrets: not on the cluster: ceph-csi-cephfs/ceph-csi')
+  expect(found).toContain('problem Ceph: no monitor answers: w-1 → 10.4.0.41')
+  expect(await verified({ secrets: true }, { cephfs })).toEqual(
+    expect.arrayContaining([
+      'fine secrets: all that components read are there',
+      'fine Ceph: its monitors answer on every node',
+    ]),
+  )
+})
+
+test.each([
+  ['a node that is away', { nodes: { 'cp-1': true, 'w-1': false } }, 'problem nodes: not Ready: w-1'],
+  ['a firewall', { said: { 'w-1': 'silent=cp-1\nend=yes\n' } }, 'problem pods: do not reach: w-1 → cp-1'],
+  [
+    'a link that takes smaller packets',
+    { said: { 'cp-1': 'large=w-1\nend=yes\n' } },
+    'problem large packets: small pages arrive, large ones do not: cp-1 → w-1',
+  ],
+  [
+    'a node without name service',
+    { said: { 'w-1': 'name=unknown\nend=yes\n' } },
+    'problem service names: no page by its name: w-1 → unknown',
+  ],
+  ['a pod that says nothing', { said: { 'w-1': '' } }, 'problem pods: no answer from those on w-1'],
+  [
+    'images that cannot be pulled',
+    { starts: false },
+    'problem pods: no small pod starts on cp-1 (Pending), w-1 (Pending)',
+  ],
+] as const)('%s is found', async (_name, cluster, finding) => {
+  expect(await verified(cluster)).toContain(finding)
+})
+
+test('a pool that gives nothing is found', async () => {
+  expect(await verified({}, { metallb: { addresses: ['10.4.0.200-10.4.0.210'] } })).toContain(
+    'problem addresses for the LAN: MetalLB gave a Service none within a minute',
+  )
+})
+
+test('the Service for the LAN asks for no port that K3s has given to Traefik on every node', () => {
+  const ports = servers(true).flatMap(({ spec = {} }) => {
+    const { type, ports = [] } = spec as { readonly type?: string; readonly ports?: readonly { port: number }[] }
+    return type === 'LoadBalancer' ? ports.map(({ port }) => port) : []
+  })
+  expect(ports).toHaveLength(1)
+  expect([80, 443]).not.toContain(ports[0])
+})

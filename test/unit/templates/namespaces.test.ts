@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest'
+import { argocd } from '../../../argocd/index.ts'
+import { fleet } from '../../../fleet/index.ts'
+import { flux } from '../../../flux/index.ts'
+import type { Component } from '../../../src/core/model/component.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import { components } from '../../../src/core/spec/document/component-settings.ts'
+import { componentsOf } from '../../../templates/components/index.ts'
+import { everyComponent, sampleSpec } from '../renderers/sample.ts'
+
+const made = (list: readonly Component[]): readonly string[] =>
+  list.flatMap(({ source }) =>
+    source.from === 'objects'
+      ? source.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name)
+      : [],
+  )
+const ofEngine = (spec: ClusterSpec) => componentsOf(spec).filter(({ owner }) => owner === 'engine')
+
+test('each namespace is made once, before the sealed Secrets that stand among the apps', () => {
+  const wanted = ofEngine({ ...sampleSpec('flux'), components: everyComponent })
+  const secrets = wanted.flatMap(({ namespace, credentials = [] }) => (credentials.length > 0 ? [namespace] : []))
+  expect(secrets).toContain('monitoring')
+  expect(made(wanted)).toEqual(expect.arrayContaining([...secrets, 'students']))
+  expect(new Set(made(wanted)).size).toBe(made(wanted).length)
+  expect(wanted.find(({ name }) => name === 'apps')?.waitsFor).toContain('namespaces')
+})
+
+test('two components may share a namespace, and one that every cluster has is left alone', () => {
+  const shared = components.parse({
+    postgresql: { namespace: 'databases' },
+    valkey: { namespace: 'databases' },
+    quotas: { default: { pods: 10 } },
+  })
+  expect(made(ofEngine({ ...sampleSpec('argocd'), components: shared }))).toEqual(['databases'])
+})
+
+test('a namespace that somebody else has described keeps what they say of it', () => {
+  const rendered = [flux, argocd, fleet].map((engine) => {
+    const spec = { ...sampleSpec(engine.name), components: components.parse({ quotas: { students: { pods: 10 } } }) }
+    return [...engine.render(spec, componentsOf(spec))].map(([path, text]) => `${path}\n${text}`).join('\n')
+  })
+  expect(rendered[0]).toContain('kustomize.toolkit.fluxcd.io/ssa: IfNotPresent')
+  expect(rendered[1]).toMatch(/ignoreDifferences:\n +- kind: Namespace[^]*ApplyOutOfSyncOnly=true/)
+  expect(rendered[2]).toMatch(/comparePatches:\n +- apiVersion: v1\n +kind: Namespace\n +operations:\n +- op: ignore/)
+})

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import { components } from '../../../src/core/spec/document/component-settings.ts'
+import { componentsOf } from '../../../templates/components/index.ts'
+import { sampleSpec } from '../renderers/sample.ts'
+
+test('Rancher takes its first password from the sealed Secret, has no more servers than machines, and stays', () => {
+  const spec: ClusterSpec = {
+    ...sampleSpec('flux'),
+    components: components.parse({ traefik: {}, rancher: { host: 'rancher.example.org' } }),
+  }
+  const of = (machines: number) =>
+    componentsOf({ ...spec, machines: spec.machines.slice(0, machines) }).filter(({ name }) =>
+      name.startsWith('rancher'),
+    )
+  const [chart, route] = of(3)
+  expect(chart).toMatchObject({ source: { values: { replicas: 3 } } })
+  expect(of(1)[0]).toMatchObject({ source: { values: { replicas: 1 } } })
+  const [credential] = chart?.credentials ?? []
+  const secretKeyRef = { name: credential?.secret, key: credential?.keys[0]?.name }
+  expect(chart).toMatchObject({
+    source: { values: { extraEnv: [{ name: 'CATTLE_BOOTSTRAP_PASSWORD', valueFrom: { secretKeyRef } }] } },
+  })
+  expect([chart?.stateful, route?.name, route?.stateful]).toEqual([true, 'rancher-route', true])
+})
