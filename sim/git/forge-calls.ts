@@ -4,7 +4,7 @@ import type { Deliveries } from './deliveries.ts'
 import type { Account } from './account.ts'
 import { atLeast, fullName, type Repository } from './hosted-repository.ts'
 import type { Hosting } from './hosting.ts'
-import type { Comment, Pull } from './pull.ts'
+import type { Comment, Pull } from './hosted-repository.ts'
 import { parsePublicKey, publicKeyLine } from './public-key.ts'
 import type { GitSshServer } from './ssh-server.ts'
 

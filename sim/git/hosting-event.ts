@@ -1,6 +1,5 @@
 import type { Account } from './account.ts'
-import type { Repository } from './hosted-repository.ts'
-import type { Comment, Pull } from './pull.ts'
+import type { Comment, Pull, Repository } from './hosted-repository.ts'
 import type { RefUpdate } from './ssh-server.ts'
 
 /** A forge-neutral event, which each forge turns into its own webhook payload. */

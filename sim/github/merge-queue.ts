@@ -1,5 +1,5 @@
 import type { Account } from '../git/account.ts'
-import type { Pull } from '../git/pull.ts'
+import type { Pull } from '../git/hosted-repository.ts'
 import { NO_COMMIT } from '../git/repository.ts'
 import { mergeMessage } from './pulls.ts'
 import { deliverChecksRequested } from './webhooks.ts'

@@ -1,9 +1,8 @@
 import type { KeyObject } from 'node:crypto'
 import type { Account } from '../git/account.ts'
-import type { Repository } from '../git/hosted-repository.ts'
+import type { Pull, Repository } from '../git/hosted-repository.ts'
 import type { Hosting } from '../git/hosting.ts'
 import type { Deliveries } from '../git/deliveries.ts'
-import type { Pull } from '../git/pull.ts'
 
 export type Level = 'read' | 'write' | 'admin'
 export type Permissions = Readonly<Record<string, Level>>

@@ -1,6 +1,6 @@
 import type { HostingEvent } from '../git/hosting-event.ts'
 import { fullName, type Repository } from '../git/hosted-repository.ts'
-import type { Pull } from '../git/pull.ts'
+import type { Pull } from '../git/hosted-repository.ts'
 import { instant, type GitlabWorld, type Pipeline } from './world.ts'
 
 /** GitLab creates a pipeline in a background job, after it has sent the push webhook. */

@@ -1,6 +1,6 @@
 import type { FieldTree, Fields, KubeObject, ManagedFields } from './object.ts'
 import { copy, fields, isRecord, list, same } from './object.ts'
-import type { Schema } from './schema.ts'
+import type { Schema } from './openapi.ts'
 import { child, isAtomicMap, listKeys, resolve } from './schema.ts'
 import { StatusError } from './status.ts'
 

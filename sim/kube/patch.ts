@@ -1,6 +1,6 @@
 import type { Fields } from './object.ts'
 import { copy, isRecord, same } from './object.ts'
-import type { Schema } from './schema.ts'
+import type { Schema } from './openapi.ts'
 import { child, resolve } from './schema.ts'
 import { StatusError, badRequest } from './status.ts'
 

@@ -1,7 +1,6 @@
-import { readFileSync } from 'node:fs'
 import type { KubeObject } from './object.ts'
 import { at, list, text } from './object.ts'
-import type { Schema } from './schema.ts'
+import { officialApi, type Schema } from './openapi.ts'
 
 /** A kind the API server serves, built in or from a CustomResourceDefinition. */
 export interface ResourceKind {
@@ -18,19 +17,6 @@ export interface ResourceKind {
   readonly schema: Schema | undefined
   /** Name of the CustomResourceDefinition it comes from. */
   readonly crd?: string
-}
-
-interface Cut {
-  readonly resources: readonly {
-    readonly group: string
-    readonly version: string
-    readonly kind: string
-    readonly plural: string
-    readonly namespaced: boolean
-    readonly status: boolean
-    readonly definition: string
-  }[]
-  readonly definitions: Readonly<Record<string, Schema>>
 }
 
 const SHORT_NAMES: Readonly<Record<string, readonly string[]>> = {
@@ -57,18 +43,8 @@ const SHORT_NAMES: Readonly<Record<string, readonly string[]>> = {
   storageclasses: ['sc'],
 }
 
-let cut: Cut | undefined
-
-/** The official kinds and schemas, loaded once per process; see `schema/cut.ts`. */
-function official(): Cut {
-  cut ??= JSON.parse(readFileSync(new URL('schema/kubernetes-v1.36.json', import.meta.url), 'utf8')) as Cut
-  return cut
-}
-
-export const definition = (name: string): Schema | undefined => official().definitions[name]
-
 export const builtInKinds = (): readonly ResourceKind[] =>
-  official().resources.map(({ definition: name, ...resource }) => ({
+  officialApi().resources.map(({ definition: name, ...resource }) => ({
     ...resource,
     singular: resource.kind.toLowerCase(),
     shortNames: SHORT_NAMES[resource.plural] ?? [],

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { definition } from '../../../../../sim/kube/resource.ts'
+import { definition } from '../../../../../sim/kube/openapi.ts'
 import { unknownFields, violations } from '../../../../../sim/kube/schema.ts'
 import { kindsOf } from '../../../../e2e/kinds.ts'
 import { bareSite, CP_1, only, W_1, withoutRepository, type Site } from '../../bare-site.ts'
