@@ -41,7 +41,9 @@ export async function untilAnswers(computer: Computer, withinMs: number, isWante
   const until = Date.now() + withinMs
   while (!(await greets(computer.address))) {
     if (!isWanted() || Date.now() > until)
-      throw new Error(`${computer.name} does not answer at ${computer.address}:22. Its console:\n${computer.console()}`)
+      throw new Error(
+        `${computer.name} is not responding at ${computer.address}:22. Console output:\n${computer.console()}`,
+      )
     await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
   }
 }

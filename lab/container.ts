@@ -90,7 +90,7 @@ export async function openContainer(options: ContainerOptions): Promise<Computer
       if (!wanted || code !== REBOOT) return
       groups.empty().then(
         () => wanted && start(),
-        (error: unknown) => appendFileSync(consoleFile, `it could not be started again: ${String(error)}\n`),
+        (error: unknown) => appendFileSync(consoleFile, `restart failed: ${String(error)}\n`),
       )
     })
     process = child
@@ -205,7 +205,7 @@ fi
 shift
 mount -t overlay overlay -o "lowerdir=$LOWER,upperdir=$FOLDER/changes,workdir=$FOLDER/work" "$FOLDER/root"
 [ ! -d "$FOLDER/root/usr/lib/modules/$KERNEL" ] || chroot "$FOLDER/root" depmod "$KERNEL"
-# The kernel may still have the interface of a machine that was there before, under this very name.
+# The kernel may still hold an interface of this name from a previous machine.
 ip link delete "vb-$BRIDGE-$NAME" 2>/dev/null || true
 keep=
 [ -d /run/systemd/system ] || keep=--keep-unit

@@ -32,12 +32,12 @@ export async function conversation<T>(
   socket.setEncoding('utf8')
   socket.on('data', (part: string) => {
     text += part
-    if (text.length > MAX_LINE_BYTES) end(new Error(`${socketPath}: a line of more than ${MAX_LINE_BYTES} bytes`))
+    if (text.length > MAX_LINE_BYTES) end(new Error(`${socketPath}: a line exceeds ${MAX_LINE_BYTES} bytes`))
     changed()
   })
   socket.once('error', end)
-  socket.once('close', () => end(new Silence(`${socketPath}: hung up`)))
-  const late = setTimeout(() => end(new Silence(`${socketPath}: no answer in ${withinMs} ms`)), withinMs)
+  socket.once('close', () => end(new Silence(`${socketPath}: connection closed`)))
+  const late = setTimeout(() => end(new Silence(`${socketPath}: no response within ${withinMs} ms`)), withinMs)
   try {
     return await talk({
       say: (message, lead = Buffer.alloc(0)) =>

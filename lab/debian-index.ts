@@ -46,7 +46,7 @@ export async function debianIndex(kept: string, mirror: string): Promise<string>
     const sum = createHash('sha256').update(packed).digest('hex')
     if (!new RegExp(`^ ${sum} +\\d+ ${below}/Packages\\.gz$`, 'm').test(await signedBy(KEYRING, file)))
       throw new Error(
-        `${lists}/${below}/Packages.gz is not what Debian signed; a mirror that is being updated is whole in minutes`,
+        `${lists}/${below}/Packages.gz does not match Debian's signed checksum; if the mirror is syncing, retry in a few minutes`,
       )
     for (const path of [file, `${file}.signed`]) rmSync(path)
     const text = ofServers(gunzipSync(packed).toString('utf8'))

@@ -183,9 +183,9 @@ function kubelet(version1: boolean): Differences['files'] {
 }
 
 const SETTINGS = `#!/bin/sh
-# Mounts of pods reach the kubelet as on any machine, and control groups can be made.
+# Let pod mounts propagate to the kubelet, and allow creating cgroups.
 mount --make-rshared /
-# systemd-nspawn gives the interface a name and a hardware address of its own.
+# systemd-nspawn gives the interface its own name and MAC address.
 ip link set host0 address "$(cat /etc/lab/hardware-address)"
 for controller in /sys/fs/cgroup/*/; do mount -o remount,bind,rw "$controller" || true; done
 mkdir -p /run/lab-settings

@@ -12,9 +12,9 @@ import type { VirtualMachine } from './virtual-machine.ts'
 
 /** Host number of the first machine. Lower numbers are reserved for manual use. */
 const FIRST_NUMBER = 11
-const MOST_MACHINES = 20
+const MAX_MACHINES = 20
 /** Long enough to build all artifacts from scratch. */
-const ANSWER_MS = 3 * 60 * 60_000
+const RESPONSE_TIMEOUT_MS = 3 * 60 * 60_000
 
 /** systemd-nspawn containers boot in seconds; QEMU virtual machines have their own kernel. */
 export const MACHINE_KINDS = ['nspawn', 'qemu'] as const
@@ -84,15 +84,15 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
       })),
     })
     const up = async (count: number, kind: MachineKind): Promise<LabStatus> => {
-      const made = kind === 'qemu' ? { image: await diskImage(kept) } : { root: await rootFilesystem(kept) }
-      if (!(count >= 1 && count <= MOST_MACHINES)) throw new Error(`a lab has 1 to ${MOST_MACHINES} machines`)
+      const base = kind === 'qemu' ? { image: await diskImage(kept) } : { root: await rootFilesystem(kept) }
+      if (!(count >= 1 && count <= MAX_MACHINES)) throw new Error(`a lab has 1 to ${MAX_MACHINES} machines`)
       for (let number = machines.size + 1; number <= count; number++) {
         const name = `n-${number}`
         const machine = await openMachine({
           name,
           number: FIRST_NUMBER + number - 1,
           network,
-          ...made,
+          ...base,
           folder: join(place.folder, name),
           authorizedKeys: [readFileSync(`${place.key}.pub`, 'utf8').trim()],
           debian: site.debian,
@@ -109,16 +109,16 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
     }
     const one = (name: string): Machine => {
       const machine = machines.get(name)
-      if (machine === undefined) throw new Error(`there is no machine ${name}`)
+      if (machine === undefined) throw new Error(`unknown machine ${name}`)
       return machine
     }
     const virtual = (name: string): VirtualMachine => {
       const machine = one(name)
-      if (!isVirtual(machine)) throw new Error(`${name} is a container, of which nothing can be saved`)
+      if (!isVirtual(machine)) throw new Error(`${name} is a container; snapshots need a virtual machine (--kind qemu)`)
       return machine
     }
     let end: () => void = () => undefined
-    const told = new Promise<void>((resolve) => (end = resolve))
+    const stopped = new Promise<void>((resolve) => (end = resolve))
     const verbs: Readonly<Record<string, (of: string, more: string) => unknown>> = {
       status,
       up: (count, kind) => up(Number(count), kind === 'qemu' ? kind : 'nspawn'),
@@ -130,13 +130,13 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
       restore: async (name) => (await virtual(name).restore(), status()),
       down: () => end(),
     }
-    const server = createServer((asked, answer) => {
-      const [, verb = '', of = '', more = ''] = (asked.url ?? '').split('/')
+    const server = createServer((incoming, response) => {
+      const [, verb = '', of = '', more = ''] = (incoming.url ?? '').split('/')
       void (async () => {
         try {
-          send(answer, 200, await verbs[verb]?.(of, more))
+          send(response, 200, await verbs[verb]?.(of, more))
         } catch (error) {
-          send(answer, 500, error instanceof Error ? error.message : String(error))
+          send(response, 500, error instanceof Error ? error.message : String(error))
         }
       })()
     })
@@ -144,15 +144,15 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
     chmodSync(place.socket, 0o600)
     parts.defer(() => void server.close())
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, end)
-    await told
+    await stopped
   } finally {
     await parts.disposeAsync()
     rmSync(place.folder, { recursive: true, force: true })
   }
 }
 
-function send(answer: ServerResponse, status: number, result: unknown): void {
-  answer.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(result ?? {}))
+function send(response: ServerResponse, status: number, result: unknown): void {
+  response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(result ?? {}))
 }
 
 /**
@@ -163,21 +163,24 @@ function send(answer: ServerResponse, status: number, result: unknown): void {
  */
 export function askKeeper(kept: string, what: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    const asking = request({ socketPath: labPlace(kept).socket, path: `/${what}`, timeout: ANSWER_MS }, (answer) => {
-      let text = ''
-      answer.setEncoding('utf8')
-      answer.on('data', (part: string) => (text += part))
-      answer.once('end', () => {
-        const said: unknown = JSON.parse(text)
-        if (answer.statusCode === 200) resolve(said)
-        else reject(new Error(String(said)))
-      })
-    })
-    asking.once('timeout', () => asking.destroy(new Error('the lab does not answer')))
-    asking.once('error', (error: NodeJS.ErrnoException) => {
+    const outgoing = request(
+      { socketPath: labPlace(kept).socket, path: `/${what}`, timeout: RESPONSE_TIMEOUT_MS },
+      (response) => {
+        let text = ''
+        response.setEncoding('utf8')
+        response.on('data', (part: string) => (text += part))
+        response.once('end', () => {
+          const body: unknown = JSON.parse(text)
+          if (response.statusCode === 200) resolve(body)
+          else reject(new Error(String(body)))
+        })
+      },
+    )
+    outgoing.once('timeout', () => outgoing.destroy(new Error('the lab daemon did not respond')))
+    outgoing.once('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') resolve(undefined)
       else reject(error)
     })
-    asking.end()
+    outgoing.end()
   })
 }

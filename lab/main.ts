@@ -12,23 +12,25 @@ import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates } from './sup
 
 /** Cache of root file systems, packages and artifacts, shared with the tests. */
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
-const LOOK_AGAIN_MS = 300
+const POLL_INTERVAL_MS = 300
 
 const USAGE = `npm run lab -- COMMAND
 
-  needs [--install]        what this machine lacks; with --install, shows and runs what installs it
-  build [--all] [NAME…]    builds what a site serves: one Kubernetes, its node and Flux; with --all, everything;
-                           and what machines start from; with --list, only names what is not there yet
-  status                   machines, mirrors, and which supplies are there
-  up N [--kubernetes V,V]  N blank Debian machines with a site's mirrors; they stay until \`down\`
-     [--kind qemu]         new ones are virtual machines with kernels of their own, instead of containers
-  ssh NAME [COMMAND…]      into a machine
-  crash NAME               cuts its power; what it had written stays
-  off NAME, on NAME        shuts it down, switches it on
-  console NAME             what it said on its console
-  save NAME, restore NAME  keeps the memory and disk of a virtual machine; goes back there in seconds
-  down                     removes the machines and all that belongs to them
-  clean                    removes what earlier versions of the lab have built
+  needs [--install]        List missing prerequisites; --install installs them with apt-get
+  build [NAME…]            Build the named artifacts, or the default set (one Kubernetes release,
+                           the node artifacts and Flux) and the machine images
+     [--all]               Build all artifacts
+     [--list]              List the artifacts that are not built yet, without building them
+  status                   Show machines, mirrors and artifacts
+  up N [--kubernetes V,V]  Start N blank Debian machines and the mirrors; they run until \`down\`
+     [--kind qemu]         Create new machines as virtual machines instead of containers
+  ssh NAME [COMMAND…]      Open a shell or run a command on a machine
+  crash NAME               Cut a machine's power; its disk is preserved
+  off NAME, on NAME        Shut down or start a machine
+  console NAME             Print a machine's console output
+  save NAME, restore NAME  Save or restore a snapshot of a virtual machine's memory and disk
+  down                     Stop the lab and remove its machines
+  clean                    Remove outdated artifacts from the cache
 
 Kubernetes: ${KUBERNETES_VERSIONS.join(', ')}`
 
@@ -38,16 +40,16 @@ const COMMANDS: Readonly<Record<string, (parameters: readonly string[]) => Promi
   status,
   up,
   ssh,
-  crash: (parameters) => tell('crash', parameters),
-  off: (parameters) => tell('off', parameters),
-  on: (parameters) => tell('on', parameters),
-  console: (parameters) => tell('console', parameters),
-  save: (parameters) => tell('save', parameters),
-  restore: (parameters) => tell('restore', parameters),
+  crash: (parameters) => controlMachine('crash', parameters),
+  off: (parameters) => controlMachine('off', parameters),
+  on: (parameters) => controlMachine('on', parameters),
+  console: (parameters) => controlMachine('console', parameters),
+  save: (parameters) => controlMachine('save', parameters),
+  restore: (parameters) => controlMachine('restore', parameters),
   down,
   clean,
   // Started by `up`, in the background.
-  keep: async (versions) => (await keepLab(KEPT, versions.map(known)), 0),
+  keep: async (versions) => (await keepLab(KEPT, versions.map(parseVersion)), 0),
 }
 
 async function needs([flag]: readonly string[]): Promise<number> {
@@ -57,12 +59,12 @@ async function needs([flag]: readonly string[]): Promise<number> {
     if (!install(packages.lab)) return 1
     install(packages.virtualMachines)
   }
-  const lacking = [missingForLab(), missingForSupplies()].filter((line) => line !== undefined)
-  for (const line of lacking) console.log(line)
-  if (lacking.length === 0) console.log('nothing is missing')
-  const further = missingForVirtualMachines()
-  if (further !== undefined) console.log(`without \`--kind qemu\`: ${further}`)
-  return lacking.length === 0 ? 0 : 1
+  const missing = [missingForLab(), missingForSupplies()].filter((line) => line !== undefined)
+  for (const line of missing) console.log(line)
+  if (missing.length === 0) console.log('all prerequisites are installed')
+  const missingForQemu = missingForVirtualMachines()
+  if (missingForQemu !== undefined) console.log(`without \`--kind qemu\`: ${missingForQemu}`)
+  return missing.length === 0 ? 0 : 1
 }
 
 function install(packages: readonly string[]): boolean {
@@ -80,19 +82,20 @@ async function build(parameters: readonly string[]): Promise<number> {
   const names = parameters.filter((one) => !one.startsWith('--'))
   const all = inOrder(ALL_SUPPLIES)
   const unknown = names.find((name) => !all.some((supply) => [supply.name, supplyId(supply)].includes(name)))
-  if (unknown !== undefined) throw new Error(`there is no supply ${unknown}: ${all.map(supplyId).join(', ')}`)
-  const wanted =
+  if (unknown !== undefined)
+    throw new Error(`unknown artifact ${unknown}; choose from: ${all.map(supplyId).join(', ')}`)
+  const selected =
     names.length > 0
       ? all.filter((supply) => names.includes(supply.name) || names.includes(supplyId(supply)))
       : parameters.includes('--all')
         ? all
         : LEAST_SUPPLIES
   if (parameters.includes('--list')) {
-    for (const { supply, state } of supplyStates(KEPT, inOrder(wanted)))
+    for (const { supply, state } of supplyStates(KEPT, inOrder(selected)))
       if (state === 'missing') console.log(supplyId(supply))
     return 0
   }
-  const states = await ensureSupplies(KEPT, wanted, (line) => console.log(line))
+  const states = await ensureSupplies(KEPT, selected, (line) => console.log(line))
   for (const { supply, state, why } of states)
     console.log(`${supplyId(supply)}: ${state}${why === undefined ? '' : `: ${why}`}`)
   if (names.length === 0 && missingForLab() === undefined) {
@@ -104,26 +107,26 @@ async function build(parameters: readonly string[]): Promise<number> {
 
 async function status(): Promise<number> {
   const lab = (await askKeeper(KEPT, 'status')) as LabStatus | undefined
-  if (lab === undefined) console.log('no lab is up')
-  else show(lab)
-  console.log('\nsupplies:')
+  if (lab === undefined) console.log('the lab is not running')
+  else printStatus(lab)
+  console.log('\nartifacts:')
   for (const { supply, state, why } of supplyStates(KEPT, inOrder(ALL_SUPPLIES)))
     console.log(`  ${supplyId(supply).padEnd(34)} ${state}${why === undefined ? '' : `: ${why}`}`)
-  console.log(`\ndepartures:\n  ${DEPARTURES.join('\n  ')}`)
+  console.log(`\ndifferences from upstream builds:\n  ${DEPARTURES.join('\n  ')}`)
   return 0
 }
 
 async function up(parameters: readonly string[]): Promise<number> {
-  const { count, kind, versions } = wantedMachines(parameters)
+  const { count, kind, versions } = parseUpArguments(parameters)
   const missing = missingForLab() ?? missingForSupplies() ?? (kind === 'qemu' ? missingForVirtualMachines() : undefined)
   if (missing !== undefined) throw new Error(missing)
-  const kubernetes = versions.split(',').map(known)
+  const kubernetes = versions.split(',').map(parseVersion)
   if ((await askKeeper(KEPT, 'status')) === undefined) await startKeeper(kubernetes)
-  show((await askKeeper(KEPT, `up/${count}/${kind}`)) as LabStatus)
+  printStatus((await askKeeper(KEPT, `up/${count}/${kind}`)) as LabStatus)
   return 0
 }
 
-function wantedMachines(parameters: readonly string[]) {
+function parseUpArguments(parameters: readonly string[]) {
   try {
     const { values, positionals } = parseArgs({
       args: [...parameters],
@@ -161,16 +164,16 @@ async function startKeeper(kubernetes: readonly KubernetesVersion[]): Promise<vo
     process.stdout.write(text.slice(shown))
     shown = text.length
     if (ended) throw new Error('the lab could not be started')
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
   }
   keeper.unref()
 }
 
-function show({ machines, files, registry, debian, pid }: LabStatus): void {
+function printStatus({ machines, files, registry, debian, pid }: LabStatus): void {
   for (const { name, state, user, address, hostKey } of machines)
     console.log(`${name}  ${state.padEnd(3)}  ${user}@${address}  ${hostKey}`)
   console.log(`\nmirrors (process ${pid}):`)
-  console.log(`  ${debian}  Debian's packages`)
+  console.log(`  ${debian}  Debian packages`)
   for (const host of ['pkgs.k8s.io', 'download.docker.com']) console.log(`  ${files}/${host}  https://${host}`)
   console.log(`  ${registry}  registry.k8s.io, ghcr.io, docker.io`)
 }
@@ -178,7 +181,7 @@ function show({ machines, files, registry, debian, pid }: LabStatus): void {
 async function ssh([name = '', ...command]: readonly string[]): Promise<number> {
   const lab = (await askKeeper(KEPT, 'status')) as LabStatus | undefined
   const machine = lab?.machines.find((one) => one.name === name)
-  if (machine === undefined) throw new Error(lab === undefined ? 'no lab is up' : `there is no machine ${name}`)
+  if (machine === undefined) throw new Error(lab === undefined ? 'the lab is not running' : `unknown machine ${name}`)
   const { key, knownHosts } = labPlace(KEPT)
   const settings = [`UserKnownHostsFile=${knownHosts}`, 'StrictHostKeyChecking=yes', 'IdentitiesOnly=yes']
   const { status: ended } = spawnSync(
@@ -205,27 +208,28 @@ async function clean(): Promise<number> {
   return 0
 }
 
-async function tell(verb: string, [name]: readonly string[]): Promise<number> {
-  if (name === undefined) throw new Error(`${verb} needs the name of a machine`)
+async function controlMachine(verb: string, [name]: readonly string[]): Promise<number> {
+  if (name === undefined) throw new Error(`${verb} needs a machine name`)
   const answer = await askKeeper(KEPT, `${verb}/${name}`)
-  if (answer === undefined) throw new Error('no lab is up')
+  if (answer === undefined) throw new Error('the lab is not running')
   if (typeof answer === 'string') console.log(answer)
   return 0
 }
 
 async function down(): Promise<number> {
   if ((await askKeeper(KEPT, 'down')) === undefined) {
-    console.log('no lab is up')
+    console.log('the lab is not running')
     return 0
   }
   const { folder } = labPlace(KEPT)
-  while (existsSync(folder)) await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+  while (existsSync(folder)) await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
   return 0
 }
 
-function known(version: string): KubernetesVersion {
+function parseVersion(version: string): KubernetesVersion {
   const found = KUBERNETES_VERSIONS.find((one) => one === version)
-  if (found === undefined) throw new Error(`Kubernetes ${version} is not among ${KUBERNETES_VERSIONS.join(', ')}`)
+  if (found === undefined)
+    throw new Error(`Kubernetes ${version} is not available; choose from: ${KUBERNETES_VERSIONS.join(', ')}`)
   return found
 }
 

@@ -7,7 +7,7 @@ const MIRROR_TIMEOUT_MS = 60_000
 export function fetched(url: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request = (url.startsWith('https:') ? getHttps : getHttp)(url, { timeout: MIRROR_TIMEOUT_MS }, resolve)
-    request.on('timeout', () => request.destroy(new Error(`${url} is silent`)))
+    request.on('timeout', () => request.destroy(new Error(`${url} timed out`)))
     request.on('error', reject)
   })
 }

@@ -57,7 +57,7 @@ export async function openNetwork(): Promise<LabNetwork> {
     }
   }
   throw new Error(
-    `bridges lab0 to lab${NETWORKS - 1} are all there; remove those that no lab uses: ip link delete lab0`,
+    `bridges lab0 to lab${NETWORKS - 1} all exist; remove an unused one, for example with: ip link delete lab0`,
   )
 }
 

@@ -51,7 +51,7 @@ export async function tellQemuAndWait(
       if (job.error !== undefined) throw new Error(`${command}: ${job.error}`)
       return
     }
-    if (Date.now() > until) throw new Error(`${command} has not ended after ${JOB_MS / 1_000} s`)
+    if (Date.now() > until) throw new Error(`${command} did not finish within ${JOB_MS / 1_000} s`)
     await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
   }
 }

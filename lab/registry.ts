@@ -67,7 +67,7 @@ export async function openRegistry({ program, folder, address, writable }: Regis
           () => false,
         ))
       ) {
-        if (running === undefined || Date.now() > until) throw new Error(`the registry does not answer: ${said}`)
+        if (running === undefined || Date.now() > until) throw new Error(`the registry is not responding: ${said}`)
         await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
       }
     },
@@ -133,7 +133,7 @@ function putFile(target: URL, file: string, size: number): Promise<number> {
         answer.once('end', () => resolve(answer.statusCode ?? 0))
       },
     )
-    sending.once('timeout', () => sending.destroy(new Error(`${target.host} is silent`)))
+    sending.once('timeout', () => sending.destroy(new Error(`${target.host} timed out`)))
     sending.once('error', reject)
     createReadStream(file).once('error', reject).pipe(sending)
   })

@@ -32,7 +32,7 @@ const SUPPLIES: Readonly<Record<string, string>> = {
   tar: 'tar',
 }
 /** Go's default install location, and Debian's admin commands. */
-const MORE_FOLDERS = ['/usr/local/go/bin', '/usr/sbin', '/sbin']
+const EXTRA_PATH = ['/usr/local/go/bin', '/usr/sbin', '/sbin']
 /** Capability bits for networking, mounts and namespaces. */
 const CAP_NET_ADMIN = 12n
 const CAP_SYS_ADMIN = 21n
@@ -43,7 +43,7 @@ export function missingForLab(): string | undefined {
   if (process.getuid?.() !== 0) return 'the lab needs root'
   const capabilities = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]}`)
   if ([CAP_NET_ADMIN, CAP_SYS_ADMIN].some((bit) => ((capabilities >> bit) & 1n) === 0n))
-    return 'the lab needs to mount file systems and make networks, and root may not do so here'
+    return 'the lab needs the capabilities CAP_SYS_ADMIN and CAP_NET_ADMIN, which root does not have here'
   const packages = packagesOf(MACHINES)
   if (packages.length > 0) return `the lab needs the packages ${packages.join(', ')}`
   return undefined
@@ -51,7 +51,7 @@ export function missingForLab(): string | undefined {
 
 /** Describes in one line what the host lacks to run virtual machines. */
 export function missingForVirtualMachines(): string | undefined {
-  if (process.arch !== 'x64') return 'virtual machines of the lab need an x86-64 processor'
+  if (process.arch !== 'x64') return 'virtual machines need an x86-64 CPU'
   const packages = packagesOf(VIRTUAL_MACHINES)
   if (packages.length > 0) return `virtual machines need the packages ${packages.join(', ')}`
   if (!existsSync('/dev/net/tun')) return 'virtual machines need /dev/net/tun'
@@ -61,9 +61,9 @@ export function missingForVirtualMachines(): string | undefined {
 /** Describes in one line what the host lacks to build artifacts. */
 export function missingForSupplies(): string | undefined {
   if (!isProgram('go'))
-    return 'supplies are built with Go 1.21 or newer, which fetches the version that each needs: https://go.dev/dl'
+    return 'building artifacts needs Go 1.21 or later, which downloads the required toolchains: https://go.dev/dl'
   const packages = packagesOf(SUPPLIES)
-  if (packages.length > 0) return `supplies need the packages ${packages.join(', ')}`
+  if (packages.length > 0) return `building artifacts needs the packages ${packages.join(', ')}`
   return undefined
 }
 
@@ -86,7 +86,7 @@ function packagesOf(programs: Readonly<Record<string, string>>): readonly string
 }
 
 function isProgram(name: string): boolean {
-  return [...(process.env['PATH'] ?? '').split(delimiter), ...MORE_FOLDERS].some((folder) => {
+  return [...(process.env['PATH'] ?? '').split(delimiter), ...EXTRA_PATH].some((folder) => {
     try {
       accessSync(join(folder, name), constants.X_OK)
       return true

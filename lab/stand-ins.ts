@@ -2,10 +2,10 @@ import type { SmallPackage } from './apt-repository.ts'
 
 /** Describes the stub packages, which have upstream's names and versions but other contents. */
 export const STAND_INS = [
-  "kubeadm, kubelet, kubectl: scripts that print a version; the kubelet's unit starts and ends as without configuration",
-  'containerd.io 2.x: a script that stays; it reads no configuration',
-  "containerd.io 1.7: Debian's own containerd 1.6, the real program",
-  'kubernetes-cni, cri-tools: left out',
+  'kubeadm, kubelet, kubectl: scripts that print a version; the kubelet exits as it does without a configuration',
+  'containerd.io 2.x: a script that keeps running; it reads no configuration',
+  "containerd.io 1.7: Debian's real containerd 1.6",
+  'kubernetes-cni, cri-tools: omitted',
 ] as const
 
 /** Stubs of kubeadm, kubelet and kubectl from `pkgs.k8s.io`, with their dependencies and the kubelet's unit. */
@@ -59,7 +59,7 @@ export function containerd(version: string, program: 'debian' | 'script'): Small
   return {
     ...about,
     fields: ['Provides: containerd, runc', 'Conflicts: containerd, runc', 'Replaces: containerd, runc'],
-    description: 'stand-in of the lab, a script that stays',
+    description: 'stand-in of the lab, a script that keeps running',
     files: {
       'usr/bin/containerd': `#!/bin/sh\n[ "$1" = --version ] && { echo "containerd v${version} (stand-in)"; exit 0; }\nexec sleep infinity\n`,
       'usr/lib/systemd/system/containerd.service':

@@ -141,7 +141,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   const ready = async (): Promise<void> => {
     const until = Date.now() + START_MS
     while ((await tellQemu(monitor, 'query-status')) === undefined) {
-      if (process === undefined || Date.now() > until) throw new Error(`${name} does not start: ${said()}`)
+      if (process === undefined || Date.now() > until) throw new Error(`${name} failed to start: ${said()}`)
       await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
     }
   }
@@ -157,7 +157,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   }
   const answered = async <T>(command: string, parameters?: Readonly<Record<string, unknown>>): Promise<T> => {
     const found = await agent(command, parameters)
-    if (found === undefined) throw new Error(`${name}: no agent answers to ${command}`)
+    if (found === undefined) throw new Error(`${name}: the guest agent did not respond to ${command}`)
     return found.answer as T
   }
 
@@ -196,7 +196,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
         )
         if (status.exited && status.exitcode === 0) return output ?? ''
         if (status.exited) throw new Error(`${name}: ${script}: ${status.exitcode} ${problem?.trim()}`)
-        if (Date.now() > until) throw new Error(`${name}: ${script}: not done after ${SCRIPT_MS / 1_000} s`)
+        if (Date.now() > until) throw new Error(`${name}: ${script}: timed out after ${SCRIPT_MS / 1_000} s`)
         await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
       }
     },

@@ -108,7 +108,7 @@ async function until(process: LocalProcess, true_: () => Promise<boolean>): Prom
   const end = Date.now() + START_MS
   while (!(await true_().catch(() => false))) {
     if (process.exit() !== undefined || Date.now() > end)
-      throw new Error(`${process.name} did not come up. The end of what it told:\n${process.told()}`)
+      throw new Error(`${process.name} did not start. Last output:\n${process.told()}`)
     await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
   }
 }
@@ -168,7 +168,7 @@ function caller(folder: string, host: string, port: number): LocalApi['call'] {
           resolve({ status: response.statusCode ?? 0, body: text.startsWith('{') ? JSON.parse(text) : { text } })
         })
       })
-      sent.on('timeout', () => sent.destroy(new Error(`${method} ${path}: no answer`)))
+      sent.on('timeout', () => sent.destroy(new Error(`${method} ${path}: no response`)))
       sent.on('error', reject)
       sent.end(body === undefined ? undefined : JSON.stringify(body))
     })

@@ -71,7 +71,7 @@ export async function podVolumes(pod: Pod, folder: string, api: LocalApi, addres
       `/api/v1/namespaces/${namespace}/serviceaccounts/${account}/token`,
       { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: { expirationSeconds: TOKEN_SECONDS } },
     )
-    if (status >= 300) throw new Error(`a token for ${namespace}/${account}: ${status}`)
+    if (status >= 300) throw new Error(`cannot create a token for ${namespace}/${account}: ${status}`)
     return (body['status'] as { readonly token: string }).token
   }
 

@@ -117,7 +117,7 @@ export async function environmentOf(
             : value
     const key = from.secretKeyRef ?? from.configMapKeyRef
     if (known === undefined && key !== undefined && key.optional !== true)
-      throw new Error(`${name} of ${pod.metadata.name}: there is no ${key.key} in ${key.name}`)
+      throw new Error(`${name} of ${pod.metadata.name}: key ${key.key} not found in ${key.name}`)
     if (known !== undefined) found[name] = expanded(known, found)
   }
   return found

@@ -28,7 +28,7 @@ describe.skipIf(missing !== undefined)(`npm run lab${missing === undefined ? '' 
   afterAll(() => lab('down'))
 
   test('machines outlive the command, take more beside them, and lose power without losing their disk', async () => {
-    expect(await lab('ssh', 'n-1')).toEqual({ exit: 1, said: 'no lab is up\n' })
+    expect(await lab('ssh', 'n-1')).toEqual({ exit: 1, said: 'the lab is not running\n' })
     const first = await lab('up', '1')
     expect([first.exit, first.said]).toEqual([
       0,
@@ -56,7 +56,7 @@ describe.skipIf(missing !== undefined)(`npm run lab${missing === undefined ? '' 
       .poll(() => lab('ssh', 'n-1', 'cat file'), { timeout: 60_000, interval: 1_000 })
       .toEqual({ exit: 0, said: 'kept\n' })
     expect((await lab('console', 'n-1')).exit).toBe(0)
-    expect(await lab('crash', 'n-7')).toEqual({ exit: 1, said: 'there is no machine n-7\n' })
+    expect(await lab('crash', 'n-7')).toEqual({ exit: 1, said: 'unknown machine n-7\n' })
   })
 
   test('down leaves nothing', async () => {
@@ -64,6 +64,6 @@ describe.skipIf(missing !== undefined)(`npm run lab${missing === undefined ? '' 
     expect((await lab('down')).exit).toBe(0)
     const { stdout } = await promisify(execFile)('ip', ['-brief', 'link'])
     expect(stdout).not.toMatch(new RegExp(`^${bridge}`, 'm'))
-    expect(await lab('down')).toEqual({ exit: 0, said: 'no lab is up\n' })
+    expect(await lab('down')).toEqual({ exit: 0, said: 'the lab is not running\n' })
   })
 })

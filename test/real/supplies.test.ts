@@ -163,7 +163,7 @@ test.skipIf(missing !== undefined)(`of a mirror, only what Debian signed is take
   lie.at = '/InRelease'
   await expect(debianIndex(kept, mirror)).rejects.toThrow('BAD signature')
   lie.at = '/Packages.gz'
-  await expect(debianIndex(kept, mirror)).rejects.toThrow('is not what Debian signed')
+  await expect(debianIndex(kept, mirror)).rejects.toThrow("does not match Debian's signed checksum")
   lie.at = '/nothing'
   expect(readdirSync(await debianIndex(kept, mirror))).toEqual(['Release', 'main'])
 })
