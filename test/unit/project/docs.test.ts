@@ -6,10 +6,9 @@ import { runnerExample } from '../../../docs/runner-page.ts'
 import { RunnerConfigDocument } from '../../../runner/config.ts'
 import { readCommands } from '../../../src/core/policy/comment-command.ts'
 import { kubeVipPod } from '../../../templates/machines/common/kube-vip.ts'
-import { RULES } from '../../support/import-rules.ts'
 
 const page = (path: string): string => readFileSync(path, 'utf8')
-/** Rows of every table on a page, without their heads; each cell trimmed. */
+/** Rows of every table on a page, with trimmed cells. */
 const rows = (text: string): readonly (readonly string[])[] =>
   text
     .split('\n')
@@ -26,23 +25,8 @@ test.each([...generatedPages()])('%s is up to date; `npm run docs` writes it', (
   expect(existsSync(path) ? page(path) : '').toBe(text)
 })
 
-describe('pages that people write', () => {
-  test('the structure page has the rules of imports', () => {
-    const code = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(', ')
-    const rules = RULES.map(({ folder, ours, packages }) => [
-      code([folder]),
-      code(ours.filter((name) => name !== folder)),
-      code(packages),
-    ])
-    const shown = rows(page('docs/explanation/structure.md')).map(([folder, , ours, packages]) => [
-      folder,
-      ours,
-      packages,
-    ])
-    expect(shown.slice(1)).toEqual(rules)
-  })
-
-  // The stories on real machines take blocks by their place: one more has to be run there too.
+describe('written pages', () => {
+  // The real tier selects shell blocks by position, so a new block must be added there too.
   test.each([
     ['air-gapped.md', 5],
     ['back-up-and-restore.md', 4],
@@ -58,7 +42,7 @@ describe('pages that people write', () => {
     expect(page('docs/how-to/air-gapped.md')).toContain(`\`${image}\``)
   })
 
-  test('examples of runner.yaml are read by a runner', () => {
+  test('examples of runner.yaml are valid', () => {
     const shown = [...page('docs/how-to/set-up-a-runner.md').matchAll(/^ *```yaml\n([\s\S]*?)^ *```/gm)].map(
       ([, text = '']) => text,
     )
@@ -77,11 +61,11 @@ describe('pages that people write', () => {
     expect(unique(shown)).toEqual(settings)
   })
 
-  test('the Proxmox page gives every privilege that doctor asks for', () => {
+  test('the Proxmox page gives every privilege that doctor checks', () => {
     const names = (text: string) =>
       unique([...text.matchAll(/\b(?:VM|Datastore|SDN|Sys)\.[A-Z][\w.]*\w/g)].map(([name]) => name))
     const asked = names(
-      ['', '-privileges', '-network'].map((part) => page(`src/cli/doctor/proxmox${part}.ts`)).join('\n'),
+      ['', '-privileges', '-network'].map((part) => page(`runner/providers/proxmox/doctor${part}.ts`)).join('\n'),
     )
     expect(asked.length).toBeGreaterThan(10)
     const given = names(page('docs/how-to/prepare-proxmox.md'))

@@ -1,0 +1,99 @@
+// The import rules of docs/explanation/structure.md. `npm run lint` enforces them, for type-only imports too.
+import { readdirSync } from 'node:fs'
+
+const RENDERERS = ['flux', 'argocd', 'fleet']
+const BLUEPRINT = ['src/core', 'src/blueprint', 'templates', ...RENDERERS]
+const ADAPTER = ['src/core', 'src/ports', 'src/secrets']
+const PRODUCT = ['src', 'runner', 'templates', ...RENDERERS]
+
+/** Directory → what it may import besides itself. `node` stands for Node's built-in modules. */
+const LAYERS = {
+  'src/core': { imports: [], packages: ['zod', 'yaml', '@noble/hashes'] },
+  'src/ports': { imports: ['src/core'], packages: [] },
+  'src/secrets': {
+    imports: ['src/core'],
+    packages: ['age-encryption', 'yaml', 're2js', '@noble/ciphers', '@noble/hashes'],
+  },
+  templates: { imports: ['src/core'], packages: ['zod'] },
+  ...Object.fromEntries(RENDERERS.map((name) => [name, { imports: ['src/core'], packages: [] }])),
+  'src/blueprint': { imports: BLUEPRINT, packages: ['zod'] },
+  'src/app': { imports: [...BLUEPRINT, ...ADAPTER], packages: ['zod'] },
+  'src/http': { imports: [...ADAPTER, 'src/app'], packages: ['hono', 'zod'] },
+  'src/forge': {
+    imports: ADAPTER,
+    packages: ['node', 'zod', 'probot', '@octokit/auth-app', '@octokit/rest', '@octokit/webhooks', '@gitbeaker/rest'],
+  },
+  'src/store': { imports: ['src/core', 'src/ports'], packages: ['node'] },
+  'src/entry': {
+    imports: [...ADAPTER, 'src/app', 'src/http', 'src/forge', 'src/store'],
+    packages: ['node', 'hono', '@hono/node-server', 'zod'],
+  },
+  'src/cli': {
+    imports: ['src', 'templates', ...RENDERERS, 'runner/index.ts', 'package.json'],
+    packages: ['node', 'commander', 'yaml', 'zod'],
+  },
+  runner: {
+    imports: [...BLUEPRINT, ...ADAPTER, 'package.json'],
+    packages: ['node', 'zod', 'yaml', 'ssh2', 'socks', 'undici', '@kubernetes/client-node', 'tar-stream', 'aws4fetch'],
+  },
+}
+
+const within = (...paths) => `^(${paths.join('|')})(/|$)`
+const PACKAGE = '(^|/)node_modules/'
+const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
+
+const layerRules = Object.entries(LAYERS).flatMap(([directory, { imports, packages }]) => {
+  const from = { path: within(directory) }
+  const allowed = [within(directory, ...imports), `${PACKAGE}(${packages.join('|')})/`]
+  return [
+    forbid(`layer ${directory}`, from, { pathNot: allowed, dependencyTypesNot: ['core'] }),
+    ...(packages.includes('node') ? [] : [forbid(`no Node in ${directory}`, from, { dependencyTypes: ['core'] })]),
+  ]
+})
+
+/** The subdirectories of `parent` implement one interface. Only the registry, `parent/index.ts`, imports them. */
+function behindRegistry(parent) {
+  const names = readdirSync(parent, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? entry.name : []))
+  return names.map((name) =>
+    forbid(
+      `use the registry in ${parent}`,
+      { path: within(...PRODUCT), pathNot: [`^${parent}/index\\.ts$`, `/(distributions|providers|machines)/${name}/`] },
+      { path: within(`${parent}/${name}`) },
+    ),
+  )
+}
+
+export default {
+  forbidden: [
+    forbid('no cycles', {}, { circular: true }),
+    ...layerRules,
+    forbid('src directory without a rule', { path: '^src/', pathNot: within(...Object.keys(LAYERS)) }, {}),
+    forbid(
+      'forges are independent',
+      { path: '^src/forge/([^/]+)/' },
+      { path: '^src/forge/[^/]+/', pathNot: '^src/forge/$1/' },
+    ),
+    forbid(
+      'no Node in hosted forges',
+      { path: '^src/forge/', pathNot: '^src/forge/local/' },
+      { dependencyTypes: ['core'] },
+    ),
+    ...['src/core/distributions', 'src/core/providers', 'runner/distributions', 'runner/providers'].flatMap(
+      behindRegistry,
+    ),
+    forbid(
+      'simulators share no code with the product',
+      { path: within('sim', 'lab') },
+      { path: within(...PRODUCT, 'test') },
+    ),
+    forbid('the lab stands alone', { path: within('lab') }, { path: within('sim') }),
+    forbid('only tests and benchmarks use test code', { pathNot: within('test', 'bench') }, { path: within('test') }),
+  ],
+  options: {
+    parser: 'tsc',
+    tsPreCompilationDeps: true,
+    doNotFollow: { path: 'node_modules' },
+    exclude: { path: '^dist/' },
+    enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'node', 'default', 'types'] },
+  },
+}
