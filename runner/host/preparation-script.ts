@@ -1,5 +1,5 @@
 import { GUARD, NOT_OWNED } from './fence.ts'
-import { FOREIGN_K3S } from '../distributions/k3s/foreign.ts'
+import { FOREIGN_K3S } from './foreign-k3s.ts'
 import { DOWNLOADS } from './downloads-script.ts'
 import { OWNERS_FIREWALL } from './existing-firewall.ts'
 import { HELPERS, PACKAGES, REPOSITORIES } from './packages-script.ts'

@@ -8,7 +8,7 @@ import type { TailnetKey } from '../../clients/tailnet-key.ts'
 import { GUARD } from '../../host/fence.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { settingFlags } from './tailnet-settings.ts'
-import { HAS_LOGIN, TAILNET_STATE } from './tailnet-state.ts'
+import { HAS_LOGIN, TAILNET_STATE } from '../../host/tailnet-state.ts'
 
 const LOOK_TIMEOUT_MS = 60_000
 /** Tailscale answers within seconds; a control server that cannot be reached is not waited for longer. */

@@ -4,8 +4,8 @@ import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { NOT_OWNED } from '../../host/fence.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
-import { FOREIGN_K3S } from './foreign.ts'
-import { NODE_ADDRESS } from './node-address.ts'
+import { FOREIGN_K3S } from '../../host/foreign-k3s.ts'
+import { NODE_ADDRESS } from '../../host/node-address.ts'
 
 const LOOK_TIMEOUT_MS = 60_000
 

@@ -1,5 +1,5 @@
 import { GUARD, NOT_OWNED } from '../../host/fence.ts'
-import { FOREIGN_K3S } from './foreign.ts'
+import { FOREIGN_K3S } from '../../host/foreign-k3s.ts'
 
 /**
  * What comes before every change of K3s on a host: it is ours, nobody newer works on it, K3s on it is nobody else's and is

@@ -1,7 +1,7 @@
 import { ASIDE } from '../../backup/restore-aside.ts'
 import { CLEAN_NODE_NETWORK } from '../../host/node-network.ts'
 import { KUBE_VIP_PENDING } from './kube-vip-script.ts'
-import { LEAVE_TAILNET } from './tailnet-state.ts'
+import { LEAVE_TAILNET } from '../../host/tailnet-state.ts'
 
 /**
  * Uninstalls K3s from a host that carries our mark: its containers, mounts, links, rules, data and prepared files. The host

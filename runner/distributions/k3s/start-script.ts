@@ -1,5 +1,5 @@
 import { NODE_ADDRESS_FILE } from '../../../src/core/distributions/k3s/tailnet.ts'
-import { NODE_ADDRESS } from './node-address.ts'
+import { NODE_ADDRESS } from '../../host/node-address.ts'
 import { OWN_K3S_HOST } from './own-k3s-host.ts'
 import { RESTART_K3S } from './restart-script.ts'
 import { AGENT_TOKEN_CONFIG, AGENT_TOKEN_FILE, TOKEN_FILE } from './tokens.ts'
