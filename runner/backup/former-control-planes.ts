@@ -5,15 +5,6 @@ import type { Lan } from '../clients/lan.ts'
 import type { BackupContents } from './archive.ts'
 import { restoreState } from './restore-state.ts'
 
-/**
- * Run as root on a control plane, has it hold nothing of its cluster any more, so that it can join the restored one as a new
- * one. Pods of K3s go on without it until the machine restarts.
- */
-export const FORGET_CLUSTER = {
-  kubeadm: 'kubeadm reset -f && rm -f /var/lib/slipway/joined',
-  k3s: 'systemctl disable --now k3s && cd /var/lib/rancher/k3s/server && rm -rf db tls cred token /var/lib/slipway/joined && reboot',
-} as const
-
 export interface FormerControlPlanes {
   /** Those that have a datastore of their own: `NAME (ADDRESS)`. */
   readonly holding: readonly string[]

@@ -1,10 +1,11 @@
 import * as z from 'zod'
 import { Problem } from '../../src/core/model/problem.ts'
+import type { BackupManifest } from './backup-record.ts'
 import { NOT_OWNED } from '../host/fence.ts'
 
 /** How the datastore of a cluster is saved on one of its control planes. */
 export interface SnapshotSource {
-  readonly distribution: 'kubeadm' | 'k3s'
+  readonly distribution: BackupManifest['distribution']
   readonly datastore: 'etcd' | 'sqlite'
   /** Folder on the node in which a snapshot waits to be fetched, as `slipway-ID.db`. */
   readonly folder: string
@@ -19,6 +20,8 @@ export interface SnapshotSource {
   readonly digestAtEnd: boolean
   /** What to look at when there is no snapshot. */
   remedy(machine: string): string
+  /** The remedy if the script succeeds but its output is incomplete. */
+  incompleteRemedy(machine: string): string
 }
 
 /** What comes after it are files of the node. */
@@ -116,10 +119,7 @@ export function readTaken(stdout: string, machine: string, source: SnapshotSourc
       code: 'backup.snapshot',
       what: `${machine} took a snapshot of the cluster, but did not say what is in it`,
       where: machine,
-      remedy:
-        source.distribution === 'kubeadm'
-          ? `See that etcdutl is in the etcd image of ${machine} and that ${source.needs} is there.`
-          : `See that K3s answers on ${machine} (\`k3s kubectl get nodes\`) and that ${source.needs} is there.`,
+      remedy: source.incompleteRemedy(machine),
       retry: 'later',
     })
   return {

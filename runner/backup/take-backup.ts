@@ -1,19 +1,17 @@
 import { randomUUID } from 'node:crypto'
 import { Problem } from '../../src/core/model/problem.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { encryptStream } from '../../src/secrets/age.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { caCertHash } from '../distributions/kubeadm/token.ts'
+import { caCertHash } from '../cluster/ca-certificate.ts'
 import { scriptProblem } from '../host/script-problem.ts'
 import type { Lan } from '../clients/lan.ts'
 import { archiveEntries, fileDigests } from './archive.ts'
 import { MAX_SNAPSHOT_BYTES, mebibytes } from './backup-directory.ts'
 import { BACKUP_FORMAT, type BackupManifest, type BackupRecord } from './backup-record.ts'
-import { k3sEtcd, k3sSqlite } from '../distributions/k3s/snapshot.ts'
-import { kubeadmEtcd } from '../distributions/kubeadm/snapshot.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import { digestAtEnd } from './snapshot-digest.ts'
-import { readTaken, type SnapshotSource, TOO_MANY_FILES } from './snapshot-source.ts'
+import { readTaken, TOO_MANY_FILES } from './snapshot-source.ts'
 import { tarStream } from './tar.ts'
 
 /** etcd writes 8 GiB to a slow disk in minutes. */
@@ -52,7 +50,7 @@ export async function takeBackup(
   const stop = signal === undefined ? {} : { signal }
   const takenAt = new Date(lan.clock.now()).toISOString()
   const id = randomUUID()
-  const source = snapshotSource(lan.spec)
+  const source = distributionOf(lan.spec).backup.snapshotSource(lan.spec)
   const file = `${source.folder}/slipway-${id}.db`
   try {
     const taken = await lan.remote.run(
@@ -137,9 +135,4 @@ export async function takeBackup(
 export function clusterCaDigest({ keys }: Lan): Pick<BackupRecord, 'authority'> {
   const kubeconfig = keys.kubeconfig()
   return kubeconfig === undefined ? {} : { authority: caCertHash(kubeconfig) }
-}
-
-function snapshotSource({ kubernetes }: ClusterSpec): SnapshotSource {
-  if (kubernetes.distribution === 'k3s') return kubernetes.datastore === 'etcd' ? k3sEtcd : k3sSqlite
-  return kubeadmEtcd
 }

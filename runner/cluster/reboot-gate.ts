@@ -1,8 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ActionContext } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
-import { awaitServers, assertServersHealthy } from '../distributions/k3s/etcd-quorum.ts'
-import { awaitHealthy, assertQuorum } from '../distributions/kubeadm/etcd-quorum.ts'
+import { distributionOf } from '../distributions/registry.ts'
 
 /** A large machine takes minutes for its boot, and etcd reads its log after that. */
 export const REBOOTED_WITHIN_MS = 10 * 60_000
@@ -21,12 +20,9 @@ export async function rebootGate(
   const planes = lan.spec.machines.filter(({ role }) => role === 'control-plane')
   if (planes.length < 2 || !planes.some(({ name }) => name === machine)) return undefined
   if (!(await mayBeMember(machine, lan))) return undefined
-  if (lan.spec.kubernetes.distribution === 'k3s') {
-    await assertServersHealthy(lan, context, machine)
-    return () => awaitServers(lan, context, undefined, REBOOTED_WITHIN_MS)
-  }
-  await assertQuorum(lan, context, machine)
-  return () => awaitHealthy(lan, context, REBOOTED_WITHIN_MS)
+  const { etcd } = distributionOf(lan.spec)
+  await etcd.assertQuorumWithout(machine, lan, context)
+  return () => etcd.awaitHealthy(lan, context, REBOOTED_WITHIN_MS)
 }
 
 /** Whether it is a node. An API that does not answer may have lost its quorum already. */

@@ -1,7 +1,8 @@
 import type { Actions } from './action.ts'
 import type { Lan } from '../clients/lan.ts'
 import { snapshotEtcd } from '../backup/snapshot-etcd.ts'
-import { renewCertificates } from '../distributions/kubeadm/renew-certificates.ts'
+import { renewCertificates } from '../cluster/renew-certificates.ts'
+import { distributionActions } from '../distributions/registry.ts'
 import { applyComponent } from '../cluster/gitops/apply-component.ts'
 import { installEngine } from '../cluster/gitops/install-engine.ts'
 import { pointEngine } from '../cluster/gitops/point-engine.ts'
@@ -13,18 +14,11 @@ import { mountDisks } from '../host/mount-disks.ts'
 import { prepareHost } from '../host/prepare-host.ts'
 import { resetHost } from '../host/reset-host.ts'
 import { updatePackages } from '../host/update-packages.ts'
-import { initK3s } from '../distributions/k3s/init-k3s.ts'
-import { joinK3s } from '../distributions/k3s/join-k3s.ts'
-import { joinTailnet } from '../distributions/k3s/join-tailnet.ts'
 import { awaitCluster } from '../cluster/await-cluster.ts'
 import { drainNode } from '../cluster/drain-node.ts'
-import { initControlPlane } from '../distributions/kubeadm/init-control-plane.ts'
-import { joinNode } from '../distributions/kubeadm/join-node.ts'
 import { labelNode } from '../cluster/label-node.ts'
 import { removeNode } from '../cluster/remove-node.ts'
 import { uncordonNode } from '../cluster/uncordon-node.ts'
-import { updateKubeVip } from '../distributions/kubeadm/update-kube-vip.ts'
-import { upgradeNode } from '../distributions/kubeadm/upgrade-node.ts'
 import { attachDisks } from '../providers/proxmox/attach-disks.ts'
 import { createVm } from '../providers/proxmox/create-vm.ts'
 import { destroyVm } from '../providers/proxmox/destroy-vm.ts'
@@ -44,12 +38,7 @@ export const actions: Actions<Lan> = {
   'prepare-host': prepareHost,
   'mount-disks': mountDisks,
   'update-packages': updatePackages,
-  'init-control-plane': initControlPlane,
-  'join-node': joinNode,
-  'init-k3s': initK3s,
-  'join-tailnet': joinTailnet,
-  'join-k3s': joinK3s,
-  'upgrade-node': upgradeNode,
+  ...distributionActions,
   'uncordon-node': uncordonNode,
   'drain-node': drainNode,
   'remove-node': removeNode,
@@ -57,7 +46,6 @@ export const actions: Actions<Lan> = {
   'await-cluster': awaitCluster,
   'snapshot-etcd': snapshotEtcd,
   'renew-certificates': renewCertificates,
-  'update-kube-vip': updateKubeVip,
   'apply-component': applyComponent,
   'remove-component': removeComponent,
   'register-deploy-key': registerDeployKey,

@@ -1,18 +1,10 @@
 import type { HostFacts } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { addressOf, atServer } from '../distributions/k3s/start-k3s.ts'
-import { READ_TOKENS, recordTokens } from '../distributions/k3s/tokens.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import type { Lan } from '../clients/lan.ts'
 
 const LOOK_TIMEOUT_MS = 30_000
-
-const KUBEADM = 'cat /etc/kubernetes/admin.conf'
-/** Machines join K3s with its tokens. */
-const K3S = `
-${READ_TOKENS}
-cat /etc/rancher/k3s/k3s.yaml
-`
 
 /** Whether a machine is in the cluster, by what its host says. */
 export function isClusterMember(host: HostFacts | undefined): boolean {
@@ -25,21 +17,18 @@ export function isClusterMember(host: HostFacts | undefined): boolean {
  * @param hosts - By machine, as they were just seen.
  */
 export async function fetchCredentials(lan: Lan, hosts: ReadonlyMap<string, HostFacts | undefined>): Promise<void> {
-  const { machines, kubernetes, endpoint } = lan.spec
-  const isK3s = kubernetes.distribution === 'k3s'
+  const { machines } = lan.spec
+  const { facts } = distributionOf(lan.spec)
   for (const machine of machines) {
     if (machine.role !== 'control-plane' || !isClusterMember(hosts.get(machine.name))) continue
     const { stdout } = await lan.remote
-      .run(targetOf(machine, lan), isK3s ? K3S : KUBEADM, {}, { timeoutMs: LOOK_TIMEOUT_MS })
+      .run(targetOf(machine, lan), facts.readCredentialsScript, {}, { timeoutMs: LOOK_TIMEOUT_MS })
       .catch((error: unknown) => {
         if (error instanceof Problem) return { stdout: '' }
         throw error
       })
     if (!stdout.includes('certificate-authority-data')) continue
-    recordTokens(stdout, lan.keys)
-    lan.keys.recordKubeconfig(
-      isK3s ? atServer(stdout.replaceAll(/^(token|agent-token|ca-hash)=.*\n/gm, ''), addressOf(endpoint)) : stdout,
-    )
+    facts.storeCredentials(stdout, lan)
     return
   }
 }

@@ -8,7 +8,7 @@ import type { Lan } from '../clients/lan.ts'
 import { fetchCredentials, isClusterMember } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
-import { renewK3sCredentials } from '../distributions/k3s/credentials.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import { kubeFacts } from './kube-facts.ts'
 import { proxmoxFacts } from '../providers/proxmox/facts.ts'
 
@@ -22,7 +22,7 @@ const PARALLEL_HOSTS = 16
  */
 export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Facts> {
   const takenAt = new Date(lan.clock.now()).toISOString()
-  await renewK3sCredentials(lan)
+  await distributionOf(lan.spec).facts.refreshCredentials(lan)
   const looked = allHosts(spec, [...spec.machines, ...formerHosts(spec, before)], lan)
   const [proxmox, hosts, kubernetes] = await Promise.all([proxmoxFacts(spec, lan), looked, clusterFacts(lan, looked)])
   const machines: Record<string, MachineFacts> = {}

@@ -15,7 +15,7 @@ import { LOOK_FOR_UPDATES } from '../host/updates-script.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import { FOREIGN_K3S } from '../host/foreign-k3s.ts'
 import { TAILNET_STATE } from '../host/tailnet-state.ts'
-import { AGENT_TOKEN_FILE } from '../distributions/k3s/tokens.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import type { Lan } from '../clients/lan.ts'
 import { AUTHORITY, trustsAnotherCa } from './cluster-ca.ts'
 import { earliestCaExpiry, CERTIFICATES, earliestCertificateExpiry } from './certificates.ts'
@@ -59,7 +59,7 @@ if [ -e /var/lib/rancher/k3s/server/db/etcd ]; then echo datastore=etcd; elif [ 
 if [ -d /var/lib/rancher/k3s/server/db ] && [ -r /etc/rancher/k3s/config.yaml ]; then
   while read -r name value; do if [ "$name" = secrets-encryption: ]; then echo "encrypted=$value"; fi; done < /etc/rancher/k3s/config.yaml
 fi
-if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e ${AGENT_TOKEN_FILE} ]; then echo shared-token=yes; fi
+if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e /etc/rancher/k3s/agent-token ]; then echo shared-token=yes; fi
 if [ -e ${KUBE_VIP_MANIFEST} ]; then echo "vip=$(sha256sum < ${KUBE_VIP_MANIFEST})"; fi
 ${TAILNET_STATE}
 if [ -n "$TAILNET" ]; then tailnet_state "$TAILNET"; fi
@@ -78,8 +78,8 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const hostKey = target.hostKey.from === 'spec' ? target.hostKey.key : lan.keys.hostKey(machine.name)
   if (hostKey === undefined) return undefined
   const tailnet = joinedTailnet(spec, machine)
-  const { kubernetes } = spec
-  const device = kubernetes.distribution === 'k3s' ? kubernetes.tailnet?.interface : undefined
+  const { facts } = distributionOf(spec)
+  const device = facts.tailnetInterface(spec)
   try {
     const result = await lan.remote.run(target, LOOK, { TAILNET: device ?? '' }, { timeoutMs: LOOK_TIMEOUT_MS })
     // A sick machine says too little, and would pass for one that was installed anew.
@@ -112,7 +112,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
         ? {}
         : certificates(
             result.stdout,
-            isFirstPlane(spec, machine) ? lan.keys.kubeconfig() : undefined,
+            facts.renewsStoredKubeconfig(spec, machine) ? lan.keys.kubeconfig() : undefined,
             lan.clock.now(),
           )),
     }
@@ -128,13 +128,6 @@ function mountedDisks(stdout: string): NonNullable<HostFacts['disks']> {
   const lines = stdout.matchAll(/^disk=([a-z0-9-]{1,20}) (\/\S{1,299}) (\d{1,9})$/gm)
   return Object.fromEntries(
     [...lines].map(([, purpose = '', path = '', size]) => [purpose, { path, sizeGiB: Number(size) }]),
-  )
-}
-
-/** The credentials that the runner keeps are renewed with those of the first control plane; of K3s' it takes any newer ones. */
-function isFirstPlane(spec: ClusterSpec, machine: Machine): boolean {
-  return (
-    spec.kubernetes.distribution === 'kubeadm' && spec.machines.find(({ role }) => role === 'control-plane') === machine
   )
 }
 

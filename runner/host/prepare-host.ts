@@ -6,7 +6,9 @@ import type { Action, ActionContext } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
 import type { RemoteResult } from '../clients/remote.ts'
 import { scriptProblem } from './script-problem.ts'
-import { isJoined, guardK3sRestart } from '../distributions/k3s/guard-restart.ts'
+import { distributionOf } from '../distributions/registry.ts'
+import { isJoined } from './is-joined.ts'
+import { repositoryLines } from './repository-lines.ts'
 import { CHECKSUM_MISMATCH } from './downloads-script.ts'
 import { blockingFirewallProblem } from './existing-firewall.ts'
 import { KEY_EXPIRED, NO_VERSION, REMOVES_OTHERS } from './packages-script.ts'
@@ -35,7 +37,7 @@ export const prepareHost: Action<'prepare-host', Lan> = {
     return /^needed /m.test(result.stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
-    await guardK3sRestart(step, lan, context, () => prepare(step, lan, context))
+    await distributionOf(lan.spec).nodes.guardPreparation(step, lan, context, () => prepare(step, lan, context))
   },
 }
 
@@ -179,11 +181,6 @@ function parameters(
 function reservedWords({ cpu, memory }: NonNullable<HostRecipe['reserved']>): string {
   const mebibytes = memory === undefined ? 0 : (memoryMebibytes(memory) ?? 0) + EVICTION_MIB
   return `${cpu === undefined ? 0 : (milliCpu(cpu) ?? 0)} ${mebibytes}`
-}
-
-/** What a script that sets up repositories expects as REPOSITORIES. */
-export function repositoryLines(repositories: HostRecipe['repositories']): string {
-  return lines(repositories.map(({ name, keyUrl, line }) => [name, keyUrl, line]))
 }
 
 function lines(rows: readonly (readonly string[])[]): string {

@@ -2,12 +2,9 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
 import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
-import { GUARD } from './fence.ts'
-import { RESET_K3S } from '../distributions/k3s/reset-script.ts'
-import { RESET_KUBEADM } from '../distributions/kubeadm/reset-script.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import { virtualIp } from './node-network.ts'
 import { scriptProblem } from './script-problem.ts'
-import { HAND_BACK } from './restore-system.ts'
 
 /** kubeadm asks etcd to let go of a control plane for up to two minutes, and goes on without an answer. */
 const TIMEOUT_MS = 10 * 60_000
@@ -17,35 +14,6 @@ const LOOK_TIMEOUT_MS = 60_000
 const LOOK = `
 [ -e /var/lib/slipway ] && echo ours=yes || echo ours=no
 ${LOOK_FOR_OWNER}
-`
-
-const KUBEADM = `
-if [ "$owner" = "$MARK" ]; then
-  set -e
-  ${RESET_KUBEADM}
-  set +e
-fi
-`
-
-/** A host that was prepared and never joined carries no mark yet; its settings begin with our name. */
-const K3S = `
-if [ "$owner" = "$MARK" ] || [ "$(head -n 1 /etc/rancher/k3s/config.yaml 2>/dev/null)" = "# Slipway" ]; then
-  set -e
-  ${RESET_K3S}
-  set +e
-fi
-`
-
-/** Our own folder goes last: as long as it is there, the host counts as not given back. */
-const resetScript = (distribution: string): string => `
-set -u
-export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${GUARD}
-exec 9> /var/lib/slipway/kubeadm.lock
-flock -w 600 9 || { echo "error: kubeadm is still running on this host" >&2; exit 1; }
-${distribution === 'k3s' ? K3S : KUBEADM}
-${HAND_BACK}
-rm -rf /var/lib/slipway
 `
 
 export const resetHost: Action<'reset-host', Lan> = {
@@ -69,11 +37,11 @@ export const resetHost: Action<'reset-host', Lan> = {
   },
   async apply(step, lan, context) {
     const { machine } = step.target
-    const { distribution } = lan.spec.kubernetes
-    context.progress(distribution === 'k3s' ? 'taking K3s off' : 'kubeadm reset')
+    const { nodes } = distributionOf(lan.spec)
+    context.progress(nodes.resetProgress)
     const result = await lan.remote.run(
       step.target,
-      resetScript(distribution),
+      nodes.resetHostScript,
       { FENCE: String(lan.fence), MARK: step.mark, DIALED: step.target.address, VIP: virtualIp(lan.spec) },
       { timeoutMs: TIMEOUT_MS, signal: context.signal },
     )

@@ -2,6 +2,7 @@ import { daysUntil } from '../../../src/core/certificates.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { addressOf, atServer } from './start-k3s.ts'
+import { READ_TOKENS, recordTokens } from './tokens.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { readKubeconfig } from '../../clients/kubeconfig.ts'
 import type { Lan } from '../../clients/lan.ts'
@@ -10,6 +11,19 @@ import { earliestCertificateExpiry } from '../../facts/certificates.ts'
 /** What has fewer days left K3s renews when it starts. @see https://docs.k3s.io/cli/certificate */
 const RENEWED_BEFORE_DAYS = 120
 const LOOK_TIMEOUT_MS = 30_000
+
+export const READ_CREDENTIALS = `
+${READ_TOKENS}
+cat /etc/rancher/k3s/k3s.yaml
+`
+
+/** Stores the join tokens and the admin kubeconfig that {@link READ_CREDENTIALS} printed. */
+export function storeCredentials(stdout: string, { spec, keys }: Lan): void {
+  recordTokens(stdout, keys)
+  keys.recordKubeconfig(
+    atServer(stdout.replaceAll(/^(token|agent-token|ca-hash)=.*\n/gm, ''), addressOf(spec.endpoint)),
+  )
+}
 
 /** Expects MARK. */
 const READ = `
@@ -24,7 +38,7 @@ exit 0
 export async function renewK3sCredentials(lan: Lan): Promise<void> {
   const { spec, keys, clock, remote } = lan
   const kept = keys.kubeconfig()
-  if (spec.kubernetes.distribution !== 'k3s' || kept === undefined) return
+  if (kept === undefined) return
   const until = earliestCertificateExpiry('', kept)
   if (until === undefined || daysUntil(until, clock.now()) > RENEWED_BEFORE_DAYS) return
   for (const machine of spec.machines.filter(({ role }) => role === 'control-plane')) {

@@ -1,5 +1,5 @@
 import type { Step } from '../../../src/core/model/step.ts'
-import type { SshTarget } from '../../../src/core/model/steps/host.ts'
+import { isJoined } from '../../host/is-joined.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { awaitKubelet } from '../../cluster/kubelet-alive.ts'
@@ -8,12 +8,9 @@ import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
 import { K3S_KUBE_VIP } from './kube-vip-script.ts'
 import { OWN_K3S_HOST } from './own-k3s-host.ts'
 
-const PROBE_TIMEOUT_MS = 60_000
 const KUBE_VIP_TIMEOUT_MS = 8 * 60_000
 /** A kubelet renews its Lease every ten seconds. */
 const AGENT_BACK_WITHIN_MS = 3 * 60_000
-
-const PROBE = `[ -e /var/lib/slipway/joined ] && echo joined=yes || echo joined=no\n`
 
 /** Expects FENCE, MARK and PHASE (`before` or `after`). */
 const KUBE_VIP = `
@@ -64,10 +61,4 @@ async function syncKubeVip(
       code: 'k3s.kube-vip',
       remedy: `See \`k3s crictl ps --all --name kube-vip\` on ${target.machine}, then comment \`/slipway apply\`.`,
     })
-}
-
-/** Whether the host has the marker of a completed join. */
-export async function isJoined(target: SshTarget, lan: Lan, context: ActionContext): Promise<boolean> {
-  const { stdout } = await lan.remote.run(target, PROBE, {}, { timeoutMs: PROBE_TIMEOUT_MS, signal: context.signal })
-  return stdout.includes('joined=yes')
 }

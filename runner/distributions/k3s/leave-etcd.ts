@@ -50,3 +50,18 @@ export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContex
 export async function isK3sServer(name: string, lan: Lan, context: ActionContext): Promise<boolean> {
   return (await k3sServers(lan, context)).some((server) => server.name === name)
 }
+
+/**
+ * A running server rejoins etcd as soon as its member is removed, so only a `remove-node` step, which stops it, may do that.
+ * @throws Problem `k3s.server-stays`
+ */
+export async function assertNotServer(machine: string, lan: Lan, context: ActionContext): Promise<void> {
+  if (!(await isK3sServer(machine, lan, context))) return
+  throw new Problem({
+    code: 'k3s.server-stays',
+    what: `${machine} is a server of the cluster, and etcd would lose a member with its VM`,
+    where: machine,
+    remedy: 'Comment `/slipway plan`: a new plan takes it out of etcd first.',
+    retry: 'later',
+  })
+}

@@ -57,8 +57,10 @@ if [ "$ROLE" = server ]; then echo ${ADMIN_BEGIN}; cat /etc/rancher/k3s/k3s.yaml
 
 type Renewal = Step<'renew-certificates'> & { readonly k3s: 'server' | 'agent' }
 
-export function isK3sRenewal(step: Step<'renew-certificates'>): step is Renewal {
-  return step.k3s !== undefined
+/** The planner sets `k3s` on every renewal in a K3s cluster. */
+export function asRenewal(step: Step<'renew-certificates'>): Renewal {
+  if (step.k3s === undefined) throw new TypeError(`the renewal step for ${step.target.machine} has no K3s role`)
+  return { ...step, k3s: step.k3s }
 }
 
 /** Whether K3s runs with certificates that do not expire soon, and no restart of kube-vip is pending. */

@@ -1,3 +1,5 @@
+import { GUARD } from '../../host/fence.ts'
+import { HAND_BACK } from '../../host/restore-system.ts'
 import { ASIDE } from '../../backup/restore-aside.ts'
 import { CLEAN_NODE_NETWORK } from '../../host/node-network.ts'
 import { KUBE_VIP_PENDING } from './kube-vip-script.ts'
@@ -50,4 +52,20 @@ export const RESET_K3S = `
   # The next preparation starts from nothing.
   rm -rf /var/lib/slipway/joined /var/lib/slipway/making /var/lib/slipway/prepared /var/lib/slipway/downloads \\
     /var/lib/slipway/restarts /var/lib/slipway/restored /var/lib/slipway/restoring ${KUBE_VIP_PENDING} ${ASIDE}
+`
+
+/** Slipway's state directory goes last: while it exists, the host counts as not yet reset. */
+export const RESET_HOST = `
+set -u
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+${GUARD}
+exec 9> /var/lib/slipway/kubeadm.lock
+flock -w 600 9 || { echo "error: kubeadm is still running on this host" >&2; exit 1; }
+if [ "$owner" = "$MARK" ] || [ "$(head -n 1 /etc/rancher/k3s/config.yaml 2>/dev/null)" = "# Slipway" ]; then
+  set -e
+  ${RESET_K3S}
+  set +e
+fi
+${HAND_BACK}
+rm -rf /var/lib/slipway
 `

@@ -12,7 +12,13 @@ echo "kubernetes=$(k3s --version | sed -n '1s/^k3s version \\([^ ]*\\).*/\\1/p')
 ${filesOf(`find /etc/rancher/k3s /etc/rancher/node ${SERVER}/token ${SERVER}/cred ${SERVER}/tls -type f -size -200k -not -path '*/temporary-certs/*' 2>/dev/null`)}
 `
 
-const common = { distribution: 'k3s', folder: FOLDER, needs: '/etc/rancher/k3s/token' } as const
+const common = {
+  distribution: 'k3s',
+  folder: FOLDER,
+  needs: '/etc/rancher/k3s/token',
+  incompleteRemedy: (machine: string) =>
+    `Check that K3s responds on ${machine} (\`k3s kubectl get nodes\`) and that /etc/rancher/k3s/token exists.`,
+} as const
 
 /**
  * K3s has no etcdctl: the server itself saves a snapshot among its own, which is taken from there, so that K3s keeps as

@@ -7,7 +7,7 @@ import type { Lan } from '../../clients/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { targetOf } from '../../host/ssh-target.ts'
-import { certificateAuthority } from '../kubeadm/token.ts'
+import { certificateAuthority } from '../../cluster/ca-certificate.ts'
 
 /** The token that a machine starts with; `config.yaml` names this file. */
 export const TOKEN_FILE = '/etc/rancher/k3s/token'

@@ -17,7 +17,8 @@ import { awaitRegistration } from '../../cluster/registration.ts'
 import { leaveEtcd } from './leave-etcd.ts'
 import { rejoin } from './rejoin.ts'
 import { targetOf } from '../../host/ssh-target.ts'
-import { bootstrapToken, caCertHash, newCertificateKey, tokenSecret } from './token.ts'
+import { caCertHash } from '../../cluster/ca-certificate.ts'
+import { bootstrapToken, newCertificateKey, tokenSecret } from './token.ts'
 
 const TIMEOUT_MS = 12 * 60_000
 /** An unknown token or a silent API makes kubeadm retry without a word; a real join takes seconds. */

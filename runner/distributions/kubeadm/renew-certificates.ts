@@ -1,10 +1,9 @@
 import { daysUntil, RENEW_BEFORE_DAYS } from '../../../src/core/certificates.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import type { Action } from '../../executor/action.ts'
+import type { Distribution } from '../distribution.ts'
 import { CERTIFICATES, earliestCertificateExpiry } from '../../facts/certificates.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { GUARD, NOT_OWNED } from '../../host/fence.ts'
-import { hasValidCertificates, isK3sRenewal, renewK3sCertificates } from '../k3s/renew-k3s-certificates.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitHealthy, awaitMember, assertQuorum } from './etcd-quorum.ts'
 import { ADMIN_BEGIN } from './init-control-plane.ts'
@@ -75,10 +74,8 @@ echo ${ADMIN_BEGIN}
 cat "$admin"
 `
 
-export const renewCertificates: Action<'renew-certificates', Lan> = {
-  timeoutMs: TIMEOUT_MS,
+export const renewCertificates: Distribution['renewCertificates'] = {
   async check(step, lan, context) {
-    if (isK3sRenewal(step)) return (await hasValidCertificates(step, lan, context)) ? 'done' : 'needed'
     const look = await lan.remote.run(step.target, LOOK, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
     if (look.exit !== 0) throw failed(step, look, `looking at the certificates of ${step.target.machine}`)
     const until = earliestCertificateExpiry(look.stdout, lan.keys.kubeconfig())
@@ -86,7 +83,6 @@ export const renewCertificates: Action<'renew-certificates', Lan> = {
     return lasting && look.stdout.includes('renewing=no') ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
-    if (isK3sRenewal(step)) return await renewK3sCertificates(step, lan, context)
     const { machine } = step.target
     const others = lan.spec.machines.filter(({ role }) => role === 'control-plane').length > 1
     if (others && step.silent !== true) await assertQuorum(lan, context, machine)

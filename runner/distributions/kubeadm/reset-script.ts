@@ -1,3 +1,5 @@
+import { GUARD } from '../../host/fence.ts'
+import { HAND_BACK } from '../../host/restore-system.ts'
 import { ASIDE } from '../../backup/restore-aside.ts'
 import { CLEAN_NODE_NETWORK } from '../../host/node-network.ts'
 import { RUNTIME_SOCKET } from '../../host/runtime-socket.ts'
@@ -26,4 +28,20 @@ export const RESET_KUBEADM = `
     /var/lib/slipway/restored /var/lib/slipway/restoring ${ASIDE}
   ${REMOVE_LINKS}
   ${CLEAN_NODE_NETWORK}
+`
+
+/** Slipway's state directory goes last: while it exists, the host counts as not yet reset. */
+export const RESET_HOST = `
+set -u
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+${GUARD}
+exec 9> /var/lib/slipway/kubeadm.lock
+flock -w 600 9 || { echo "error: kubeadm is still running on this host" >&2; exit 1; }
+if [ "$owner" = "$MARK" ]; then
+  set -e
+  ${RESET_KUBEADM}
+  set +e
+fi
+${HAND_BACK}
+rm -rf /var/lib/slipway
 `

@@ -22,5 +22,7 @@ ${filesOf("find /etc/kubernetes -type f -size -200k -not -path '/etc/kubernetes/
 `,
   needs: '/etc/kubernetes/pki/ca.key',
   digestAtEnd: false,
+  incompleteRemedy: (machine) =>
+    `Check that the etcd image on ${machine} has etcdutl and that /etc/kubernetes/pki/ca.key exists.`,
   remedy: (machine) => `See that etcd on ${machine} runs: kubectl -n kube-system get pod etcd-${machine}`,
 }

@@ -2,9 +2,9 @@ import { join, resolve } from 'node:path'
 import { policyProblems } from '../../../../runner/agent/verification/policy.ts'
 import { type BackupContents, openBackup } from '../../../../runner/backup/archive.ts'
 import { fileStream } from '../../../../runner/backup/backup-directory.ts'
-import { FORGET_CLUSTER, formerControlPlanes } from '../../../../runner/backup/former-control-planes.ts'
+import { formerControlPlanes } from '../../../../runner/backup/former-control-planes.ts'
 import { restoreCluster } from '../../../../runner/backup/restore-cluster.ts'
-import { k3sSecrets } from '../../../../runner/distributions/k3s/restore.ts'
+import { distributionOf } from '../../../../runner/distributions/registry.ts'
 import { restoreState, type RestoreState } from '../../../../runner/backup/restore-state.ts'
 import { restoreKeys } from '../../../../runner/backup/restore-keys.ts'
 import { readIdentity } from '../../../../runner/state/identity.ts'
@@ -92,7 +92,7 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
       }
       const { preparation, init, whole } = restorePlan(made.plan)
       // Before a machine is made that it could not be restored on.
-      if (init.kind === 'init-k3s') k3sSecrets(contents, init.target.machine)
+      distributionOf(spec).backup.assertRestorable(contents, init.target.machine)
       if (!over) needNobody(spec, seen, init.target.machine, await restoreState(lan, init, contents))
       const former = await formerControlPlanes(lan, contents, init.target.machine, config)
       needNoFormer(spec, former.holding)
@@ -179,7 +179,7 @@ function needFitting(spec: ClusterSpec, { manifest }: BackupContents): void {
       `the file of ${spec.name} has several control planes, and one is restored`,
       'Leave one of them in the file for now, restore, then add the others again and apply.',
     )
-  const datastore = spec.kubernetes.distribution === 'k3s' ? spec.kubernetes.datastore : 'etcd'
+  const datastore = distributionOf(spec).backup.snapshotSource(spec).datastore
   if (manifest.distribution !== spec.kubernetes.distribution || manifest.datastore !== datastore)
     throw wrong(
       `the backup is of ${manifest.distribution} with ${manifest.datastore}, the file asks for ${spec.kubernetes.distribution} with ${datastore}`,
@@ -240,8 +240,8 @@ function warningOf({ kubernetes }: ClusterSpec, unseen: readonly string[]): stri
   return `! These control planes could not be looked at: ${unseen.join(', ')}. One that is only switched off still has the old cluster: keep it off the network until you have run there, as root: ${forgetting(kubernetes)}`
 }
 
-const forgetting = ({ distribution }: ClusterSpec['kubernetes']): string =>
-  FORGET_CLUSTER[distribution === 'k3s' ? 'k3s' : 'kubeadm']
+const forgetting = (kubernetes: ClusterSpec['kubernetes']): string =>
+  distributionOf({ kubernetes }).backup.wipeControlPlaneCommand
 
 /** What was seen of the machines; the cluster on them is no more. */
 function asNew({ kubernetes: _kubernetes, gitops: _gitops, apiSilent: _apiSilent, ...facts }: Facts): Facts {

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { targetOf } from '../../../../runner/host/ssh-target.ts'
 import { openBackup } from '../../../../runner/backup/archive.ts'
 import { fileStream } from '../../../../runner/backup/backup-directory.ts'
-import { FORGET_CLUSTER, formerControlPlanes } from '../../../../runner/backup/former-control-planes.ts'
+import { distributionOf } from '../../../../runner/distributions/registry.ts'
+import { formerControlPlanes } from '../../../../runner/backup/former-control-planes.ts'
 import { restoreCluster } from '../../../../runner/backup/restore-cluster.ts'
 import type { RestoreStep } from '../../../../runner/backup/restore-state.ts'
 import { takeBackup } from '../../../../runner/backup/take-backup.ts'
@@ -40,7 +41,9 @@ test.each([
     expect(await found()).toEqual({ holding: ['cp-2 (10.4.0.12)', 'cp-3 (10.4.0.13)'], unseen: [] })
     expect(await found(['10.4.0.13'])).toEqual({ holding: ['cp-3 (10.4.0.13)'], unseen: [] })
     await site.world.hosts.crash('cp-2')
-    expect((await site.world.hosts.runAsRoot('cp-3', FORGET_CLUSTER[kind])).exit).toBe(0)
+    expect(
+      (await site.world.hosts.runAsRoot('cp-3', distributionOf(site.spec).backup.wipeControlPlaneCommand)).exit,
+    ).toBe(0)
     // K3s wants a restart of the machine.
     await site.clock.sleep(60_000)
     await site.world.hosts.ready('cp-3')

@@ -1,0 +1,12 @@
+import type { Lan } from '../clients/lan.ts'
+import { distributionOf } from '../distributions/registry.ts'
+import type { Action } from '../executor/action.ts'
+
+/** Covers the renewal itself, ten minutes for the host's lock, and the wait for etcd afterwards. */
+const TIMEOUT_MS = 25 * 60_000
+
+export const renewCertificates: Action<'renew-certificates', Lan> = {
+  timeoutMs: TIMEOUT_MS,
+  check: (step, lan, context) => distributionOf(lan.spec).renewCertificates.check(step, lan, context),
+  apply: (step, lan, context) => distributionOf(lan.spec).renewCertificates.apply(step, lan, context),
+}

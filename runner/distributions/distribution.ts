@@ -1,0 +1,69 @@
+import type { Step } from '../../src/core/model/step.ts'
+import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
+import type { BackupContents } from '../backup/archive.ts'
+import type { RestoreRequest } from '../backup/restore-state.ts'
+import type { SnapshotSource } from '../backup/snapshot-source.ts'
+import type { Lan } from '../clients/lan.ts'
+import type { Action, ActionContext, Actions } from '../executor/action.ts'
+
+/** Everything the runner does differently for each Kubernetes distribution. */
+export interface Distribution {
+  /** Actions for the step kinds that only this distribution plans. */
+  readonly actions: Partial<Actions<Lan>>
+  readonly renewCertificates: Omit<Action<'renew-certificates', Lan>, 'timeoutMs'>
+  readonly facts: DistributionFacts
+  readonly etcd: EtcdGates
+  readonly nodes: NodeLifecycle
+  readonly backup: DistributionBackup
+}
+
+export interface DistributionFacts {
+  /** Prints a control plane's admin kubeconfig, and any other credentials that the runner stores. */
+  readonly readCredentialsScript: string
+  /** Stores the output of {@link readCredentialsScript} in the keystore. */
+  storeCredentials(stdout: string, lan: Lan): void
+  /** Updates the stored admin kubeconfig if the distribution has renewed it on its own. */
+  refreshCredentials(lan: Lan): Promise<void>
+  /** True if the stored admin kubeconfig counts towards the certificate expiry of this machine. */
+  renewsStoredKubeconfig(spec: ClusterSpec, machine: Machine): boolean
+  /** The Tailscale interface that carries node traffic, if there is one. */
+  tailnetInterface(spec: ClusterSpec): string | undefined
+}
+
+/** Checks that protect etcd quorum. They throw Problem `etcd.quorum` or `etcd.silent`. */
+export interface EtcdGates {
+  /** Waits until every member other than `machine` is healthy, so that `machine` can go down. */
+  assertQuorumWithout(machine: string, lan: Lan, context: ActionContext): Promise<void>
+  /** Waits until every member is healthy. */
+  awaitHealthy(lan: Lan, context: ActionContext, withinMs: number): Promise<void>
+  /** Returns only if `machine` is not an etcd member, after removing its member if that is safe. */
+  ensureNotMember(machine: string, lan: Lan, context: ActionContext): Promise<void>
+}
+
+export interface NodeLifecycle {
+  /** Runs host preparation, with quorum and readiness checks if preparation can restart the node. */
+  guardPreparation(
+    step: Step<'prepare-host'>,
+    lan: Lan,
+    context: ActionContext,
+    prepare: () => Promise<void>,
+  ): Promise<void>
+  /** True if etcd still has a member for a node whose Node object is gone. */
+  hasEtcdMember(step: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<boolean>
+  /** Removes the node's etcd member, resets its host and deletes its Node. */
+  remove(step: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void>
+  /** Uninstalls the distribution and Slipway's state from a host. Expects FENCE, MARK, DIALED and VIP. */
+  readonly resetHostScript: string
+  /** The progress line shown while {@link resetHostScript} runs. */
+  readonly resetProgress: string
+}
+
+export interface DistributionBackup {
+  snapshotSource(spec: ClusterSpec): SnapshotSource
+  /** Throws a Problem if the backup cannot be restored on this machine. Needs no access to the machine. */
+  assertRestorable(contents: BackupContents, machine: string): void
+  /** Restores a backup on a prepared host as the only control plane. Safe to repeat after any failure. */
+  restore(lan: Lan, request: RestoreRequest): Promise<void>
+  /** A command for the user that wipes a former control plane, so that it can join the restored cluster. */
+  readonly wipeControlPlaneCommand: string
+}

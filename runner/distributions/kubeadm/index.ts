@@ -1,0 +1,58 @@
+import type { Distribution } from '../distribution.ts'
+import { assertQuorum, awaitHealthy } from './etcd-quorum.ts'
+import { initControlPlane } from './init-control-plane.ts'
+import { joinNode } from './join-node.ts'
+import { isEtcdMember, leaveEtcd } from './leave-etcd.ts'
+import { removeKubeadmNode } from './remove-node.ts'
+import { renewCertificates } from './renew-certificates.ts'
+import { RESET_HOST } from './reset-script.ts'
+import { restoreControlPlane } from './restore.ts'
+import { kubeadmEtcd } from './snapshot.ts'
+import { updateKubeVip } from './update-kube-vip.ts'
+import { upgradeNode } from './upgrade-node.ts'
+
+export const kubeadm = {
+  actions: {
+    'init-control-plane': initControlPlane,
+    'join-node': joinNode,
+    'upgrade-node': upgradeNode,
+    'update-kube-vip': updateKubeVip,
+  },
+  renewCertificates,
+  facts: {
+    readCredentialsScript: 'cat /etc/kubernetes/admin.conf',
+    storeCredentials: (stdout, { keys }) => keys.recordKubeconfig(stdout),
+    // kubeadm renews admin.conf only in a step, and that step stores the new one.
+    refreshCredentials: () => Promise.resolve(),
+    renewsStoredKubeconfig: ({ machines }, machine) =>
+      machines.find(({ role }) => role === 'control-plane') === machine,
+    tailnetInterface: () => undefined,
+  },
+  etcd: {
+    async assertQuorumWithout(machine, lan, context) {
+      await assertQuorum(lan, context, machine)
+    },
+    awaitHealthy,
+    async ensureNotMember(machine, lan, context) {
+      await leaveEtcd(machine, lan, context)
+    },
+  },
+  nodes: {
+    // The planner surrounds a disruptive preparation with drain and uncordon steps, which do the checks.
+    guardPreparation: (_step, _lan, _context, prepare) => prepare(),
+    hasEtcdMember: ({ node }, lan, context) => isEtcdMember(node, lan, context),
+    remove: removeKubeadmNode,
+    resetHostScript: RESET_HOST,
+    resetProgress: 'running kubeadm reset',
+  },
+  backup: {
+    snapshotSource: () => kubeadmEtcd,
+    // kubeadm issues new node certificates from the restored CAs, so any machine will do.
+    assertRestorable: () => undefined,
+    async restore(lan, { step, ...request }) {
+      if (step.kind !== 'init-control-plane') throw new TypeError(`kubeadm cannot restore from step ${step.kind}`)
+      await restoreControlPlane(lan, { ...request, step })
+    },
+    wipeControlPlaneCommand: 'kubeadm reset -f && rm -f /var/lib/slipway/joined',
+  },
+} satisfies Distribution

@@ -1,0 +1,55 @@
+import { ownerMark } from '../../../src/core/model/owner-mark.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { Step } from '../../../src/core/model/step.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { markLeaving } from '../../cluster/node-mark.ts'
+import type { ActionContext } from '../../executor/action.ts'
+import { GUARD } from '../../host/fence.ts'
+import { virtualIp } from '../../host/node-network.ts'
+import { HAND_BACK } from '../../host/restore-system.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
+import { assertRemainingQuorum } from './etcd-quorum.ts'
+import { leaveEtcd } from './leave-etcd.ts'
+import { RESET_KUBEADM } from './reset-script.ts'
+
+const RESET_TIMEOUT_MS = 5 * 60_000
+
+const RESET = `
+set -eu
+${GUARD}
+# A join that was given up may still run there.
+exec 9> /var/lib/slipway/kubeadm.lock
+flock -w 240 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
+if [ "$owner" = "$MARK" ]; then
+  ${RESET_KUBEADM}
+  ${HAND_BACK}
+  rm -f /var/lib/slipway/cluster
+fi
+`
+
+/** Removes the node's etcd member, resets its host if that is reachable, then deletes its Node. */
+export async function removeKubeadmNode(step: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void> {
+  const left = await leaveEtcd(step.node, lan, context, () => markLeaving(step.node, lan))
+  if (step.target !== undefined) {
+    const { target } = step
+    try {
+      // The kubelet is stopped by the reset before its node goes, or it would register itself again.
+      const result = await lan.remote.run(
+        target,
+        RESET,
+        { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, target.machine), VIP: virtualIp(lan.spec) },
+        { timeoutMs: RESET_TIMEOUT_MS, signal: context.signal },
+      )
+      if (result.exit !== 0)
+        throw scriptProblem(target.machine, `resetting ${target.machine}`, result, {
+          code: 'kubeadm.reset',
+          remedy: `Log in on ${target.machine} and see what is wrong, then comment \`/slipway apply\`.`,
+        })
+    } catch (error) {
+      if (!(error instanceof Problem) || error.code !== 'ssh.unreachable') throw error
+      context.progress(`${target.machine} does not answer; its node is removed all the same`)
+    }
+  }
+  if (left) await assertRemainingQuorum(lan, context, step.node)
+  await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: step.node })
+}

@@ -1,0 +1,18 @@
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { Distribution } from './distribution.ts'
+import { k3s } from './k3s/index.ts'
+import { kubeadm } from './kubeadm/index.ts'
+
+const distributions: Readonly<Record<ClusterSpec['kubernetes']['distribution'], Distribution>> = {
+  kubeadm,
+  k3s,
+  // The planner rejects Kubespray, but facts are gathered before that. Its hosts are kubeadm hosts.
+  kubespray: kubeadm,
+}
+
+/** Actions for the step kinds that belong to a single distribution. */
+export const distributionActions = { ...kubeadm.actions, ...k3s.actions }
+
+export function distributionOf({ kubernetes }: Pick<ClusterSpec, 'kubernetes'>): Distribution {
+  return distributions[kubernetes.distribution]
+}
