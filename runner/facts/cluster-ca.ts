@@ -1,27 +1,10 @@
 import { readKubeconfig } from '../clients/kubeconfig.ts'
 import type { Lan } from '../clients/lan.ts'
+import { shellScript } from '../host/shell-script.ts'
 
-/**
- * Says whose certificates a node trusts, without a program of its own. Prints nothing where there is no node.
- * @see https://docs.k3s.io/cli/certificate for K3s' files
- */
-export const AUTHORITY = `
-for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/admin.conf; do
-  [ -r "$file" ] || continue
-  while read -r name value; do if [ "$name" = certificate-authority-data: ]; then echo "authority=$value"; fi; done < "$file"
-done
-for file in /var/lib/rancher/k3s/server/tls/server-ca.crt /var/lib/rancher/k3s/agent/server-ca.crt; do
-  [ -r "$file" ] || continue
-  while read -r line; do case "$line" in -----*) ;; *) echo "trusted=$line" ;; esac; done < "$file"
-done
-`
+export const AUTHORITY = shellScript('facts/scripts/trusted-ca.sh')
 
-/** Says whose mark a machine carries, and whose node it is: {@link markIn} and {@link trustsAnotherCa} read it. Changes nothing. */
-export const LOOK_FOR_OWNER = `
-echo "mark=$(cat /var/lib/slipway/cluster 2>/dev/null)"
-${AUTHORITY}
-exit 0
-`
+export const LOOK_FOR_OWNER = shellScript('facts/scripts/inspect-owner.sh')
 
 /**
  * The mark that a machine carries, empty when it has none.

@@ -3,19 +3,9 @@ import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { overlap, parseSubnet, rangeOf } from '../../src/core/spec/ipv4.ts'
 import type { FirewallRule } from '../../src/core/model/steps/host.ts'
 import { vitalRules } from '../../templates/machines/kubeadm/firewall.ts'
+import { shellScript } from './shell-script.ts'
 
-/**
- * Prints the rules of a firewall that the machine's owner has switched on, each line behind its name. That of a member has
- * shown that it lets the cluster in.
- */
-export const OWNERS_FIREWALL = `
-if [ ! -e /var/lib/slipway/joined ] && [ ! -e /etc/kubernetes/kubelet.conf ]; then
-  if grep -qx ENABLED=yes /etc/ufw/ufw.conf 2>/dev/null; then iptables -S | sed 's/^/ufw /'; fi
-  if [ -d /run/firewalld ] && zone=$(firewall-cmd --get-default-zone 2>/dev/null); then
-    { echo "$zone"; firewall-cmd --list-all-zones; } | sed 's/^/firewalld /'
-  fi
-fi
-`
+export const OWNERS_FIREWALL = shellScript('host/scripts/existing-firewall.sh')
 
 /** The problem with a firewall behind which no cluster comes up, by what {@link OWNERS_FIREWALL} said of it. */
 export function blockingFirewallProblem(said: string, spec: ClusterSpec, name: string): Problem | undefined {

@@ -1,16 +1,4 @@
-/**
- * Sets `socket` to the container runtime that preparation has set up, as it has told crictl; containerd where nobody has
- * said anything.
- */
-export const RUNTIME_SOCKET = `
-socket=$(sed -n 's/^runtime-endpoint: //p' /etc/crictl.yaml 2>/dev/null | head -n 1)
-[ -n "$socket" ] || socket=unix:///run/containerd/containerd.sock
-`
+import { shellScript } from './shell-script.ts'
 
-/**
- * Starts that container runtime and waits until it answers. A machine that has just booted answers before it does, kubeadm does
- * not wait for it, and containerd ends itself for five seconds when somebody removes the folder of its CNI.
- */
-export const START_RUNTIME = `
-case "$socket" in *crio*) systemctl start crio ;; *) systemctl start containerd ;; esac
-`
+export const RUNTIME_SOCKET = shellScript('host/scripts/runtime-socket.sh')
+export const START_RUNTIME = shellScript('host/scripts/start-runtime.sh')

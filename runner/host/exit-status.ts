@@ -1,0 +1,32 @@
+/**
+ * Exit statuses with which host scripts report specific failures. A script writes `exit "$EXIT_FENCED"`, and the loader
+ * substitutes the number. Statuses that no single script uses together may share a number.
+ */
+export const EXIT = {
+  /** The host's state has a format that this release cannot read. The format marker is on stderr. */
+  UNKNOWN_FORMAT: 89,
+  /** A newer run has taken over the host. */
+  FENCED: 90,
+  /** The host belongs to another cluster. */
+  NOT_OWNED: 91,
+
+  /** The host's clock is too far from the runner's for certificates to be valid. */
+  CLOCK_WRONG: 92,
+  /** No version of a package matches the recipe. */
+  NO_VERSION: 93,
+  /** The reserved CPU or memory would leave nothing for pods. */
+  RESERVED_ALL: 94,
+  /** A download does not match its published checksum. */
+  CHECKSUM_MISMATCH: 95,
+  /** apt would remove packages that the user installed. */
+  REMOVES_OTHERS: 96,
+  /** The kernel's memory cgroup is disabled. */
+  NO_MEMORY_CGROUP: 97,
+  /** A package is missing and a repository's signing key has expired, even after downloading it again. */
+  KEY_EXPIRED: 98,
+
+  /** Formatting or mounting a disk would destroy or hide existing data. Nothing was changed. */
+  DISK_OCCUPIED: 95,
+  /** The host does not see one of its additional disks. */
+  NO_DISK: 96,
+} as const

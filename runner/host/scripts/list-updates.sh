@@ -1,0 +1,14 @@
+# Prints the packages with pending updates, and whether a reboot is required. Changes only the package lists.
+# Parameters: WHICH, NOW.
+
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+source ./dpkg-interrupted.sh
+source ./updates.sh
+note_kernels
+if cut_off; then
+  half=$(awk '/^Package: / { name = $2 } /^Status: [a-z]+ (reinstreq|ok (half-|unpacked|triggers-))/ { printf "%s ", name }' /var/lib/dpkg/status)
+  echo "updates=${half:-dpkg}"
+elif lists_of_today && updates; then echo "updates=$waiting"
+fi
+if restart_waits; then echo "restart=yes"; fi
+exit 0

@@ -1,0 +1,34 @@
+# Restores the system settings of an existing host that is no longer a node: removes Slipway's firewall, re-enables
+# automatic updates, releases package holds and puts back the files that Slipway replaced. The kubelet is disabled, because
+# it would restart forever without a cluster. The preparation record is removed, so a returning host is prepared again.
+
+for unit in kubelet.service slipway-firewall.service; do systemctl disable --now "$unit" >/dev/null 2>&1 || true; done
+nft delete table inet slipway 2>/dev/null || true
+for unit in apt-daily.timer apt-daily-upgrade.timer unattended-upgrades.service; do
+  systemctl unmask "$unit" >/dev/null 2>&1 || true
+  # Masking stopped it, and the next boot may be months away.
+  if systemctl is-enabled "$unit" >/dev/null 2>&1; then systemctl start "$unit" >/dev/null 2>&1 || true; fi
+done
+# Swap is enabled again at the next boot.
+systemctl unmask swap.target >/dev/null 2>&1 || true
+for package in kubeadm kubectl kubelet containerd.io cri-o; do apt-mark unhold "$package" >/dev/null 2>&1 || true; done
+others=
+# shellcheck disable=SC2094 # sed -i replaces the file, and the loop keeps reading the old one.
+if [ -e /var/lib/slipway/files ]; then
+  while read -r path units; do
+    if [ ! -e "$path.before-slipway" ]; then continue; fi
+    mv "$path.before-slipway" "$path" && sed -i "s#^$path .*##" /var/lib/slipway/files || exit 1
+    if [ "$units" != - ]; then others="$others ${units//,/ }"; fi
+  done < /var/lib/slipway/files
+fi
+for file in /etc/cni/before-slipway/*; do
+  [ -e "$file" ] || continue
+  mkdir -p /etc/cni/net.d && mv -f "$file" /etc/cni/net.d/ || exit 1
+done
+rmdir /etc/cni/before-slipway 2>/dev/null || true
+rm -f /etc/systemd/system/slipway-firewall.service /etc/modules-load.d/slipway.conf /etc/sysctl.d/90-slipway.conf \
+  /etc/containerd/conf.d/slipway-folders.toml /etc/apt/sources.list.d/slipway-*.list /etc/apt/keyrings/slipway-* /var/lib/slipway/prepared || exit 1
+rm -rf /etc/slipway /run/slipway || exit 1
+systemctl daemon-reload
+# shellcheck disable=SC2086 # A list of units.
+if [ -n "$others" ]; then systemctl try-restart $others || true; fi

@@ -1,0 +1,32 @@
+# Functions that detect pending OS updates. Parameters: WHICH (`security` or `all`), NOW (Unix time in seconds).
+#
+# apt prints the origin of each version: `Inst openssl [3.0.16-1] (3.0.17-1 Debian-Security:12/oldstable-security [amd64])`.
+# It does not list held packages, or updates that would remove another package.
+# shellcheck disable=SC2034 # The including script reads `waiting`.
+
+# Refreshes the package lists if they are over six hours old, since apt's timers are disabled. False if that fails.
+lists_of_today() {
+  fetched=0
+  if [ -r /var/lib/slipway/lists ]; then read -r fetched < /var/lib/slipway/lists || true; fi
+  if [ $((NOW - fetched)) -lt 21600 ]; then return 0; fi
+  timeout 60 apt-get -q -y update >/dev/null 2>&1 && echo "$NOW" > /var/lib/slipway/lists
+}
+# updates: sets $waiting to the upgradable packages. False if apt fails, with its output in $apt_output.
+updates() {
+  # Prefer the security archive, or apt would hide a security fix that a regular update has since superseded.
+  if [ "$WHICH" = security ]; then set -- -t '/-security$/'; else set --; fi
+  apt_output=$(apt-get -s -q -o Debug::NoLocking=true "$@" --with-new-pkgs upgrade 2>&1) || return 1
+  waiting=$(printf '%s\n' "$apt_output" |
+    awk -v which="$WHICH" '$1 == "Inst" && $3 ~ /^\[/ && (which == "all" || /-security[, ]/) { printf "%s ", $2 }')
+}
+# Records the kernels at the first check after boot. Compares inodes, because timestamps may be wrong.
+kernels() { stat -c '%i:%n' /boot/vmlinuz-* 2>/dev/null | tr '\n' ' '; }
+note_kernels() { [ -e /run/slipway-kernels ] || kernels > /run/slipway-kernels; }
+# True if the system requests a reboot or a kernel was installed since the last boot.
+restart_waits() {
+  if [ -e /run/reboot-required ]; then return 0; fi
+  known=
+  read -r known < /run/slipway-kernels || true
+  for kernel in $(kernels); do case " $known " in *" $kernel "*) ;; *) return 0 ;; esac; done
+  return 1
+}
