@@ -1,12 +1,12 @@
 import type { Blueprint } from '../model/blueprint.ts'
 import { type Facts, type HostFacts, isOfCluster, type NodeFacts, type VmFacts } from '../model/facts.ts'
 import { ownerMark } from '../model/owner-mark.ts'
-import type { ClusterSpec, Machine, ProxmoxProvider } from '../spec/cluster-spec.ts'
+import type { ClusterSpec, Kubernetes, Machine, ProxmoxProvider } from '../spec/cluster-spec.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 
 /** What planning compares: the wanted cluster, what its templates say, and what was seen of it. */
-export interface PlanContext {
-  readonly spec: ClusterSpec
+export interface PlanContext<K extends Kubernetes = Kubernetes> {
+  readonly spec: ClusterSpec & { readonly kubernetes: K }
   readonly blueprint: Blueprint
   readonly facts: Facts
   /** In the order of the spec. */

@@ -1,0 +1,88 @@
+import type { NodeFacts } from '../model/facts.ts'
+import type { ProblemFields } from '../model/problem.ts'
+import type { Step, StepFields, StepId } from '../model/step.ts'
+import type { LeavingMachine, MachineView, PlanContext } from '../planner/context.ts'
+import type { PlanDraft } from '../planner/draft.ts'
+import type { Kubernetes, Role } from '../spec/cluster-spec.ts'
+
+/** Software that some distributions install by themselves. */
+export type BundledAddon = 'flannel' | 'traefik' | 'servicelb' | 'local-storage' | 'metrics-server'
+
+/**
+ * What differs between Kubernetes distributions. The planner decides which machines change and in what order, and asks
+ * the distribution for the steps. `K` is the distribution's section of the spec.
+ */
+export interface Distribution<K extends Kubernetes = Kubernetes> {
+  /** Name in messages. */
+  readonly title: string
+  /** Resolves a minor (`1.36`) or an exact version. Returns `undefined` if it is malformed or unsupported. */
+  resolveVersion(requested: string): string | undefined
+  /** True if a node that reports this kubelet version runs this distribution. */
+  matchesKubelet(kubeletVersion: string): boolean
+  /** True if the distribution ships the add-on and the spec does not disable it. */
+  bundles(kubernetes: K, addon: BundledAddon): boolean
+
+  /** Errors that prevent a plan. Called only if all nodes run this distribution. */
+  preflight(context: PlanContext<K>): readonly ProblemFields[]
+  /** Errors for this distribution's settings that cannot change after the cluster is created. */
+  checkImmutableSettings(context: PlanContext<K>): readonly ProblemFields[]
+  /** An error if a member's Node has a different address than the spec implies. */
+  checkNodeAddress(context: PlanContext<K>, view: MachineView, nodeAddress: string): readonly ProblemFields[]
+  /** Notes for the plan: one sentence each, without a final period. */
+  notes(context: PlanContext<K>): readonly string[]
+
+  /** Summary of a `prepare-host` step that installs or restarts the distribution. */
+  describePreparation(context: PlanContext<K>, view: MachineView): string
+  /** Connects prepared machines to the network that carries node traffic, before Kubernetes starts on them. */
+  planNodeNetwork(context: PlanContext<K>, draft: PlanDraft): void
+  /** Creates the cluster on the first control plane. */
+  initStep(context: PlanContext<K>, view: MachineView, fields: InitFields): Step
+  /** Joins a prepared machine to the cluster. */
+  joinStep(context: PlanContext<K>, view: MachineView, fields: JoinFields): Step
+  /**
+   * Plans the part of a node's upgrade that precedes its drain and `prepare-host`.
+   * @returns the steps that the rest of the upgrade must wait for.
+   */
+  planUpgrade(context: PlanContext<K>, draft: PlanDraft, view: MachineView, order: UpgradeOrder): readonly StepId[]
+  /** Updates whatever serves the API endpoint on existing control planes. Runs after all other changes. */
+  planEndpoint(context: PlanContext<K>, draft: PlanDraft): void
+
+  readonly certificates: CertificateRules
+  readonly removal: RemovalRules<K>
+}
+
+/** Fields that the init steps of all distributions share. */
+export type InitFields = Omit<StepFields['init-control-plane'], 'config' | 'files'>
+/** Fields that the join steps of all distributions share. */
+export type JoinFields = Omit<StepFields['join-node'], 'config' | 'files'>
+
+export interface UpgradeOrder {
+  readonly after: readonly StepId[]
+  /** True for the first control plane of the cluster to reach the new version. */
+  readonly isFirst: boolean
+}
+
+export interface CertificateRules {
+  /** Roles whose certificates Slipway has to renew, in renewal order. */
+  readonly renewedRoles: readonly Role[]
+  /** Completes the `renew-certificates` step for a machine of this role. */
+  renewalStep(common: Step<'renew-certificates'>, role: Role): Step<'renew-certificates'>
+  describeRenewal(role: Role): string
+  /** True if control planes with expired certificates must restart at the same time. */
+  mustRestartTogether(expired: number, total: number): boolean
+  /** What happens to workers after expired control plane certificates are renewed. */
+  readonly workerRecovery: string
+  /** URL of the upstream guide to CA rotation. */
+  readonly caRotationGuide: string
+}
+
+export interface RemovalRules<K extends Kubernetes> {
+  /** True if the remaining machines' firewalls block a leaving machine as soon as they are updated. */
+  isBlockedByFirewall(kubernetes: K, leaving: LeavingMachine): boolean
+  /** True if the node has to be stopped over SSH when it is removed, even if its machine is destroyed afterwards. */
+  mustStop(node: NodeFacts): boolean
+  /** What `remove-node` does to a host that it can reach. */
+  describeNodeReset(kubernetes: K): string
+  /** What `reset-host` removes and keeps. */
+  describeHostReset(kubernetes: K): string
+}

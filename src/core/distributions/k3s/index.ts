@@ -1,0 +1,84 @@
+import { k3sVersion } from '../../catalog/catalog.ts'
+import { bareVersion } from '../../catalog/kubernetes-version.ts'
+import { getOwn, isMember, type MachineView, type PlanContext } from '../../planner/context.ts'
+import { needsUpgrade } from '../../planner/needs-upgrade.ts'
+import type { K3s } from '../../spec/cluster-spec.ts'
+import type { Distribution } from '../distribution.ts'
+import { agentTokenNotes } from './agent-token.ts'
+import { checkDatastore, checkImmutableSettings } from './immutable-settings.ts'
+import { checkNodeAddress, keyExpiryNotes, planTailnet } from './plan-tailnet.ts'
+import { joinedTailnet } from './tailnet.ts'
+
+export const k3s: Distribution<K3s> = {
+  title: 'K3s',
+  resolveVersion: k3sVersion,
+  matchesKubelet: (version) => version.includes('+k3s'),
+  bundles: ({ disable }, addon) => addon === 'flannel' || !disable.includes(addon),
+  preflight: checkDatastore,
+  checkImmutableSettings,
+  checkNodeAddress,
+  notes: (context) => [...keyExpiryNotes(context), ...agentTokenNotes(context)],
+  describePreparation,
+  planNodeNetwork: planTailnet,
+  initStep: (context, view, fields) => ({
+    kind: 'init-k3s',
+    ...fields,
+    config: getOwn(context.blueprint.k3s ?? {}, view.machine.name)?.init ?? {},
+    ...nodeInterface(context, view),
+  }),
+  joinStep: (context, view, fields) => ({
+    kind: 'join-k3s',
+    ...fields,
+    config: getOwn(context.blueprint.k3s ?? {}, view.machine.name)?.join ?? {},
+    ...nodeInterface(context, view),
+  }),
+  // K3s is a single binary, which `prepare-host` replaces and restarts.
+  planUpgrade: (_context, _draft, _view, { after }) => after,
+  planEndpoint() {
+    // kube-vip is part of the servers' host recipe.
+  },
+  certificates: {
+    renewedRoles: ['control-plane', 'worker'],
+    renewalStep: (common, role) => ({ ...common, k3s: role === 'control-plane' ? 'server' : 'agent' }),
+    describeRenewal: (role) =>
+      role === 'control-plane'
+        ? 'K3s restarts to renew them; its API server is briefly unavailable, and pods keep running'
+        : 'K3s restarts to renew them; pods keep running',
+    // A server does not finish starting until it reaches the others.
+    mustRestartTogether: (expired, total) => expired === total || expired > 1,
+    workerRecovery: "That plan renews the agents' certificates",
+    caRotationGuide: 'https://docs.k3s.io/cli/certificate',
+  },
+  removal: {
+    isBlockedByFirewall: () => false,
+    // A running server whose etcd member was removed joins etcd again.
+    mustStop: ({ role }) => role === 'control-plane',
+    describeNodeReset: (kubernetes) => `K3s is removed from the host${tailnetAfterReset(kubernetes)}`,
+    describeHostReset: (kubernetes) =>
+      `K3s and Slipway's files are removed; packages and local-path volumes stay${tailnetAfterReset(kubernetes)}`,
+  },
+}
+
+function nodeInterface({ spec }: PlanContext, { machine }: MachineView): { readonly nodeInterface?: string } {
+  const tailnet = joinedTailnet(spec, machine)
+  return tailnet === undefined ? {} : { nodeInterface: tailnet.interface }
+}
+
+function describePreparation(context: PlanContext, view: MachineView): string {
+  const { version } = context.spec.kubernetes
+  if (!isMember(view)) return `K3s ${version} installed, not yet started`
+  if (needsUpgrade(context, view)) {
+    const from = bareVersion(view.node?.kubeletVersion ?? '')
+    return from === version ? `K3s ${version}: interrupted upgrade resumes` : `K3s ${from} → ${version}: it restarts`
+  }
+  return view.host?.reachable === true
+    ? 'host or K3s settings changed: K3s restarts if its own settings differ'
+    : 'unreachable at the last refresh: host and K3s settings are checked, and K3s restarts if its own differ'
+}
+
+function tailnetAfterReset({ tailnet }: K3s): string {
+  if (tailnet === undefined) return ''
+  return tailnet.connection === undefined
+    ? '; it stays in the tailnet'
+    : "; it leaves the tailnet if it joined with the runner's key"
+}

@@ -1,0 +1,30 @@
+import { isMember, type MachineView, type PlanContext } from '../../planner/context.ts'
+import { needsUpgrade } from '../../planner/needs-upgrade.ts'
+import type { Kubeadm } from '../../spec/cluster-spec.ts'
+import type { Distribution } from '../distribution.ts'
+import { checkRuntime, ignoredSettingNotes } from './immutable-settings.ts'
+import { kubeadmLifecycle } from './lifecycle.ts'
+
+export const kubeadm: Distribution<Kubeadm> = {
+  ...kubeadmLifecycle,
+  title: 'kubeadm',
+  preflight: () => [],
+  checkImmutableSettings: checkRuntime,
+  notes: ignoredSettingNotes,
+  describePreparation,
+  removal: {
+    ...kubeadmLifecycle.removal,
+    // A managed firewall admits the machines in the spec. It also admits the VMs' whole subnet, but not to etcd.
+    isBlockedByFirewall: ({ firewall }, { stray, node }) =>
+      firewall === 'managed' && (stray === undefined || node?.role === 'control-plane'),
+  },
+}
+
+function describePreparation(context: PlanContext<Kubeadm>, view: MachineView): string {
+  const { version, runtime } = context.spec.kubernetes
+  if (needsUpgrade(context, view)) return `kubelet ${version} installed: ${runtime.kind} and kubelet restart`
+  if (!isMember(view)) return `${runtime.kind} and Kubernetes ${version} installed`
+  return view.host?.reachable === true
+    ? `host settings changed: ${runtime.kind} and kubelet restart`
+    : `unreachable at the last refresh: host settings are checked, and ${runtime.kind} and kubelet restart if they differ`
+}
