@@ -1,7 +1,7 @@
-/** Machines of one range of names in a spec; it takes up to 256. */
+/** Machines per name range; a spec allows up to 256. */
 const RANGE = 250
 
-/** A cluster on Proxmox with this many machines, one of them the control plane, as a person would write it. */
+/** The spec of a Proxmox cluster with this many machines, one of which is the control plane. */
 export function clusterText(nodes: number): string {
   const ranges = Array.from({ length: Math.ceil((nodes - 1) / RANGE) }, (_, i) => {
     const count = Math.min(RANGE, nodes - 1 - i * RANGE)

@@ -7,11 +7,11 @@ import { FILES, findSops, GOAL_RATIO, measureSecrets } from './secrets.ts'
 import { benchStartup } from './startup.ts'
 import { measureWebhook } from './webhook.ts'
 
-/** Goal for the app's compute share of webhook → comment, 95th percentile, ten nodes. */
+/** Goal for the app's CPU time from webhook to comment: 95th percentile, ten nodes. */
 const GOAL_MS = 150
 const SIZES = [10, 100, 1_000] as const
 
-/** Most requests that one pull may cause at a forge. A rise fails the bench: more of them is a decision, not an accident. */
+/** Maximum forge requests per pull request. Exceeding it fails the benchmark, so an increase is always deliberate. */
 const Budget = z.strictObject({ reads: z.int(), writes: z.int() })
 const Budgets = z.strictObject({ github: Budget, gitlab: Budget })
 
@@ -45,7 +45,7 @@ for (const forge of ['github', 'gitlab'] as const) {
   const p95 = at(computeMs, 0.95)
   const goal = p95 <= GOAL_MS ? 'within' : 'over'
   console.log(
-    `  ${forge}: compute p50 ${at(computeMs, 0.5).toFixed(0)} ms, p95 ${p95.toFixed(0)} ms (${goal} the goal of ${GOAL_MS} ms); until all is shown p95 ${at(wallMs, 0.95).toFixed(0)} ms`,
+    `  ${forge}: CPU time p50 ${at(computeMs, 0.5).toFixed(0)} ms, p95 ${p95.toFixed(0)} ms (${goal} the goal of ${GOAL_MS} ms); wall time p95 ${at(wallMs, 0.95).toFixed(0)} ms`,
   )
   const budget = budgets[forge]
   console.log(`    ${reads} reads (budget ${budget.reads}), ${writes} writes (budget ${budget.writes})`)

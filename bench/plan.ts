@@ -6,7 +6,7 @@ import { reportPlan } from '../src/core/report/plan.ts'
 import { parseClusterSpec } from '../src/core/spec/parse.ts'
 import { clusterText } from './cluster-text.ts'
 
-/** Each size is worked out for about this long, at least {@link LEAST_ROUNDS} times. */
+/** Each size is measured for about this long, and at least {@link LEAST_ROUNDS} times. */
 const SIZE_MS = 2_000
 const LEAST_ROUNDS = 5
 const REPOSITORY = { sshUrl: 'ssh://git@git.example/you/home.git', branch: 'main', knownHosts: [] }
@@ -14,11 +14,11 @@ const REPOSITORY = { sshUrl: 'ssh://git@git.example/you/home.git', branch: 'main
 export interface PlanFigures {
   readonly nodes: number
   readonly steps: number
-  /** Median of one time from the text of the spec to the comment, in milliseconds. */
+  /** Median time from spec text to comment, in milliseconds. */
   readonly medianMs: number
 }
 
-/** Spec text → spec → blueprint with its rendered bundle → plan with its digest → comment, for a new cluster. */
+/** Times parsing, rendering, planning and formatting the comment for a new cluster. */
 export function measurePlan(nodes: number): PlanFigures {
   const text = clusterText(nodes)
   const took: number[] = []
@@ -26,7 +26,7 @@ export function measurePlan(nodes: number): PlanFigures {
   let steps = 0
   while (took.length < LEAST_ROUNDS || performance.now() - started < SIZE_MS) {
     const start = performance.now()
-    // A text that was read before would not be read again.
+    // Vary the text to bypass the parse cache.
     steps = planOnce(`${text}# ${took.length}\n`)
     took.push(performance.now() - start)
   }

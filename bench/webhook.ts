@@ -17,31 +17,31 @@ import type { Clock } from '../src/ports/clock.ts'
 import { newSigningKey } from '../src/secrets/signing.ts'
 import { clusterText } from './cluster-text.ts'
 
-/** Pulls that are measured, after a few that warm up. */
+/** Measured pull requests, after the warm-up. */
 const ROUNDS = 30
 const WARM_UP = 8
-/** Nodes of the cluster that each pull adds. */
+/** Nodes in the cluster that each pull request adds. */
 const NODES = 10
-/** How much faster the app's time runs, so that the pauses between two edits of a comment do not last. */
+/** Speeds up the app's clock to shorten the pauses between comment edits. */
 const SPEED = 20
 const FULL = 'home/lab'
 const AUTHOR = 'ada'
 
 export interface WebhookFigures {
-  /** Processor time of the app per pull, in milliseconds, in the order of measuring. */
+  /** The app's CPU time per pull request, in milliseconds, in order of measurement. */
   readonly computeMs: readonly number[]
-  /** Wall time from the push to the last thing shown, likewise. */
+  /** Wall time from the push to the last update, in the same order. */
   readonly wallMs: readonly number[]
-  /** Most requests to the forge that one pull caused. */
+  /** The most forge requests that one pull request caused. */
   readonly reads: number
   readonly writes: number
-  /** Requests of the last pull, `GET /repos/…`, with how often each was made. */
+  /** Request counts of the last pull request, by `GET /repos/…`. */
   readonly requests: ReadonlyMap<string, number>
 }
 
 /**
- * From the webhook of a pull that adds a cluster to its comment, check and bundle commit, with what that commit's own
- * webhook causes. The forge is a process of its own, so that processor time here is the app's alone.
+ * Measures a pull request that adds a cluster, from its webhook to the comment, check and bundle commit, including that
+ * commit's own webhook. The forge runs in a separate process, so the CPU time is the app's alone.
  */
 export async function measureWebhook(kind: 'github' | 'gitlab'): Promise<WebhookFigures> {
   const child = spawn(process.execPath, [join(import.meta.dirname, `../sim/${kind}/main.ts`)], {
@@ -75,7 +75,7 @@ async function measure(sim: SimForge, database: string): Promise<WebhookFigures>
     error: (message: string, fields?: unknown) => void errors.push(`${message} ${String(Object(fields)['error'])}`),
   }
   const built = await openApp(config, log)
-  // The same app, but what it leaves for after the answer can be waited for.
+  // The same app, but with a way to wait for its background work.
   const left = new Set<Promise<void>>()
   const clock = fastClock()
   const app: App = {
@@ -117,7 +117,7 @@ async function measure(sim: SimForge, database: string): Promise<WebhookFigures>
       requests = counted.stop()
       const comments = await sim.comments(FULL, number)
       if (!comments.some(({ body }) => body.includes('a new cluster of 10 machines')) || errors.length > 0)
-        throw new Error(`pull ${number} has no plan comment: ${errors.join('; ')}`)
+        throw new Error(`pull request ${number} has no plan comment: ${errors.join('; ')}`)
       if (round < WARM_UP) continue
       computeMs.push((user + system) / 1000)
       wallMs.push(wall)
@@ -133,7 +133,7 @@ async function measure(sim: SimForge, database: string): Promise<WebhookFigures>
   return { computeMs, wallMs, reads, writes, requests }
 }
 
-/** Real time from now on, {@link SPEED} times as fast. */
+/** A clock that runs {@link SPEED} times as fast as real time. */
 function fastClock(): Clock {
   const start = Date.now()
   return {
@@ -142,7 +142,7 @@ function fastClock(): Clock {
   }
 }
 
-/** Counts what this process asks a server, whatever library asks. */
+/** Counts this process's requests to a server, regardless of the HTTP library. */
 function countRequests(apiUrl: string): { stop(): Map<string, number> } {
   const origin = new URL(apiUrl).origin
   const counts = new Map<string, number>()
@@ -192,5 +192,5 @@ async function controlUrl(output: NodeJS.ReadableStream): Promise<string> {
     const said = JSON.parse(line) as { readonly ready?: boolean; readonly controlUrl?: string }
     if (said.ready === true && said.controlUrl !== undefined) return said.controlUrl
   }
-  throw new Error('the simulated forge ended before it was ready')
+  throw new Error('the simulated forge exited before it was ready')
 }

@@ -2,10 +2,10 @@ import { X509Certificate, createHash, generateKeyPair, randomBytes, sign, type K
 import { isIP } from 'node:net'
 import { promisify } from 'node:util'
 
-/** A distinguished name, in the order in which it is written. */
+/** An X.509 distinguished name, with attributes in encoding order. */
 export type Name = readonly (readonly [attribute: 'CN' | 'O' | 'OU', value: string])[]
 
-/** Who a certificate is of, or by: a name and its ECDSA P-256 key. */
+/** A certificate's subject or issuer: a name and its ECDSA P-256 key. */
 export interface Holder {
   readonly name: Name
   readonly key: KeyObject
@@ -16,17 +16,17 @@ export interface CertificateRequest {
   readonly notBefore: number
   readonly notAfter: number
   readonly usages: 'authority' | readonly ('client' | 'server')[]
-  /** DNS names and addresses. */
+  /** Subject alternative names: DNS names and IP addresses. */
   readonly subjects?: readonly string[]
 }
 
-/** With a new key. */
+/** Creates an identity with a new key pair. */
 export async function holder(name: Name): Promise<Holder> {
   const { privateKey } = await promisify(generateKeyPair)('ec', { namedCurve: 'P-256' })
   return { name, key: privateKey }
 }
 
-/** The name in a certificate of ours. */
+/** Reads the subject of a certificate that this module issued. */
 export function subjectOf(pem: string): Name {
   const parts = new X509Certificate(pem).subject.matchAll(/^(CN|O|OU)=(.*)$/gm)
   return [...parts].map(([, attribute, value = '']) => [attribute as Name[number][0], value.replaceAll(/\\(.)/g, '$1')])
@@ -41,7 +41,7 @@ export function certificate(subject: Holder, issuer: Holder, request: Certificat
   const algorithm = sequence(oid('ecdsaWithSha256'))
   const signed = sequence(
     der(TAG.version, der(TAG.integer, Buffer.of(2))),
-    // The first byte keeps it positive and in its shortest form.
+    // The leading byte keeps the serial number positive and minimally encoded.
     der(TAG.integer, Buffer.of(1), randomBytes(7)),
     algorithm,
     distinguished(issuer.name),
@@ -60,7 +60,7 @@ function extensions(subject: Holder, issuer: Holder, { usages, subjects = [] }: 
   const critical = (id: Oid, value: Buffer): Buffer => sequence(oid(id), yes, der(TAG.octets, value))
   const keyId = (whose: Holder): Buffer => createHash('sha1').update(point(whose)).digest()
   const names = subjects.length === 0 ? [] : [plain('subjectAltName', sequence(...subjects.map(generalName)))]
-  // Usages of keys, from the left: digitalSignature, keyEncipherment, keyCertSign.
+  // KeyUsage bits, from the left: digitalSignature, keyEncipherment, keyCertSign.
   return usages === 'authority'
     ? [
         critical('keyUsage', bits(Buffer.of(0b1010_0100), 2)),
@@ -96,7 +96,7 @@ function generalName(name: string): Buffer {
   return der(TAG.address, Buffer.from(head + tail.padStart(32 - head.length, '0'), 'hex'))
 }
 
-/** Years have two digits until 2049. */
+/** RFC 5280 requires UTCTime (two-digit years) through 2049. */
 function time(ms: number): Buffer {
   const text = new Date(ms).toISOString().replaceAll(/[-:T]|\.\d+/g, '')
   return text < '2050' ? der(TAG.utcTime, Buffer.from(text.slice(2))) : der(TAG.generalizedTime, Buffer.from(text))
@@ -120,7 +120,7 @@ const TAG = {
   extensions: 0xa3,
 }
 
-/** Object identifiers as DER has them. */
+/** DER-encoded object identifiers. */
 const OIDS = {
   CN: '550403',
   O: '55040a',
@@ -143,7 +143,7 @@ const oid = (id: Oid): Buffer => der(TAG.oid, Buffer.from(OIDS[id], 'hex'))
 const sequence = (...parts: readonly Buffer[]): Buffer => der(TAG.sequence, ...parts)
 const bits = (bytes: Buffer, unused = 0): Buffer => der(TAG.bits, Buffer.of(unused), bytes)
 
-/** Tag, length and content, of less than 64 KiB. */
+/** Encodes tag, length and content. The content must be under 64 KiB. */
 function der(tag: number, ...parts: readonly Buffer[]): Buffer {
   const size = parts.reduce((sum, part) => sum + part.length, 0)
   const length = size < 0x80 ? [size] : size < 0x100 ? [0x81, size] : [0x82, size >> 8, size & 0xff]

@@ -3,7 +3,7 @@ import type { Site } from '../../lab/site.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 
-/** A cluster of hosts that are there already; the first one is its control plane. */
+/** The spec of a cluster on existing hosts. The first host is the control plane. */
 export function benchSpec(name: string, hosts: readonly Machine[], site: Site): string {
   const machines = hosts.map(
     ({ name: machine, address, user, hostKey }, at) =>
@@ -23,7 +23,7 @@ ${machines.join('')}  gitops: { engine: flux }
 `
 }
 
-/** @throws Error with every problem of the text. */
+/** @throws Error listing every problem in the spec. */
 export function readBenchSpec(name: string, text: string): ClusterSpec {
   const { spec, problems } = parseClusterSpec(text, `clusters/${name}/cluster.yaml`, {
     repository: { sshUrl: 'ssh://git@git.example/jane/homelab.git', branch: 'main', knownHosts: [] },

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Three blank hosts become three Ready nodes, as an administrator's script does it: MIRROR, REGISTRY, FLANNEL (a URL),
-# KEY and USER_NAME come from the environment, hosts as name=address, the control plane first. A second run finds
-# nothing to do. Says when it has come how far.
+# Turns three blank hosts into three Ready nodes, as an administrator's script would, and prints the time of each phase.
+# Environment: MIRROR, REGISTRY, FLANNEL (a URL), KEY and USER_NAME. Arguments: name=address, the control plane first.
+# A second run changes nothing.
 set -euo pipefail
 on() { # on ADDRESS COMMAND...
   local address=$1
@@ -11,7 +11,7 @@ on() { # on ADDRESS COMMAND...
 prepare() { # prepare NAME ADDRESS
   { echo "NAME=$1 MIRROR=$MIRROR REGISTRY=$REGISTRY"; cat "$(dirname "$0")/prepare.sh"; } | on "$2" bash -s
 }
-all() { # all: every background job ended well
+all() { # all: waits for the background jobs and fails if one did
   local job
   for job in "$@"; do wait "$job"; done
 }

@@ -12,13 +12,13 @@ const GOAL = 1.1
 interface Figures {
   readonly first: number[]
   readonly second: number[]
-  /** Of all hosts, in the first pass. */
+  /** CPU seconds of all hosts in the first pass. */
   readonly processor: number[]
-  /** Of Slipway only. */
+  /** Measured for Slipway only. */
   readonly peakMiB: number[]
 }
 
-/** Blank hosts → three Ready nodes, by Slipway and by `cluster.sh`. */
+/** Times the way from blank hosts to three Ready nodes, with Slipway and with `cluster.sh`. */
 export async function benchCluster(place: Place, rounds: number, together: boolean): Promise<void> {
   const measured = { slipway: figures(), script: figures() }
   const pass = async (name: keyof typeof measured, label: string, hosts: readonly Machine[]): Promise<void> => {
@@ -39,18 +39,18 @@ export async function benchCluster(place: Place, rounds: number, together: boole
     measured[name].second.push(second)
     measured[name].processor.push(processor)
     console.log(
-      `round ${round}, ${name}: three Ready nodes after ${first.toFixed(1)} s, ${processor.toFixed(1)} s of a processor; second pass ${second.toFixed(2)} s; load ${before} to ${between}`,
+      `round ${round}, ${name}: three Ready nodes after ${first.toFixed(1)} s, ${processor.toFixed(1)} s CPU time; second pass ${second.toFixed(2)} s; load ${before} to ${between}`,
     )
   }
 
   {
-    // Fetches every package once, so that the first way is not the one that waits for Debian's mirror.
+    // Warm the package cache, so that the first method does not pay for the downloads.
     await using one = await place.fresh(1, 'warm')
     await slipwayPass(place, 'warm', one.hosts, 'prepared')
   }
   const names = ['slipway', 'script'] as const
   for (let round = 1; round <= rounds; round++) {
-    // Whoever comes first in one round comes last in the next.
+    // Reverse the order in every other round.
     const order = round % 2 === 1 ? names : names.toReversed()
     for (const group of together ? [order] : order.map((one) => [one])) {
       await using sets = new AsyncDisposableStack()
@@ -63,17 +63,17 @@ export async function benchCluster(place: Place, rounds: number, together: boole
     }
   }
 
-  console.log(`\nmedians of ${rounds}, packages at hand${together ? ', both at the same time' : ''}`)
+  console.log(`\nmedians of ${rounds}, warm package cache${together ? ', both at the same time' : ''}`)
   for (const name of names) {
     const { first, second, processor } = measured[name]
     console.log(
-      `  ${name.padEnd(8)} ${median(first).toFixed(1)} s, ${median(processor).toFixed(1)} s of a processor; second pass ${median(second).toFixed(2)} s`,
+      `  ${name.padEnd(8)} ${median(first).toFixed(1)} s, ${median(processor).toFixed(1)} s CPU time; second pass ${median(second).toFixed(2)} s`,
     )
   }
   const { slipway, script: plain } = measured
   const ratio = median(slipway.first) / median(plain.first)
   console.log(
-    `  blank hosts to three Ready nodes: ${ratio.toFixed(2)} × the script (${ratio <= GOAL ? 'within' : 'over'} the goal of ${GOAL} ×); processor ${(median(slipway.processor) / median(plain.processor)).toFixed(2)} ×; Slipway's process held ${Math.max(...slipway.peakMiB).toFixed(0)} MiB at most`,
+    `  blank hosts to three Ready nodes: ${ratio.toFixed(2)} × the script (${ratio <= GOAL ? 'within' : 'over'} the goal of ${GOAL} ×); CPU time ${(median(slipway.processor) / median(plain.processor)).toFixed(2)} ×; Slipway's peak memory ${Math.max(...slipway.peakMiB).toFixed(0)} MiB`,
   )
 }
 
@@ -82,7 +82,7 @@ const figures = (): Figures => ({ first: [], second: [], processor: [], peakMiB:
 async function script(place: Place, hosts: readonly Machine[]): Promise<string> {
   const { components } = blueprint(readBenchSpec('bench', benchSpec('bench', hosts, place.site)))
   const source = components.find(({ name }) => name === 'flannel')?.source
-  if (source?.from !== 'objects') throw new Error("there is no component that is Flannel's manifest")
+  if (source?.from !== 'objects') throw new Error('no component provides the Flannel manifest')
   return await run(
     'bash',
     [join(import.meta.dirname, 'cluster.sh'), ...hosts.map(({ name, address }) => `${name}=${address}`)],
@@ -97,11 +97,11 @@ async function script(place: Place, hosts: readonly Machine[]): Promise<string> 
   )
 }
 
-/** When each step began and how long it took, for whoever looks for waits. */
+/** Prints each step's start time and duration, to help find waits. */
 function timeline(label: string, { lookedMs, tookMs, processorMs, peakMiB, steps }: PassReport): string {
   const s = (ms: number): string => (ms / 1_000).toFixed(1)
   return [
-    `${label}: looked after ${s(lookedMs)} s, ended after ${s(tookMs)} s, ${s(processorMs)} s of a processor, ${peakMiB.toFixed(0)} MiB`,
+    `${label}: facts gathered after ${s(lookedMs)} s, finished after ${s(tookMs)} s, ${s(processorMs)} s CPU time, ${peakMiB.toFixed(0)} MiB`,
     ...steps.map(({ id, from, tookMs: took, outcome }) => `  at ${s(from)} s for ${s(took)} s: ${id} ${outcome}`),
   ].join('\n')
 }

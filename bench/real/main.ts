@@ -14,7 +14,7 @@ const { values } = parseArgs({
   },
 })
 const rounds = Number(values.rounds)
-if (!Number.isSafeInteger(rounds) || rounds < 1) throw new Error('--rounds is a number from 1 on')
+if (!Number.isSafeInteger(rounds) || rounds < 1) throw new Error('--rounds must be a positive integer')
 const missing = missingForLab() ?? missingForSupplies()
 if (missing !== undefined) throw new Error(missing)
 

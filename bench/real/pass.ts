@@ -1,6 +1,7 @@
 /**
- * One pass of Slipway over a cluster, in a process of its own: what `slipway apply` does, without Git, which a cluster
- * does not need to be Ready. Arguments: `runner.yaml`, a cluster, its spec, and how far: `prepared` or `ready`. Prints a `PassReport`.
+ * Runs one Slipway pass over a cluster in its own process: `slipway apply` without the Git steps, which a cluster does
+ * not need to become Ready. Arguments: `runner.yaml`, a cluster name, its spec, and the target (`prepared` or `ready`).
+ * Prints a `PassReport`.
  */
 import { readFileSync } from 'node:fs'
 import { fileKeystore } from '../../runner/state/keystore.ts'
@@ -17,7 +18,7 @@ import type { StepKind } from '../../src/core/model/step.ts'
 import { readBenchSpec } from './bench-spec.ts'
 import type { PassReport } from './runner-pass.ts'
 
-/** Whoever makes a cluster with a plain script has none of these. */
+/** Excluded, because the script that Slipway is compared with installs no GitOps engine. */
 const GITOPS: readonly StepKind[] = ['register-deploy-key', 'install-engine', 'point-engine']
 
 const [runnerYaml = '', cluster = '', specFile = '', until = ''] = process.argv.slice(2)
@@ -29,7 +30,7 @@ const times = new Map<string, { readonly from: number; tookMs?: number; outcome?
 const report = await withLan(config, spec, { fence: lock.fence }, async (lan, access): Promise<PassReport> => {
   const facts = await access.gather(spec, lan)
   const lookedMs = performance.now()
-  // As if nobody had looked: each host is looked at again, also when it says that it is prepared.
+  // Plan without facts, so that every host is checked even if it reports being prepared.
   const plan =
     until === 'ready'
       ? planOf((kind) => !GITOPS.includes(kind), facts)
@@ -40,7 +41,7 @@ const report = await withLan(config, spec, { fence: lock.fence }, async (lan, ac
       lan,
       keys,
       job: runId(spec.name, Date.now()),
-      // A run that does nothing looks but once.
+      // A no-op run gathers facts only once.
       gather: async () => (until === 'ready' ? access.gather(spec, lan) : facts),
       notes: () => [],
       onEvent: (event) => {
@@ -63,17 +64,17 @@ const report = await withLan(config, spec, { fence: lock.fence }, async (lan, ac
     steps: [...times].map(([id, { from, tookMs = Number.NaN, outcome = '' }]) => ({ id, from, tookMs, outcome })),
   }
 })
-// As the command does: connections that are kept open would hold the process for a while.
+// Exit explicitly, as the CLI does: open connections would keep the process alive.
 process.stdout.write(`${JSON.stringify(report)}\n`, () => process.exit())
 
-/** The steps of some kinds; what else they wait for is not there. */
+/** A plan with only some step kinds. Dependencies on other steps are dropped. */
 function planOf(wanted: (kind: StepKind) => boolean, facts: Facts): Plan {
   const { plan, problems } = planCluster(spec, blueprint(spec), facts)
   if (plan === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
   const chosen = plan.steps.filter(({ step }) => wanted(step.kind))
   const ids = new Set(chosen.map(({ id }) => id))
   const others = chosen.filter(({ step }) => step.kind !== 'await-cluster').map(({ id }) => id)
-  // Waiting for Ready is the last step of a plan that does something, and nothing by itself.
+  // Waiting for Ready only ends a plan that has other steps.
   const steps = others.length === 0 ? [] : chosen
   return finalizePlan({
     cluster: plan.cluster,

@@ -12,33 +12,33 @@ import { fileKeystore } from '../../runner/state/keystore.ts'
 import { fileLanKeys } from '../../runner/state/file-keys.ts'
 import { systemClock } from '../../runner/clients/system-clock.ts'
 
-/** Shared with the tests on real machines. */
+/** The lab's cache directory, shared with the tests on real machines. */
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const FIRST_NUMBER = 11
-/** A first pass on a machine where others build. */
+/** Long enough for a first pass on a busy machine. */
 export const PATIENCE_MS = 15 * 60_000
 
-/** Hosts that have just been installed; disposing of them switches them off and removes them. */
+/** Freshly installed hosts, which are stopped and removed on disposal. */
 export type Hosts = AsyncDisposable & { readonly hosts: readonly Machine[] }
 
-/** A site without an uplink, and the credentials of who works on it. */
+/** An air-gapped lab site and the credentials for its hosts. */
 export interface Place extends AsyncDisposable {
-  /** For files of the bench. */
+  /** A scratch directory. */
   readonly folder: string
   readonly site: Site
   readonly runnerYaml: string
   readonly keyFile: string
-  /** For `ssh`: the key, and no questions. */
+  /** Arguments for non-interactive `ssh` with the key. */
   readonly ssh: readonly string[]
-  /** Puts a file among those of the site; returns its address. */
+  /** Serves a file from the site and returns its URL. */
   publish(path: string, content: string): string
   /**
-   * Hosts whose cloud-init is done.
-   * @param label - Of this set, once per bench.
-   * @param from - How many others there are at the same time.
+   * Starts hosts and waits for cloud-init.
+   * @param label - A name for this set, unique within the benchmark.
+   * @param from - The number of other hosts that run at the same time.
    */
   fresh(count: number, label: string, from?: number): Promise<Hosts>
-  /** Seconds of a processor that hosts have used since they were switched on, by both versions of control groups. */
+  /** CPU seconds that the hosts have used since boot, with cgroup v1 or v2. */
   processorSeconds(hosts: readonly Machine[]): Promise<number>
 }
 
@@ -117,7 +117,7 @@ export async function openPlace(): Promise<Place> {
   }
 }
 
-/** Runs a program to its end; what it printed. */
+/** Runs a command to completion and returns its output. */
 export async function run(
   program: string,
   parameters: readonly string[],
@@ -129,7 +129,7 @@ export async function run(
     env: { ...process.env, ...environment },
     timeout: PATIENCE_MS,
   })
-  // A program that ends early leaves nobody to read the rest.
+  // Ignore EPIPE from a command that exits without reading its input.
   child.stdin.on('error', () => undefined)
   child.stdin.end(input)
   const ended = new Promise<number | null>((resolve, reject) => {

@@ -1,5 +1,5 @@
-# What Slipway's preparation leaves on a host for kubeadm, as a careful administrator would write it: modules of
-# ansible-core only. `name`, `mirror` and `registry` come from the inventory.
+# Prepares a host for kubeadm as Slipway does, using only ansible-core modules.
+# `name`, `mirror` and `registry` come from the inventory.
 - hosts: all
   become: true
   gather_facts: true

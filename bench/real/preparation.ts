@@ -13,27 +13,28 @@ import { benchSpec, readBenchSpec } from './bench-spec.ts'
 import { load, median, PATIENCE_MS, run, seconds, type Place } from './place.ts'
 
 const HOSTS = 3
-/** Goals: the first pass beside the script's, the second beside Ansible's. */
+/** Goals: the first pass relative to the script, the second relative to Ansible. */
 const FIRST_GOAL = 1.1
 const SECOND_GOAL = 20
 
-/** A way to prepare hosts. Each pass ends when every host is prepared. */
+/** One method of preparing hosts. It resolves when every host is prepared. */
 type Pass = (hosts: readonly Machine[]) => Promise<void>
 
 interface Figures {
   readonly first: number[]
   readonly second: number[]
-  /** Of all hosts, in the first pass. */
+  /** CPU seconds of all hosts in the first pass. */
   readonly processor: number[]
 }
 
-/** Three fresh hosts prepared for kubeadm: by Slipway, by `prepare.sh`, and by Ansible where it is on the PATH. */
+/** Times preparing three fresh hosts for kubeadm with Slipway, `prepare.sh` and, if it is on the PATH, Ansible. */
 export async function benchPreparation(place: Place, rounds: number, together: boolean): Promise<void> {
   const ansible = (process.env['PATH'] ?? '')
     .split(delimiter)
     .map((folder) => join(folder, 'ansible-playbook'))
     .find((file) => existsSync(file))
-  if (ansible === undefined) console.log('Ansible is not on the PATH and is left out: pip install ansible-core')
+  if (ansible === undefined)
+    console.log('Skipping Ansible, which is not on the PATH. To include it: pip install ansible-core')
   const script: Pass = async (hosts) => void (await Promise.all(hosts.map((host) => prepareByScript(place, host))))
   const ways: Readonly<Record<string, Pass>> = {
     slipway: (hosts) => slipway(place, hosts),
@@ -54,17 +55,17 @@ export async function benchPreparation(place: Place, rounds: number, together: b
     figures?.second.push(second)
     figures?.processor.push(processor)
     console.log(
-      `round ${round}, ${name}: first pass ${first.toFixed(1)} s, ${processor.toFixed(1)} s of a processor; second ${second.toFixed(2)} s; load ${before} to ${load()}`,
+      `round ${round}, ${name}: first pass ${first.toFixed(1)} s, ${processor.toFixed(1)} s CPU time; second ${second.toFixed(2)} s; load ${before} to ${load()}`,
     )
   }
 
   {
-    // Fetches every package once, so that the first way is not the one that waits for Debian's mirror.
+    // Warm the package cache, so that the first method does not pay for the downloads.
     await using one = await place.fresh(1, 'warm')
     await script(one.hosts)
   }
   for (let round = 1; round <= rounds; round++) {
-    // Whoever comes first in one round comes last in the next.
+    // Reverse the order in every other round.
     const order = round % 2 === 1 ? Object.entries(ways) : Object.entries(ways).toReversed()
     for (const group of together ? [order] : order.map((one) => [one])) {
       await using sets = new AsyncDisposableStack()
@@ -78,16 +79,16 @@ export async function benchPreparation(place: Place, rounds: number, together: b
   }
 
   console.log(
-    `\nmedians of ${rounds}, ${HOSTS} hosts, packages at hand${together ? ', all ways at the same time' : ''}`,
+    `\nmedians of ${rounds}, ${HOSTS} hosts, warm package cache${together ? ', all methods at the same time' : ''}`,
   )
   const of = (name: string, what: keyof Figures): number => median(measured.get(name)?.[what] ?? [])
   for (const name of Object.keys(ways))
     console.log(
-      `  ${name.padEnd(8)} first ${of(name, 'first').toFixed(1)} s, ${of(name, 'processor').toFixed(1)} s of a processor; second ${of(name, 'second').toFixed(2)} s`,
+      `  ${name.padEnd(8)} first ${of(name, 'first').toFixed(1)} s, ${of(name, 'processor').toFixed(1)} s CPU time; second ${of(name, 'second').toFixed(2)} s`,
     )
   const first = of('slipway', 'first') / of('script', 'first')
   console.log(
-    `  first pass: ${first.toFixed(2)} × the script (${first <= FIRST_GOAL ? 'within' : 'over'} the goal of ${FIRST_GOAL} ×); processor ${(of('slipway', 'processor') / of('script', 'processor')).toFixed(2)} ×`,
+    `  first pass: ${first.toFixed(2)} × the script (${first <= FIRST_GOAL ? 'within' : 'over'} the goal of ${FIRST_GOAL} ×); CPU time ${(of('slipway', 'processor') / of('script', 'processor')).toFixed(2)} ×`,
   )
   if (ansible === undefined) return
   const second = of('ansible', 'second') / of('slipway', 'second')
@@ -96,7 +97,7 @@ export async function benchPreparation(place: Place, rounds: number, together: b
   )
 }
 
-/** As the runner does it: looks, does what is needed, looks again; all hosts at once. */
+/** Check, apply, check on all hosts in parallel, as the runner does. */
 async function slipway(place: Place, hosts: readonly Machine[]): Promise<void> {
   const spec = readBenchSpec('bench', benchSpec('bench', hosts, place.site))
   const config = readRunnerConfig(place.runnerYaml)

@@ -1,9 +1,9 @@
 #!/bin/bash
-# What Slipway's preparation leaves on a host for kubeadm, as one plain script: NAME, MIRROR and REGISTRY come first.
+# Prepares a host for kubeadm as Slipway does, in one plain script. The caller prepends NAME, MIRROR and REGISTRY.
 # A second run changes nothing.
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
-put() { # put FILE: writes its input when it differs; true when it did
+put() { # put FILE: writes stdin to FILE if it differs; succeeds if it wrote
   local new
   new=$(mktemp)
   cat > "$new"

@@ -7,14 +7,14 @@ import { run, type Place } from './place.ts'
 
 const PROGRAM = fileURLToPath(import.meta.resolve('./pass.ts'))
 
-/** What one pass tells of itself; milliseconds of a clock since its process began. */
+/** Measurements of one pass. Times are wall-clock milliseconds since process start. */
 export interface PassReport {
-  /** When it had looked at every host for the first time. */
+  /** When the first fact gathering finished. */
   readonly lookedMs: number
   readonly tookMs: number
-  /** Of a processor, since the process began. */
+  /** CPU time since process start. */
   readonly processorMs: number
-  /** The most memory that the process held, of all kinds. */
+  /** Peak resident memory. */
   readonly peakMiB: number
   readonly steps: readonly {
     readonly id: string
@@ -24,7 +24,10 @@ export interface PassReport {
   }[]
 }
 
-/** One pass of Slipway, as a process. @param cluster - One name for one set of hosts. */
+/**
+ * Runs one Slipway pass as a child process.
+ * @param cluster - The cluster name; use one name per set of hosts.
+ */
 export async function slipwayPass(
   place: Place,
   cluster: string,

@@ -26,7 +26,7 @@ export async function fetchArchive(
   chart: string,
   { repo, version }: { readonly repo: string | undefined; readonly version: string | undefined },
 ): Promise<Archive> {
-  if (chart.startsWith('oci://')) throw new Error('OCI registries are not known to this stand-in for helm')
+  if (chart.startsWith('oci://')) throw new Error('OCI registries are not supported by the Helm simulator')
   if (repo === undefined) {
     if (/^https?:/.test(chart)) return { file: chart.slice(chart.lastIndexOf('/') + 1), bytes: await download(chart) }
     return { file: chart.slice(chart.lastIndexOf('/') + 1), bytes: readFileSync(chart) }
@@ -68,7 +68,7 @@ export function readChart(bytes: Uint8Array): Chart {
   const about = files.get('Chart.yaml')
   if (about === undefined) throw new Error('Chart.yaml file is missing')
   const { name, version, appVersion = '', dependencies } = parse(about) as Record<string, unknown>
-  if (dependencies !== undefined) throw new Error('charts with dependencies are not known to this stand-in for helm')
+  if (dependencies !== undefined) throw new Error('charts with dependencies are not supported by the Helm simulator')
   if (typeof name !== 'string' || typeof version !== 'string')
     throw new Error('chart.metadata.name and version are required')
   const under = (folder: string) =>
@@ -79,7 +79,7 @@ export function readChart(bytes: Uint8Array): Chart {
     )
   const helper = [...files.keys()].find((path) => path.startsWith('templates/') && /\.(tpl|txt)$/.test(path))
   if (helper !== undefined)
-    throw new Error(`${helper}: named templates and notes are not known to this stand-in for helm`)
+    throw new Error(`${helper}: named templates and notes are not supported by the Helm simulator`)
   return {
     name,
     version,

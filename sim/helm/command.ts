@@ -34,7 +34,7 @@ function run(argv: readonly string[], stdin: () => Promise<string>): Promise<str
       return pull(rest)
     case undefined:
     default:
-      throw new Error(`"helm ${command ?? ''}" is not known to this stand-in, which has version, template and pull`)
+      throw new Error(`"helm ${command ?? ''}" is not supported by the Helm simulator; use version, template or pull`)
   }
 }
 

@@ -83,7 +83,7 @@ function fill(template: string, path: string, scope: Scope): string {
     const known = /^\.(Values|Release|Chart)((?:\.[A-Za-z]\w*)+)$/.exec(expression)
     if (known === null || inside !== inside.replace(/^-\s|\s-$/g, '')) {
       throw new Error(
-        `${path}: ${action} is not known to this stand-in for helm, which knows plain values and "if" with one of them`,
+        `${path}: ${action} is not supported by the Helm simulator; use plain values or "if" on one value`,
       )
     }
     return print(
@@ -101,7 +101,7 @@ function lookUp(root: string, keys: readonly string[], { chart, release, values 
   if (root === 'Chart' && keys.length === 1 && key === 'Version') return chart.version
   if (root === 'Chart' && keys.length === 1 && key === 'AppVersion') return chart.appVersion
   if (root === 'Chart' && keys.length === 1 && key === 'Name') return chart.name
-  if (root !== 'Values') throw new Error(`${where} is not known to this stand-in for helm`)
+  if (root !== 'Values') throw new Error(`${where} is not supported by the Helm simulator`)
   let at: unknown = values
   for (const step of keys) {
     if (!isMap(at)) throw new Error(`${where}: nil pointer evaluating interface {}.${step}`)
@@ -115,7 +115,7 @@ function print(value: unknown, where: string): string {
   if (value === undefined || value === null) return ''
   if (typeof value === 'string') return value
   if (typeof value === 'number' || typeof value === 'boolean') return String(value)
-  throw new Error(`${where} is a map or a list, which this stand-in for helm does not print`)
+  throw new Error(`${where} is a map or a list, which the Helm simulator cannot print`)
 }
 
 function documentsOf(text: string): readonly string[] {

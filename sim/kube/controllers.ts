@@ -39,7 +39,7 @@ export class Controllers {
     this.#running = true
     try {
       for (let pass = 0; ; pass++) {
-        if (pass === MAX_PASSES) throw new Error('the simulated controllers of Kubernetes do not settle')
+        if (pass === MAX_PASSES) throw new Error('the simulated Kubernetes controllers do not converge')
         const before = this.#api.store.revision
         for (const reconcile of this.#reconcilers) reconcile()
         if (this.#api.store.revision === before) return

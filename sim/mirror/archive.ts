@@ -3,7 +3,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 /** POSIX ustar: https://pubs.opengroup.org/onlinepubs/9699919799/utilities/pax.html, "ustar Interchange Format". */
 const BLOCK_BYTES = 512
 const NAME_BYTES = 100
-/** A chart with its definitions stays far below this; a larger one is no chart. */
+/** Far larger than any chart with its CRDs. */
 const MAX_UNPACKED_BYTES = 64 * 1_024 * 1_024
 
 export type Files = ReadonlyMap<string, Uint8Array>

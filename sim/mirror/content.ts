@@ -9,7 +9,7 @@ const CONTENT = new URL('content/', import.meta.url)
 const patches = (minor: string, last: number): readonly string[] =>
   Array.from({ length: last + 1 }, (_, patch) => `${minor}.${patch}`)
 
-/** Upstream's releases that the mirror has; the content is the same stand-in at every version. */
+/** The upstream releases that the mirror serves. Every version has the same stub content. */
 const VERSIONS = {
   flux: patches('2.9', 9),
   argocd: patches('3.4', 9),
@@ -21,8 +21,8 @@ const VERSIONS = {
 } as const
 
 /**
- * Everything the mirror serves, path → bytes. Upstream's `https://HOST/PATH` is at `/HOST/PATH`, so a site's mirror rule
- * replaces `https://` by the mirror's address; the manifests are at short paths as well.
+ * Everything that the mirror serves, by path. Upstream's `https://HOST/PATH` is at `/HOST/PATH`, so a mirror rule
+ * replaces `https://` with the mirror's URL. The manifests also have short paths.
  */
 export function content(): ReadonlyMap<string, Uint8Array> {
   const files = new Map<string, Uint8Array>()
@@ -49,7 +49,7 @@ export function content(): ReadonlyMap<string, Uint8Array> {
   return files
 }
 
-/** A release of K3s for one architecture. The program is a line by which a simulated host finds its own. */
+/** Adds a K3s release for one architecture. The binary is a one-line stub that calls the simulated `k3s`. */
 function addK3s(files: Map<string, Uint8Array>, version: string): void {
   const base = `/github.com/k3s-io/k3s/releases/download/v${version}`
   const assets = {
@@ -63,12 +63,12 @@ function addK3s(files: Map<string, Uint8Array>, version: string): void {
   files.set(`${base}/sha256sum-amd64.txt`, Buffer.from(sums.join('')))
 }
 
-/** `VERSION` in a manifest is the release it stands for. */
+/** Reads a manifest and substitutes `VERSION`. */
 function manifest(file: string, version: string): Uint8Array {
   return Buffer.from(readFileSync(new URL(file, CONTENT), 'utf8').replaceAll('VERSION', `v${version}`))
 }
 
-/** Archives by their name: every mirror of a process serves the same. */
+/** Chart archives by name, shared by all mirrors in the process. */
 const packed = new Map<string, Uint8Array>()
 
 /** A chart repository: `index.yaml` and an archive for every chart and version. */
@@ -99,7 +99,7 @@ function addRepository(
   files.set(`${base}/index.yaml`, Buffer.from(`${index.join('\n')}\n`))
 }
 
-/** The chart's folder under `content/charts`, as the version given. */
+/** Packs a chart from `content/charts` with the given version. */
 function packChart(name: string, version: string): Uint8Array {
   const folder = new URL(`charts/${name}/`, CONTENT)
   const files = new Map<string, Uint8Array>()

@@ -8,15 +8,15 @@ import type { Faults } from '../faults.ts'
 import { seeded } from '../random.ts'
 import { content } from './content.ts'
 
-/** `changed`: the file differs from what was served before. `truncated`: the connection ends half way. */
+/** `changed`: the file differs from what was served before. `truncated`: the connection closes midway. */
 export type MirrorFault = 'notFound' | 'serverError' | 'closedConnection' | 'truncated' | 'changed'
 
 export interface SimMirrorOptions {
   readonly seed?: number
   readonly faults?: Faults<MirrorFault>
-  /** Port on 127.0.0.1; 0, the default, takes a free one. */
+  /** Port on 127.0.0.1; 0, the default, picks a free one. */
   readonly port?: number
-  /** Path → content; without it what `content.ts` has. */
+  /** File contents by path. Defaults to those in `content.ts`. */
   readonly files?: ReadonlyMap<string, Uint8Array>
   readonly observe?: (request: { readonly path: string; readonly status: number }) => void
 }
@@ -24,19 +24,19 @@ export interface SimMirrorOptions {
 export interface SimMirror extends AsyncDisposable {
   /** `http://127.0.0.1:PORT` */
   readonly url: string
-  /** For an entry in the LAN's table. */
+  /** For registering the mirror on the simulated LAN. */
   readonly port: number
   /** Every path that is served, sorted. */
   paths(): readonly string[]
   set(path: string, bytes: Uint8Array): void
   remove(path: string): void
-  /** How often the path has been served as a whole. */
+  /** The number of complete downloads of the path. */
   served(path: string): number
   setFaults(faults: Faults<MirrorFault>): void
   close(): Promise<void>
 }
 
-/** A site's file server with what upstream projects publish, over plain HTTP. */
+/** Starts a plain HTTP mirror of upstream release files. */
 export async function simMirror(options: SimMirrorOptions = {}): Promise<SimMirror> {
   const files = new Map(options.files ?? content())
   const faults = new FaultPlan<MirrorFault>(options.faults ?? {}, seeded(options.seed ?? 1))

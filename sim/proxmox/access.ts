@@ -5,11 +5,11 @@ export interface TokenSpec {
   /** `user@realm!name` */
   readonly id: string
   readonly secret: string
-  /** ACL path → privileges there and below; everything on `/` when left out. */
+  /** Privileges by ACL path, inherited downwards. Defaults to all privileges on `/`. */
   readonly privileges?: Readonly<Record<string, readonly string[]>>
 }
 
-/** Every privilege of PVE 9 that the routes here look at, and a few more that roles name. */
+/** The PVE 9 privileges that the simulated routes check, plus a few that roles contain. */
 const PRIVILEGES = (
   'Datastore.Allocate Datastore.AllocateSpace Datastore.AllocateTemplate Datastore.Audit Mapping.Audit Mapping.Modify ' +
   'Mapping.Use Permissions.Modify Pool.Allocate Pool.Audit SDN.Audit SDN.Use Sys.AccessNetwork Sys.Audit Sys.Modify ' +
@@ -17,24 +17,24 @@ const PRIVILEGES = (
   'VM.Config.HWType VM.Config.Memory VM.Config.Network VM.Config.Options VM.Console VM.Migrate VM.PowerMgmt VM.Snapshot ' +
   'VM.Snapshot.Rollback'
 ).split(' ')
-/** `VM.Monitor` left and `VM.GuestAgent.*` came with PVE 9. */
+/** PVE 9 removed `VM.Monitor` and added `VM.GuestAgent.*`. */
 const AGENT = ['VM.GuestAgent.Audit', 'VM.GuestAgent.Unrestricted']
 const MONITOR = ['VM.Monitor']
 
 /** What the caller may do. */
 export interface Access {
   readonly token: string
-  /** Any of the privileges on the path, or on the pool that a VM is in. */
+  /** True if the caller has any of the privileges on the path or on the VM's pool. */
   may(path: string, privileges: readonly string[], pool?: string): boolean
-  /** ACL path → privilege → 1, as `GET /access/permissions` answers. */
+  /** ACL path → privilege → 1, as `GET /access/permissions` returns it. */
   permissions(): Readonly<Record<string, Readonly<Record<string, 1>>>>
-  /** The same for one path, with what it inherits. */
+  /** The effective privileges on one path, including inherited ones. */
   permissionsAt(path: string, pool?: string): Readonly<Record<string, 1>>
 }
 
 /**
- * The token of an `Authorization` header.
- * @throws {@link PveError} 401 as pveproxy words it.
+ * Authenticates the token in an `Authorization` header.
+ * @throws {@link PveError} 401 with pveproxy's message.
  */
 export function authenticate(header: string | undefined, tokens: readonly TokenSpec[], release: '8' | '9'): Access {
   if (header === undefined) throw new PveError(401, 'No ticket')

@@ -6,7 +6,7 @@ import type { Vm } from './vm.ts'
 const AGENT = '/nodes/{node}/qemu/{vmid}/agent'
 const NEEDS = ['/vms/{vmid}', 'VM.GuestAgent.Audit', 'VM.GuestAgent.Unrestricted', 'VM.Monitor'] as const
 
-/** Commands to the agent inside; its answer is passed on as it is, below `result`. */
+/** Guest agent commands. The agent's response is returned unchanged under `result`. */
 export const agentRoutes: readonly Route[] = [
   { method: 'GET', path: `${AGENT}/network-get-interfaces`, needs: NEEDS, run: interfaces },
   command('POST', 'ping'),
@@ -47,7 +47,7 @@ async function interfaces(call: Call): Promise<Record<string, unknown>> {
   }
 }
 
-/** @throws {@link PveError} 500, in Proxmox VE's words, when its config has no agent or it is off. */
+/** @throws {@link PveError} 500 if the VM has no agent configured or is not running. */
 function withAgent(call: Call): Vm {
   const vm = vmOf(call)
   if (!/^(1|enabled=1)/.test(String(vm.config.get('agent') ?? ''))) throw failed('No QEMU guest agent configured')

@@ -1,4 +1,4 @@
-/** An answer other than 200, as pveproxy gives it: status, text in reason phrase and `message`, problems per parameter. */
+/** A pveproxy error response: the status, the text (as reason phrase and `message`), and errors by parameter. */
 export class PveError extends Error {
   readonly status: number
   readonly errors: Readonly<Record<string, string>> | undefined
@@ -10,7 +10,7 @@ export class PveError extends Error {
   }
 }
 
-/** A die in the code behind the call. */
+/** The error for a Perl `die` in an API handler. */
 export function failed(message: string): PveError {
   return new PveError(500, message)
 }

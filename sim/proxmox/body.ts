@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { badParameters, PveError } from './answer.ts'
 
-/** The limit of pveproxy for anything but uploads. */
+/** pveproxy's limit for requests other than uploads. */
 const MAX_BODY_BYTES = 512 * 1_024
 /** Uploads are held in memory here, so images of real size do not fit. */
 const MAX_UPLOAD_BYTES = 256 * 1_024 * 1_024
@@ -37,12 +37,12 @@ function readObject(bytes: Buffer): Record<string, unknown> {
     const value: unknown = JSON.parse(bytes.toString())
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value }
   } catch {
-    // Falls through to the answer below, as for JSON that is no object.
+    // Fall through to the error for JSON that is not an object.
   }
   throw new PveError(400, 'malformed JSON')
 }
 
-/** The file part is named `filename` and comes last; fields after it are not seen, as in the real server. */
+/** The file part is named `filename` and must come last. Like the real server, this ignores later fields. */
 async function readUpload(bytes: Buffer, type: string, query: Record<string, unknown>): Promise<Body> {
   const form = await new Response(new Uint8Array(bytes), { headers: { 'content-type': type } }).formData()
   const values: Record<string, unknown> = { ...query }

@@ -9,7 +9,7 @@ import { digestOf, disksOf, furtherDisks, refuseLocked } from './vm.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
-/** Keys that take effect on a running VM at once; drives and interfaces are plugged in. The rest waits for the next start. */
+/** Keys that apply to a running VM immediately. Drives and NICs are hot-plugged; other keys wait for the next start. */
 const FAST_KEYS = /^(name|description|tags|onboot|protection|startup|shares|net\d+|(scsi|virtio|unused)\d+)$/
 const MAX_UNUSED = 256
 
@@ -20,7 +20,7 @@ export interface ConfigChange {
   readonly digest: string | undefined
 }
 
-/** Checks made before a task starts. */
+/** Validates a change before its task starts. */
 export function checkChange(world: World, vm: Vm, change: ConfigChange): void {
   const { values, remove, revert, digest } = change
   if (values.size === 0 && remove.length === 0 && revert.length === 0) throw badParameters({})
@@ -35,7 +35,7 @@ export function checkChange(world: World, vm: Vm, change: ConfigChange): void {
   refuseLocked(vm)
 }
 
-/** Applies a checked change under the config lock, at once or as pending. */
+/** Applies a validated change under the config lock, immediately or as pending. */
 export function applyChange(world: World, vm: Vm, change: ConfigChange, log: (line: string) => void): Promise<void> {
   return world.locks.hold(configLock(vm.vmid), LOCK_WAIT_MS, async () => {
     checkChange(world, vm, change)
@@ -58,7 +58,7 @@ export function applyChange(world: World, vm: Vm, change: ConfigChange, log: (li
 }
 
 /**
- * Whether a change reaches a running VM at once: disks only with `disk` among its hot-plug features, as they are by default.
+ * Whether a change applies to a running VM immediately. Disks need the `disk` hot-plug feature, which is on by default.
  * @see https://pve.proxmox.com/wiki/Hotplug_(qemu_disk,nic,cpu,memory) and PVE/QemuServer.pm (vmconfig_hotplug_pending)
  */
 function isLive({ config }: Vm, key: string): boolean {
@@ -85,7 +85,7 @@ function removeKey(world: World, vm: Vm, key: string): void {
   else vm.config.delete(key)
 }
 
-/** A disk that leaves its slot becomes `unusedN`; a cloud-init drive goes away. */
+/** A detached disk becomes `unusedN`; a cloud-init drive is deleted. */
 function releaseDrive(world: World, vm: Vm, key: string): void {
   const value = vm.config.get(key)
   if (value === undefined) return

@@ -20,7 +20,7 @@ export interface CloneInput {
   readonly target?: string
 }
 
-/** `POST …/clone`: the source's config lock is waited for, the new id taken, then the task copies the disks. */
+/** `POST …/clone`: waits for the source's config lock, reserves the new id, then copies the disks in a task. */
 export async function cloneVm(world: World, source: Vm, input: CloneInput): Promise<string> {
   const { newid, user } = input
   const linked = !(input.full ?? !isTemplate(source))
@@ -72,7 +72,7 @@ export async function cloneVm(world: World, source: Vm, input: CloneInput): Prom
   })
 }
 
-/** New identity, everything else as in the source, tags and cloud-init values too. */
+/** The clone gets a new identity and copies everything else, including tags and cloud-init values. */
 function clonedConfig(world: World, source: Vm, input: CloneInput): Map<string, Value> {
   const config = new Map(source.config)
   config.set('lock', 'clone')

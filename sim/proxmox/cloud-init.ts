@@ -2,7 +2,7 @@ import type { CloudInit } from '../machine.ts'
 import type { Values } from './config-keys.ts'
 import { parseProperties } from './property.ts'
 
-/** What the cloud-init drive of a VM says; keys of the first interface only. */
+/** The values of a VM's cloud-init drive. Only the first network interface is read. */
 export function cloudInitOf(config: Values): CloudInit {
   const text = (key: string) => String(config.get(key) ?? '')
   // A `cicustom` snippet replaces the generated file. Its content is not simulated, so it counts as empty.
@@ -21,7 +21,7 @@ export function cloudInitOf(config: Values): CloudInit {
     ...(gateway !== undefined && { gateway }),
     nameservers: words(text('nameserver')),
     ...(config.has('searchdomain') && { searchDomain: words(text('searchdomain')).join(' ') }),
-    // On unless switched off: https://pve.proxmox.com/pve-docs/qm.1.html (ciupgrade, default 1)
+    // On by default: https://pve.proxmox.com/pve-docs/qm.1.html (ciupgrade, default 1)
     upgradePackages: config.get('ciupgrade') !== 0,
   }
 }

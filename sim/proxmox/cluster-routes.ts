@@ -6,9 +6,9 @@ import { summary } from './vm.ts'
 import type { World } from './world.ts'
 
 const MIB = 2 ** 20
-/** As many as `GET /cluster/tasks` returns. */
+/** The number of tasks that `GET /cluster/tasks` returns. */
 const CLUSTER_TASKS = 100
-/** Where `nextid` starts looking. */
+/** The lowest id that `nextid` returns. */
 const FIRST_VMID = 100
 
 export interface Release {
@@ -68,7 +68,7 @@ export function clusterRoutes(release: Release): readonly Route[] {
     {
       method: 'GET',
       path: '/cluster/tasks',
-      // A token's tasks are listed under its user there, who is another one than the token that asks.
+      // This list attributes a token's tasks to its user, which is not the same principal as the calling token.
       run: ({ world, access }) =>
         (access.may('/', ['Sys.Audit']) ? world.tasks.all() : []).slice(0, CLUSTER_TASKS).map((task) => taskRow(task)),
     },
@@ -194,7 +194,7 @@ function resources({ world, access, params }: Call): readonly Record<string, unk
   return [...(wants('node') ? nodes : []), ...(wants('vm') ? vms : []), ...(wants('storage') ? storages : [])]
 }
 
-/** What the list has from pvestatd; nothing for a VM that it has not told of. */
+/** The fields that come from pvestatd; empty for a VM that it has not reported yet. */
 function resourceFields(told: Readonly<Record<string, unknown>> | undefined): Record<string, unknown> {
   if (told === undefined) return { status: 'unknown' }
   const { pid: _pid, serial: _serial, lock: _lock, tags: _tags, cpus, ...rest } = told

@@ -2,8 +2,8 @@ import { badParameters, failed } from './answer.ts'
 import { parseProperties } from './property.ts'
 
 /**
- * Keys of a VM's config, with `[n]` for numbered ones, and what the simulator checks of their values. Source: parameters
- * of `POST /nodes/{node}/qemu/{vmid}/config` in the API description.
+ * VM config keys (`[n]` for numbered ones) and the value types that the simulator checks. Source: the parameters of
+ * `POST /nodes/{node}/qemu/{vmid}/config` in the API description.
  */
 type Kind = 'string' | 'boolean' | 'integer' | 'number'
 const KEYS: Readonly<Record<string, Kind>> = {
@@ -32,7 +32,7 @@ function kind(value: Kind, names: string): Record<string, Kind> {
   return Object.fromEntries(names.split(' ').map((name) => [name, value]))
 }
 
-/** Refused for every token: https://git.proxmox.com/?p=qemu-server.git, check_vm_modify_config_perm. */
+/** Keys that no token can set. See check_vm_modify_config_perm in https://git.proxmox.com/?p=qemu-server.git */
 const ROOT_ONLY = new Set(
   'affinity amd-sev arch args hookscript hugepages intel-tdx ivshmem keephugepages lock vmgenid'.split(' '),
 )
@@ -62,8 +62,8 @@ function kindOf(key: string): Kind | undefined {
 }
 
 /**
- * Checks the keys and values of a create or an update.
- * @throws {@link PveError} 400 with every problem of form, then 500 for what only root may set.
+ * Validates the keys and values of a create or update request.
+ * @throws {@link PveError} 400 with all format errors, or else 500 for root-only keys.
  */
 export function checkConfig(given: Readonly<Record<string, unknown>>, isRoot: boolean): Map<string, Value> {
   const errors: Record<string, string> = {}

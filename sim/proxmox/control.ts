@@ -13,27 +13,27 @@ interface VmFacts {
   readonly pending: Readonly<Record<string, Value | undefined>>
 }
 
-/** Looks at the cluster and changes it from outside, as its owner would at the console. */
+/** Test controls that inspect and change the cluster outside the API, as an admin could. */
 export interface Control {
-  /** By VM id, whichever was created first. */
+  /** Sorted by VM id, not by creation time. */
   vms(): readonly VmFacts[]
   vm(vmid: number): VmFacts | undefined
-  /** A VM of someone else, as it would stand in the way. */
+  /** Adds a VM that the client does not own, to provoke conflicts. */
   addVm(vm: { vmid: number; node: string; running?: boolean; pool?: string; config?: Record<string, Value> }): void
-  /** Sets or, with undefined, takes away config keys, e.g. `{ lock: 'backup' }`, without a task. */
+  /** Sets config keys without a task, e.g. `{ lock: 'backup' }`. `undefined` deletes a key. */
   setConfig(vmid: number, values: Readonly<Record<string, Value | undefined>>): void
-  /** Power as the guest or the host changes it; the machines behind are not told. */
+  /** Changes the power state as the guest or host could, without notifying the machine back end. */
   setRunning(vmid: number, running: boolean): void
   removeVm(vmid: number): void
   setNode(node: string, facts: Partial<Omit<NodeSpec, 'node'>>): void
   images(node: string): readonly string[]
   addImage(node: string, storage: string, filename: string, facts?: Partial<Download>): void
   removeImage(node: string, volid: string): void
-  /** Volumes with VM ids, images left out. */
+  /** Volumes that belong to VMs, without images. */
   disks(node: string): readonly { readonly volid: string; readonly vmid: number; readonly sizeBytes: number }[]
   tasks(): readonly Task[]
   setFaults(faults: Faults<ProxmoxFault>): void
-  /** Resolves when no task is under way. */
+  /** Resolves when no task is running. */
   settle(): Promise<void>
 }
 

@@ -11,7 +11,7 @@ import { assertTagPermissions } from './tags.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
-/** What the QEMU of this release writes into `meta`. */
+/** The QEMU version that this release records in `meta`. */
 const QEMU_VERSION = '10.1.2'
 
 export interface CreateInput {
@@ -24,7 +24,7 @@ export interface CreateInput {
   readonly values: ReadonlyMap<string, Value>
 }
 
-/** `POST /nodes/{node}/qemu`: takes the id at once; disks and config come with the task. */
+/** `POST /nodes/{node}/qemu`: reserves the id immediately; the task creates the disks and config. */
 export function createVm(world: World, input: CreateInput): string {
   const { node, vmid, values, user } = input
   world.node(node)
@@ -82,7 +82,7 @@ async function finishConfig(
   return config
 }
 
-/** How a value is kept: tags in order, a MAC address for every interface; an empty text is no value. */
+/** Normalizes a value for storage: sorts tags, gives every NIC a MAC address, and treats an empty string as unset. */
 export function normalize(world: World, key: string, value: Value): Value | undefined {
   const text = String(value)
   if (text === '') return undefined

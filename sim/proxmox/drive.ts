@@ -13,7 +13,7 @@ const MIB = 2 ** 20
 const FIRMWARE_BYTES = 4 * MIB
 const CLOUD_INIT_BYTES = 4 * MIB
 
-/** What the value of a drive key asks for. */
+/** A parsed drive value. */
 type Wanted =
   | { readonly kind: 'empty' }
   | { readonly kind: 'cdrom'; readonly volid: string }
@@ -64,8 +64,8 @@ export function checkDrives(world: World, values: Values): void {
 }
 
 /**
- * Makes the volume that a drive value asks for.
- * @returns the value for the config, e.g. `local-lvm:vm-101-disk-0,discard=on,size=3G`, and the volume made, if any
+ * Creates the volume for a drive value.
+ * @returns The config value, e.g. `local-lvm:vm-101-disk-0,discard=on,size=3G`, and the new volume, if any.
  */
 export async function makeDrive(
   world: World,

@@ -10,8 +10,8 @@ const HARDWARE =
 const CLOUD_INIT = /^(cicustom|cipassword|citype|ciupgrade|ciuser|ipconfig\d+|nameserver|searchdomain|sshkeys)$/
 
 /**
- * Checks the privileges of every key that a create or an update touches, as qemu-server's check_vm_modify_config_perm.
- * @param values - Key → new value; the value is empty for a key that is taken away.
+ * Checks the privileges for every key in a create or update request, like qemu-server's check_vm_modify_config_perm.
+ * @param values - New values by key; empty for a deleted key.
  * @throws {@link PveError} 403 naming the path and the privilege.
  */
 export function checkKeyPrivileges(

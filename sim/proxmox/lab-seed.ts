@@ -3,9 +3,9 @@ import { seedOf, type Seed } from '../../lab/seed.ts'
 import type { MachineSpec } from '../machine.ts'
 
 /**
- * The cloud-init drive of a machine of the lab, from the values that came through the API.
- * @returns The drive, and the machine's number in the lab's network.
- * @throws Error when the lab cannot make such a machine.
+ * Builds a lab machine's cloud-init seed from the values set through the API.
+ * @returns The seed, and the machine's host number in the lab network.
+ * @throws Error if the lab cannot create such a machine.
  */
 export function labSeed(spec: MachineSpec, network: LabNetwork): { readonly number: number; readonly seed: Seed } {
   const { name, mac, cloudInit, image } = spec

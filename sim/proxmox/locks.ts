@@ -1,14 +1,14 @@
 import type { SimClock } from '../clock.ts'
 
-/** How long qemu-server waits for the lock of a VM's config before a clone of it. */
+/** How long qemu-server waits for the source VM's config lock when cloning. */
 export const CLONE_SOURCE_LOCK_WAIT_MS = 1_000
-/** How long it waits for the config lock otherwise, and pve-storage for the lock of a storage. */
+/** The timeout for other config locks and for storage locks. */
 export const LOCK_WAIT_MS = 10_000
 
 export const configLock = (vmid: number) => `/var/lock/qemu-server/lock-${vmid}.conf`
 export const storageLock = (storage: string) => `/var/lock/pve-manager/pve-storage-${storage}`
 
-/** Lock files: one holder at a time, in order of arrival, with the waiting times and the text of the real ones. */
+/** Simulated lock files: exclusive and first come, first served, with the real timeouts and messages. */
 export class Locks {
   readonly #clock: SimClock
   readonly #strikes: (file: string) => boolean

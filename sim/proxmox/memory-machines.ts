@@ -1,10 +1,10 @@
 import type { SimClock } from '../clock.ts'
 import type { GuestInterface, Machines, MachineSpec } from '../machine.ts'
 
-/** How long a guest takes from power on until its agent answers, as a cloud image on a small host. */
+/** Time from power-on until the guest agent responds, for a cloud image on a small host. */
 const BOOT_MS = 12_000
 
-/** Machines without anything behind them: they are on or off, and report their address when the image has an agent. */
+/** A back end that only tracks power state, and reports a machine's address if its image has a guest agent. */
 export function memoryMachines(clock: SimClock, hasAgent: (image: string) => boolean = () => false): Machines {
   const on = new Map<string, { readonly spec: MachineSpec; readonly agentAt: number }>()
   const answering = (id: string): MachineSpec | undefined => {

@@ -253,7 +253,7 @@ function nodeStatus({ world, params }: Call): Record<string, unknown> {
   }
 }
 
-/** A volume is named with or without its storage. */
+/** The volume id can be given with or without its storage. */
 function findVolume({ world, params }: Call): { readonly volid: string; readonly volume: Volume | undefined } {
   const given = String(params['volume'])
   const volid = given.includes(':') ? given : `${params['storage']}:${given}`
@@ -285,7 +285,7 @@ function deleteVolume(call: Call): string {
   })
 }
 
-/** Both halves of a checksum, or none. */
+/** The checksum and its algorithm must be given together. */
 function expectedChecksum(
   params: Call['params'],
 ): { readonly algorithm: string; readonly checksum: string } | undefined {

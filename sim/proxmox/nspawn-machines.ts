@@ -9,14 +9,14 @@ export interface NspawnMachinesOptions {
   readonly network: LabNetwork
   /** Root file system of Debian 12. */
   readonly root: string
-  /** Keeps the machines' disks. */
+  /** Directory for the machines' disks. */
   readonly folder: string
   /** `http://…/debian`, reachable from the machines. */
   readonly debian: string
 }
 
 export interface NspawnMachines extends Machines, AsyncDisposable {
-  /** A machine that was switched on at least once, by its name. */
+  /** Returns a machine that has been started at least once. */
   container(name: string): Computer
 }
 
@@ -25,7 +25,7 @@ interface Made {
   readonly container: Computer
 }
 
-/** Real Debian behind the API: machines of the lab, with the cloud-init drive that the API's values make. */
+/** A back end of real Debian containers from the lab, seeded with the cloud-init values set through the API. */
 export function nspawnMachines(options: NspawnMachinesOptions): NspawnMachines {
   const { network } = options
   const machines = new Map<string, Made>()

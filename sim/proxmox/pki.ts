@@ -1,7 +1,10 @@
 import { X509Certificate } from 'node:crypto'
 import { certificate, holder } from '../certificate.ts'
 
-/** As long as `pveproxy` certificates live at most, and the cluster CA: https://pve.proxmox.com/wiki/Certificate_Management */
+/**
+ * Maximum lifetimes of `pveproxy` certificates and of the cluster CA:
+ * https://pve.proxmox.com/wiki/Certificate_Management
+ */
 const LEAF_LIFE_MS = 730 * 24 * 3_600_000
 const CA_LIFE_MS = 3_650 * 24 * 3_600_000
 
@@ -14,7 +17,7 @@ export interface Pki {
   readonly fingerprint: string
 }
 
-/** A CA and a leaf for the names and addresses given; times come from the real clock, since TLS clients compare with it. */
+/** Creates a CA and a server certificate. Validity uses the real clock, because TLS clients check against it. */
 export async function makePki(names: readonly string[], addresses: readonly string[]): Promise<Pki> {
   const now = Date.now()
   const notBefore = now - 60_000

@@ -6,7 +6,7 @@ import { isTemplate, machineSpec, memoryMiB, refuseLocked } from './vm.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
-/** What a guest has for shutting down where the call does not say, in seconds: `_do_vm_stop` of qemu-server. */
+/** The default shutdown timeout in seconds, from `_do_vm_stop` in qemu-server. */
 const SHUTDOWN_S = 60
 
 export type PowerParameters = Readonly<Record<string, unknown>>
@@ -27,7 +27,7 @@ export function startVm(world: World, vm: Vm, user: string): string {
   )
 }
 
-/** `POST …/status/stop`; nothing happens to a VM that is off. */
+/** `POST …/status/stop`; does nothing if the VM is stopped. */
 export function stopVm(world: World, vm: Vm, user: string): string {
   return world.tasks.start(vm.node, 'qmstop', String(vm.vmid), user, () =>
     world.locks.hold(configLock(vm.vmid), LOCK_WAIT_MS, async () => {
@@ -38,7 +38,9 @@ export function stopVm(world: World, vm: Vm, user: string): string {
   )
 }
 
-/** `POST …/status/shutdown`: a guest that takes longer than `timeout` loses its power with `forceStop`, and else stays on. */
+/**
+ * `POST …/status/shutdown`: after `timeout`, the guest is stopped if `forceStop` is set and otherwise keeps running.
+ */
 export function shutdownVm(world: World, vm: Vm, user: string, params: PowerParameters): string {
   return world.tasks.start(vm.node, 'qmshutdown', String(vm.vmid), user, () =>
     world.locks.hold(configLock(vm.vmid), LOCK_WAIT_MS, async () => {
@@ -49,7 +51,7 @@ export function shutdownVm(world: World, vm: Vm, user: string, params: PowerPara
   )
 }
 
-/** `POST …/status/reboot`: off and on again, with what was pending. */
+/** `POST …/status/reboot`: shuts down and starts again, applying pending changes. */
 export function rebootVm(world: World, vm: Vm, user: string, params: PowerParameters): string {
   if (!vm.running) throw failed(`VM ${vm.vmid} not running`)
   refuseLocked(vm)
@@ -62,7 +64,7 @@ export function rebootVm(world: World, vm: Vm, user: string, params: PowerParame
   })
 }
 
-/** `POST …/status/reset`: the reset button; what is pending goes on waiting. */
+/** `POST …/status/reset`: a hard reset, which does not apply pending changes. */
 export function resetVm(world: World, vm: Vm, user: string): string {
   if (!vm.running) throw failed(`VM ${vm.vmid} not running`)
   refuseLocked(vm)
@@ -95,7 +97,7 @@ async function shutDown(world: World, vm: Vm, seconds: number, force: boolean): 
     throw new Error('VM quit/powerdown failed - got timeout')
   }
   const off = world.machines.powerOff(world.machineId(vm.vmid), 'shutdown').then(() => true)
-  // Not by the hypervisor's clock, which may be a fast one: what a guest does takes the time it takes.
+  // Use real time: the simulator's clock may be scaled, but a real guest is not.
   const waited = new AbortController()
   const late = sleep(seconds * 1_000, false, { signal: waited.signal })
   late.catch(() => undefined)
@@ -103,7 +105,7 @@ async function shutDown(world: World, vm: Vm, seconds: number, force: boolean): 
   waited.abort()
   if (inTime) return isOff(vm)
   if (force) return cutPower(world, vm)
-  // It may still end, and is off from then on.
+  // The guest may still power off later.
   off.then(() => isOff(vm)).catch(() => undefined)
   throw new Error('VM quit/powerdown failed - got timeout')
 }
@@ -122,7 +124,7 @@ function applyPending(vm: Vm): void {
   vm.pending.clear()
 }
 
-/** What the node must have for the VM to start. */
+/** Checks that the node has what the VM needs to start. */
 function checkHost(world: World, vm: Vm): void {
   const node = world.node(vm.node)
   for (const [key, value] of vm.config) {

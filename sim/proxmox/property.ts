@@ -1,4 +1,6 @@
-/** A property string such as `local-lvm:0,import-from=local:import/x.qcow2,discard=on`: a first value and named ones. */
+/**
+ * A property string such as `local-lvm:0,import-from=local:import/x.qcow2,discard=on`: a default value and named ones.
+ */
 export interface Properties {
   readonly first: string
   readonly named: ReadonlyMap<string, string>
@@ -17,7 +19,7 @@ export function parseProperties(text: string): Properties {
   return { first, named }
 }
 
-/** The first value, then the named ones by name, as Proxmox VE prints them. */
+/** Prints the default value, then the named ones sorted by name, as Proxmox VE does. */
 export function printProperties(first: string, named: ReadonlyMap<string, string>): string {
   const sorted = [...named].toSorted(([a], [b]) => (a < b ? -1 : 1))
   return [...(first === '' ? [] : [first]), ...sorted.map(([key, value]) => `${key}=${value}`)].join(',')

@@ -29,9 +29,9 @@ import { DURATIONS, IMAGE_BYTES, World } from './world.ts'
 import type { Download, Durations, NodeSpec, PciMapping, ProxmoxFault } from './world.ts'
 
 const BASE = '/api2/json'
-/** An answer that never comes is cut off after this, as a proxy in between would; simulated time. */
+/** Simulated time after which a withheld response's connection is closed, as a proxy would do. */
 const HELD_ANSWER_MS = 120_000
-/** Answers of the server and of the proxy between cluster nodes, in the order they are given. */
+/** Errors of the server and of the proxy between cluster nodes. The `serverError` fault cycles through them. */
 const SERVER_ERRORS = [
   [596, 'Connection timed out'],
   [500, 'got no worker upid - start worker failed'],
@@ -50,10 +50,10 @@ const DEFAULT_NODES: readonly NodeSpec[] = [
 ]
 const DEFAULT_TOKEN: TokenSpec = { id: 'slipway@pve!runner', secret: '6b1c0d1e-5f0a-4c7e-9a53-2f8f7d3f0c11' }
 
-/** One request and its answer, for tests that hold both against the API description. */
+/** A request and its response, for tests that validate both against the API description. */
 export interface Exchange {
   readonly method: string
-  /** With parameters, e.g. `/nodes/{node}/qemu`; undefined when there is no such call. */
+  /** The path template, e.g. `/nodes/{node}/qemu`; `undefined` if no route matches. */
   readonly route: string | undefined
   readonly path: string
   readonly params: Readonly<Record<string, unknown>>
@@ -66,10 +66,10 @@ export interface SimProxmoxOptions {
   readonly clock?: SimClock
   readonly seed?: number
   readonly faults?: Faults<ProxmoxFault>
-  /** Port on 127.0.0.1; 0, the default, takes a free one. */
+  /** Port on 127.0.0.1; 0, the default, picks a free one. */
   readonly port?: number
   readonly release?: '8' | '9'
-  /** Names the cluster, and begins every machine id: `pve/401`. */
+  /** The cluster name, which prefixes every machine id: `pve/401`. */
   readonly cluster?: string
   readonly nodes?: readonly NodeSpec[]
   readonly storages?: readonly StorageSpec[]
@@ -80,12 +80,12 @@ export interface SimProxmoxOptions {
   readonly vnets?: Readonly<Record<string, string>>
   readonly mappings?: readonly PciMapping[]
   readonly tokens?: readonly TokenSpec[]
-  /** Files that are there from the start, on every node, e.g. `local:import/debian-12-generic-amd64.qcow2`. */
+  /** Files that exist on every node from the start, e.g. `local:import/debian-12-generic-amd64.qcow2`. */
   readonly images?: readonly string[]
-  /** What runs behind the VMs; without it they are only on or off. */
+  /** The back end that runs the VMs. By default they only have a power state. */
   readonly machines?: Machines
   readonly durations?: Partial<Durations>
-  /** What a URL holds for `download-url`; undefined is a 404. Without it every URL holds what the caller expects. */
+  /** Resolves URLs for `download-url`; `undefined` means 404. By default every URL has the expected content. */
   readonly downloads?: (url: string) => Download | undefined
   readonly observe?: (exchange: Exchange) => void
 }
@@ -99,7 +99,7 @@ export interface SimProxmox extends AsyncDisposable {
   /** `PVEAPIToken=…` of the first token. */
   readonly authorization: string
   readonly control: Control
-  /** The calls that are simulated, with the names of their parameters. */
+  /** The simulated routes and their parameter names. */
   readonly routes: readonly { readonly method: string; readonly path: string; readonly parameters: readonly string[] }[]
   close(): Promise<void>
 }
@@ -179,7 +179,7 @@ export async function simProxmox(options: SimProxmoxOptions = {}): Promise<SimPr
       }
       answer(response, 200, 'OK', { data })
     } catch (error) {
-      // A plain error is a die in the code behind the call, as in the real server.
+      // A plain Error is treated like a Perl `die` in the real server's handler.
       const { status, message, errors } =
         error instanceof PveError ? error : new PveError(500, (error as Error).message)
       observe(status, null, message)

@@ -9,14 +9,14 @@ export interface QemuMachinesOptions {
   readonly network: LabNetwork
   /** Debian 12 with a kernel. */
   readonly image: DiskImage
-  /** Keeps the machines' disks. */
+  /** Directory for the machines' disks. */
   readonly folder: string
   /** `http://…/debian`, reachable from the machines. */
   readonly debian: string
 }
 
 export interface QemuMachines extends Machines, AsyncDisposable {
-  /** A machine that was switched on at least once, by its name. */
+  /** Returns a machine that has been started at least once. */
   machine(name: string): VirtualMachine
 }
 
@@ -26,8 +26,8 @@ interface Made {
 }
 
 /**
- * True virtual machines behind the API, with the hardware and the cloud-init drive that its values make: as on a real
- * node, the drive is written anew whenever one is started.
+ * A back end of real QEMU virtual machines, with the hardware and cloud-init values set through the API. As on a real
+ * node, the cloud-init drive is regenerated at every start.
  */
 export function qemuMachines(options: QemuMachinesOptions): QemuMachines {
   const { network, image, debian } = options

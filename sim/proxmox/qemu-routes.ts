@@ -219,7 +219,7 @@ function create(call: Call): string {
   })
 }
 
-/** Storages to allocate on, and devices to attach. */
+/** Checks access to the storages and devices that a config uses. */
 function checkUse(call: Call, values: Values): void {
   const { access } = call
   for (const storage of storagesUsed(values)) {
@@ -269,7 +269,7 @@ function changeOf(call: Call, vm: Vm): ConfigChange {
   }
 }
 
-/** The running config with what is pending on top, or without that when `current` is asked for. */
+/** The config including pending changes, or without them if `current` is set. */
 function config(call: Call): Record<string, unknown> {
   const vm = vmOf(call)
   const entries = new Map(vm.config)

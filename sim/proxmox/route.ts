@@ -2,7 +2,7 @@ import { badParameters } from './answer.ts'
 import type { Access } from './access.ts'
 import type { World } from './world.ts'
 
-/** A parameter of a call, as far as the simulator checks it. */
+/** A route parameter and the constraints that the simulator checks. */
 export interface Parameter {
   readonly type: 'string' | 'integer' | 'boolean'
   readonly optional?: true
@@ -17,9 +17,9 @@ export interface Call {
   readonly access: Access
   /** `user@realm!token`; recorded as the owner of tasks. */
   readonly user: string
-  /** Checked; booleans are 0 or 1. */
+  /** Validated parameters; booleans are 0 or 1. */
   readonly params: Readonly<Record<string, string | number>>
-  /** For routes that take VM config keys: everything that `parameters` does not name. */
+  /** For routes that accept VM config keys: all parameters not listed in `parameters`. */
   readonly rest: Readonly<Record<string, unknown>>
   /** The uploaded file, on the route that takes one. */
   readonly file?: { readonly bytes: Uint8Array }
@@ -31,7 +31,7 @@ export interface Route {
   readonly path: string
   readonly parameters?: Readonly<Record<string, Parameter>>
   readonly takesConfig?: true
-  /** Checked before the call: any of the privileges on the path. */
+  /** The caller needs any of these privileges on the path. */
   readonly needs?: readonly [path: string, ...privileges: string[]]
   readonly run: (call: Call) => unknown
 }
@@ -66,7 +66,7 @@ export function matchRoute(
   return undefined
 }
 
-/** @throws {@link PveError} 400 with every problem, in the words of PVE::JSONSchema. */
+/** @throws {@link PveError} 400 with all errors, worded as by PVE::JSONSchema. */
 export function checkParameters(route: Route, given: Readonly<Record<string, unknown>>): Pick<Call, 'params' | 'rest'> {
   const known = parametersOf(route)
   const errors: Record<string, string> = {}

@@ -11,7 +11,7 @@ export interface StorageSpec {
   readonly shared?: boolean
 }
 
-/** What the installer sets up, with `import` switched on, and a ZFS pool. */
+/** The installer's default storages with `import` content enabled, plus a ZFS pool. */
 export const DEFAULT_STORAGES: readonly StorageSpec[] = [
   { storage: 'local', type: 'dir', content: ['backup', 'import', 'iso', 'vztmpl'], sizeGiB: 200 },
   { storage: 'local-lvm', type: 'lvmthin', content: ['images', 'rootdir'], sizeGiB: 900 },
@@ -32,7 +32,7 @@ export interface Volume {
   readonly parent?: string
   /** File name of the image that the content came from. */
   readonly image?: string
-  /** New with every disk made, so that a machine's state can be tied to it. */
+  /** Unique per created disk, so that a machine's state can be tied to it. */
   readonly generation: string
   readonly checksums?: Readonly<Record<string, string>>
 }
@@ -63,7 +63,7 @@ export class Storages {
     return this.volumes(node).find((volume) => volume.volid === volid)
   }
 
-  /** Linked clones on any volume of this one. */
+  /** The linked clones of this volume. */
   children(volume: Volume): readonly Volume[] {
     return this.#volumes.filter((other) => other.parent === volume.volid && other.node === volume.node)
   }
@@ -78,7 +78,7 @@ export class Storages {
     if (at >= 0) this.#volumes.splice(at, 1)
   }
 
-  /** `vm-101-disk-0` and so on, spelled as the storage's type does; the first number free. */
+  /** The first free disk name, such as `vm-101-disk-0`, in the storage type's format. */
   nameDisk(node: string, storage: string, vmid: number, kind: 'vm' | 'base', parent?: Volume): string {
     const spec = this.spec(storage)
     for (let number = 0; ; number++) {
@@ -97,7 +97,7 @@ export class Storages {
     return isFileStorage(type) ? `${vmid}/${name}.qcow2` : name
   }
 
-  /** Bytes that volumes take; thin volumes are counted with half their size, linked clones with a tenth. */
+  /** Used space. Thin volumes count half their size, linked clones a tenth. */
   usedBytes(node: string, storage: string): number {
     const thin = this.spec(storage).type !== 'lvm'
     const share = (volume: Volume) =>

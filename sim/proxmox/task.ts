@@ -1,7 +1,7 @@
 import type { SimClock } from '../clock.ts'
 import { failed } from './answer.ts'
 
-/** pveproxy keeps this many in its index of finished tasks; older ones are dropped here. */
+/** pveproxy's task index holds this many finished tasks; the simulator drops older ones. */
 const TASKS_KEPT = 1_000
 const FIRST_PID = 0x1_00_00
 
@@ -27,11 +27,11 @@ export type TaskWork = (log: (line: string) => void) => Promise<void>
 export interface TaskFaults {
   /** The task stays in `running` and does nothing. */
   stalls(task: Task): boolean
-  /** The task ends with an error before it does anything. */
+  /** The task fails before it does anything. */
   fails(task: Task): boolean
 }
 
-/** Long operations: each runs on its own, and is asked about by its UPID. */
+/** Background tasks, identified by UPID. */
 export class Tasks {
   readonly #clock: SimClock
   readonly #faults: TaskFaults
@@ -85,7 +85,7 @@ export class Tasks {
     return task
   }
 
-  /** What `DELETE /nodes/{node}/tasks/{upid}` does; work that is under way cannot be called back here and goes on. */
+  /** `DELETE /nodes/{node}/tasks/{upid}`. The task is marked as stopped, but work in progress continues. */
   stop(upid: string): void {
     this.#end(this.get(upid), 'unexpected status')
   }
@@ -95,7 +95,7 @@ export class Tasks {
     return [...this.#tasks.values()].toReversed()
   }
 
-  /** Resolves when no task is under way; stalled ones do not count. */
+  /** Resolves when no task is running, ignoring stalled ones. */
   async settle(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running.values())
   }

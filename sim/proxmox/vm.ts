@@ -10,18 +10,18 @@ import type { Storages, Volume } from './storage.ts'
 const MIB = 2 ** 20
 const GIB = 2 ** 30
 /**
- * As much as a machine sees of a serial number.
- * @see https://docs.oasis-open.org/virtio/virtio/v1.2/virtio-v1.2.html (VIRTIO_BLK_T_GET_ID)
+ * The guest sees only this many characters of a serial number. @see
+ * https://docs.oasis-open.org/virtio/virtio/v1.2/virtio-v1.2.html (VIRTIO_BLK_T_GET_ID)
  */
 const SERIAL_LENGTH = 20
-/** Values of `POST /nodes/{node}/qemu` where the caller says nothing. */
+/** Defaults of `POST /nodes/{node}/qemu`. */
 const DEFAULT_MEMORY_MIB = 512
 
 export interface Vm {
   readonly vmid: number
   node: string
   config: Map<string, Value>
-  /** Changes that wait for the next start; `undefined` takes the key away. */
+  /** Changes that apply at the next start; `undefined` deletes the key. */
   pending: Map<string, Value | undefined>
   running: boolean
   /** Milliseconds since the epoch. */
@@ -41,13 +41,13 @@ export function digestOf(vm: Vm): string {
   return createHash('sha1').update(JSON.stringify(lines)).digest('hex')
 }
 
-/** @throws {@link PveError} 500 `VM is locked (backup)`, as every change of a locked VM. */
+/** @throws {@link PveError} 500 `VM is locked (backup)`, as for any change to a locked VM. */
 export function refuseLocked(vm: Vm): void {
   const lock = vm.config.get('lock')
   if (lock !== undefined) throw failed(`VM is locked (${lock})`)
 }
 
-/** Disks of the VM in the order of the config, drives and cloud-init drives left out. */
+/** The VM's disks in config order, without CD-ROM and cloud-init drives. */
 export function disksOf(vm: Vm): readonly { readonly key: string; readonly volid: string; readonly value: string }[] {
   return [...vm.config].flatMap(([key, value]) => {
     if (!DISK_KEY.test(key)) return []
@@ -75,7 +75,7 @@ function macOf(vm: Vm): string {
   return [...named.values()].find((value) => /^([0-9A-F]{2}:){5}[0-9A-F]{2}$/i.test(value)) ?? ''
 }
 
-/** What is plugged in beside the disk that the VM starts from. */
+/** The VM's disks other than the boot disk. */
 export function furtherDisks(vm: Vm, storages: Storages): readonly MachineDisk[] {
   const boot = bootDisk(vm, storages)
   return disksOf(vm).flatMap(({ key, volid, value }) => {

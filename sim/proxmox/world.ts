@@ -68,14 +68,14 @@ export const DURATIONS = {
 }
 export type Durations = typeof DURATIONS
 
-/** What the internet has behind a URL that a node downloads. */
+/** The content of a URL that a node downloads. */
 export interface Download {
   readonly sizeBytes: number
-  /** Algorithm → lower-case hexadecimal; one that is missing is taken to be what the caller expects. */
+  /** Lower-case hexadecimal checksums by algorithm. A missing one matches whatever the caller expects. */
   readonly checksums: Readonly<Record<string, string>>
 }
 
-/** Virtual size of an image file where nothing else says it, as Debian's generic cloud image. */
+/** Default virtual size of an image, that of Debian's generic cloud image. */
 export const IMAGE_BYTES = 3 * 2 ** 30
 
 interface WorldParts {
@@ -96,7 +96,7 @@ interface WorldParts {
   readonly downloads: (url: string) => Download | undefined
 }
 
-/** Everything that the simulated cluster knows. */
+/** The state of the simulated cluster. */
 export class World {
   readonly clock: SimClock
   readonly random: Random
@@ -166,7 +166,7 @@ export class World {
     return `${this.cluster}/${vmid}`
   }
 
-  /** How VMs were when pvestatd last said so, by id: up to ten seconds ago, without those that were made since. */
+  /** VM states by id from pvestatd's last broadcast. They are up to ten seconds old and omit newer VMs. */
   broadcast(): ReadonlyMap<number, Readonly<Record<string, unknown>>> {
     if (this.#broadcast === undefined) {
       this.#broadcast = new Map([...this.vms].map(([vmid, vm]) => [vmid, summary(vm, this.clock.now())]))
@@ -194,7 +194,7 @@ export class World {
     return Math.floor(this.clock.now() / 1_000)
   }
 
-  /** An image or ISO that is there without having been uploaded. */
+  /** Adds an image or ISO without an upload. */
   addImage(node: string, storage: string, filename: string, facts: Partial<Download> = {}): Volume {
     const content = /\.(iso|img)$/i.test(filename) ? 'iso' : 'import'
     const volid = `${storage}:${content}/${filename}`

@@ -1,10 +1,10 @@
-/** Programs of every image that belong to no package of the model and that the shell itself answers. */
+/** Base image commands that belong to no simulated package and that just-bash implements. */
 const OF_THE_SHELL = `
 awk base64 basename cat chmod column comm cut date diff dirname du echo egrep expand expr false fgrep file
 find fold grep gunzip gzip head join ln md5sum mkdir mv nl od paste printenv printf pwd readlink rev rm rmdir
 sed seq sha1sum sha256sum sleep sort split strings tac tail tar tee time touch tr true uniq wc which zcat`
 
-/** The same, answered by `programs`. */
+/** Base image commands that `programs` implements. */
 const OF_THE_MODEL = `
 arch bash chattr chgrp chown cmp cp dash dd df env findmnt flock getconf getent groups hostname id install ionice kill
 logger ls lsblk mktemp mount mountpoint nice nohup nproc realpath setsid sh stat stdbuf sync timeout truncate

@@ -1,22 +1,22 @@
 import type { MachineDisk } from '../machine.ts'
 import type { Entry } from './disk.ts'
 
-/** What was made on a disk; its files outlive power. */
+/** What a disk was formatted with. It survives a power cycle. */
 interface Content {
-  /** As `blkid` names it: `ext4`, `gpt`; `raw` where it knows no name. */
+  /** As `blkid` reports it: `ext4`, `gpt`; `raw` for unrecognized data. */
   readonly type: string
   readonly uuid: string
   gib: number
-  /** Its files; absent for what is no file system. */
+  /** The root directory, if the content is a file system. */
   readonly files?: Entry
 }
 
-/** A further disk as its machine sees it. */
+/** An additional disk as the host sees it. */
 export interface BlockDevice {
   /** `sdb` */
   readonly name: string
   disk: MachineDisk
   content?: Content
-  /** Where it is mounted, and what is hidden there meanwhile. */
+  /** The mount point, and the directory that the mount hides. */
   mounted?: { readonly path: string; readonly below: Entry }
 }

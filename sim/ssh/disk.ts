@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { unsafeBytesFromLatin1, type ByteString, type FsStat, type IFileSystem } from 'just-bash'
 
-/** One file, directory or symbolic link; `read` and `write` make a kernel file such as those under /proc. */
+/** A file, directory or symbolic link. `read` and `write` implement kernel files such as those under /proc. */
 export interface Entry {
   kind: 'file' | 'dir' | 'link'
   readonly inode: number
@@ -12,7 +12,7 @@ export interface Entry {
   data: Uint8Array
   target: string
   children: Map<string, Entry>
-  /** As `chattr +i` leaves a directory: nobody makes, removes or renames anything in it, root neither. */
+  /** Set by `chattr +i`: no user, not even root, can create, remove or rename entries in the directory. */
   immutable?: boolean
   read?: () => string
   write?: (text: string) => void
@@ -41,14 +41,14 @@ const WORDS: Record<FileError, string> = {
   EPERM: 'operation not permitted',
 }
 
-/** As many symbolic links as Linux follows in one path. */
+/** Linux's limit on symbolic links in one path. */
 const MAX_LINKS = 40
 /**
- * Marks the target of an output redirection. The shell only knows one failure there, a directory in the way; a target
- * that cannot be opened is shown as one, and the words are put right afterwards (see `asBashSays`).
+ * Marks the target of an output redirection. just-bash only reports one redirection error, "Is a directory", so a
+ * target that cannot be opened is presented as a directory and the message is corrected later (see `asBashSays`).
  */
 export const REDIRECT_MARK = '\u0001'
-/** Names that the shell itself answers to, wherever PATH points. */
+/** Shell builtins, which do not depend on PATH. */
 const SHELL_WORDS: ReadonlySet<string> = new Set([
   'trap',
   'umask',
@@ -72,11 +72,11 @@ const encoder = new TextEncoder()
 const bytesOf = (content: string | Uint8Array): Uint8Array =>
   typeof content === 'string' ? encoder.encode(content) : content
 
-/** The files of a machine with owners and modes. It outlives power and reboots; who looks at it is a {@link DiskView}. */
+/** A host's file system, with owners and modes. It survives reboots. {@link DiskView} adds permission checks. */
 export class Disk {
   readonly root: Entry
   readonly #now: () => number
-  /** Bytes that may still be written; the simulator keeps no image, so only what scripts write counts. */
+  /** Free space. Only files that scripts write count, because the base image is not stored. */
   freeBytes: number
   #inodes = 1
 
@@ -101,14 +101,14 @@ export class Disk {
     }
   }
 
-  /** The same files once more, as this disk numbers them. Contents are shared: a file that is written gets new ones. */
+  /** Copies a tree with new inode numbers. Contents are shared, since a write replaces the buffer. */
   copied(entry: Entry): Entry {
     this.#inodes += 1
     const children = new Map([...entry.children].map(([name, child]) => [name, this.copied(child)]))
     return { ...entry, inode: this.#inodes, children }
   }
 
-  /** Directory at `path`, made with its parents when missing. */
+  /** Returns the directory at `path`, creating it and its parents if needed. */
   dir(path: string, mode = 0o755): Entry {
     let at = this.root
     for (const name of path.split('/').filter((part) => part !== '')) {
@@ -123,7 +123,7 @@ export class Disk {
     return at
   }
 
-  /** Puts a file there with the rights of the machine itself, parents included. */
+  /** Writes a file and creates its parents, without permission checks. */
   put(path: string, content: string | Uint8Array, mode = 0o644, uid = 0, gid = uid): Entry {
     const file = this.entry('file', mode, uid, gid)
     file.data = bytesOf(content)
@@ -131,7 +131,7 @@ export class Disk {
     return file
   }
 
-  /** An installed program. The shell knows its own only under /usr/bin, so elsewhere a script leads there. */
+  /** Installs a command. just-bash only resolves its commands under /usr/bin, so other paths get a wrapper script. */
   program(path: string): void {
     const name = posix.basename(path)
     const here = posix.dirname(path) === '/usr/bin'
@@ -189,7 +189,7 @@ export class Disk {
     this.find(posix.dirname(path))?.children.delete(posix.basename(path))
   }
 
-  /** Names in a directory, sorted; empty when it is missing. */
+  /** Sorted names in a directory; empty if it does not exist. */
   names(path: string): string[] {
     return [...(this.find(path)?.children.keys() ?? [])].toSorted()
   }
@@ -199,13 +199,13 @@ export class Disk {
   }
 }
 
-/** The disk as one user sees it, in the shape that the shell asks for. Relative paths do not reach it. */
+/** The disk with one user's permissions, as a just-bash file system. It only receives absolute paths. */
 export class DiskView implements IFileSystem {
   readonly disk: Disk
   readonly uid: number
   readonly gid: number
   umask = 0o022
-  /** Why targets of redirections could not be opened. */
+  /** Errors from opening redirection targets, by path. */
   readonly refused = new Map<string, FileError>()
 
   constructor(disk: Disk, uid: number, gid: number) {
@@ -220,7 +220,7 @@ export class DiskView implements IFileSystem {
     return ((entry.mode >> shift) & right) !== 0
   }
 
-  /** Every directory on the way must be searchable. */
+  /** Every directory in the path must be searchable. */
   #walk(path: string, call: string, follow = true): Entry | undefined {
     if (this.uid !== 0) {
       const parts = posix
@@ -351,7 +351,7 @@ export class DiskView implements IFileSystem {
     return statOf(this.#get(path, 'lstat', false))
   }
 
-  /** The entry itself, for programs that show owners. */
+  /** The raw entry, for commands that show owners. */
   look(path: string, follow = true): Entry {
     return this.#get(path, 'stat', follow)
   }
@@ -527,7 +527,7 @@ function statOf(entry: Entry): FsStat {
     mode: entry.mode,
     size: entry.kind === 'dir' ? 4096 : entry.read === undefined ? entry.data.length : 0,
     mtime: new Date(entry.mtime),
-    // `mv` compares them to know whether two paths are one file.
+    // `mv` compares these to detect that two paths are the same file.
     dev: 1,
     ino: entry.inode,
   }

@@ -2,7 +2,7 @@ import { basePrograms } from './base-programs.ts'
 import type { SimHost } from './host.ts'
 import { programsOf } from './package-catalogue.ts'
 
-/** Directories of a fresh system that are not made by one of its files. */
+/** Directories of a fresh system that no file's path creates. */
 const DIRECTORIES = [
   '/boot',
   '/dev',
@@ -36,7 +36,7 @@ const DIRECTORIES = [
 
 const FIRST_UID = 1000
 
-/** Writes what the image and cloud-init leave on a new disk. */
+/** Writes the files that the image and cloud-init put on a new disk. */
 export function firstFiles(host: SimHost): void {
   const { disk, spec } = host
   for (const path of DIRECTORIES) disk.dir(path)
@@ -121,17 +121,17 @@ function accounts(host: SimHost): void {
   disk.put('/etc/group', `${groups.join('\n')}\n`)
 }
 
-/** Written when cloud-init ends, at every start. */
+/** Written when cloud-init finishes, on every boot. */
 export const CLOUD_INIT_RESULT = '/run/cloud-init/result.json'
 
-/** What cloud-init leaves at its end, as it writes it. */
+/** Writes cloud-init's result files. */
 export function cloudInitEnded({ disk, spec }: SimHost): void {
   disk.put('/var/lib/cloud/instance/boot-finished', `${spec.name}\n`)
   const v1 = { datasource: 'DataSourceNoCloud [seed=/dev/sr0][dsmode=net]', errors: [] }
   disk.put(CLOUD_INIT_RESULT, `${JSON.stringify({ v1 }, null, 1)}\n`)
 }
 
-/** Makes what the kernel and systemd make anew at every start. */
+/** Writes the files that the kernel and systemd recreate on every boot. */
 export function bootFiles(host: SimHost): void {
   const { disk, spec, clock } = host
   for (const path of ['/proc', '/sys', '/run', '/dev']) disk.empty(path)
@@ -185,7 +185,7 @@ export function bootFiles(host: SimHost): void {
   disk.kernelFile('/sys/class/net/eth0/operstate', () => 'up\n')
   disk.kernelFile('/sys/class/net/lo/address', () => '00:00:00:00:00:00\n')
   disk.kernelFile('/sys/fs/cgroup/cgroup.controllers', () => {
-    // As on a Raspberry Pi, but a change of the kernel's command line needs no reboot here.
+    // As on a Raspberry Pi, except that a changed kernel command line applies without a reboot.
     const cmdline = disk.text('/boot/firmware/cmdline.txt') ?? ''
     const disabled = cmdline.includes('cgroup_disable=memory') && !cmdline.includes('cgroup_enable=memory')
     return `cpuset cpu io ${disabled ? '' : 'memory '}hugetlb pids rdma misc\n`
@@ -207,7 +207,7 @@ function meminfo({ spec, swapOn }: SimHost): string {
   )
 }
 
-/** What dpkg writes about each package. While it is at work or was cut off, the one that it came to last is half done. */
+/** dpkg's status file. While dpkg runs or after it was interrupted, the last package is half-configured. */
 function dpkgStatus({ packages, dpkgInterrupted }: SimHost): string {
   return [...packages.values()]
     .map(({ name, version, held, configOnly }, at) => {

@@ -3,10 +3,10 @@ import type { SimHost } from './host.ts'
 import type { Installed } from './package.ts'
 import type { Unit } from './unit.ts'
 
-/** What the kernel makes anew at every start. */
+/** Directories that the kernel recreates on every boot. */
 const OF_THE_KERNEL = ['proc', 'sys', 'run', 'dev']
 
-/** What is on the disk of a machine, as a copy of it has that. Whoever begins from one changes their own copy. */
+/** A copy of a host's disk. Each host that starts from it gets its own copy. */
 export interface HostImage {
   readonly files: Entry
   readonly freeBytes: number
@@ -29,7 +29,7 @@ export function imageOf({ disk, packages, lists, units, images }: SimHost): Host
   }
 }
 
-/** For a machine that is switched off, before anything of its own is written to its disk. */
+/** Loads an image onto a host that is powered off and has not written to its disk yet. */
 export function startFromImage(host: SimHost, image: HostImage): void {
   const { children } = host.disk.copied(image.files)
   for (const name of OF_THE_KERNEL) children.set(name, host.disk.dir(`/${name}`))

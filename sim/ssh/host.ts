@@ -27,20 +27,20 @@ import type { SimTailnet } from './tailnet.ts'
 import type { Unit } from './unit.ts'
 import { unit, unitName } from './unit.ts'
 
-/** What all hosts of one simulated network share. */
+/** State shared by all hosts on one simulated network. */
 export interface HostWorld {
   readonly lan: SimLan
   readonly kube: KubeWorld
   readonly clock: SimClock
   readonly random: Random
   readonly faults: FaultPlan<HostFault>
-  /** Fetches what a host asks of the network with curl or apt. */
+  /** Serves a host's curl and apt downloads. */
   fetch(url: string): Promise<{ readonly status: number; readonly body: Uint8Array } | undefined>
-  /** Another host of the network that is up, by its address. */
+  /** The running host with this address. */
   hostAt(address: string): SimHost | undefined
-  /** Told of every program that a host starts, with its name and arguments. */
+  /** Called with the name and arguments of every process that a host starts. */
   started(argv: readonly string[]): void
-  /** What `tailscaled` logs in at. */
+  /** The tailnet that `tailscaled` logs in to. */
   readonly tailnet: SimTailnet
 }
 
@@ -56,14 +56,14 @@ export interface HostSpec {
   readonly address: string
   readonly prefix: number
   readonly gateway: string
-  /** User who may log in with the keys and use sudo; `root` is possible on a bare host. */
+  /** The user who can log in with the keys and use sudo. It can be `root` on a bare-metal host. */
   readonly user: string
   readonly sshKeys: readonly string[]
   readonly nameservers: readonly string[]
   readonly searchDomain?: string
-  /** What the drive of a hypervisor says; a bare host has none, and was set up by the same cloud-init once. */
+  /** The hypervisor's cloud-init drive. A bare-metal host has none, but its files look as if cloud-init set it up. */
   readonly cloudInit?: CloudInit
-  /** Size of a swap partition, which /etc/fstab names as an installer leaves it. */
+  /** Size of a swap partition, listed in /etc/fstab as an installer would. */
   readonly swapMiB?: number
   readonly ids?: { readonly machineId?: string; readonly productUuid?: string }
 }
@@ -74,48 +74,48 @@ export interface AptLock {
   untilMs: number
 }
 
-/** What `kubeadm` has made of a host. */
+/** A host's membership in a cluster. */
 export interface KubeNode {
   readonly cluster: KubeCluster
   readonly nodeName: string
   readonly controlPlane: boolean
   kubeletVersion: string
   certificatesSince: number
-  /** Whether etcd and the API server ran when the kubelet last looked. */
+  /** Whether etcd and the API server were running at the kubelet's last sync. */
   staticPods: boolean
 }
 
-/** Empty while a cluster runs on it: what etcd holds is kept by the simulated cluster. */
+/** Empty while a cluster is running, because the simulated cluster holds etcd's data. */
 const ETCD_DATABASE = '/var/lib/etcd/member/snap/db'
 const CNI_FOLDER = '/etc/cni/net.d'
 /** `RestartSec` of containerd's unit. */
 const RESTART_MS = 5_000
 
-/** One line of the record of what changed a host, e.g. `apt-get install containerd.io`. */
+/** An entry in a host's change log, e.g. `apt-get install containerd.io`. */
 export interface Mutation {
   readonly what: string
   readonly atMs: number
 }
 
-/** The record of a host keeps this many changes; a story makes some hundred. */
+/** Size of a host's change log. An end-to-end test makes a few hundred changes. */
 const MAX_MUTATIONS = 10_000
 
-/** A Debian or Ubuntu machine: disk, packages, units and kernel, without any real process. */
+/** A simulated Debian or Ubuntu host: disk, packages, units and kernel, without real processes. */
 export class SimHost {
   readonly spec: HostSpec
   readonly world: HostWorld
   readonly disk: Disk
   readonly packages = new Map<string, Installed>()
-  /** Package lists that the last `apt-get update` left, by repository address. */
+  /** Repository URLs whose package lists the last `apt-get update` fetched. */
   readonly lists = new Set<string>()
   readonly units = new Map<string, Unit>()
   readonly modules = new Set<string>()
   readonly images = new Set<string>()
-  /** Names of containers of static pods that somebody ended; the kubelet started each anew. */
+  /** Names of static pod containers that were stopped and then restarted by the kubelet. */
   readonly stoppedContainers: string[] = []
   readonly kernel: KernelSettings
   readonly mutations: Mutation[] = []
-  /** Ports taken by something outside the model, e.g. put there by a test. */
+  /** Ports in use by something outside the model, typically set by a test. */
   readonly foreignPorts = new Set<number>()
   hostname: string
   swapOn = false
@@ -123,7 +123,7 @@ export class SimHost {
   bootedAt = 0
   node: KubeNode | undefined
   aptLock: AptLock | undefined
-  /** Half-configured packages after a power loss; dpkg asks for `--configure -a`. */
+  /** True if a power loss left packages half-configured; dpkg then requires `--configure -a`. */
   dpkgInterrupted = false
   clockSynchronized = true
   timezone = 'Etc/UTC'
@@ -132,11 +132,11 @@ export class SimHost {
   /** Addresses with prefix length 32 that were added to eth0 since the last boot. */
   readonly virtualIps = new Set<string>()
   readonly netfilter = new Netfilter()
-  /** Disks beside the one with the system, in the order in which they were plugged in. */
+  /** Additional disks, in the order in which they were attached. */
   devices: readonly BlockDevice[] = []
-  /** Ends when the last unit that takes its time has started or failed. */
+  /** Resolves when the last slow unit has started or failed. */
   started: Promise<void> = Promise.resolve()
-  /** Asks the power switch for a reboot or an end; set by the machine room. */
+  /** Requests a reboot or power-off. Set by `simHosts`. */
   power: { reboot(): void; off(): void } = { reboot: () => undefined, off: () => undefined }
   /** Manifests of static pods as the kubelet last read them. */
   readonly #manifests = new Map<string, string>()
@@ -159,7 +159,7 @@ export class SimHost {
     return this.world.clock
   }
 
-  /** Aborted when the power goes away: everything that runs ends with it. */
+  /** Aborted on power loss, which stops everything that is running. */
   get powerSignal(): AbortSignal {
     return this.#powerLost.signal
   }
@@ -177,7 +177,7 @@ export class SimHost {
     return this.#pid
   }
 
-  /** The kernel has started: /proc and /run are new, enabled units run. */
+  /** Called at boot: recreates /proc and /run, and starts the enabled units. */
   booted(): void {
     this.bootId = this.newUuid()
     this.bootedAt = this.clock.now()
@@ -192,7 +192,7 @@ export class SimHost {
     for (const name of this.configuredModules()) this.loadModule(name)
     this.applySysctlFiles()
     for (const { path } of this.fstab()) this.mount(path)
-    // Where /etc/fstab names no swap, systemd-gpt-auto-generator finds the partition by its type.
+    // If /etc/fstab lists no swap, systemd-gpt-auto-generator finds the partition by its type.
     this.swapOn = this.spec.swapMiB !== undefined && !this.masked('swap.target')
     for (const at of this.units.values()) {
       at.active = false
@@ -208,7 +208,7 @@ export class SimHost {
     for (const at of this.units.values()) if (at.active) this.stopUnit(at)
   }
 
-  /** Disks come, go and grow; what is on those that stay is kept. */
+  /** Attaches, detaches and resizes disks. Disks that stay attached retain their data. */
   plug(disks: readonly MachineDisk[]): void {
     const stays = ({ disk }: BlockDevice): boolean => disks.some(({ id }) => id === disk.id)
     for (const device of this.devices) if (!stays(device)) this.unmount(device)
@@ -224,13 +224,13 @@ export class SimHost {
     this.devices = kept
   }
 
-  /** What /etc/fstab names by UUID beside the system's own disk. */
+  /** The /etc/fstab entries by UUID, other than the root disk. */
   fstab(): readonly { readonly uuid: string; readonly path: string }[] {
     const lines = (this.disk.text('/etc/fstab') ?? '').matchAll(/^UUID=(\S+)\s+(\/\S+)\s/gm)
     return [...lines].map(([, uuid = '', path = '']) => ({ uuid, path }))
   }
 
-  /** False when /etc/fstab names no disk for the path that is there. */
+  /** Returns false unless /etc/fstab lists an attached disk for the path. */
   mount(path: string): boolean {
     const entry = this.fstab().find((one) => one.path === path)
     const device = this.devices.find(({ content }) => content !== undefined && content.uuid === entry?.uuid)
@@ -272,7 +272,7 @@ export class SimHost {
     return known
   }
 
-  /** Applies every sysctl file as `sysctl --system` does; gives the lines it prints. */
+  /** Applies every sysctl file as `sysctl --system` does, and returns its output. */
   applySysctlFiles(): { readonly stdout: string; readonly stderr: string } {
     let heads = ''
     let stdout = ''
@@ -353,7 +353,7 @@ export class SimHost {
     this.disk.put(at.name === 'crio.service' ? '/run/crio/crio.sock' : '/run/containerd/containerd.sock', '', 0o660)
   }
 
-  /** The kubelet ends at once without its configuration or with swap on, and systemd starts it again and again. */
+  /** Without its configuration or with swap on, the kubelet exits immediately and crash-loops. */
   #kubeletStarted(at: Unit): void {
     if (!this.kubeletHealthy()) {
       at.restarts += 1
@@ -382,7 +382,7 @@ export class SimHost {
     )
   }
 
-  /** containerd ends itself when the folder of its CNI is gone, and systemd starts it again. */
+  /** containerd exits if its CNI directory is removed, and systemd restarts it. */
   syncRuntime(): void {
     const at = this.units.get('containerd.service')
     if (at?.active !== true || this.disk.find(CNI_FOLDER) !== undefined) return
@@ -393,8 +393,8 @@ export class SimHost {
   }
 
   /**
-   * The kubelet looks at its manifests: without those of etcd or the API server a control plane answers nothing. An etcd
-   * that starts on a database which a snapshot was restored to goes on from there.
+   * Syncs static pods with their manifests. Without the etcd or API server manifest, a control plane stops responding.
+   * If etcd starts on a restored database, the cluster continues from that snapshot.
    */
   syncStaticPods(): void {
     const { node } = this
@@ -413,7 +413,7 @@ export class SimHost {
     node.cluster.staticPods(node.nodeName, wanted ? 'running' : 'stopped')
   }
 
-  /** A static pod whose manifest was changed is restarted, and shows the annotations that it has now. */
+  /** Restarts static pods whose manifest changed, and updates their annotations. */
   #restartChanged(node: KubeNode): void {
     const annotations = new Map<string, Readonly<Record<string, string>>>()
     for (const pod of ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler']) {
@@ -426,7 +426,7 @@ export class SimHost {
     if (annotations.size > 0) node.cluster.restarted(node.nodeName, annotations)
   }
 
-  /** Sockets of the container runtimes that run, as kubeadm looks for them. */
+  /** Sockets of the running container runtimes, as kubeadm detects them. */
   runtimeSockets(): string[] {
     const found: string[] = []
     if (this.unit('containerd')?.active === true) found.push('unix:///var/run/containerd/containerd.sock')
@@ -491,7 +491,7 @@ export class SimHost {
   }
 }
 
-/** Modules of the cloud kernels that the product may ask for. */
+/** Modules of the cloud kernels that Slipway may load. */
 const KERNEL_MODULES: ReadonlySet<string> = new Set([
   'overlay',
   'br_netfilter',

@@ -20,40 +20,40 @@ import type { SshServer } from './server.ts'
 import { sshServer } from './server.ts'
 import { installTailscale, SimTailnet } from './tailnet.ts'
 
-/** Power on to SSH: a small cloud image on a quiet hypervisor. */
+/** Time from power-on to SSH, for a small cloud image on an idle hypervisor. */
 const BOOT_MS = 12_000
 const SLOW_BOOT_FACTOR = 10
-/** After that, until `cloud-init status` says done. */
+/** Additional time until `cloud-init status` reports done. */
 const CLOUD_INIT_MS = 6_000
 const AGENT_AFTER_BOOT_MS = 2_000
 const SHUTDOWN_MS = 3_000
-/** The answer of `reboot` still leaves the machine. */
+/** Lets the result of `reboot` reach the client first. */
 const REBOOT_DELAY_MS = 50
-/** Now and then ssh2 makes a key that ssh2 cannot read. */
+/** ssh2 occasionally generates a key that it cannot parse. */
 const HOST_KEY_ATTEMPTS = 10
-/** Commands remembered for tests; more belongs into a longer test's own record. */
+/** Size of the command log. A longer test must record commands itself. */
 const MAX_COMMANDS = 20_000
-/** The same for lines of the process list; a cluster's first run has 140 different ones. */
+/** Size of the process log. Creating a cluster produces 140 distinct entries. */
 const MAX_PROCESSES = 20_000
 
 export interface BareHost {
   readonly name: string
   readonly address: string
   readonly os?: OsName
-  /** Who may log in; `root`, or a user with sudo. */
+  /** The login user: `root`, or a user with sudo. */
   readonly user?: string
   readonly sshKeys: readonly string[]
   readonly cores?: number
   readonly memoryMiB?: number
   readonly diskGiB?: number
   readonly swapMiB?: number
-  /** The package is installed, and nobody is logged in. */
+  /** Tailscale is installed but not logged in. */
   readonly tailscale?: boolean
   readonly mac?: string
   readonly gateway?: string
-  /** What its disk has when it starts for the first time; a fresh system when left out. */
+  /** The initial disk contents. Defaults to a fresh system. */
   readonly image?: HostImage
-  /** Ids as a careless clone would share them. */
+  /** Overrides the ids, to simulate clones that share them. */
   readonly ids?: { readonly machineId?: string; readonly productUuid?: string }
 }
 
@@ -64,8 +64,8 @@ export interface SimHostsOptions {
   readonly seed?: number
   readonly faults?: Faults<HostFault>
   /**
-   * Web server with copies of the internet: `https://host/path` is asked there as `/host/path`. Without it hosts reach
-   * what the simulated LAN has and the signing keys of the package repositories.
+   * A mirror of the internet: `https://host/path` is requested there as `/host/path`. Without it, hosts can only reach
+   * the simulated LAN and the signing keys of the package repositories.
    */
   readonly mirror?: { readonly url: string }
 }
@@ -77,32 +77,32 @@ export interface CommandRecord {
 }
 
 export interface SimHosts extends Machines, AsyncDisposable {
-  /** Adds a machine that is nobody's virtual machine and boots it; resolves when it answers SSH. */
+  /** Adds and boots a bare-metal host. Resolves when it accepts SSH connections. */
   addBareHost(host: BareHost): Promise<void>
   /** The tailnet that machines with Tailscale can join. */
   readonly tailnet: SimTailnet
   /** Names of all machines, powered on or not. */
   names(): readonly string[]
-  /** The model of a machine, for looking into it and for making trouble. */
+  /** A host's model, for inspecting it and injecting failures. */
   host(name: string): SimHost
   state(name: string): 'off' | 'booting' | 'on'
-  /** Resolves when the machine answers SSH and cloud-init is done. */
+  /** Resolves when the host accepts SSH connections and cloud-init has finished. */
   ready(name: string): Promise<void>
-  /** `known_hosts` line of the machine's present key. */
+  /** The `known_hosts` line of the host's current key. */
   knownHost(name: string): string
   readFile(name: string, path: string): string | undefined
   writeFile(name: string, path: string, content: string, mode?: number): void
-  /** A copy of the machine's disk, for another one to start from. */
+  /** Copies the host's disk, for another host to start from. */
   image(name: string): HostImage
-  /** Runs a command as root; it is none of {@link SimHosts.commands}. */
+  /** Runs a command as root, without recording it in {@link SimHosts.commands}. */
   runAsRoot(name: string, command: string, stdin?: string): Promise<Answer>
-  /** Takes the power away in an instant and leaves the machine off. */
+  /** Cuts the power and leaves the host off. */
   crash(name: string): Promise<void>
-  /** Switches a machine on that was switched off by {@link SimHosts.crash} or by itself. */
+  /** Starts a host that crashed or shut itself down. */
   start(name: string): Promise<void>
   /** Commands that arrived over SSH, in order. */
   commands(name?: string): readonly CommandRecord[]
-  /** What anybody on a machine could have seen with `ps`: each program that was started, with its arguments, once. */
+  /** What `ps` could have shown to any user: each distinct command line that was started. */
   processes(): readonly string[]
   /** What changed a machine, in order, e.g. `apt-get install kubelet=1.36.3-1.1`. */
   mutations(name: string): readonly string[]
@@ -114,17 +114,17 @@ interface Machine {
   readonly spec: HostSpec
   readonly host: SimHost
   power: 'off' | 'booting' | 'on'
-  /** Grows with every power cycle, so that a boot that was overtaken ends quietly. */
+  /** Incremented on every power cycle, so that a superseded boot stops silently. */
   cycle: number
   hostKey: { readonly private: string; readonly public: string }
-  /** What its drive said when cloud-init last took it for a new instance; a bare host has none. */
+  /** The cloud-init drive when cloud-init last saw a new instance. A bare-metal host has none. */
   drive: string | undefined
   server: SshServer | undefined
   agentAnswers: boolean
   booted: Promise<void>
 }
 
-/** Machines of a simulated LAN that answer SSH at their own addresses. */
+/** Starts the host simulator: machines that accept SSH connections at their LAN addresses. */
 export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
   const { lan, kube, clock } = options
   const random = seeded(options.seed ?? 1)
@@ -262,7 +262,7 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
       }
       if (made === undefined) {
         made = build(fromMachine(machineSpec))
-        // As its owner has made the image.
+        // Simulates a custom image with Tailscale preinstalled.
         if (machineSpec.image.includes('tailscale')) installTailscale(made.host)
       }
       if (made.power !== 'off') return
@@ -358,7 +358,7 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
 
 const gatewayOf = (address: string): string => address.replace(/\.\d+$/, '.1')
 
-/** Addresses that a router would hand out, above those that people set themselves. */
+/** DHCP addresses, above the range used for static ones. */
 const dhcpAddress = (n: number): string => `10.4.0.${200 + (n % 50)}/24`
 
 function newHostKey(name: string): { readonly private: string; readonly public: string } {
@@ -374,7 +374,7 @@ function replaceHostKey(made: Machine): void {
   showHostKey(made)
 }
 
-/** Whether cloud-init goes by what it knows of the machine, and not by the drive. */
+/** Whether cloud-init uses its cached instance data instead of reading the drive. */
 function trustsItsCache({ disk }: SimHost): boolean {
   const folder = '/etc/cloud/cloud.cfg.d'
   return disk.names(folder).some((name) => /^manual_cache_clean: true$/m.test(disk.text(`${folder}/${name}`) ?? ''))

@@ -28,7 +28,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   'vm.panic_on_oom': '0',
 }
 
-/** Keys that appear with a module. */
+/** Sysctls that exist only while a module is loaded. */
 const OF_MODULE: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   br_netfilter: {
     'net.bridge.bridge-nf-call-iptables': '1',
@@ -38,7 +38,7 @@ const OF_MODULE: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   nf_conntrack: { 'net.netfilter.nf_conntrack_max': '262144' },
 }
 
-/** Values under /proc/sys; they are gone with the power, and some appear with a module only. */
+/** Values under /proc/sys. They are reset at boot, and some require a module. */
 export class KernelSettings {
   readonly #values = new Map<string, string>()
 

@@ -1,4 +1,4 @@
-/** A user of a host, as /etc/passwd has it. */
+/** A user from /etc/passwd. */
 export interface Login {
   readonly name: string
   readonly uid: number

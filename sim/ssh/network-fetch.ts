@@ -3,9 +3,8 @@ import { SocksClient } from 'socks'
 import type { SimLan } from '../lan/lan.ts'
 import { keyAt } from './package-catalogue.ts'
 
-/** A fetch that takes longer has hung. */
 const FETCH_TIMEOUT_MS = 10_000
-/** Images and charts are not fetched by hosts here, so an answer is small. */
+/** Simulated hosts do not download images or charts, so responses are small. */
 const MAX_BODY_BYTES = 32 * 2 ** 20
 
 export interface Fetched {
@@ -14,8 +13,8 @@ export interface Fetched {
 }
 
 /**
- * What a host reaches with curl: publishers' signing keys, the mirror's copies of the internet, and plain HTTP servers
- * of the simulated LAN. `undefined` means that nothing answers.
+ * Serves a host's downloads: upstream signing keys, the mirror, and plain HTTP servers on the simulated LAN. Returns
+ * `undefined` if the URL is unreachable.
  */
 export function networkFetch(lan: SimLan, mirror: string | undefined): (url: string) => Promise<Fetched | undefined> {
   return async (url) => {
@@ -40,7 +39,7 @@ async function get(url: URL, lan?: SimLan): Promise<Fetched | undefined> {
         url,
         {
           timeout: FETCH_TIMEOUT_MS,
-          // With an agent the socket that is there would not be taken.
+          // With an agent, the existing socket would be ignored.
           ...(socket === undefined ? { agent: false } : { createConnection: () => socket }),
         },
         (answer) => {

@@ -5,9 +5,9 @@ export interface Os {
   readonly codename: string
   readonly prettyName: string
   readonly kernel: string
-  /** First user of the cloud image. */
+  /** The cloud image's default user. */
   readonly user: string
-  /** Address of the distribution's own package repository. */
+  /** URL of the distribution's package repository. */
   readonly archive: string
   readonly osRelease: string
 }
@@ -71,7 +71,7 @@ export type OsName = keyof typeof RELEASES
 
 export const osNamed = (name: OsName): Os => RELEASES[name]
 
-/** The release inside a cloud image, read from its file name as the publishers write it. */
+/** Derives the release from a cloud image's upstream file name. */
 export function osOfImage(image: string): Os {
   if (/ubuntu-22\.04|jammy/.test(image)) return RELEASES['ubuntu-22.04']
   if (/ubuntu|noble/.test(image)) return RELEASES['ubuntu-24.04']

@@ -1,7 +1,7 @@
 import type { Os } from './os.ts'
 import type { Offered, Source } from './package.ts'
 
-/** Signing key ids as `apt-get` names them when they are missing. */
+/** An apt repository, with the key id that `apt-get` reports if its key is missing. */
 export interface Repository {
   readonly key: string
   readonly keyId: string
@@ -132,7 +132,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   'wireguard-tools': { kb: 87, programs: ['/usr/bin/wg', '/usr/bin/wg-quick'] },
 }
 
-/** Versions of Debian 12, which the recordings come from; other releases differ only where it matters here. */
+/** Debian 12 versions, as in the recordings. Other releases differ only where it matters to a test. */
 const VERSIONS: Readonly<Record<string, string>> = {
   'apt-transport-https': '2.6.1',
   'ca-certificates': '20230311+deb12u1',
@@ -187,7 +187,7 @@ const BASE: Readonly<Record<string, string>> = {
   systemd: '252.39-1~deb12u2',
 }
 
-/** Packages of the image. Debian's cloud image has no gpg and no curl's friends beyond curl itself. */
+/** Packages of the base image. Debian's cloud image has curl but no gpg. */
 export function basePackages(os: Os): [name: string, version: string][] {
   const extra: Record<string, string> =
     os.id === 'ubuntu'
@@ -213,7 +213,7 @@ function offer(name: string, version: string): Offered {
   }
 }
 
-/** The last patch release that pkgs.k8s.io offers, by minor. It keeps every earlier one. */
+/** The latest patch release on pkgs.k8s.io, by minor. All earlier patches remain available. */
 const KUBERNETES: Readonly<Record<string, number>> = { '1.33': 13, '1.34': 12, '1.35': 12, '1.36': 8, '1.37': 3 }
 const CNI_VERSION = '1.8.0-1.1'
 
@@ -263,14 +263,14 @@ const distribution: Repository = {
 
 const extras: Repository = { ...distribution, packages: () => [] }
 
-/** What it has is in the next point release too. */
+/** Packages with a security update. The next point release contains the same version. */
 const IN_SECURITY: ReadonlySet<string> = new Set(['curl', 'linux-image-cloud-amd64', 'openssl'])
 const security: Repository = {
   ...distribution,
   packages: (os) => distribution.packages(os).filter(({ name }) => IN_SECURITY.has(name)),
 }
 
-/** The repository behind an address, at its publisher or under any mirror's prefix. */
+/** Identifies a repository by its upstream URL, with or without a mirror prefix. */
 export function repositoryAt(uri: string, suite = ''): Repository | undefined {
   const kubernetesMinor = /core:\/stable:\/v(1\.\d+)\/deb\/?$/.exec(uri)?.[1]
   if (kubernetesMinor !== undefined) return kubernetesMinor in KUBERNETES ? kubernetes(kubernetesMinor) : undefined
@@ -288,7 +288,7 @@ const KEY_URLS: readonly (readonly [RegExp, string])[] = [
   [/\/linux\/(debian|ubuntu)\/gpg$/, 'docker'],
 ]
 
-/** The armoured signing key that a publisher offers at this address. It stands for the real one, and signs nothing. */
+/** A placeholder for the armored signing key that upstream serves at this URL. It signs nothing. */
 export function keyAt(url: string): string | undefined {
   const key = KEY_URLS.find(([pattern]) => pattern.test(url))?.[1]
   return key === undefined ? undefined : armour(`GPGKEY:${key}`)
@@ -299,7 +299,7 @@ export function armour(content: string): string {
   return `-----BEGIN PGP PUBLIC KEY BLOCK-----\n\n${body}\n=0000\n-----END PGP PUBLIC KEY BLOCK-----\n`
 }
 
-/** Content of an armoured block, or `undefined` when it is none. */
+/** Decodes an armored block; `undefined` if the text is not one. */
 export function dearmour(text: string): Buffer | undefined {
   const block = /-----BEGIN PGP PUBLIC KEY BLOCK-----\r?\n(?:[\w-]+:.*\r?\n)*\r?\n([\s\S]*?)-----END PGP/.exec(text)
   if (block === null) return undefined
@@ -307,8 +307,8 @@ export function dearmour(text: string): Buffer | undefined {
 }
 
 /**
- * Whether a keyring lets apt accept a repository: it must hold that repository's key. A real OpenPGP key, as a caller
- * may bring its own, is taken for the right one since nothing here can check a signature.
+ * Whether a keyring contains the repository's key. Any real OpenPGP key is accepted, because a caller may supply its
+ * own and the simulator cannot verify signatures.
  */
 export function keyringAccepts(content: Uint8Array, armoured: boolean, repository: Repository): boolean {
   if (repository.key === 'distribution') return true
@@ -324,7 +324,7 @@ export function keyringExpired(text: string, repository: Repository): boolean {
   return dearmour(text)?.toString('latin1') === `EXPIRED:${repository.key}`
 }
 
-/** The entries of all sources lists, in both of apt's forms. */
+/** Parses apt sources in both the one-line and deb822 formats. */
 export function sourcesIn(files: readonly { readonly path: string; readonly text: string }[]): Source[] {
   return files.flatMap(({ path, text }) => (path.endsWith('.sources') ? deb822(path, text) : oneLine(path, text)))
 }

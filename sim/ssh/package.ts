@@ -1,4 +1,4 @@
-/** Held by whoever installs, so that only one does. */
+/** dpkg's frontend lock. */
 export const LOCK_FRONTEND = '/var/lib/dpkg/lock-frontend'
 
 /** A package as a repository offers it. */
@@ -6,10 +6,10 @@ export interface Offered {
   readonly name: string
   readonly version: string
   readonly depends: readonly string[]
-  /** Size of the archive in kB, and on disk. */
+  /** Download size and installed size, in kB. */
   readonly kb: number
   readonly installedKb: number
-  /** Programs that it puts on the disk. */
+  /** Commands that the package installs. */
   readonly programs: readonly string[]
   readonly units: readonly string[]
   readonly conflicts: readonly string[]
@@ -20,11 +20,11 @@ export interface Installed {
   version: string
   held: boolean
   auto: boolean
-  /** Removed, its configuration kept. */
+  /** Removed but not purged. */
   configOnly?: boolean
 }
 
-/** An apt repository as a line in a sources list names it. */
+/** An entry in an apt sources list. */
 export interface Source {
   readonly file: string
   readonly line: number
@@ -77,7 +77,7 @@ function weight(char: string | undefined): number {
   return /[a-z]/i.test(char) ? char.charCodeAt(0) : char.charCodeAt(0) + 256
 }
 
-/** Version glob of apt: `1.36.4*` or exact. */
+/** Matches an apt version: exact, or a glob such as `1.36.4*`. */
 export function matchesVersion(version: string, asked: string): boolean {
   if (!asked.includes('*')) return version === asked
   const pattern = asked.split('*').map((part) => part.replaceAll(/[.+?^${}()|[\]\\]/g, '\\$&'))

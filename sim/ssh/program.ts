@@ -8,7 +8,7 @@ export interface Answer {
   readonly exit: number
 }
 
-/** One program started on a host, with everything that it may look at. */
+/** One invocation of a command on a host. */
 export interface Call {
   readonly host: SimHost
   readonly name: string
@@ -17,21 +17,21 @@ export interface Call {
   /** Exported variables. */
   readonly env: Readonly<Record<string, string>>
   readonly cwd: string
-  /** One character for each byte. */
+  /** One character per byte. */
   readonly stdin: string
   readonly files: DiskView
   readonly signal: AbortSignal | undefined
-  /** Starts another program or script in a shell of its own and waits for it. */
+  /** Runs another command or script in a new shell and waits for it. */
   run(start: Start): Promise<Answer>
-  /** The shell's own program of that name, where there is one. */
+  /** Runs just-bash's implementation of this command, if it has one. */
   original(argv: readonly string[]): Promise<Answer>
-  /** For the shell's own words, such as `trap`. */
+  /** For builtins such as `trap`. */
   readonly shell: ShellState
 }
 
 export interface Start {
   readonly script: string
-  /** `$0` and what follows. */
+  /** `$0` and the positional parameters. */
   readonly args?: readonly string[]
   /** For `set`, e.g. `eu` and `pipefail`. */
   readonly options?: readonly string[]
@@ -42,13 +42,13 @@ export interface Start {
   readonly signal?: AbortSignal
 }
 
-/** What a running shell keeps beside its variables. */
+/** State of a running shell other than its variables. */
 export interface ShellState {
   readonly pid: number
   exitTrap: string | undefined
-  /** Masks to return to at the end of a subshell. */
+  /** Umasks to restore when subshells exit. */
   readonly umasks: number[]
-  /** Ends the whole shell as a signal does. */
+  /** Kills the shell with a signal. */
   kill(signal: string): void
 }
 
@@ -63,8 +63,8 @@ export const quote = (word: string): string =>
 export const quoteAll = (words: readonly string[]): string => words.map(quote).join(' ')
 
 /**
- * Splits `argv` into switches and the rest. `valued` names the switches that take a value (`-o`, `--format`);
- * `--name=value`, `-ovalue` and joined short switches (`-qy`) are understood.
+ * Splits `argv` into flags and positional arguments. `valued` lists the flags that take a value (`-o`, `--format`).
+ * Supports `--name=value`, `-ovalue` and combined short flags (`-qy`).
  */
 export function switches(
   argv: readonly string[],

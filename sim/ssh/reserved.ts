@@ -1,13 +1,13 @@
 import { parse } from 'yaml'
 import type { SimHost } from './host.ts'
 
-/** What a kubelet keeps from pods: thousandths of a core, and KiB. */
+/** A kubelet's reserved resources, in millicores and KiB. */
 export interface Reserved {
   readonly milliCpu: number
   readonly memoryKi: number
 }
 
-/** What the configuration files of kubeadm's kubelet say, those of its `--config-dir` last. */
+/** Reads the reservations from a kubeadm kubelet's configuration files; those in `--config-dir` take precedence. */
 export function reservedByFiles(host: SimHost): Reserved {
   const dropIns = '/etc/systemd/system/kubelet.service.d'
   const folder = host.disk
@@ -33,7 +33,7 @@ export function reservedByFiles(host: SimHost): Reserved {
   return amounts(kept)
 }
 
-/** The same of `--system-reserved=cpu=1,memory=1Gi` among the arguments of K3s' kubelet. */
+/** Reads the reservations from K3s's kubelet arguments, e.g. `system-reserved=cpu=1,memory=1Gi`. */
 export function reservedByFlags(flags: readonly string[]): Reserved {
   const value = flags.findLast((flag) => flag.startsWith('system-reserved='))?.slice('system-reserved='.length) ?? ''
   return amounts(Object.fromEntries(value.split(',').map((pair) => pair.split('='))))

@@ -18,7 +18,7 @@ interface Node {
 const isNode = (value: unknown): value is Node =>
   typeof value === 'object' && value !== null && typeof (value as { type?: unknown }).type === 'string'
 
-/** Calls `visit` for a syntax tree's every node, inner ones first; what it returns takes the node's place in that tree. */
+/** Visits a syntax tree bottom-up, replacing each node with the result of `visit`. */
 function rewrite(value: unknown, visit: (node: Node) => Node): unknown {
   if (typeof value !== 'object' || value === null) return value
   const fields = value as Record<string, unknown>
@@ -64,9 +64,9 @@ function mentions(value: unknown, name: string): boolean {
 }
 
 /**
- * Makes up for what the shell lacks: targets of output redirections are marked (see {@link REDIRECT_MARK}), `exec` of
- * a program ends the script, `command -v` and `type` find what is on the disk only, a `umask` set in a subshell ends with it, and what is put into the background runs in a
- * shell of its own.
+ * Rewrites a script to work around gaps in just-bash: marks output redirection targets (see {@link REDIRECT_MARK}),
+ * makes `exec` end the script, makes `command -v` and `type` search the disk only, scopes `umask` to subshells, and
+ * runs background jobs in a new shell.
  */
 function complete(tree: unknown): unknown {
   return rewrite(tree, (node) => {
@@ -110,22 +110,22 @@ function complete(tree: unknown): unknown {
   })
 }
 
-/** A script as the shell is to run it. */
+/** A parsed and rewritten script. */
 export interface ReadScript {
   readonly statements: readonly StatementNode[]
-  /** Those of them that define functions, since an EXIT trap usually calls one. */
+  /** The function definitions, which an EXIT trap usually needs. */
   readonly functions: readonly StatementNode[]
-  /** Set for a script that is one command of fixed words and nothing else. */
+  /** Set if the script is a single command of literal words. */
   readonly words: readonly string[] | undefined
 }
 
-/** Scripts remembered by their text; a runner sends the same few again and again, and some are long. */
+/** Size of the parse cache. The runner sends the same few scripts repeatedly, and some are long. */
 const MAX_READ = 200
 const readBefore = new Map<string, ReadScript>()
 
-/** `undefined` for an empty script and one that does not parse; the shell then says what it thinks of it. */
+/** Parses a script. Returns `undefined` if it is empty or invalid; the shell then reports the error. */
 export function readScript(text: string): ReadScript | undefined {
-  // Callers set variables, which may hold scripts themselves, and append the same long function.
+  // Callers set variables, which can contain scripts, and then append the same long function.
   for (const { index } of text.matchAll(FUNCTION_LINE)) {
     const head = text.slice(0, index)
     if (head.trim() === '') break
@@ -139,7 +139,7 @@ export function readScript(text: string): ReadScript | undefined {
 function remembered(text: string): ReadScript | undefined {
   const read = readBefore.get(text) ?? parsed(text)
   if (read === undefined) return undefined
-  // What was asked for last is forgotten last.
+  // Evict the least recently used entry first.
   readBefore.delete(text)
   readBefore.set(text, read)
   const [oldest] = readBefore.keys()
@@ -201,12 +201,12 @@ function functionsOf(statements: readonly StatementNode[]): readonly StatementNo
   return found
 }
 
-/** For one shell: completes the scripts that it is given, and knows some of them already. */
+/** A just-bash plugin for one shell: rewrites its scripts, or substitutes already parsed statements. */
 export class Completing implements TransformPlugin {
   readonly name = 'complete-script'
   #waiting: readonly StatementNode[] | undefined
 
-  /** The next script will end in a `:`; these stand there. */
+  /** Sets the statements that replace the trailing `:` of the next script. */
   next(statements: readonly StatementNode[]): void {
     this.#waiting = statements
   }

@@ -9,17 +9,17 @@ import { runScript } from './shell.ts'
 
 /** OpenSSH's MaxSessions. */
 const MAX_SESSIONS = 10
-/** How long a command waits for the first byte of its input when the client neither writes nor closes it. */
+/** How long a command waits for input if the client neither writes to stdin nor closes it. */
 const QUIET_INPUT_MS = 250
-/** The same for a command that is nothing without its input: it would sit there and wait, as a real one does. */
+/** The same for a command that needs its input, and would block on a real host. */
 const SLOW_INPUT_MS = 30_000
 const READS_INPUT = /(^|\s)(bash|sh) -s(\s|$)|^cat( -)?$|\bcat > /
-/** More would be a file that a script should not carry. */
+/** Scripts should not carry larger files. */
 const MAX_INPUT_BYTES = 64 * 2 ** 20
 
 export interface SshServer {
   readonly port: number
-  /** Ends every connection at once, as a power loss does. */
+  /** Drops all connections, as a power loss does. */
   cut(): void
   close(): Promise<void>
 }
@@ -29,7 +29,7 @@ export interface Executed {
   readonly user: string
 }
 
-/** The SSH server of one host: public keys of its own authorized_keys, and commands run by its own shell. */
+/** A host's SSH server. It authenticates against the host's authorized_keys and runs commands in the host's shell. */
 export async function sshServer(
   host: SimHost,
   hostKey: string,
@@ -39,7 +39,7 @@ export async function sshServer(
   const { faults } = host.world
   const server = new ssh2.Server({ hostKeys: [hostKey], ident: 'OpenSSH_9.2p1 Debian-2+deb12u10' }, (connection) => {
     connections.add(connection)
-    // As sshd has it.
+    // sshd does the same.
     socketOf(connection).setNoDelay(true)
     let login: Login | undefined
     connection.on('error', () => undefined)
@@ -89,7 +89,7 @@ function authenticate(host: SimHost, context: AuthContext): Login | undefined {
   if (login === undefined) return undefined
   const path = `${login.home}/.ssh/authorized_keys`
   const file = host.disk.find(path)
-  // sshd's StrictModes: a file that others may write is not trusted.
+  // sshd's StrictModes: ignore a file that other users can write.
   if (file === undefined || (file.mode & 0o022) !== 0) return undefined
   for (const line of (host.disk.text(path) ?? '').split('\n')) {
     const key = ssh2.utils.parseKey(line)
@@ -173,7 +173,7 @@ function serveSession(
   }
 }
 
-/** A file that is printed whole goes out as it is: the shell here would take its bytes for text. */
+/** Sends a printed file's bytes directly, because just-bash would decode them as text. */
 function fileBytes(host: SimHost, command: string, exit: number): Buffer | undefined {
   const [, line, path] = /^(?:echo (\S+); )?(?:env \S+ )?(?:sudo -n )?cat '?([^' ]+)'?$/.exec(command) ?? []
   const data = path === undefined || exit !== 0 ? undefined : host.disk.find(path)?.data
@@ -181,7 +181,7 @@ function fileBytes(host: SimHost, command: string, exit: number): Buffer | undef
   return Buffer.concat([Buffer.from(line === undefined ? '' : `${line}\n`), data])
 }
 
-/** Text goes out as UTF-8; a program that gave bytes gave one character for each. */
+/** Encodes text as UTF-8. Binary output has one character per byte. */
 function outputBytes(result: { readonly stdout: string }): Buffer {
   const kind = (result as { stdoutKind?: string }).stdoutKind
   return Buffer.from(result.stdout, kind === 'bytes' ? 'latin1' : 'utf8')

@@ -13,11 +13,11 @@ import { makesProcess, STARTERS } from './programs/shell.ts'
 import { Completing, readScript } from './script-tree.ts'
 import { stoppedBy } from './stopped-by.ts'
 
-/** Longest that one script may take in real time; a hung `kubeadm join` is ended by its client, not by this. */
+/** Real-time limit of one script. The client is expected to time out a hung `kubeadm join` first. */
 const MAX_SCRIPT_MS = 3_600_000
-/** A polling loop of an hour with a step a second stays far below. */
+/** Far more than an hour of polling once per second. */
 const MAX_COMMANDS = 1_000_000
-/** Programs that the shell answers by itself, and that are processes on a real machine. */
+/** Commands that just-bash implements but that are separate processes on a real host. */
 const WATCHED = programsOfTheShell.filter((name) => makesProcess(name) && !(name in programs))
 
 export interface Run extends Start {
@@ -25,13 +25,13 @@ export interface Run extends Start {
 }
 
 export interface RunResult extends Answer {
-  /** Set when the shell was ended by a signal, e.g. `KILL`. */
+  /** Set if the shell was killed by a signal, e.g. `KILL`. */
   readonly killedBy?: string
 }
 
 /**
- * Runs a script as `bash -c` would on the host: its own shell, the host's files seen with the rights of `login`, and
- * the host's programs found through PATH.
+ * Runs a script as `bash -c` would on the host: in a new shell, with the file permissions of `login` and the host's
+ * commands on the PATH.
  */
 export function runScript(host: SimHost, run: Run): Promise<RunResult> {
   return stoppedBy([host.powerSignal, run.signal], (stop) => runStoppable(host, run, stop))
@@ -41,7 +41,7 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
   const files = new DiskView(host.disk, run.login.uid, run.login.gid)
   const { signal } = stop
   let killedBy: string | undefined
-  // The shell's own variables as the last command of this folder saw them; the shell gives only exported ones back.
+  // All shell variables as the last simulated command saw them. just-bash only returns the exported ones.
   let variables: ReadonlyMap<string, string> = new Map()
   const shell: ShellState = {
     pid: host.nextPid(),
@@ -100,7 +100,7 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
     const exported = { ...context.exportedEnv }
     if (program === 'trap' || shell.exitTrap !== undefined) {
       const seen = new Map<string, string>()
-      // Asked for one by one, every entry would pass through the guard that the shell puts around what it hands out.
+      // Reading entries one by one would pass each through just-bash's guard proxy.
       context.env.forEach((value, key) => seen.set(key, value))
       variables = seen
     }
@@ -155,15 +155,15 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
   )
 }
 
-/** What a shell's client sees of its end; no answer when it was stopped from outside. */
+/** The result that the client sees. `answer` is `undefined` if the shell was aborted. */
 function ended(answer: Answer | undefined, killedBy: string | undefined): RunResult {
   if (answer === undefined) return { stdout: '', stderr: '', exit: 130, killedBy: killedBy ?? 'TERM' }
   return killedBy === undefined ? answer : { ...answer, exit: 137, killedBy }
 }
 
 /**
- * The program of a script that is one plain command and only starts another: `sudo timeout 65 bash -s` needs one shell,
- * the last one.
+ * If the script is a single command that only starts another, returns its implementation. This way `sudo timeout 65
+ * bash -s` creates one shell instead of three.
  */
 function starterOf(
   host: SimHost,
@@ -185,7 +185,7 @@ function aborted(signal: AbortSignal): Promise<undefined> {
   })
 }
 
-/** One program as a shell starts it. */
+/** Builds the {@link Call} for a command that a shell starts. */
 function callOf(host: SimHost, { login }: Run, seen: Omit<Call, 'host' | 'login' | 'run'>): Call {
   if (makesProcess(seen.name)) host.world.started([seen.name, ...seen.argv])
   return {
@@ -204,7 +204,7 @@ async function settle(running: Promise<BashExecResult>): Promise<BashExecResult 
     return await running
   } catch (cause) {
     if (cause instanceof Error && /abort/i.test(`${cause.name} ${cause.message}`)) return 'aborted'
-    // A redirection inside `eval` or a sourced file, which the marks do not reach.
+    // A redirection inside `eval` or a sourced file, where targets are not marked.
     if (cause instanceof DiskError)
       return { stdout: '', stderr: `bash: ${WORDS[cause.code] ?? cause.code}\n`, exitCode: 1, env: {} }
     throw cause
@@ -225,8 +225,8 @@ const WORDS: Partial<Record<FileError, string>> = {
 }
 
 /**
- * Puts messages right: why the target of a redirection could not be opened, and the line of a command that was not
- * found, which the shell here leaves out and which is known for a script of one line.
+ * Corrects just-bash's messages to match bash: the reason why a redirection failed, and the line number in "command not
+ * found", which is known for one-line scripts.
  */
 function asBashSays(
   stderr: string,

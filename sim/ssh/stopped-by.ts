@@ -1,6 +1,6 @@
 /**
- * Performs what also ends with the first of some signals. `AbortSignal.any` would ask each of them whenever somebody looks
- * at it, and a shell looks before every command.
+ * Runs a task that is aborted by the first of several signals. `AbortSignal.any` would poll every source on each check,
+ * and the shell checks before every command.
  */
 export async function stoppedBy<T>(
   signals: readonly (AbortSignal | undefined)[],

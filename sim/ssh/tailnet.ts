@@ -2,7 +2,7 @@ import type { Random } from '../random.ts'
 import { hex } from '../random.ts'
 import type { SimHost } from './host.ts'
 
-/** How a machine stands to the tailnet, in the words of `BackendState`. */
+/** Tailscale's `BackendState`. */
 export type TailnetState = 'NeedsLogin' | 'NeedsMachineAuth' | 'Running' | 'Stopped'
 
 interface AuthKey {
@@ -16,14 +16,13 @@ interface TailnetNode {
   address: string
   approved: boolean
   expired: boolean
-  /** When the login ends; `undefined` where somebody switched that off. */
+  /** When the node key expires; `undefined` if key expiry is disabled. */
   until?: string
 }
 
 /**
- * The control server of one tailnet, which gives addresses to machines that show it a key. It is not on the simulated
- * LAN: machines ask it directly.
- * @see https://tailscale.com/kb/1085/auth-keys
+ * A tailnet's control server, which assigns addresses to machines with an auth key. Hosts call it directly, not over
+ * the simulated LAN. @see https://tailscale.com/kb/1085/auth-keys
  */
 export class SimTailnet {
   readonly #random: Random
@@ -35,7 +34,7 @@ export class SimTailnet {
     this.#random = random
   }
 
-  /** Makes an auth key, as somebody does among the tailnet's settings. */
+  /** Creates an auth key, as in the admin console. */
   newKey({ reusable = true, preApproved = true } = {}): string {
     const key = `tskey-auth-k${hex(this.#random, 10)}CNTRL-${hex(this.#random, 32)}`
     this.#keys.set(key, { reusable, preApproved, state: 'valid' })
@@ -51,17 +50,17 @@ export class SimTailnet {
     for (const node of this.#nodes.values()) if (node.name === name) node.approved = true
   }
 
-  /** Somebody gives a machine another address among the tailnet's machines. */
+  /** Changes a machine's address, as in the admin console. */
   move(name: string, address: string): void {
     for (const node of this.#nodes.values()) if (node.name === name) node.address = address
   }
 
-  /** The login of a machine ends, as it does after 180 days. */
+  /** Expires a machine's node key, as happens after 180 days. */
   expireLogin(name: string): void {
     for (const node of this.#nodes.values()) if (node.name === name) node.expired = true
   }
 
-  /** @param until - Instant at which the login of a machine ends. */
+  /** @param until - When the machine's node key expires. */
   limitLogin(name: string, until: string): void {
     for (const node of this.#nodes.values()) if (node.name === name) node.until = until
   }
@@ -76,9 +75,9 @@ export class SimTailnet {
   }
 
   /**
-   * @param known - The machine's node key from before: it stays the same machine, with its address.
-   * @returns a node key, or what the control server says against it.
-   * @see https://github.com/tailscale/tailscale/issues/9715 and /17047 for its words
+   * @param known - The machine's previous node key, which preserves its identity and address.
+   * @returns A node key, or the control server's error. @see https://github.com/tailscale/tailscale/issues/9715 and
+   * /17047 for the messages
    */
   register(name: string, authKey: string, known?: string): { readonly nodeKey: string } | { readonly refused: string } {
     const key = this.#keys.get(authKey)
@@ -116,7 +115,7 @@ export function saveLogin(host: SimHost, saved: Saved | undefined): void {
   else if (host.disk.find(STATE_FILE) !== undefined) host.disk.remove(STATE_FILE)
 }
 
-/** `undefined` while `tailscaled` does not run. */
+/** `undefined` while `tailscaled` is not running. */
 export function tailnetState(host: SimHost): TailnetState | undefined {
   if (host.unit('tailscaled')?.active !== true) return undefined
   const saved = savedLogin(host)
@@ -126,7 +125,7 @@ export function tailnetState(host: SimHost): TailnetState | undefined {
   return saved.wantRunning ? 'Running' : 'Stopped'
 }
 
-/** Address by `tailscale0`; the interface is there as long as `tailscaled` runs. */
+/** The address of `tailscale0`. The interface exists while `tailscaled` is running. */
 export function tailnetAddress(host: SimHost): string | undefined {
   const saved = savedLogin(host)
   return saved === undefined || tailnetState(host) !== 'Running'
@@ -134,7 +133,7 @@ export function tailnetAddress(host: SimHost): string | undefined {
     : host.world.tailnet.node(saved.nodeKey)?.address
 }
 
-/** What installing the package `tailscale` leaves. */
+/** Simulates installing the `tailscale` package. */
 export function installTailscale(host: SimHost): void {
   for (const path of ['/usr/bin/tailscale', '/usr/sbin/tailscaled']) host.disk.program(path)
   host.startUnit(host.addUnit('tailscaled.service', true, '/usr/sbin/tailscaled'))

@@ -1,4 +1,4 @@
-/** A systemd unit of a host: what is kept on its disk and what it does now. */
+/** A systemd unit: its configuration and runtime state. */
 export interface Unit {
   readonly name: string
   enabled: boolean
@@ -10,7 +10,7 @@ export interface Unit {
   mainPid: number
   restarts: number
   activeSince: number
-  /** Its last words in the journal, when they were its own. */
+  /** The unit's last log message, if it wrote one. */
   journal?: string
   /** Command line, for `show` and `ps`. */
   readonly exec: string

@@ -4,13 +4,16 @@ import { type Authority, issue, readAuthority } from '../../kube/pki.ts'
 import type { SimHost } from '../host.ts'
 
 const DATA = '/var/lib/rancher/k3s'
-/** What has fewer days left is issued anew at a start: `CertificateRenewDays`. @see https://github.com/k3s-io/k3s/issues/12171 */
+/**
+ * Certificates that expire within this time are reissued at startup (`CertificateRenewDays`). @see
+ * https://github.com/k3s-io/k3s/issues/12171
+ */
 const RENEW_MS = 120 * 24 * 3_600_000
 
 /**
- * Of a server, at each of its starts: the administrator's certificate where it is missing or ends soon. The other programs
- * have none here.
- * @see https://github.com/k3s-io/k3s/blob/master/pkg/daemons/control/deps/deps.go (createClientCertKey)
+ * Runs at every server start: issues the admin certificate if it is missing or about to expire. The certificates of
+ * other components are not simulated. @see https://github.com/k3s-io/k3s/blob/master/pkg/daemons/control/deps/deps.go
+ * (createClientCertKey)
  */
 export async function serverCertificates(host: SimHost, cluster: KubeCluster): Promise<void> {
   const signer = await signerOf(cluster)
@@ -20,14 +23,14 @@ export async function serverCertificates(host: SimHost, cluster: KubeCluster): P
 }
 
 /**
- * Of a kubelet, which a server signs anew at each start.
- * @see https://github.com/k3s-io/k3s/blob/master/pkg/agent/config/config.go (getKubeletClientCert)
+ * Issues the kubelet's certificate, which a server signs again at every start. @see
+ * https://github.com/k3s-io/k3s/blob/master/pkg/agent/config/config.go (getKubeletClientCert)
  */
 export async function agentCertificate(host: SimHost, cluster: KubeCluster, node: string): Promise<void> {
   await keep(host, `${DATA}/agent/client-kubelet`, await signerOf(cluster), `system:node:${node}`, 'system:nodes')
 }
 
-/** A kubeconfig with the credentials of the administrator that this server has. */
+/** Returns the kubeconfig with this server's admin credentials. */
 export function withAdmin(host: SimHost, kubeconfig: string): string {
   const data = (end: 'crt' | 'key') =>
     Buffer.from(host.disk.text(`${DATA}/server/tls/client-admin.${end}`)!).toString('base64')

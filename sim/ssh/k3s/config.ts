@@ -4,13 +4,14 @@ import { isOption } from './options.ts'
 
 const FOLDER = '/etc/rancher/k3s'
 
-/** Every option as the words that it was given: `true`, one text, or a list. */
+/** Option values as lists of strings: `true`, a single value, or several. */
 export type K3sSettings = Readonly<Record<string, readonly string[]>>
 
 /**
- * `config.yaml` and then the files of `config.yaml.d` by name: a later key replaces an earlier one, `key+` adds to a list.
- * @returns what K3s ends with when it cannot start so, as text.
- * @see https://docs.k3s.io/installation/configuration#configuration-file
+ * Reads `config.yaml`, then `config.yaml.d` in name order. A later key replaces an earlier one; `key+` appends to a
+ * list.
+ * @returns The settings, or K3s's error message if they are invalid. @see
+ * https://docs.k3s.io/installation/configuration#configuration-file
  */
 export function readSettings(host: SimHost, role: 'server' | 'agent'): K3sSettings | string {
   const paths = [
@@ -43,8 +44,8 @@ const words = (value: unknown): readonly string[] =>
       : [JSON.stringify(value)]
 
 /**
- * What has to be the same on all servers, beside `disable: servicelb`.
- * @see https://docs.k3s.io/cli/server#critical-configuration-values and `CriticalControlArgs` in
+ * Options that must match on all servers, in addition to `disable: servicelb`. @see
+ * https://docs.k3s.io/cli/server#critical-configuration-values and `CriticalControlArgs` in
  * https://github.com/k3s-io/k3s/blob/master/pkg/daemons/config/types.go
  */
 const CRITICAL = [

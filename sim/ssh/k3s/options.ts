@@ -1,5 +1,7 @@
-/** Flags that both forms of K3s know, by name; `name+` adds to a list.
- * @see https://docs.k3s.io/cli/server and https://docs.k3s.io/cli/agent */
+/**
+ * Flags that both server and agent accept; `name+` appends to a list. @see https://docs.k3s.io/cli/server and
+ * https://docs.k3s.io/cli/agent
+ */
 const BOTH = `
 debug v vmodule log alsologtostderr bind-address data-dir token token-file server kubelet-arg kube-proxy-arg
 node-name with-node-id node-label node-taint image-credential-provider-bin-dir

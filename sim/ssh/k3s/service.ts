@@ -10,7 +10,7 @@ import { digestOf, readSaved } from './snapshot.ts'
 import { hashOfCa, parseToken } from './token.ts'
 import { criticalSettings, readSettings, type K3sSettings } from './config.ts'
 
-/** A small server on a solid-state disk, from nothing; etcd elects, certificates are made. */
+/** First start of a small server on an SSD, including the etcd election and certificate generation. */
 const INIT_MS = 15_000
 const JOIN_MS = 6_000
 const RESTART_MS = 4_000
@@ -19,11 +19,11 @@ const DATA = '/var/lib/rancher/k3s'
 const KUBECONFIG = '/etc/rancher/k3s/k3s.yaml'
 const AGENT_CERTIFICATE = `${DATA}/agent/client-kubelet.crt`
 const PASSWORD = '/etc/rancher/node/password'
-/** Where the simulated `k3s server --cluster-reset` leaves what etcd is to start on. */
+/** Where the simulated `k3s server --cluster-reset` writes the data for etcd's next start. */
 const RESTORED = `${DATA}/server/db/etcd/restored`
 const STATE = `${DATA}/server/db/state.db`
 
-/** Version of the program on the disk, `v1.36.4+k3s1`; what the mirror has says it in its only line. */
+/** The installed version, e.g. `v1.36.4+k3s1`. The mirror's stub binary contains it in its only line. */
 function k3sVersion(host: SimHost): string | undefined {
   return / @(v[0-9][^ ]*) /.exec(host.disk.text(PROGRAM) ?? '')?.[1]
 }
@@ -32,7 +32,9 @@ export function isK3sUnit(name: string): boolean {
   return name === 'k3s.service' || name === 'k3s-agent.service'
 }
 
-/** What `systemctl start` waits for: a failed start leaves the unit failed, and the reason in its journal. */
+/**
+ * Starts K3s, as `systemctl start` awaits it. On failure the unit is marked failed and the reason goes to its journal.
+ */
 export async function startK3s(host: SimHost, at: Unit): Promise<void> {
   const { powerSignal } = host
   const failure = await run(host, at.name === 'k3s.service' ? 'server' : 'agent')
@@ -75,8 +77,8 @@ async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | un
 }
 
 /**
- * A server that finds itself out of etcd puts its data away and joins anew, beside whom it is told to.
- * @see https://github.com/k3s-io/k3s/blob/master/pkg/etcd/etcd.go (tombstone)
+ * A server that was removed from etcd moves its data aside and rejoins through its configured server. @see
+ * https://github.com/k3s-io/k3s/blob/master/pkg/etcd/etcd.go (tombstone)
  */
 function wasTakenOut({ node }: SimHost): boolean {
   return node?.controlPlane === true && node.cluster.etcdMembers().every(({ name }) => name !== node.nodeName)
@@ -87,7 +89,7 @@ function unknownFeatureGate(settings: K3sSettings): string | undefined {
   return /feature-gates=(?:\S*,)?(Unknown\w*)=/.exec((settings['kubelet-arg'] ?? []).join(' '))?.[1]
 }
 
-/** The kubelet inside tells its node what it keeps from pods. */
+/** The embedded kubelet reports its reserved resources. */
 function kept({ node }: SimHost, settings: K3sSettings, refused: string | undefined): string | undefined {
   if (refused === undefined) node?.cluster.keep(node.nodeName, reservedByFlags(settings['kubelet-arg'] ?? []))
   return refused
@@ -217,7 +219,7 @@ function tokenFiles(host: SimHost, cluster: KubeCluster, settings: K3sSettings):
   else host.disk.put(`${DATA}/server/agent-token`, `${prefix}node:${agentToken}\n`, 0o600)
 }
 
-/** As Flannel names it. */
+/** The backend, as Flannel names it. */
 function networkOf(settings: K3sSettings): string | undefined {
   const [backend = 'vxlan'] = settings['flannel-backend'] ?? []
   return backend === 'none' ? undefined : backend.replace('-native', '')
@@ -237,7 +239,7 @@ async function became(host: SimHost, cluster: KubeCluster, role: 'server' | 'age
   startNodeNetwork(host)
 }
 
-/** What every start does with them; a server also writes its administrator's kubeconfig. */
+/** Refreshes certificates at every start. A server also writes the admin kubeconfig. */
 async function certificates(host: SimHost, cluster: KubeCluster): Promise<void> {
   const { nodeName, controlPlane } = host.node!
   if (controlPlane) {
@@ -248,7 +250,7 @@ async function certificates(host: SimHost, cluster: KubeCluster): Promise<void> 
   await agentCertificate(host, cluster, nodeName)
 }
 
-/** What a machine proves its name with; made at the first start. */
+/** The node password, generated at the first start. */
 function passwordOf(host: SimHost): string {
   const there = host.disk.text(PASSWORD)?.trim()
   if (there !== undefined && there !== '') return there
@@ -307,7 +309,7 @@ function nodeInfo(
           },
         }
       : {}),
-    // An agent takes it from its server.
+    // An agent gets it from its server.
     ownNetwork: networkOf(settings),
   }
 }

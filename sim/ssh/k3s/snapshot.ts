@@ -5,8 +5,8 @@ import { parseToken } from './token.ts'
 const DIGEST_BYTES = 32
 
 /**
- * What a datastore of K3s holds: the objects, and K3s' own bootstrap data. Of that only what a restore depends on: whose
- * authorities they are, and which token they can be read with.
+ * A K3s datastore: the objects, and the parts of the bootstrap data that a restore depends on (the CA, and the token
+ * that decrypts it).
  */
 export interface K3sSaved {
   readonly revision: number
@@ -15,14 +15,14 @@ export interface K3sSaved {
 
 export const digestOf = (token: string): string => createHash('sha256').update(parseToken(token).password).digest('hex')
 
-/** All that the datastore of this server holds, as text. */
+/** Serializes this server's datastore. */
 export function savedText(host: SimHost, token: string): string {
   const { cluster } = host.node!
   const authority = cluster.pki.get('/etc/kubernetes/pki/ca.crt') ?? ''
   return JSON.stringify({ ...JSON.parse(cluster.saveEtcd()), bootstrap: { token: digestOf(token), authority } })
 }
 
-/** `undefined` for anything that is no datastore. */
+/** Parses a serialized datastore; `undefined` if the text is not one. */
 export function readSaved(text: string): K3sSaved | undefined {
   try {
     const value = JSON.parse(text) as K3sSaved
@@ -32,12 +32,12 @@ export function readSaved(text: string): K3sSaved | undefined {
   }
 }
 
-/** etcd's client ends a snapshot with its SHA-256. */
+/** Appends the SHA-256 checksum, as etcd's client does to a snapshot. */
 export function sealed(text: string): Uint8Array {
   return Buffer.concat([Buffer.from(text), createHash('sha256').update(text).digest()])
 }
 
-/** The text of a snapshot; `undefined` when its digest does not fit. */
+/** Returns a snapshot's content; `undefined` if its checksum does not match. */
 export function opened(snapshot: Uint8Array): string | undefined {
   const body = snapshot.subarray(0, -DIGEST_BYTES)
   return createHash('sha256').update(body).digest().equals(snapshot.subarray(-DIGEST_BYTES))

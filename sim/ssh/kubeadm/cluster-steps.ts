@@ -11,7 +11,7 @@ import { durationMs, readConfig, recordOf, text } from './config.ts'
 import { clientPem, KUBELET_CERTIFICATE } from './kubelet-certificate.ts'
 import { minorOf, preflight, SEE_STACK } from './preflight.ts'
 
-/** A small control plane on a solid-state disk. */
+/** Duration of `kubeadm init` for a small control plane on an SSD. */
 const INIT_MS = 25_000
 const JOIN_MS = 8_000
 const JOIN_CONTROL_PLANE_MS = 20_000
@@ -176,7 +176,7 @@ export const imagesOf = (version: string): string[] => [
   'registry.k8s.io/etcd:3.6.8-0',
 ]
 
-/** Said by every kubeadm call that was not told a version and cannot ask the internet. */
+/** The warning that kubeadm prints if it has no configured version and no internet access. */
 export function versionWarning(host: SimHost): string {
   const url = 'https://dl.k8s.io/release/stable-1.txt'
   return `W0000 00:00:00.000000       1 version.go:108] could not fetch a Kubernetes version from the internet: unable to get URL "${url}": Get "${url}": dial tcp: lookup dl.k8s.io on 127.0.0.53:53: server misbehaving\nW0000 00:00:00.000000       1 version.go:109] falling back to the local client version: v${upstreamVersion(host, 'kubeadm')}\n`
@@ -255,7 +255,7 @@ async function initAs(call: Call, config: KubeadmConfig): Promise<Answer> {
     : undefined
   const power = host.powerSignal
   const node = nodeInfo(host, registration, address, true)
-  // Half of the time passes before anything is left behind but files, as on a real machine that loses power in between.
+  // Only files exist during the first half, as on a real machine that loses power midway.
   host.mutated('kubeadm init')
   pods(host)
   writeControlPlane(host, version)
@@ -311,7 +311,7 @@ async function initAs(call: Call, config: KubeadmConfig): Promise<Answer> {
   return { stdout, stderr: warning + (refused?.stderr ?? ''), exit: 0 }
 }
 
-/** `kubeadm certs renew all`: certificates and kubeconfigs of this control plane, and nothing of its authorities. */
+/** `kubeadm certs renew all`: renews this control plane's certificates and kubeconfigs, but not its CAs. */
 export async function renewFiles(host: SimHost): Promise<void> {
   const { node } = host
   if (node === undefined) return
@@ -331,7 +331,7 @@ const KUBECONFIGS = [
   ['scheduler', 'admin'],
 ] as const
 
-/** What kubeadm finds and therefore does not make: authorities, and the keys of service accounts. */
+/** Existing CAs and service account keys, which kubeadm reuses. */
 function presentPki(host: SimHost): ReadonlyMap<string, string> {
   const names = ['ca', 'etcd/ca', 'front-proxy-ca'].flatMap((name) => [`${name}.crt`, `${name}.key`])
   return new Map(
@@ -427,7 +427,7 @@ async function joinAs(call: Call, config: KubeadmConfig): Promise<Answer> {
     ),
   }
   const key = text(plane['certificateKey']) ?? value('--certificate-key')
-  // An unknown token and an endpoint where nothing listens look alike: kubeadm tries again without a word.
+  // An unknown token and an unreachable endpoint look the same: kubeadm retries silently.
   const limitMs = durationMs(recordOf(document['timeouts'])['discovery'], DISCOVERY_MS)
   const power = host.powerSignal
   for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
@@ -569,7 +569,7 @@ export async function upgrade(call: Call): Promise<Answer> {
     host.mutated('kubeadm upgrade node')
     if (power.aborted) return err('', 1)
     if (node.controlPlane) {
-      // It goes where `apply` has led the cluster, whatever its own version is.
+      // Upgrades to the version that `upgrade apply` set, regardless of kubeadm's own version.
       node.cluster.upgradeNode(node.nodeName)
       writeControlPlane(host, node.cluster.version)
       node.certificatesSince = host.clock.now()

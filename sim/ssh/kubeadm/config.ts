@@ -10,7 +10,7 @@ export interface KubeadmConfig {
   readonly reset: Document | undefined
   readonly kubelet: Document | undefined
   readonly proxy: Document | undefined
-  /** What kubeadm says of fields that it does not know: a warning, and an error only where it was asked to validate. */
+  /** Messages about unknown fields. They are warnings, and errors only when validating. */
   readonly unknown: readonly string[]
 }
 
@@ -34,7 +34,7 @@ const TIMEOUTS = [
   'upgradeManifests',
 ]
 
-/** Fields of kubeadm.k8s.io/v1beta4, as far as they nest. */
+/** The fields of kubeadm.k8s.io/v1beta4, including nested ones. */
 const FIELDS: Readonly<Record<string, Readonly<Record<string, readonly string[] | null>>>> = {
   InitConfiguration: {
     bootstrapTokens: null,
@@ -95,7 +95,7 @@ export function recordOf(value: unknown): Document {
 export const text = (value: unknown): string | undefined =>
   typeof value === 'string' || typeof value === 'number' ? String(value) : undefined
 
-/** Reads a configuration file; a string is kubeadm's complaint about it. */
+/** Parses a configuration file. Returns kubeadm's error message if it is invalid. */
 export function readConfig(source: string): KubeadmConfig | string {
   const documents: Document[] = []
   for (const document of parseAllDocuments(source)) {

@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto'
 
-/** Where a kubelet keeps the certificate by which its cluster knows it. */
+/** The path of the kubelet's client certificate. */
 export const KUBELET_CERTIFICATE = '/var/lib/kubelet/pki/kubelet-client-current.pem'
 
-/** Certificate and key that a kubeconfig holds. */
+/** Extracts the client certificate and key from a kubeconfig. */
 export function clientPem(kubeconfig: string): string | undefined {
   const parts = ['client-certificate-data', 'client-key-data'].map(
     (part) => new RegExp(`^\\s*${part}:\\s*(\\S+)$`, 'm').exec(kubeconfig)?.[1],
@@ -11,7 +11,7 @@ export function clientPem(kubeconfig: string): string | undefined {
   return parts.includes(undefined) ? undefined : parts.map((part) => Buffer.from(part!, 'base64').toString()).join('')
 }
 
-/** A kubelet whose client certificate has run out, and who has no token to ask for another, ends at once. */
+/** True if the certificate has expired. Without a bootstrap token to request a new one, the kubelet then exits. */
 export function isOver(pem: string | undefined, now: number): boolean {
   return pem !== undefined && Date.parse(new X509Certificate(pem).validTo) <= now
 }

@@ -15,7 +15,7 @@ export interface Preflight {
 
 const CONTROL_PLANE_PODS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
 
-/** kubeadm's checks before init and join, in its order; `undefined` when nothing fatal was found. */
+/** kubeadm's preflight checks for init and join, in its order; `undefined` if there is no fatal error. */
 export function preflight(host: SimHost, { kind, ignored, socket }: Preflight, stdout: string): Answer | undefined {
   const found: [check: string, message: string][] = []
   const warned: [check: string, message: string][] = []

@@ -6,13 +6,13 @@ import { keyringAccepts, keyringExpired, repositoryAt, sourcesIn } from '../pack
 import type { Answer, Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
-/** Time that apt takes on a small machine near a mirror. */
+/** apt's durations on a small machine near a mirror. */
 const UPDATE_MS = 1_500
 const READ_LISTS_MS = 400
 const INSTALL_PACKAGE_MS = 900
 const DOWNLOAD_KB_PER_MS = 20
 const LOCK_POLL_MS = 1_000
-/** As long as a run of unattended-upgrades holds the lock when the fault `aptLock` strikes. */
+/** How long unattended-upgrades holds the lock in the `aptLock` fault. */
 const FAULT_LOCK_MS = 30_000
 
 const READING = 'Reading package lists...\n'
@@ -33,7 +33,7 @@ export function sourcesOf(host: SimHost): Source[] {
   )
 }
 
-/** Why apt reads no source at all: two of them name one repository with different keys. */
+/** apt's error if two sources list the same repository with different keys. It then reads no source at all. */
 function conflictingKeys(host: SimHost): string | undefined {
   const keys = new Map<string, string>()
   for (const { uri, suite, signedBy = '' } of sourcesOf(host)) {
@@ -48,7 +48,7 @@ function conflictingKeys(host: SimHost): string | undefined {
 
 const listKey = (source: Source): string => `${source.uri} ${source.suite}`
 
-/** Everything that the fetched lists offer under this name, newest first. */
+/** All versions of a package in the fetched lists, newest first. */
 export function candidates(host: SimHost, name: string): Candidate[] {
   return sourcesOf(host)
     .filter((source) => host.lists.has(listKey(source)))
@@ -93,11 +93,11 @@ interface Asked {
   readonly yes: boolean
   readonly flags: ReadonlySet<string>
   readonly simulated?: boolean
-  /** The release to prefer; only patterns, `/-security$/`. */
+  /** The target release. Only patterns such as `/-security$/` are supported. */
   readonly release?: string
 }
 
-/** Takes dpkg's lock, or says who holds it. */
+/** Acquires dpkg's lock, or reports its holder. */
 async function takeLock(call: Call, verb: string, waitMs: number): Promise<{ readonly waited: string } | Answer> {
   const { host, login } = call
   if (login.uid !== 0) {
@@ -123,7 +123,7 @@ async function takeLock(call: Call, verb: string, waitMs: number): Promise<{ rea
       )
     waited += `Waiting for cache lock: ${holder}...\n`
     await host.clock.sleep(LOCK_POLL_MS)
-    // Real time stands still for a scaled clock, so the holder's end moves nearer by what was waited.
+    // A scaled clock does not advance timestamps, so subtract the wait from the holder's deadline.
     if (host.aptLock !== undefined) host.aptLock.untilMs -= LOCK_POLL_MS
     leftMs -= LOCK_POLL_MS
   }
@@ -205,7 +205,7 @@ interface Choice {
   readonly auto: boolean
 }
 
-/** What an install would do, or the words with which apt refuses it. */
+/** Resolves an install, or returns apt's error. */
 function choose(
   host: SimHost,
   names: readonly string[],
@@ -247,7 +247,7 @@ export const isInstalled = (host: SimHost, name: string): boolean => {
 const block = (title: string, names: readonly string[]): string =>
   names.length === 0 ? '' : `${title}\n  ${names.toSorted().join(' ')}\n`
 
-/** Newer versions of what is installed; nothing new comes with them here, and what is held stays. */
+/** Upgrades installed packages, except held ones. New dependencies are not simulated. */
 async function upgrade({ host }: Call, asked: Asked): Promise<Answer> {
   await host.clock.work(READ_LISTS_MS)
   const preferred = asked.release === undefined ? /$^/ : new RegExp(asked.release.slice(1, -1))
@@ -269,7 +269,7 @@ async function upgrade({ host }: Call, asked: Asked): Promise<Answer> {
   return carryOut(host, newer, [], head)
 }
 
-/** What apt says that it would do, package by package. */
+/** The output of a simulated (`-s`) run. */
 function simulation(host: SimHost, chosen: readonly Choice[], removed: readonly string[]): string {
   const old = (name: string) => (isInstalled(host, name) ? ` [${host.packages.get(name)?.version}]` : '')
   const lines = chosen.map(({ candidate: { offered } }) => {
@@ -284,7 +284,7 @@ function simulation(host: SimHost, chosen: readonly Choice[], removed: readonly 
   ].join('')
 }
 
-/** An archive as apt names it beside a version: `Debian-Security:12/oldstable-security`. */
+/** An archive name as apt prints it after a version: `Debian-Security:12/oldstable-security`. */
 function archiveOf({ uri, suite }: Source, { id, version, codename }: Os): string {
   if (id === 'ubuntu') return `Ubuntu:${version}/${suite}`
   const name = suite.replace(codename, version === '13' ? 'stable' : 'oldstable')
@@ -352,7 +352,7 @@ async function install(call: Call, asked: Asked): Promise<Answer> {
   return carryOut(host, changed, removed, stdout)
 }
 
-/** Those of them that are installed, after what cannot be without them. */
+/** The installed packages among `names`, preceded by those that depend on them. */
 function withDependants(host: SimHost, names: readonly string[]): string[] {
   const gone = names.filter((name) => isInstalled(host, name))
   const dependants = [...host.packages.keys()].filter(
@@ -449,7 +449,7 @@ function setUp(host: SimHost, offered: Offered, auto: boolean): string {
     )
     host.disk.dir('/etc/kubernetes/manifests')
     host.disk.dir('/var/lib/kubelet')
-    // The package leaves the unit disabled; kubeadm starts it, and an upgrade needs a restart to take the new version.
+    // The package leaves the unit disabled. kubeadm starts it, and an upgrade takes effect only after a restart.
     const at = host.unit('kubelet')
     if (at !== undefined && !upgrade) {
       at.enabled = false

@@ -14,14 +14,14 @@ export function upstreamVersion(host: SimHost, name: string): string | undefined
 export const containerdVersion = (host: SimHost): string =>
   upstreamVersion(host, 'containerd.io') ?? upstreamVersion(host, 'containerd') ?? '0'
 
-/** `containerd config default`, cut to the sections that a script changes or a reader checks. */
+/** `containerd config default`, reduced to the sections that scripts change or check. */
 function defaultConfig(version: string): string {
   if (version.startsWith('1.'))
     return `version = 2\nroot = "/var/lib/containerd"\nstate = "/run/containerd"\ndisabled_plugins = []\nimports = []\n\n[plugins]\n  [plugins."io.containerd.grpc.v1.cri"]\n    sandbox_image = "registry.k8s.io/pause:3.8"\n    [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]\n      runtime_type = "io.containerd.runc.v2"\n      [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]\n        SystemdCgroup = false\n    [plugins."io.containerd.grpc.v1.cri".registry]\n      config_path = ""\n`
   return `version = 3\nroot = '/var/lib/containerd'\nstate = '/run/containerd'\ndisabled_plugins = []\nimports = []\n\n[plugins]\n  [plugins.'io.containerd.cri.v1.images']\n    snapshotter = 'overlayfs'\n    [plugins.'io.containerd.cri.v1.images'.pinned_images]\n      sandbox = 'registry.k8s.io/pause:3.10.1'\n    [plugins.'io.containerd.cri.v1.images'.registry]\n      config_path = ''\n\n  [plugins.'io.containerd.cri.v1.runtime']\n    [plugins.'io.containerd.cri.v1.runtime'.containerd]\n      default_runtime_name = 'runc'\n      [plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc]\n        runtime_type = 'io.containerd.runc.v2'\n        [plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc.options]\n          SystemdCgroup = false\n    [plugins.'io.containerd.cri.v1.runtime'.cni]\n      bin_dirs = ['/opt/cni/bin']\n      conf_dir = '/etc/cni/net.d'\n`
 }
 
-/** What the runtime service of a running containerd would answer, read from the configuration that it was given. */
+/** The CRI status of a running containerd, derived from its configuration. */
 export function criState(host: SimHost): { readonly enabled: boolean; readonly systemdCgroup: boolean } {
   const config = host.disk.text('/etc/containerd/config.toml') ?? ''
   const disabled = /^\s*disabled_plugins\s*=\s*\[([^\]]*)\]/m.exec(config)?.[1] ?? ''
@@ -47,7 +47,7 @@ const containerd: Program = ({ host, argv }) => {
 const socketMissing = (socket: string): string =>
   `validate service connection: validate CRI v1 runtime API for endpoint "${socket}": rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: dial unix ${socket.replace('unix://', '')}: connect: no such file or directory"`
 
-/** Why no container can be run through this socket, in the words of the client library. */
+/** The CRI client's error if this socket cannot run containers. */
 export function criRefusal(host: SimHost, socket: string): string | undefined {
   if (!host.runtimeSockets().some((each) => each.replace('/var/run', '/run') === socket.replace('/var/run', '/run')))
     return socketMissing(socket)
@@ -64,7 +64,7 @@ export function staticPods(host: SimHost): string[] {
     .map((name) => name.slice(0, -'.yaml'.length))
 }
 
-/** A container is another one when its manifest has changed, or when it was stopped and the kubelet started it again. */
+/** The id changes when the manifest changes or the kubelet restarts the container. */
 function containerId(host: SimHost, name: string): string {
   const manifest = host.disk.text(`/etc/kubernetes/manifests/${name}.yaml`) ?? ''
   return createHash('sha256')
@@ -72,13 +72,13 @@ function containerId(host: SimHost, name: string): string {
     .digest('hex')
 }
 
-/** Those of which the container does not end as soon as it starts. */
+/** The static pods that are not crash-looping. */
 function runningPods(host: SimHost): string[] {
   const manifest = (name: string) => host.disk.text(`/etc/kubernetes/manifests/${name}.yaml`)
   return staticPods(host).filter((name) => !host.world.faults.strikes('podCrashes', manifest(name)))
 }
 
-/** The kubelet starts it anew at once. Returns whether one of the words is the id of a container. */
+/** Stops a container, which the kubelet restarts immediately. Returns whether any argument was a container id. */
 function stopContainer(host: SimHost, words: readonly string[]): boolean {
   const stopped = staticPods(host).filter((name) => words.includes(containerId(host, name)))
   host.stoppedContainers.push(...stopped)
@@ -224,7 +224,7 @@ const crictl: Program = (call) => {
   if (verb === 'stop')
     return stopContainer(host, words) ? out() : err(`E0000 "StopContainer" container not found: ${words[0] ?? ''}\n`)
   if (verb === 'exec') {
-    // The rest of the line belongs to etcdctl, switches included.
+    // The remaining arguments, including flags, belong to etcdctl.
     const at = argv.indexOf('etcdctl')
     return at < 0
       ? err('FATA[0000] the simulator runs etcdctl in containers only\n')

@@ -3,7 +3,7 @@ import { armour, dearmour } from '../package-catalogue.ts'
 import type { Answer, Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
-/** Bytes of a file or, for `-` and nothing, of standard input. */
+/** Reads a file, or stdin for `-` or no path. */
 async function input(call: Call, path: string | undefined): Promise<Buffer | undefined> {
   if (path === undefined || path === '-') return Buffer.from(call.stdin, 'latin1')
   const at = call.files.resolvePath(call.cwd, path)
@@ -34,7 +34,7 @@ const gpg: Program = async (call) => {
   return out()
 }
 
-/** The few calls with which scripts look at certificates and keys. */
+/** The `openssl` commands that scripts use to inspect certificates and keys. */
 const openssl: Program = async (call) => {
   const [verb, ...argv] = call.argv
   if (verb === 'version') return out('OpenSSL 3.0.17 1 Jul 2025 (Library: OpenSSL 3.0.17 1 Jul 2025)\n')

@@ -5,8 +5,7 @@ import type { Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
 /**
- * What `blkid -p` ends with when it finds nothing.
- * @see https://man7.org/linux/man-pages/man8/blkid.8.html (exit status)
+ * Exit code of `blkid -p` when it finds nothing. @see https://man7.org/linux/man-pages/man8/blkid.8.html (exit status)
  */
 const NOTHING_FOUND = 2
 const BLOCK_BYTES = 4096
@@ -23,7 +22,7 @@ export function firstBytes(host: SimHost, path: string): Buffer | undefined {
     : Buffer.alloc(BLOCK_BYTES, device?.content === undefined ? 0 : 1)
 }
 
-/** What programs find on a disk: nothing where they do not know the form of its data. */
+/** A disk's content as tools detect it; unrecognized data counts as none. */
 function known({ content }: BlockDevice): BlockDevice['content'] {
   return content?.type === 'raw' ? undefined : content
 }
@@ -55,7 +54,7 @@ const lsblk: Program = ({ argv, host }) => {
   )
 }
 
-/** With `-p`, which looks at the disk itself. A partition table has neither a type nor a UUID of a file system. */
+/** `blkid -p`, which probes the device. A partition table has no file system type or UUID. */
 const blkid: Program = ({ argv, host }) => {
   const { values, rest } = switches(argv, ['-s', '-o'])
   const device = deviceAt(host, rest[0])
@@ -111,7 +110,7 @@ const resize2fs: Program = ({ argv, host }) => {
   return out()
 }
 
-/** By a line of /etc/fstab; other mounts are accepted and do nothing. */
+/** Mounts an /etc/fstab entry. Other mounts succeed without effect. */
 const mount: Program = ({ argv, host }) => {
   const { flags, rest } = switches(argv, ['-t', '-o'])
   if (argv.length === 0) return out('/dev/sda1 on / type ext4 (rw,relatime)\n')
@@ -135,8 +134,8 @@ const chattr: Program = ({ argv, files, cwd, login }) => {
 }
 
 /**
- * Further disks, and what is made on them: util-linux and e2fsprogs, as far as scripts ask them.
- * @see https://man7.org/linux/man-pages/man8/lsblk.8.html, wipefs.8.html, mke2fs.8.html and resize2fs.8.html
+ * The util-linux and e2fsprogs commands that scripts use on additional disks. @see
+ * https://man7.org/linux/man-pages/man8/lsblk.8.html, wipefs.8.html, mke2fs.8.html and resize2fs.8.html
  */
 export const diskPrograms: Readonly<Record<string, Program>> = {
   lsblk,

@@ -2,7 +2,7 @@ import type { SimHost } from '../host.ts'
 import type { Answer } from '../program.ts'
 import { err, out } from '../program.ts'
 
-/** Raft term and sizes are those of a small, calm cluster. */
+/** The Raft term and sizes are those of a small, idle cluster. */
 const CLUSTER_ID = '5023442599383484787'
 const ETCD_VERSION = '3.6.8'
 

@@ -3,16 +3,15 @@ import type { SimHost } from '../host.ts'
 import type { Answer } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
-/** Of the snapshots that `etcdctl` writes here: what a simulated cluster keeps, as text. */
+/** The simulated snapshot format: the cluster's state as text. */
 interface Saved {
   readonly revision: number
   readonly objects: readonly (readonly [string, readonly unknown[]])[]
 }
 
 /**
- * `etcdutl` 3.6 on files of this host. A data directory holds the snapshot's text where etcd has its database; a
- * control plane whose etcd starts on it goes on from there.
- * @see https://etcd.io/docs/v3.6/op-guide/recovery/
+ * `etcdutl` 3.6 on this host's files. A restore writes the snapshot's text in place of etcd's database, and a control
+ * plane that starts on it continues from that state. @see https://etcd.io/docs/v3.6/op-guide/recovery/
  */
 export function etcdutl(host: SimHost, argv: readonly string[]): Answer {
   const { rest, values } = switches(argv, [

@@ -17,7 +17,7 @@ const WORDS: Readonly<Record<string, string>> = {
   ENOTDIR: 'Not a directory',
 }
 
-/** Text of a failure as the C library words it. */
+/** The C library's message for an error. */
 export function reason(cause: unknown): string {
   if (cause instanceof DiskError) return WORDS[cause.code] ?? cause.code
   throw cause
@@ -48,7 +48,7 @@ export function modeText(entry: Entry): string {
 const sizeOf = (entry: Entry): number =>
   entry.kind === 'dir' ? 4096 : entry.kind === 'link' ? entry.target.length : entry.data.length
 
-/** Switches of a listing of names alone, one a line as into a pipe. */
+/** `ls` flags that print one name per line, as into a pipe. */
 const SHORT_LISTING: ReadonlySet<string> = new Set(['-1', '-a', '-A', '-d'])
 
 const ls: Program = async (call) => {
@@ -144,7 +144,7 @@ const stat: Program = (call) => {
   return { stdout, stderr, exit: stderr === '' ? 0 : 1 }
 }
 
-/** Changes every file below a path too, as `-R` does. */
+/** Applies an action recursively, as `-R` does. */
 function eachBelow(call: Call, path: string, act: (path: string) => void): void {
   act(path)
   const entry = call.host.disk.find(path, false)
@@ -249,7 +249,7 @@ const mktemp: Program = async (call) => {
   return out(`${dir === '' ? name : path}\n`)
 }
 
-/** `cp` with the switches that keep owners, modes and times, which the shell's own lacks. */
+/** `cp` with the flags that preserve owners, modes and times, which just-bash lacks. */
 const cp: Program = async (call) => {
   const { flags, values, rest } = switches(call.argv, ['-t', '--target-directory', '--preserve'])
   const keep = ['-a', '-p', '--preserve', '--archive'].some((flag) => flags.has(flag))
@@ -360,7 +360,7 @@ const dd: Program = async (call) => {
   return { stdout: target === undefined ? Buffer.from(data).toString('latin1') : '', stderr: report, exit: 0 }
 }
 
-/** Enough for a test of the disk; more would only fill the simulator's memory. */
+/** Enough for a disk test; more would only waste memory. */
 const MAX_DD_BYTES = 4 * 2 ** 20
 
 function sizeWord(word: string): number {

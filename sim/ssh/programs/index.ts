@@ -14,7 +14,7 @@ import { shellPrograms } from './shell.ts'
 import { systemPrograms } from './system.ts'
 import { tailscalePrograms } from './tailscale.ts'
 
-/** Where the files outside /usr/bin lead (see `Disk.program`). */
+/** The target of the wrapper scripts outside /usr/bin (see `Disk.program`). */
 const runProgram: Program = (call) => {
   const [name = '', ...argv] = call.argv
   const program = programs[name]
@@ -22,7 +22,7 @@ const runProgram: Program = (call) => {
   return program({ ...call, name, argv })
 }
 
-/** What answers to a command name on a host. A program is there only when a file of its name is found through PATH. */
+/** The simulated commands by name. A command is available only if a file with its name is found on the PATH. */
 export const programs: Readonly<Record<string, Program>> = {
   ...shellPrograms,
   ...filePrograms,

@@ -14,8 +14,8 @@ const RESET_FLAG = `${SERVER}/db/reset-flag`
 const fatal = (text: string): Answer => err(`time="1970-01-01T00:00:00Z" level=fatal msg="${text}"\n`)
 
 /**
- * `k3s`, and `kubectl` where a link of that name leads to it. What the mirror has under its name is a line that says the
- * version and under what name it was called: `@v1.36.4+k3s1 /usr/local/bin/k3s kubectl get nodes`.
+ * `k3s`, and `kubectl` if it is a link to `k3s`. The mirror's stub binary is one line that passes on its version and
+ * the name it was called by: `@v1.36.4+k3s1 /usr/local/bin/k3s kubectl get nodes`.
  */
 const k3s: Program = async (call) => {
   const { host, argv, login } = call
@@ -43,15 +43,15 @@ const k3s: Program = async (call) => {
   return err(`the simulator runs k3s ${verb ?? ''} through systemd only\n`)
 }
 
-/** Whether the administrator's certificate on this server has ended; nobody is let in with it then. */
+/** True if this server's admin certificate has expired, so that authentication fails. */
 function hasEnded(host: SimHost): boolean {
   const data = /client-certificate-data: (\S+)/.exec(host.disk.text('/etc/rancher/k3s/k3s.yaml') ?? '')?.[1] ?? ''
   return Date.parse(new X509Certificate(Buffer.from(data, 'base64')).validTo) < host.clock.now()
 }
 
 /**
- * Saved by the server that runs, among its own snapshots; an etcd alone has them.
- * @see https://docs.k3s.io/cli/etcd-snapshot
+ * The running server saves the snapshot to its snapshot directory. Requires embedded etcd. @see
+ * https://docs.k3s.io/cli/etcd-snapshot
  */
 function etcdSnapshot(host: SimHost, words: readonly string[]): Answer {
   const { rest, values } = switches(words, ['--name', '--dir', '--etcd-snapshot-dir', '--data-dir'])
@@ -75,9 +75,9 @@ function etcdSnapshot(host: SimHost, words: readonly string[]): Answer {
 }
 
 /**
- * Ends when the datastore is in place; what the service starts on afterwards.
- * @see https://docs.k3s.io/cli/etcd-snapshot#restoring-snapshots
- * @see https://github.com/k3s-io/k3s/blob/master/pkg/cli/server/server.go
+ * `k3s server --cluster-reset`: exits once the datastore is ready for the service's next start. @see
+ * https://docs.k3s.io/cli/etcd-snapshot#restoring-snapshots @see
+ * https://github.com/k3s-io/k3s/blob/master/pkg/cli/server/server.go
  */
 function clusterReset(host: SimHost, words: readonly string[], env: Call['env']): Answer {
   const wrong = words.find((word) => !isOption('server', word.replace(/^--/, '').replace(/=.*/, '')))
@@ -125,8 +125,7 @@ function clusterReset(host: SimHost, words: readonly string[], env: Call['env'])
 }
 
 /**
- * `sqlite3` on the file in which K3s keeps a cluster of one server, and on copies of it.
- * @see https://www.sqlite.org/cli.html
+ * `sqlite3` on the datastore of a single-server K3s cluster, and on copies of it. @see https://www.sqlite.org/cli.html
  */
 const sqlite3: Program = ({ host, argv, login }) => {
   const [file = '', statement = ''] = argv[0] === '-cmd' ? argv.slice(2) : argv

@@ -168,7 +168,7 @@ function token(
     : err(`error: missing subcommand; "token" is not meant to be run on its own\n${SEE_STACK}`)
 }
 
-/** Of `kubeadm kubeconfig user` what gives a kubelet its credentials. */
+/** The part of `kubeadm kubeconfig user` that issues kubelet credentials. */
 function userKubeconfig({ host }: Call, client = ''): Answer {
   const name = /^system:node:(.+)$/.exec(client)?.[1]
   if (name === undefined) throw new Error(`the simulated kubeadm makes no kubeconfig for "${client}"`)
@@ -270,14 +270,14 @@ const kubectl: Program = async (call) => {
   return { stdout: answer.stdout, stderr: answer.stderr, exit: answer.exit }
 }
 
-/** `kubectl exec etcd-cp-1 -c etcd -- etcdctl …`: of etcd's own pod on this host, which has these two programs. */
+/** `kubectl exec etcd-cp-1 -c etcd -- etcdctl …`. Supports only this host's etcd pod, with `etcdctl` and `etcdutl`. */
 function execInPod({ host }: Call, words: readonly string[]): Answer {
   const at = words.indexOf('--')
   const [program = '', ...argv] = at < 0 ? [] : words.slice(at + 1)
   const pod = words.find((word) => !word.startsWith('-')) ?? ''
   if (pod !== `etcd-${host.node?.nodeName ?? ''}` || !staticPods(host).includes('etcd'))
     return err(`Error from server (NotFound): pods "${pod}" not found\n`)
-  // Of the host's files the pod has its data and its certificates.
+  // The pod mounts only its data and certificates from the host.
   const outside = argv.find(
     (word) => word.startsWith('/') && !/^\/(var\/lib\/etcd|etc\/kubernetes\/pki\/etcd)\//.test(word),
   )

@@ -277,7 +277,7 @@ const wget: Program = async (call) => {
   )
 }
 
-/** `download-file` with pairs of address and path; what it can get of them it gets, as the real one was seen to do. */
+/** `download-file` with URL and path pairs. Like the real helper, it downloads what it can even if some fail. */
 const aptHelper: Program = async (call) => {
   const [verb, ...pairs] = switches(call.argv, ['-o', '-c']).rest
   if (verb !== 'download-file') return err(`E: Invalid operation ${verb ?? ''}\n`, 100)
@@ -332,7 +332,7 @@ const ufw: Program = ({ argv, host, login }) => {
   return out('Rules updated\n')
 }
 
-/** `iptables -S` shows what `ufw allow from` has made; nothing else is known. */
+/** `iptables -S` shows only the rules from `ufw allow from`. */
 const iptables: Program = (call) => {
   const { active, rules } = call.host.firewall
   if (call.argv[0] !== '-S' || !active) return quiet(call)
@@ -351,7 +351,7 @@ const iptablesRestore: Program = (call) => {
   return failed === undefined ? out() : err(`iptables-restore: line ${failed} failed\n`)
 }
 
-/** Answers of programs that only have to be there and to succeed. */
+/** For commands that only need to exist and succeed. */
 const quiet: Program = ({ login }) => (login.uid === 0 ? out() : err('Operation not permitted\n', 4))
 
 const ping: Program = async (call) => {

@@ -7,7 +7,7 @@ import { err, out, quoteAll, switches } from '../program.ts'
 const SECURE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 const TIMED_OUT = 124
 
-/** `bash` and `sh`: a script from `-c`, a file or standard input, in a shell of its own. */
+/** `bash` and `sh`: runs a script from `-c`, a file or stdin in a new shell. */
 const bash: Program = async (call) => {
   const options: string[] = []
   const argv = [...call.argv]
@@ -40,7 +40,7 @@ const bash: Program = async (call) => {
   return call.run({ script: await call.files.readFile(file), options, args: argv })
 }
 
-/** Non-interactive sudo as cloud images set it up: the members of group sudo may do everything, without a password. */
+/** Non-interactive sudo as on cloud images: members of the group sudo can run anything without a password. */
 const sudo: Program = async (call) => {
   const argv = [...call.argv]
   let user = 'root'
@@ -99,8 +99,8 @@ function mayBecomeRoot({ host, login }: Call): boolean {
 const passwordNeeded = (): Answer => err('sudo: a password is required\n')
 
 /**
- * The time of the simulated world, but for a bound with `--kill-after`: that is what a caller gives the script that it
- * sends, and callers live in real time, however fast the world is.
+ * Uses simulated time, except with `--kill-after`: the caller wraps its scripts in that form, and the caller runs in
+ * real time.
  */
 const timeout: Program = async (call) => {
   const { rest, flags } = splitOwnSwitches(call.argv, ['-s', '-k', '--signal', '--kill-after'])
@@ -122,7 +122,7 @@ const timeout: Program = async (call) => {
       stop.abort()
       return undefined
     },
-    // Called off.
+    // Cancelled.
     () => undefined,
   )
   const answer = await Promise.race([running, expiry])
@@ -132,7 +132,7 @@ const timeout: Program = async (call) => {
   return timedOut ? { stdout: partial.stdout, stderr: partial.stderr, exit: TIMED_OUT } : partial
 }
 
-/** Switches up to the first word that is none; what follows belongs to the command. */
+/** Splits off the flags before the first positional argument; the rest belongs to the wrapped command. */
 export function splitOwnSwitches(
   argv: readonly string[],
   valued: readonly string[],
@@ -160,7 +160,7 @@ const through: Program = (call) => {
   return rest.length === 0 ? out() : call.run({ script: quoteAll(rest) })
 }
 
-/** Locks are always free: the scripts of one host run in turn here, and a holder that ended holds nothing. */
+/** Locks are always free: a host's scripts run one at a time here, and a lock ends with its holder. */
 const flock: Program = async (call) => {
   const { flags, rest } = splitOwnSwitches(call.argv, ['-w', '--timeout', '-E'])
   const [target, ...command] = rest
@@ -212,8 +212,8 @@ const umask: Program = (call) => {
 }
 
 /**
- * `--start` stands for `&` (see `script-tree.ts`): the job runs in a shell of its own, without this one's functions,
- * and nobody waits for it or sees what it says.
+ * `--start` replaces `&` (see `script-tree.ts`). The job runs in a new shell without this one's functions; it is not
+ * awaited and its output is discarded.
  */
 const disown: Program = (call) => {
   const [verb, script] = call.argv
@@ -228,11 +228,11 @@ const BUILTINS: ReadonlySet<string> = new Set(
   ),
 )
 
-/** False for what bash does by itself, and for what stands for that here (see `script-tree.ts`). */
+/** False for bash builtins and for the commands that replace them here (see `script-tree.ts`). */
 export const makesProcess = (name: string): boolean =>
   !BUILTINS.has(name) && name !== 'disown' && name !== 'locate-command'
 
-/** Stands for `command -v` and `type` (see `script-tree.ts`); functions of the script are not known to it. */
+/** Replaces `command -v` and `type` (see `script-tree.ts`). It does not know the script's functions. */
 const locateCommand: Program = (call) => {
   const brief = call.argv.some((word) => /^-[vpP]$/.test(word))
   let stdout = ''
@@ -283,7 +283,7 @@ const xargs: Program = async (call) => {
   return total
 }
 
-/** Those that do nothing but start what follows on their line, or a script, in a shell of its own. */
+/** Commands that only run their arguments, or a script, in a new shell. */
 export const STARTERS: ReadonlySet<string> = new Set([
   'bash',
   'sh',

@@ -30,7 +30,7 @@ function systemctl(call: Call): Answer | Promise<Answer> {
     case 'daemon-reload':
       readUnitFiles(host)
       return out()
-    // No unit of the model has processes of its own beside its main one.
+    // A simulated unit has no processes besides its main one.
     case 'kill':
       return out()
     case 'reset-failed':
@@ -100,7 +100,7 @@ const activeState = (at: Unit | undefined): string =>
           : 'active'
         : 'inactive'
 
-/** A service that systemd starts again and again, as a kubelet without its configuration. */
+/** True for a crash-looping service, such as a kubelet without its configuration. */
 const restarting = (at: Unit): boolean => at.active && !at.oneShot && at.mainPid === 0
 
 function states(
@@ -118,7 +118,7 @@ function states(
 
 function enabledState(at: Unit): string {
   if (at.masked) return 'masked'
-  // Nothing is installed for it: other units name it themselves.
+  // A target has no [Install] section; other units reference it.
   if (at.name.endsWith('.target')) return 'static'
   return at.enabled ? 'enabled' : 'disabled'
 }
@@ -215,7 +215,7 @@ async function configure(
   return { ...changed, stderr: stderr + changed.stderr }
 }
 
-/** Units that scripts wrote themselves become known; drop-ins only matter to `cat`. */
+/** Loads unit files that scripts wrote. Drop-ins only affect `systemctl cat`. */
 function readUnitFiles(host: SimHost): void {
   for (const dir of ['/etc/systemd/system', '/usr/local/lib/systemd/system', '/lib/systemd/system'])
     for (const name of host.disk.names(dir)) {
@@ -442,7 +442,7 @@ const chronyc: Program = async ({ host, argv }) => {
   return out('200 OK\n')
 }
 
-/** How often `cloud-init status --wait` looks. */
+/** Poll interval of `cloud-init status --wait`. */
 const CLOUD_INIT_POLL_MS = 250
 
 const cloudInit: Program = async ({ host, argv, stdin }) => {
@@ -464,7 +464,7 @@ const cloudInit: Program = async ({ host, argv, stdin }) => {
     }
     dots += '\n'
   }
-  // Until the next boot it says what it wrote down at its end.
+  // Until the next boot, it reports the result that it recorded when it finished.
   const errors = cloudInitErrors(host)
   const status = errors.length > 0 ? 'error' : host.cloudInitDone ? 'done' : 'running'
   const exit = errors.length > 0 ? 1 : 0
@@ -528,7 +528,7 @@ export const systemPrograms: Readonly<Record<string, Program>> = {
     if (flags.has('-c')) return out()
     return flags.has('-r') ? reboot(call) : poweroff(call)
   },
-  /** Transient units: the delayed reboot is what scripts use it for. */
+  /** Transient units, which scripts use for a delayed reboot. */
   'systemd-run': async (call) => {
     const { rest } = switches(call.argv, ['--on-active', '--unit', '-p', '--property', '--description'])
     const [program, ...args] = rest

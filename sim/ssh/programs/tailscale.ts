@@ -8,8 +8,8 @@ const NOT_RUNNING =
   "failed to connect to local tailscaled; it doesn't appear to be running (sudo systemctl start tailscaled ?)\n"
 
 /**
- * `tailscale status --json`, `debug prefs`, `set`, `up`, `down`, `logout` and `ip -4`. What changes something needs root.
- * @see https://github.com/tailscale/tailscale/tree/main/cmd/tailscale/cli (status.go, up.go, down.go, logout.go)
+ * `tailscale status --json`, `debug prefs`, `set`, `up`, `down`, `logout` and `ip -4`. Changes require root. @see
+ * https://github.com/tailscale/tailscale/tree/main/cmd/tailscale/cli (status.go, up.go, down.go, logout.go)
  */
 const tailscale: Program = (call) => {
   const { host, argv, login } = call
@@ -41,7 +41,7 @@ const tailscale: Program = (call) => {
   }
 }
 
-/** Indented as Go's `json.MarshalIndent` does it; the fields that a caller may act on. */
+/** The fields that callers use, indented like Go's `json.MarshalIndent`. */
 function status({ host }: Call): Answer {
   const saved = savedLogin(host)
   const address = tailnetAddress(host)
