@@ -1,5 +1,5 @@
 import { basePrograms } from './base-programs.ts'
-import type { SimHost } from './host.ts'
+import { CLOUD_INIT_RESULT, type SimHost } from './host.ts'
 import { programsOf } from './package-catalogue.ts'
 
 /** Directories of a fresh system that no file's path creates. */
@@ -120,9 +120,6 @@ function accounts(host: SimHost): void {
   disk.put('/etc/passwd', `${users.join('\n')}\n`)
   disk.put('/etc/group', `${groups.join('\n')}\n`)
 }
-
-/** Written when cloud-init finishes, on every boot. */
-export const CLOUD_INIT_RESULT = '/run/cloud-init/result.json'
 
 /** Writes cloud-init's result files. */
 export function cloudInitEnded({ disk, spec }: SimHost): void {

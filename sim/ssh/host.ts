@@ -11,8 +11,6 @@ import { hex } from '../random.ts'
 import type { BlockDevice } from './block-device.ts'
 import { Disk } from './disk.ts'
 import type { HostFault } from './fault.ts'
-import { bootFiles, CLOUD_INIT_RESULT, firstFiles } from './host-files.ts'
-import { isK3sUnit, startK3s, stopK3s } from './k3s/service.ts'
 import { isOver, KUBELET_CERTIFICATE } from './kubeadm/kubelet-certificate.ts'
 import { KernelSettings } from './kernel-settings.ts'
 import { Netfilter } from './netfilter.ts'
@@ -20,9 +18,8 @@ import type { Os } from './os.ts'
 import type { Installed } from './package.ts'
 import { basePackages } from './package-catalogue.ts'
 import type { Login } from './login.ts'
-import type { Answer, Start } from './program.ts'
+import type { Answer, Start } from './script.ts'
 import { reservedByFiles } from './reserved.ts'
-import { runScript } from './shell.ts'
 import type { SimTailnet } from './tailnet.ts'
 import type { Unit } from './unit.ts'
 import { unit, unitName } from './unit.ts'
@@ -42,6 +39,17 @@ export interface HostWorld {
   started(argv: readonly string[]): void
   /** The tailnet that `tailscaled` logs in to. */
   readonly tailnet: SimTailnet
+}
+
+/** The software that acts on a host's model. It depends on {@link SimHost}, so a host receives it as an argument. */
+export interface HostSoftware {
+  /** Populates a new disk. */
+  install(host: SimHost): void
+  /** Runs early in every boot, before any unit starts. */
+  boot(host: SimHost): void
+  unitStarted(host: SimHost, unit: Unit): void
+  unitStopped(host: SimHost, unit: Unit): void
+  run(host: SimHost, script: Start & { readonly login: Login }): Promise<Answer>
 }
 
 export interface HostSpec {
@@ -85,6 +93,8 @@ export interface KubeNode {
   staticPods: boolean
 }
 
+/** Written when cloud-init finishes, on every boot. */
+export const CLOUD_INIT_RESULT = '/run/cloud-init/result.json'
 /** Empty while a cluster is running, because the simulated cluster holds etcd's data. */
 const ETCD_DATABASE = '/var/lib/etcd/member/snap/db'
 const CNI_FOLDER = '/etc/cni/net.d'
@@ -140,19 +150,21 @@ export class SimHost {
   power: { reboot(): void; off(): void } = { reboot: () => undefined, off: () => undefined }
   /** Manifests of static pods as the kubelet last read them. */
   readonly #manifests = new Map<string, string>()
+  readonly #software: HostSoftware
   #pid = 300
   #powerLost = new AbortController()
 
-  constructor(spec: HostSpec, world: HostWorld) {
+  constructor(spec: HostSpec, world: HostWorld, software: HostSoftware) {
     this.spec = spec
     this.world = world
+    this.#software = software
     this.hostname = spec.name
     this.disk = new Disk(() => world.clock.now(), spec.diskGiB * 2 ** 30 * 0.9)
     this.kernel = new KernelSettings()
     for (const [name, version] of basePackages(spec.os))
       this.packages.set(name, { name, version, held: false, auto: true })
     for (const made of baseUnits(spec)) this.units.set(made.name, made)
-    firstFiles(this)
+    software.install(this)
   }
 
   get clock(): SimClock {
@@ -188,7 +200,7 @@ export class SimHost {
     this.netfilter.clear()
     this.aptLock = undefined
     this.kernel.reset()
-    bootFiles(this)
+    this.#software.boot(this)
     for (const name of this.configuredModules()) this.loadModule(name)
     this.applySysctlFiles()
     for (const { path } of this.fstab()) this.mount(path)
@@ -326,7 +338,7 @@ export class SimHost {
     if (at.name === 'containerd.service' || at.name === 'crio.service') this.#runtimeStarted(at)
     if (at.name === 'kubelet.service') this.#kubeletStarted(at)
     delete at.journal
-    if (isK3sUnit(at.name)) this.started = startK3s(this, at)
+    this.#software.unitStarted(this, at)
     if (at.name === 'systemd-modules-load.service') for (const name of this.configuredModules()) this.loadModule(name)
     if (at.name === 'systemd-sysctl.service') this.applySysctlFiles()
   }
@@ -337,7 +349,7 @@ export class SimHost {
     at.mainPid = 0
     if (at.name === 'containerd.service') this.disk.remove('/run/containerd/containerd.sock')
     if (at.name === 'crio.service') this.disk.remove('/run/crio/crio.sock')
-    if (isK3sUnit(at.name)) stopK3s(this)
+    this.#software.unitStopped(this, at)
     if (at.name === 'kubelet.service' && this.node !== undefined)
       this.node.cluster.kubelet(this.node.nodeName, 'stopped')
   }
@@ -367,7 +379,7 @@ export class SimHost {
       this.node.cluster.kubeletVersion(this.node.nodeName, this.node.kubeletVersion)
     }
     this.node.cluster.kubelet(this.node.nodeName, 'running')
-    this.node.cluster.keep(this.node.nodeName, reservedByFiles(this))
+    this.node.cluster.keep(this.node.nodeName, reservedByFiles(this.disk))
   }
 
   kubeletHealthy(): boolean {
@@ -474,7 +486,7 @@ export class SimHost {
   }
 
   run(start: Start): Promise<Answer> {
-    return runScript(this, { login: this.root, ...start })
+    return this.#software.run(this, { login: this.root, ...start })
   }
 
   interfaces(): GuestInterface[] {

@@ -15,10 +15,12 @@ import { imageOf, startFromImage } from './host-image.ts'
 import { networkFetch } from './network-fetch.ts'
 import type { OsName } from './os.ts'
 import { osNamed, osOfImage } from './os.ts'
-import type { Answer } from './program.ts'
+import type { Answer } from './script.ts'
 import type { SshServer } from './server.ts'
 import { sshServer } from './server.ts'
-import { installTailscale, SimTailnet } from './tailnet.ts'
+import { hostSoftware } from './software.ts'
+import { installTailscale } from './tailscaled.ts'
+import { SimTailnet } from './tailnet.ts'
 
 /** Time from power-on to SSH, for a small cloud image on an idle hypervisor. */
 const BOOT_MS = 12_000
@@ -154,7 +156,7 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
   }
 
   function build(spec: HostSpec, image?: HostImage): Machine {
-    const host = new SimHost(spec, world)
+    const host = new SimHost(spec, world, hostSoftware)
     if (image !== undefined) startFromImage(host, image)
     const made: Machine = {
       spec,

@@ -1,12 +1,7 @@
 import type { DiskView } from './disk.ts'
 import type { SimHost } from './host.ts'
 import type { Login } from './login.ts'
-
-export interface Answer {
-  readonly stdout: string
-  readonly stderr: string
-  readonly exit: number
-}
+import type { Answer, Start } from './script.ts'
 
 /** One invocation of a command on a host. */
 export interface Call {
@@ -27,19 +22,6 @@ export interface Call {
   original(argv: readonly string[]): Promise<Answer>
   /** For builtins such as `trap`. */
   readonly shell: ShellState
-}
-
-export interface Start {
-  readonly script: string
-  /** `$0` and the positional parameters. */
-  readonly args?: readonly string[]
-  /** For `set`, e.g. `eu` and `pipefail`. */
-  readonly options?: readonly string[]
-  readonly login?: Login
-  readonly env?: Readonly<Record<string, string>>
-  readonly cwd?: string
-  readonly stdin?: string
-  readonly signal?: AbortSignal
 }
 
 /** State of a running shell other than its variables. */

@@ -1,5 +1,5 @@
 import { parse } from 'yaml'
-import type { SimHost } from './host.ts'
+import type { Disk } from './disk.ts'
 
 /** A kubelet's reserved resources, in millicores and KiB. */
 export interface Reserved {
@@ -8,18 +8,18 @@ export interface Reserved {
 }
 
 /** Reads the reservations from a kubeadm kubelet's configuration files; those in `--config-dir` take precedence. */
-export function reservedByFiles(host: SimHost): Reserved {
+export function reservedByFiles(disk: Disk): Reserved {
   const dropIns = '/etc/systemd/system/kubelet.service.d'
-  const folder = host.disk
+  const folder = disk
     .names(dropIns)
     .toSorted()
-    .map((name) => / --config-dir=([^\s"]+)/.exec(host.disk.text(`${dropIns}/${name}`) ?? '')?.[1])
+    .map((name) => / --config-dir=([^\s"]+)/.exec(disk.text(`${dropIns}/${name}`) ?? '')?.[1])
     .findLast((found) => found !== undefined)
   const files = [
     '/var/lib/kubelet/config.yaml',
     ...(folder === undefined
       ? []
-      : host.disk
+      : disk
           .names(folder)
           .filter((name) => name.endsWith('.conf'))
           .toSorted()
@@ -27,7 +27,7 @@ export function reservedByFiles(host: SimHost): Reserved {
   ]
   let kept: Readonly<Record<string, unknown>> = {}
   for (const path of files) {
-    const value = parse(host.disk.text(path) ?? '') as { readonly systemReserved?: Record<string, unknown> } | null
+    const value = parse(disk.text(path) ?? '') as { readonly systemReserved?: Record<string, unknown> } | null
     kept = { ...kept, ...value?.systemReserved }
   }
   return amounts(kept)

@@ -1,6 +1,7 @@
 import { hex } from '../../random.ts'
 import type { SimHost } from '../host.ts'
-import { type Answer, err, out, switches } from '../program.ts'
+import type { Answer } from '../script.ts'
+import { err, out, switches } from '../program.ts'
 
 const MANIFESTS = '/var/lib/rancher/k3s/server/manifests'
 

@@ -1,5 +1,5 @@
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../program.ts'
+import type { Answer } from '../script.ts'
 import { err } from '../program.ts'
 import { criRefusal, upstreamVersion } from '../programs/container.ts'
 

@@ -3,7 +3,8 @@ import type { Os } from '../os.ts'
 import type { Offered, Source } from '../package.ts'
 import { compareVersions, LOCK_FRONTEND, matchesVersion } from '../package.ts'
 import { keyringAccepts, keyringExpired, repositoryAt, sourcesIn } from '../package-catalogue.ts'
-import type { Answer, Call, Program } from '../program.ts'
+import type { Answer } from '../script.ts'
+import type { Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
 /** apt's durations on a small machine near a mirror. */

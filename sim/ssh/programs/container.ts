@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { SimHost } from '../host.ts'
-import type { Answer, Program } from '../program.ts'
+import type { Answer } from '../script.ts'
+import type { Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 import { etcdctl } from './etcdctl.ts'
 

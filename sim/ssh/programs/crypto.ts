@@ -1,6 +1,7 @@
 import { createHash, createPublicKey, X509Certificate } from 'node:crypto'
 import { armour, dearmour } from '../package-catalogue.ts'
-import type { Answer, Call, Program } from '../program.ts'
+import type { Answer } from '../script.ts'
+import type { Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
 
 /** Reads a file, or stdin for `-` or no path. */

@@ -1,5 +1,5 @@
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../program.ts'
+import type { Answer } from '../script.ts'
 import { err, out } from '../program.ts'
 
 /** The Raft term and sizes are those of a small, idle cluster. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../program.ts'
+import type { Answer } from '../script.ts'
 import { err, out, switches } from '../program.ts'
 
 /** The simulated snapshot format: the cluster's state as text. */

@@ -1,9 +1,10 @@
 import { basename } from 'node:path'
 import type { SimHost } from '../host.ts'
 import { DiskError } from '../disk.ts'
-import type { Answer, Call, Program } from '../program.ts'
+import type { Answer } from '../script.ts'
+import type { Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
-import { tailnetAddress } from '../tailnet.ts'
+import { tailnetAddress } from '../tailscaled.ts'
 
 function network({ spec }: SimHost): string {
   return spec.address.split('.').slice(0, 3).join('.')

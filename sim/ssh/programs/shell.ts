@@ -1,7 +1,8 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Login } from '../login.ts'
 import { loginEnv } from '../login.ts'
-import type { Answer, Call, Program } from '../program.ts'
+import type { Answer } from '../script.ts'
+import type { Call, Program } from '../program.ts'
 import { err, out, quoteAll, switches } from '../program.ts'
 
 const SECURE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'

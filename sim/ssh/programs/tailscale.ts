@@ -1,6 +1,7 @@
-import type { Call, Answer, Program } from '../program.ts'
+import type { Answer } from '../script.ts'
+import type { Call, Program } from '../program.ts'
 import { err, out, switches } from '../program.ts'
-import { savedLogin, saveLogin, tailnetAddress, tailnetState } from '../tailnet.ts'
+import { savedLogin, saveLogin, tailnetAddress, tailnetState } from '../tailscaled.ts'
 import { applyUpFlags, givenSettings, prefsJson, readSettings, writeSettings } from '../tailscale-prefs.ts'
 
 const LOGIN_MS = 2_000
