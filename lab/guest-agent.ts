@@ -1,4 +1,4 @@
-import { conversation, Silence, type Conversation } from './conversation.ts'
+import { conversation, Silence, type Conversation } from './json-socket.ts'
 
 /** Proxmox VE also waits three seconds for the agent. */
 const SIGN_OF_LIFE_MS = 3_000

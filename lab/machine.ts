@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Computer } from './computer.ts'
+import type { Computer } from './guest.ts'
 import { openContainer } from './container.ts'
 import type { DiskImage } from './disk-image.ts'
 import type { LabNetwork } from './network.ts'

@@ -1,4 +1,4 @@
-import { conversation } from './conversation.ts'
+import { conversation } from './json-socket.ts'
 
 /** Everything except jobs responds immediately, unless the host is overloaded. */
 const ANSWER_MS = 20_000

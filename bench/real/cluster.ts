@@ -3,7 +3,7 @@ import type { Machine } from '../../lab/machine.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { manifest } from '../../src/core/manifest.ts'
 import { benchSpec, readBenchSpec } from './bench-spec.ts'
-import { load, median, run, seconds, type Place } from './place.ts'
+import { load, median, run, seconds, type Place } from './site.ts'
 import { slipwayPass, type PassReport } from './runner-pass.ts'
 
 const HOSTS = 3

@@ -1,9 +1,9 @@
 import { parseArgs } from 'node:util'
 import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
 import { benchCluster } from './cluster.ts'
-import { openPlace } from './place.ts'
+import { openPlace } from './site.ts'
 import { benchPreparation } from './preparation.ts'
-import { benchTen } from './ten.ts'
+import { benchTen } from './scaling.ts'
 
 const { values } = parseArgs({
   options: {

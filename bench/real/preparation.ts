@@ -10,7 +10,7 @@ import { digest } from '../../src/core/canonical.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import { benchSpec, readBenchSpec } from './bench-spec.ts'
-import { load, median, PATIENCE_MS, run, seconds, type Place } from './place.ts'
+import { load, median, PATIENCE_MS, run, seconds, type Place } from './site.ts'
 
 const HOSTS = 3
 /** Goals: the first pass relative to the script, the second relative to Ansible. */

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Machine } from '../../lab/machine.ts'
 import { benchSpec } from './bench-spec.ts'
-import { run, type Place } from './place.ts'
+import { run, type Place } from './site.ts'
 
 const PROGRAM = fileURLToPath(import.meta.resolve('./pass.ts'))
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { imageFolder } from './image-folder.ts'
+import { imageFolder } from './image-directory.ts'
 import { moduleFolder } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { program } from '../program.ts'
-import { imageFolder } from './image-folder.ts'
+import { imageFolder } from './image-directory.ts'
 import { moduleFolder } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 

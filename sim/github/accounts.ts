@@ -1,7 +1,7 @@
 import { Hono } from 'hono'
 import type { Account } from '../git/account.ts'
 import { callerOf } from './caller.ts'
-import { notAccessible, notFound, Refusal } from './refusal.ts'
+import { notAccessible, notFound, Refusal } from './errors.ts'
 import { nodeId, type GithubApp, type GithubWorld } from './world.ts'
 
 /** A user, organization or bot as embedded in other objects (`simple-user`). */

@@ -7,7 +7,7 @@ import { accountJson, appJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
 import { callerOf, reaches, requireApp } from './caller.ts'
 import { pageOf } from './page.ts'
-import { Refusal, notFound } from './refusal.ts'
+import { Refusal, notFound } from './errors.ts'
 import { repositoryJson } from './repositories.ts'
 import type { GithubWorld, Installation, InstallationToken, Level, Permissions } from './world.ts'
 

@@ -1,6 +1,6 @@
 import type { Context } from 'hono'
 import * as z from 'zod'
-import { Refusal, invalid } from './refusal.ts'
+import { Refusal, invalid } from './errors.ts'
 
 /** Parses and validates a JSON request body. Fails with 400 or 422, as GitHub does. */
 export async function bodyOf<Shape>(context: Context, shape: z.ZodType<Shape>, resource: string): Promise<Shape> {

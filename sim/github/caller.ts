@@ -2,7 +2,7 @@ import { verify } from 'node:crypto'
 import type { Context } from 'hono'
 import type { Account } from '../git/account.ts'
 import { atLeast, type Repository } from '../git/hosted-repository.ts'
-import { badCredentials, notAccessible, notFound, Refusal } from './refusal.ts'
+import { badCredentials, notAccessible, notFound, Refusal } from './errors.ts'
 import type { GithubWorld, InstallationToken, Level } from './world.ts'
 
 /** GitHub rejects JWTs with a longer lifetime. */

@@ -6,7 +6,7 @@ import { bodyOf } from './body.ts'
 import { callerOf, repositoryFor } from './caller.ts'
 import { resolveOr } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { nodeId, type CheckRun, type GithubWorld } from './world.ts'
 
 /** Annotations per request; clients add more with further updates. */

@@ -6,8 +6,8 @@ import { accountJson, appJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, callerOf, repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { authorAssociation, pullOf, pullUrl } from './pulls.ts'
-import { invalid, notAccessible, notFound, Refusal } from './refusal.ts'
+import { authorAssociation, pullOf, pullUrl } from './pull-requests.ts'
+import { invalid, notAccessible, notFound, Refusal } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** Characters, as GitHub counts them. */

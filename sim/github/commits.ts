@@ -4,7 +4,7 @@ import type { CommitObject, FileChange, Signature } from '../git/git-objects.ts'
 import { accountJson } from './accounts.ts'
 import { repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** A comparison lists at most this many files; pagination does not add more. */

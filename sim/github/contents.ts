@@ -7,7 +7,7 @@ import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { resolveOr } from './commits.ts'
 import { gitCommitJson, inLines } from './git-data.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import type { GithubWorld } from './world.ts'
 
 /** Larger files are returned without content unless the raw media type is requested. */

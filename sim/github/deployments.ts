@@ -5,7 +5,7 @@ import { accountJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { nodeId, type Deployment, type DeploymentStatus, type Environment, type GithubWorld } from './world.ts'
 
 const NewDeployment = z.object({

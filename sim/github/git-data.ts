@@ -6,7 +6,7 @@ import { NO_COMMIT, type TreeChange } from '../git/repository.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { invalid, notFound, Refusal } from './refusal.ts'
+import { invalid, notFound, Refusal } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** GitHub truncates a recursive listing at this size and sets `truncated: true`. */

@@ -4,7 +4,7 @@ import type { Delivery } from '../git/deliveries.ts'
 import { bodyOf } from './body.ts'
 import { requireApp } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound } from './refusal.ts'
+import { notFound } from './errors.ts'
 import type { GithubWorld } from './world.ts'
 
 const Config = z.object({

@@ -5,7 +5,7 @@ import { parsePublicKey, publicKeyLine } from '../git/public-key.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { invalid, notFound } from './refusal.ts'
+import { invalid, notFound } from './errors.ts'
 import type { GithubWorld } from './world.ts'
 
 const NewKey = z.object({ title: z.string().default(''), key: z.string(), read_only: z.boolean().default(false) })

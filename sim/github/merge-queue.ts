@@ -1,7 +1,7 @@
 import type { Account } from '../git/account.ts'
 import type { Pull } from '../git/hosted-repository.ts'
 import { NO_COMMIT } from '../git/repository.ts'
-import { mergeMessage } from './pulls.ts'
+import { mergeMessage } from './pull-requests.ts'
 import { deliverChecksRequested } from './webhooks.ts'
 import type { CheckRun, GithubWorld, QueuedPull } from './world.ts'
 

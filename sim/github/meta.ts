@@ -1,6 +1,6 @@
 import { Hono } from 'hono'
 import { callerOf } from './caller.ts'
-import type { Limits } from './limits.ts'
+import type { Limits } from './rate-limits.ts'
 import type { GithubWorld } from './world.ts'
 
 export function metaRoutes(world: GithubWorld, limits: Limits): Hono {

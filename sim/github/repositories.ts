@@ -7,7 +7,7 @@ import { bodyOf } from './body.ts'
 import { actorOf, callerOf, repositoryFor } from './caller.ts'
 import { commitJson } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** A repository as embedded in lists, pull requests and webhooks (`repository`). */

@@ -6,7 +6,7 @@ import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { resolveOr } from './commits.ts'
 import { pageOf } from './page.ts'
-import { Refusal } from './refusal.ts'
+import { Refusal } from './errors.ts'
 import { repositoryJson } from './repositories.ts'
 import { nodeId, type CommitStatus, type GithubWorld } from './world.ts'
 

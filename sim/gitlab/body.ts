@@ -1,6 +1,6 @@
 import type { Context } from 'hono'
 import * as z from 'zod'
-import { WrongParameter } from './refusal.ts'
+import { WrongParameter } from './errors.ts'
 
 /**
  * Parses the parameters of a mutating request. Like GitLab, accepts JSON, a form or the query string. In forms and

@@ -2,7 +2,7 @@ import type { Context } from 'hono'
 import type { Role } from '../forge.ts'
 import type { Account } from '../git/account.ts'
 import { atLeast, type Repository } from '../git/hosted-repository.ts'
-import { forbidden, notFound, unauthorized } from './refusal.ts'
+import { forbidden, notFound, unauthorized } from './errors.ts'
 import type { GitlabWorld } from './world.ts'
 
 /** GitLab's numeric access levels. */

@@ -6,7 +6,7 @@ import { NO_COMMIT, type TreeChange } from '../git/repository.ts'
 import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { instant, type GitlabWorld } from './world.ts'
 
 const Action = z.object({

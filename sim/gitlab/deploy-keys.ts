@@ -5,7 +5,7 @@ import { fingerprint, md5Fingerprint, parsePublicKey, publicKeyLine } from '../g
 import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { instant, type GitlabWorld } from './world.ts'
 
 const NewKey = z.object({

@@ -5,7 +5,7 @@ import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { commitJson } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { userJson } from './users.ts'
 import { instant, type Deployment, type Environment, type GitlabWorld } from './world.ts'
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { Hono, type Context } from 'hono'
 import { projectFor } from './caller.ts'
 import { keysetOf, pageOf } from './page.ts'
-import { notFound } from './refusal.ts'
+import { notFound } from './errors.ts'
 import type { Repository } from '../git/hosted-repository.ts'
 import type { GitlabWorld } from './world.ts'
 

@@ -5,7 +5,7 @@ import { hex } from '../random.ts'
 import { bodyOf, Flag } from './body.ts'
 import { projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound } from './refusal.ts'
+import { notFound } from './errors.ts'
 import { instant, type GitlabWorld, type Hook } from './world.ts'
 
 const ChangedHook = z.object({

@@ -7,7 +7,7 @@ import { actorOf, callerOf, projectFor, projectNamed } from './caller.ts'
 import { commitsJson, diffJson } from './commits.ts'
 import { pageOf } from './page.ts'
 import { headPipeline, pipelineJson } from './pipelines.ts'
-import { forbidden, notFound, Refusal } from './refusal.ts'
+import { forbidden, notFound, Refusal } from './errors.ts'
 import { userJson } from './users.ts'
 import { instant, type GitlabWorld } from './world.ts'
 

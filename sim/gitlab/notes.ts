@@ -9,7 +9,7 @@ import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { mergeRequestOf } from './merge-requests.ts'
 import { pageOf } from './page.ts'
-import { forbidden, notFound, Refusal } from './refusal.ts'
+import { forbidden, notFound, Refusal } from './errors.ts'
 import { userJson } from './users.ts'
 import { instant, type GitlabWorld, type Position, type Thread } from './world.ts'
 

@@ -5,7 +5,7 @@ import { bodyOf } from './body.ts'
 import { accessLevel, actorOf, callerOf, projectFor } from './caller.ts'
 import { commitJson } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { userJson } from './users.ts'
 import { instant, type GitlabWorld } from './world.ts'
 

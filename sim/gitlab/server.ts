@@ -24,7 +24,7 @@ import { mergeMessage, mergeRequestRoutes, mergeRequestUrl } from './merge-reque
 import { noteRoutes } from './notes.ts'
 import { runPipelines } from './pipelines.ts'
 import { projectRoutes } from './projects.ts'
-import { Refusal, refuse, WrongParameter } from './refusal.ts'
+import { Refusal, refuse, WrongParameter } from './errors.ts'
 import { statusRoutes } from './statuses.ts'
 import { userRoutes } from './users.ts'
 import { deliver } from './webhooks.ts'

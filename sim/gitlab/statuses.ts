@@ -5,7 +5,7 @@ import { bodyOf } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
 import { makePipeline, newestPipeline } from './pipelines.ts'
-import { notFound, Refusal } from './refusal.ts'
+import { notFound, Refusal } from './errors.ts'
 import { userJson } from './users.ts'
 import { instant, type CommitStatus, type GitlabWorld } from './world.ts'
 

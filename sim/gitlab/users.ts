@@ -2,7 +2,7 @@ import { Hono } from 'hono'
 import type { Account } from '../git/account.ts'
 import { actorOf } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound } from './refusal.ts'
+import { notFound } from './errors.ts'
 import { instant, type GitlabWorld } from './world.ts'
 
 /** A group access token is valid for at most a year. */

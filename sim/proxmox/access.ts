@@ -1,5 +1,5 @@
 import { timingSafeEqual } from 'node:crypto'
-import { PveError } from './answer.ts'
+import { PveError } from './errors.ts'
 
 export interface TokenSpec {
   /** `user@realm!name` */

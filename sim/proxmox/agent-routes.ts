@@ -1,4 +1,4 @@
-import { failed } from './answer.ts'
+import { failed } from './errors.ts'
 import { vmOf } from './qemu-routes.ts'
 import type { Call, Route } from './route.ts'
 import type { Vm } from './vm.ts'

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { badParameters, PveError } from './answer.ts'
+import { badParameters, PveError } from './errors.ts'
 
 /** pveproxy's limit for requests other than uploads. */
 const MAX_BODY_BYTES = 512 * 1_024

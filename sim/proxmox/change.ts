@@ -1,4 +1,4 @@
-import { badParameters, failed } from './answer.ts'
+import { badParameters, failed } from './errors.ts'
 import { DISK_KEY, isConfigKey } from './config-keys.ts'
 import type { Value } from './config-keys.ts'
 import { normalize } from './create.ts'

@@ -1,4 +1,4 @@
-import { badParameters, failed } from './answer.ts'
+import { badParameters, failed } from './errors.ts'
 import type { Value } from './config-keys.ts'
 import { normalize } from './create.ts'
 import { allocate } from './drive.ts'

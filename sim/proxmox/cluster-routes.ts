@@ -1,4 +1,4 @@
-import { badParameters } from './answer.ts'
+import { badParameters } from './errors.ts'
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'
 import type { Task } from './task.ts'

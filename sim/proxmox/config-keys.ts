@@ -1,4 +1,4 @@
-import { badParameters, failed } from './answer.ts'
+import { badParameters, failed } from './errors.ts'
 import { parseProperties } from './property.ts'
 
 /**

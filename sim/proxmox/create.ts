@@ -1,5 +1,5 @@
 import type { Access } from './access.ts'
-import { badParameters, failed } from './answer.ts'
+import { badParameters, failed } from './errors.ts'
 import { DISK_KEY } from './config-keys.ts'
 import type { Value } from './config-keys.ts'
 import { checkDrives, makeDrive } from './drive.ts'

@@ -1,4 +1,4 @@
-import { badParameters, failed } from './answer.ts'
+import { badParameters, failed } from './errors.ts'
 import { DISK_KEY } from './config-keys.ts'
 import type { Values } from './config-keys.ts'
 import { LOCK_WAIT_MS, storageLock } from './locks.ts'

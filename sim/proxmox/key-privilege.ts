@@ -1,4 +1,4 @@
-import { forbidden } from './answer.ts'
+import { forbidden } from './errors.ts'
 import type { Access } from './access.ts'
 import { DISK_KEY } from './config-keys.ts'
 import { parseProperties } from './property.ts'

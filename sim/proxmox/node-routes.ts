@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { badParameters, failed, forbidden } from './answer.ts'
+import { badParameters, failed, forbidden } from './errors.ts'
 import { taskRow } from './cluster-routes.ts'
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Computer } from '../../lab/computer.ts'
+import type { Computer } from '../../lab/guest.ts'
 import { openContainer } from '../../lab/container.ts'
 import type { LabNetwork } from '../../lab/network.ts'
 import type { Machines, MachineSpec } from '../machine.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { failed } from './answer.ts'
+import { failed } from './errors.ts'
 import { parseProperties } from './property.ts'
 import { configLock, LOCK_WAIT_MS } from './locks.ts'
 import { isTemplate, machineSpec, memoryMiB, refuseLocked } from './vm.ts'

@@ -1,4 +1,4 @@
-import { failed, forbidden } from './answer.ts'
+import { failed, forbidden } from './errors.ts'
 import { applyChange, checkChange, destroyVm, resizeDisk } from './change.ts'
 import type { ConfigChange } from './change.ts'
 import { cloneVm, makeTemplate } from './clone.ts'

@@ -1,4 +1,4 @@
-import { badParameters } from './answer.ts'
+import { badParameters } from './errors.ts'
 import type { Access } from './access.ts'
 import type { World } from './world.ts'
 

@@ -1,5 +1,5 @@
 import type { Access } from './access.ts'
-import { forbidden, PveError } from './answer.ts'
+import { forbidden, PveError } from './errors.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 

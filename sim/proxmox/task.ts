@@ -1,5 +1,5 @@
 import type { SimClock } from '../clock.ts'
-import { failed } from './answer.ts'
+import { failed } from './errors.ts'
 
 /** pveproxy's task index holds this many finished tasks; the simulator drops older ones. */
 const TASKS_KEPT = 1_000

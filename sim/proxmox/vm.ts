@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { MachineDisk, MachineSpec } from '../machine.ts'
-import { failed } from './answer.ts'
+import { failed } from './errors.ts'
 import { cloudInitOf } from './cloud-init.ts'
 import { DISK_KEY } from './config-keys.ts'
 import type { Value } from './config-keys.ts'

@@ -12,7 +12,7 @@ import { quoteAll } from './program.ts'
 import { programs } from './programs/index.ts'
 import { makesProcess, STARTERS } from './programs/shell.ts'
 import { Completing, readScript } from './script-tree.ts'
-import { stoppedBy } from './stopped-by.ts'
+import { stoppedBy } from './abort-signals.ts'
 
 /** Real-time limit of one script. The client is expected to time out a hung `kubeadm join` first. */
 const MAX_SCRIPT_MS = 3_600_000

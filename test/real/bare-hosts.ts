@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openMachine, type Machine } from '../../lab/machine.ts'
-import { machinesFolder } from '../../lab/machines-folder.ts'
+import { machinesFolder } from '../../lab/machines-directory.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import { KEPT } from './kept.ts'
 import type { StorySite } from './story-site.ts'

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, test } from 'vitest'
-import { askKeeper } from '../../lab/keeper.ts'
+import { askKeeper } from '../../lab/daemon.ts'
 import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
 
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'

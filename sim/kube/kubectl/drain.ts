@@ -3,7 +3,7 @@ import { at, list, text } from '../object.ts'
 import { StatusError } from '../status.ts'
 import type { CommandLine } from './command-line.ts'
 import { durationMs } from './command-line.ts'
-import type { Answer, KubectlSeams } from './answer.ts'
+import type { Answer, KubectlSeams } from './context.ts'
 import { setUnschedulable } from './node-commands.ts'
 
 /** kubectl's delay between eviction attempts. */

@@ -8,7 +8,7 @@ import { bodyOf } from './body.ts'
 import { actorOf, callerOf, repositoryFor } from './caller.ts'
 import { commitsJson, fileJson, MAX_PULL_FILES, resolveOr } from './commits.ts'
 import { pageOf } from './page.ts'
-import { invalid, notFound, Refusal } from './refusal.ts'
+import { invalid, notFound, Refusal } from './errors.ts'
 import { repositoryJson } from './repositories.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 

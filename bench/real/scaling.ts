@@ -1,4 +1,4 @@
-import { load, median, type Place } from './place.ts'
+import { load, median, type Place } from './site.ts'
 import { slipwayPass } from './runner-pass.ts'
 
 const FEW = 3

@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto'
 import type { Context, MiddlewareHandler } from 'hono'
 import type { SimClock } from '../clock.ts'
-import { Refusal, refuse } from './refusal.ts'
+import { Refusal, refuse } from './errors.ts'
 
 /** Requests per hour per credential. */
 const LIMIT = 5_000
