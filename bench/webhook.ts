@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { serve as listen } from '@hono/node-server'
-import { controlledForge } from '../sim/forge-control.ts'
+import { remoteForge } from '../sim/forge-control.ts'
 import type { SimForge } from '../sim/forge.ts'
 import type { App } from '../src/app/app.ts'
 import { readConfig } from '../src/entry/config.ts'
@@ -49,7 +49,7 @@ export async function measureWebhook(kind: 'github' | 'gitlab'): Promise<Webhook
   })
   const folder = mkdtempSync(join(tmpdir(), 'slipway-bench-'))
   try {
-    const sim = await controlledForge(await controlUrl(child.stdout))
+    const sim = await remoteForge(await controlUrl(child.stdout))
     return await measure(sim, join(folder, 'app.sqlite'))
   } finally {
     child.kill('SIGTERM')

@@ -19,11 +19,11 @@ let found: Promise<Accelerator> | undefined
  * Detects whether KVM works or guests must be emulated, once per process. The presence of /dev/kvm is not enough,
  * because some hosts offer one that only runs their own kernels, so this boots the image's kernel.
  */
-export function accelerator(image: DiskImage): Promise<Accelerator> {
+export function detectAccelerator(image: DiskImage): Promise<Accelerator> {
   return (found ??= probe(image))
 }
 
-export const acceleration = (kind: Accelerator): readonly string[] => ACCELERATORS[kind]
+export const acceleratorArgs = (kind: Accelerator): readonly string[] => ACCELERATORS[kind]
 
 async function probe({ kernel }: DiskImage): Promise<Accelerator> {
   try {

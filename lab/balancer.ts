@@ -27,16 +27,16 @@ export async function openBalancer(address: string, targets: readonly string[]):
   const sessions = new Map(targets.map((target) => [target, new Set<Socket>()]))
   const sockets = new Set<Socket>()
   let turn = 0
-  const kept = (socket: Socket): Socket => {
+  const track = (socket: Socket): Socket => {
     sockets.add(socket)
     return socket.on('error', () => socket.destroy()).once('close', () => sockets.delete(socket))
   }
   const server = createServer({ noDelay: true }, (client) => {
-    kept(client)
+    track(client)
     const now = targets.filter((target) => up.has(target))
     const target = now[turn++ % now.length]
     if (target === undefined) return client.destroy()
-    const behind = kept(connect({ host: target, port: 6443, timeout: CONNECT_MS, noDelay: true }))
+    const behind = track(connect({ host: target, port: 6443, timeout: CONNECT_MS, noDelay: true }))
     behind.once('connect', () => behind.setTimeout(0))
     sessions.get(target)!.add(behind)
     behind.once('timeout', () => behind.destroy())

@@ -47,7 +47,7 @@ const CONNTRACK_LEAST = 131_072
 /** A cgroup v2 mount for kubeadm, which checks the first one in /proc/mounts. */
 const GROUP2 = '/usr/lib/lab/cgroup2'
 
-interface Differences {
+interface Workarounds {
   readonly files: readonly { readonly path: string; readonly text: string; readonly mode: number }[]
   /** Extra arguments for systemd-nspawn. */
   readonly inside: readonly string[]
@@ -60,9 +60,9 @@ interface Differences {
  * @param groups - The machine's cgroup v1 directories; empty on a cgroup v2 host.
  * @param folder - The machine's directory on the host, not visible from inside.
  */
-export function differences(kernel: string, groups: readonly string[], folder: string): Differences {
+export function containerWorkarounds(kernel: string, groups: readonly string[], folder: string): Workarounds {
   const modules = `/lib/modules/${kernel}`
-  const service = (name: string, start: string): Differences['files'] => [
+  const service = (name: string, start: string): Workarounds['files'] => [
     {
       path: `etc/systemd/system/${name}.service`,
       text: `[Unit]\nDefaultDependencies=no\nBefore=cloud-init-local.service systemd-networkd.service systemd-sysctl.service sysinit.target\n\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=${start}\n\n[Install]\nWantedBy=sysinit.target\n`,
@@ -119,7 +119,7 @@ export function differences(kernel: string, groups: readonly string[], folder: s
  * Raises host-wide limits that are too low for several machines. Also sets the conntrack table size that kube-proxy
  * expects, which cannot be changed from a network namespace.
  */
-export function shareKernel(): void {
+export function tuneHostKernel(): void {
   for (const [key, least] of Object.entries(SHARED_LIMITS)) {
     const file = join('/proc/sys', key)
     if (Number(readFileSync(file, 'utf8')) < least) writeFileSync(file, String(least))
@@ -143,7 +143,7 @@ function groupsOfVersion2(groups: readonly string[], folder: string): readonly s
 }
 
 /** If the lab process cannot lower OOM scores, containerd inside a machine cannot either. */
-function containerd(): Differences['files'] {
+function containerd(): Workarounds['files'] {
   const script = `#!/bin/sh
 case "$(containerd --version)" in *" v2."* | *" 2."*) ;; *) exit 0 ;; esac
 mkdir -p /etc/containerd/conf.d
@@ -163,7 +163,7 @@ printf 'version = 3\\n[plugins."io.containerd.cri.v1.runtime"]\\n  restrict_oom_
  * A kubelet drop-in that overrides its configuration: allow cgroup v1, and do not evict pods when the host's disk is
  * full.
  */
-function kubelet(version1: boolean): Differences['files'] {
+function kubelet(version1: boolean): Workarounds['files'] {
   const settings = {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',
@@ -197,7 +197,7 @@ done
 `
 
 /** For a kernel without a modules directory: makes modprobe accept exactly the built-in modules. */
-function builtIn(kernel: string): Differences['files'] {
+function builtIn(kernel: string): Workarounds['files'] {
   if (!existsSync('/proc/config.gz')) return []
   const config = gunzipSync(readFileSync('/proc/config.gz')).toString('utf8')
   const present = Object.entries(MODULES).filter(([option]) => config.includes(`CONFIG_${option}=y`))

@@ -3,9 +3,9 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { release } from 'node:os'
 import { dirname, join } from 'node:path'
-import { untilAnswers, type Computer, type ComputerInterface } from './guest.ts'
+import { waitForSsh, type Guest, type GuestNetworkInterface } from './guest.ts'
 import { controlGroups } from './cgroups.ts'
-import { differences, shareKernel } from './container-workarounds.ts'
+import { containerWorkarounds, tuneHostKernel } from './container-workarounds.ts'
 import type { LabNetwork } from './network.ts'
 import { program } from './program.ts'
 import type { Seed } from './seed.ts'
@@ -35,7 +35,7 @@ export interface ContainerOptions {
 }
 
 /** Boots a root file system in a systemd-nspawn container. */
-export async function openContainer(options: ContainerOptions): Promise<Computer> {
+export async function openContainer(options: ContainerOptions): Promise<Guest> {
   const { name, network, root, folder, seed } = options
   const address = network.address(options.number)
   const write = (path: string, text: string, mode = 0o644): void => {
@@ -59,9 +59,9 @@ export async function openContainer(options: ContainerOptions): Promise<Computer
   // Debian's signature was verified when the lab downloaded the index, which has not left this host since.
   write('etc/apt/sources.list', `deb [trusted=yes] ${options.debian} bookworm main\n`)
   write('etc/lab/hardware-address', `${options.mac}\n`)
-  const { files, inside } = differences(release(), groups.folders, folder)
+  const { files, inside } = containerWorkarounds(release(), groups.folders, folder)
   for (const { path, text, mode } of files) write(path, text, mode)
-  shareKernel()
+  tuneHostKernel()
 
   const consoleFile = join(folder, 'console')
   let wanted = false
@@ -120,11 +120,11 @@ export async function openContainer(options: ContainerOptions): Promise<Computer
   }
   const said = (): string => readFileSync(consoleFile, 'utf8').split('\n').slice(-CONSOLE_LINES).join('\n')
   appendFileSync(consoleFile, '')
-  const container: Computer = {
+  const container: Guest = {
     name,
     address,
     console: said,
-    answers: () => untilAnswers(container, BOOT_MS, () => wanted),
+    waitForSsh: () => waitForSsh(container, BOOT_MS, () => wanted),
     get isOn() {
       return process !== undefined
     },
@@ -174,7 +174,7 @@ interface IpAddress {
   }[]
 }
 
-function interfacesOf(list: readonly IpAddress[]): readonly ComputerInterface[] {
+function interfacesOf(list: readonly IpAddress[]): readonly GuestNetworkInterface[] {
   return list.map(({ ifname, address, addr_info: addresses }) => ({
     name: ifname,
     mac: address,

@@ -21,7 +21,7 @@ export const MACHINE_KINDS = ['nspawn', 'qemu'] as const
 type MachineKind = (typeof MACHINE_KINDS)[number]
 
 /** Runtime files of a running lab: its control socket, SSH key and machine disks. */
-export interface LabPlace {
+export interface LabPaths {
   readonly folder: string
   readonly socket: string
   readonly key: string
@@ -29,8 +29,8 @@ export interface LabPlace {
   readonly log: string
 }
 
-export function labPlace(kept: string): LabPlace {
-  const folder = join(kept, 'up')
+export function labPaths(cacheDir: string): LabPaths {
+  const folder = join(cacheDir, 'up')
   return {
     folder,
     socket: join(folder, 'control'),
@@ -59,14 +59,14 @@ export interface LabStatus {
  * Runs the lab daemon, which owns the machines and servers: they stop when it does. It serves a control socket until it
  * receives `down`.
  */
-export async function keepLab(kept: string, kubernetes: readonly KubernetesVersion[]): Promise<void> {
-  const place = labPlace(kept)
-  mkdirSync(place.folder, { recursive: true, mode: 0o700 })
+export async function runDaemon(cacheDir: string, kubernetes: readonly KubernetesVersion[]): Promise<void> {
+  const paths = labPaths(cacheDir)
+  mkdirSync(paths.folder, { recursive: true, mode: 0o700 })
   const parts = new AsyncDisposableStack()
   try {
-    await program('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', 'lab', '-f', place.key)
+    await program('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', 'lab', '-f', paths.key)
     const network = parts.use(await openNetwork())
-    const site = parts.use(await openSite({ network, kept, kubernetes, report: (line) => console.log(line) }))
+    const site = parts.use(await openSite({ network, cacheDir, kubernetes, report: (line) => console.log(line) }))
     const machines = new Map<string, Machine>()
 
     const status = (): LabStatus => ({
@@ -84,7 +84,7 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
       })),
     })
     const up = async (count: number, kind: MachineKind): Promise<LabStatus> => {
-      const base = kind === 'qemu' ? { image: await diskImage(kept) } : { root: await rootFilesystem(kept) }
+      const base = kind === 'qemu' ? { image: await diskImage(cacheDir) } : { root: await rootFilesystem(cacheDir) }
       if (!(count >= 1 && count <= MAX_MACHINES)) throw new Error(`a lab has 1 to ${MAX_MACHINES} machines`)
       for (let number = machines.size + 1; number <= count; number++) {
         const name = `n-${number}`
@@ -93,18 +93,18 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
           number: FIRST_NUMBER + number - 1,
           network,
           ...base,
-          folder: join(place.folder, name),
-          authorizedKeys: [readFileSync(`${place.key}.pub`, 'utf8').trim()],
+          folder: join(paths.folder, name),
+          authorizedKeys: [readFileSync(`${paths.key}.pub`, 'utf8').trim()],
           debian: site.debian,
         })
         parts.use(machine)
         machines.set(name, machine)
       }
       writeFileSync(
-        place.knownHosts,
+        paths.knownHosts,
         [...machines.values()].map(({ address, hostKey }) => `${address} ${hostKey}\n`).join(''),
       )
-      await Promise.all([...machines.values()].filter(({ isOn }) => isOn).map((machine) => machine.answers()))
+      await Promise.all([...machines.values()].filter(({ isOn }) => isOn).map((machine) => machine.waitForSsh()))
       return status()
     }
     const one = (name: string): Machine => {
@@ -124,7 +124,7 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
       up: (count, kind) => up(Number(count), kind === 'qemu' ? kind : 'nspawn'),
       crash: async (name) => (await one(name).cutPower(), status()),
       off: async (name) => (await one(name).shutDown(), status()),
-      on: async (name) => (one(name).powerOn(), await one(name).answers(), status()),
+      on: async (name) => (one(name).powerOn(), await one(name).waitForSsh(), status()),
       console: (name) => one(name).console(),
       save: async (name) => (await virtual(name).save(), status()),
       restore: async (name) => (await virtual(name).restore(), status()),
@@ -140,14 +140,14 @@ export async function keepLab(kept: string, kubernetes: readonly KubernetesVersi
         }
       })()
     })
-    await new Promise<void>((resolve, reject) => server.once('error', reject).listen(place.socket, resolve))
-    chmodSync(place.socket, 0o600)
+    await new Promise<void>((resolve, reject) => server.once('error', reject).listen(paths.socket, resolve))
+    chmodSync(paths.socket, 0o600)
     parts.defer(() => void server.close())
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, end)
     await stopped
   } finally {
     await parts.disposeAsync()
-    rmSync(place.folder, { recursive: true, force: true })
+    rmSync(paths.folder, { recursive: true, force: true })
   }
 }
 
@@ -161,10 +161,10 @@ function send(response: ServerResponse, status: number, result: unknown): void {
  * @returns The response; `undefined` if the lab is not running.
  * @throws Error with the daemon's error message.
  */
-export function askKeeper(kept: string, what: string): Promise<unknown> {
+export function callDaemon(cacheDir: string, what: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const outgoing = request(
-      { socketPath: labPlace(kept).socket, path: `/${what}`, timeout: RESPONSE_TIMEOUT_MS },
+      { socketPath: labPaths(cacheDir).socket, path: `/${what}`, timeout: RESPONSE_TIMEOUT_MS },
       (response) => {
         let text = ''
         response.setEncoding('utf8')

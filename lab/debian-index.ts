@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { architecture, writeRelease } from './apt-repository.ts'
 import { madeOnce } from './made-once.ts'
-import { fetched } from './mirror.ts'
+import { fetchFromMirror } from './mirror.ts'
 import { program } from './program.ts'
 
 const SUITE = 'bookworm'
@@ -27,29 +27,29 @@ interface Entry {
 /**
  * Builds a Debian index with only server packages, about a seventh of the total. apt reads the whole index on every
  * run, and with all 63,000 packages that costs a quarter of the CPU time of preparing a host.
- * @param kept - The cache directory. The index is rebuilt when Debian's changes.
+ * @param cacheDir - The cache directory. The index is rebuilt when Debian's changes.
  * @returns The suite directory, to serve at `dists/bookworm`. It is derived from Debian's signed index but is unsigned.
  * @throws Error if the mirror is unreachable or the signature is invalid.
  */
-export async function debianIndex(kept: string, mirror: string): Promise<string> {
+export async function debianIndex(cacheDir: string, mirror: string): Promise<string> {
   const lists = `${mirror}/dists/${SUITE}`
   const release = await download(`${lists}/InRelease`)
   const key = createHash('sha256')
     .update(release)
     .update([...SECTIONS, ...MORE].join(' '))
-  return madeOnce(join(kept, `index-${key.digest('hex').slice(0, 12)}`), async (making) => {
+  return madeOnce(join(cacheDir, `index-${key.digest('hex').slice(0, 12)}`), async (making) => {
     const below = `${COMPONENT}/binary-${await architecture()}`
     mkdirSync(join(making, below), { recursive: true })
     const file = join(making, 'debian')
     writeFileSync(file, release)
     const packed = await download(`${lists}/${below}/Packages.gz`)
     const sum = createHash('sha256').update(packed).digest('hex')
-    if (!new RegExp(`^ ${sum} +\\d+ ${below}/Packages\\.gz$`, 'm').test(await signedBy(KEYRING, file)))
+    if (!new RegExp(`^ ${sum} +\\d+ ${below}/Packages\\.gz$`, 'm').test(await verifyRelease(KEYRING, file)))
       throw new Error(
         `${lists}/${below}/Packages.gz does not match Debian's signed checksum; if the mirror is syncing, retry in a few minutes`,
       )
     for (const path of [file, `${file}.signed`]) rmSync(path)
-    const text = ofServers(gunzipSync(packed).toString('utf8'))
+    const text = filterServerPackages(gunzipSync(packed).toString('utf8'))
     writeFileSync(join(making, below, 'Packages'), text)
     writeFileSync(join(making, below, 'Packages.gz'), gzipSync(text))
     await writeRelease(making, {
@@ -63,7 +63,7 @@ export async function debianIndex(kept: string, mirror: string): Promise<string>
 }
 
 async function download(url: string): Promise<Buffer> {
-  const answer = await fetched(url)
+  const answer = await fetchFromMirror(url)
   const body = await buffer(answer)
   if (answer.statusCode !== 200) throw new Error(`${url}: ${answer.statusCode}`)
   return body
@@ -73,14 +73,14 @@ async function download(url: string): Promise<Buffer> {
  * Verifies a release file and returns its signed content, which holds the checksums of the lists.
  * @throws Error if it is not signed with a Debian key.
  */
-async function signedBy(keyring: string, release: string): Promise<string> {
+async function verifyRelease(keyring: string, release: string): Promise<string> {
   const text = `${release}.signed`
   await program('gpgv', '--keyring', keyring, '--output', text, release)
   return readFileSync(text, 'utf8')
 }
 
 /** Filters an index to the server packages and their transitive dependencies. */
-export function ofServers(index: string): string {
+export function filterServerPackages(index: string): string {
   const entries = new Map<string, Entry>()
   const givers = new Map<string, string[]>()
   for (const text of index.split('\n\n')) {

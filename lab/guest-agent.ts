@@ -1,9 +1,9 @@
-import { conversation, Silence, type Conversation } from './json-socket.ts'
+import { withJsonSocket, NoResponseError, type JsonSocket } from './json-socket.ts'
 
 /** Proxmox VE also waits three seconds for the agent. */
-const SIGN_OF_LIFE_MS = 3_000
+const PING_TIMEOUT_MS = 3_000
 /** The commands used here return quickly; scripts in the guest are polled, not awaited in one call. */
-const ANSWER_MS = 20_000
+const RESPONSE_TIMEOUT_MS = 20_000
 /** Makes the agent discard any partial input. */
 const SENTINEL = Buffer.from([0xff])
 
@@ -15,31 +15,31 @@ const SENTINEL = Buffer.from([0xff])
  * @throws Error with the agent's message if the command fails. @see
  * https://www.qemu.org/docs/master/interop/qemu-ga-ref.html
  */
-export async function askAgent(
+export async function callGuestAgent(
   socket: string,
   number: number,
   command: string,
   parameters: Readonly<Record<string, unknown>> = {},
 ): Promise<{ readonly answer: unknown } | undefined> {
   try {
-    const alive = await conversation(socket, SIGN_OF_LIFE_MS, synchronize(number))
+    const alive = await withJsonSocket(socket, PING_TIMEOUT_MS, synchronize(number))
     if (alive === undefined) return undefined
-    return await conversation(socket, ANSWER_MS, async (one) => {
+    return await withJsonSocket(socket, RESPONSE_TIMEOUT_MS, async (one) => {
       await synchronize(number + 1)(one)
-      one.say({ execute: command, arguments: parameters })
-      const line = await one.heard()
+      one.send({ execute: command, arguments: parameters })
+      const line = await one.receive()
       if ('error' in line) throw new Error(`${command}: ${(line['error'] as { desc: string }).desc}`)
       return { answer: line['return'] }
     })
   } catch (error) {
-    if (error instanceof Silence) return undefined
+    if (error instanceof NoResponseError) return undefined
     throw error
   }
 }
 
 /** Discards responses until the agent echoes the number. */
 function synchronize(number: number) {
-  return async ({ say, heard }: Conversation): Promise<true> => {
+  return async ({ send: say, receive: heard }: JsonSocket): Promise<true> => {
     say({ execute: 'guest-sync-delimited', arguments: { id: number } }, SENTINEL)
     while ((await heard())['return'] !== number);
     return true

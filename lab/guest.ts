@@ -4,13 +4,13 @@ const LOOK_AGAIN_MS = 200
 const GREETING_MS = 2_000
 
 /** The interface that containers and virtual machines share. */
-export interface Computer extends AsyncDisposable {
+export interface Guest extends AsyncDisposable {
   readonly name: string
   readonly address: string
   /** The tail of the console output. */
   console(): string
   /** Waits until the SSH port responds. cloud-init may still be running. */
-  answers(): Promise<void>
+  waitForSsh(): Promise<void>
   readonly isOn: boolean
   /** Stops the machine immediately. Data already written to disk is preserved. */
   cutPower(): Promise<void>
@@ -24,10 +24,10 @@ export interface Computer extends AsyncDisposable {
    */
   run(script: string): Promise<string>
   /** Network interfaces as a guest agent would report them; `undefined` early in the boot. */
-  interfaces(): Promise<readonly ComputerInterface[] | undefined>
+  interfaces(): Promise<readonly GuestNetworkInterface[] | undefined>
 }
 
-export interface ComputerInterface {
+export interface GuestNetworkInterface {
   readonly name: string
   readonly mac: string
   readonly addresses: readonly { readonly address: string; readonly prefix: number; readonly family: 'ipv4' | 'ipv6' }[]
@@ -37,7 +37,7 @@ export interface ComputerInterface {
  * Waits for the machine's SSH banner.
  * @throws Error with the console output if the machine powers off, or after `withinMs`.
  */
-export async function untilAnswers(computer: Computer, withinMs: number, isWanted: () => boolean): Promise<void> {
+export async function waitForSsh(computer: Guest, withinMs: number, isWanted: () => boolean): Promise<void> {
   const until = Date.now() + withinMs
   while (!(await greets(computer.address))) {
     if (!isWanted() || Date.now() > until)

@@ -1,11 +1,11 @@
 import { connect } from 'node:net'
 
 /** A connection that exchanges JSON lines over a Unix socket. */
-export interface Conversation {
+export interface JsonSocket {
   /** @param lead - Bytes to send before the line, if the protocol needs them. */
-  readonly say: (message: object, lead?: Buffer) => void
+  readonly send: (message: object, lead?: Buffer) => void
   /** Reads the next line. */
-  readonly heard: () => Promise<Readonly<Record<string, unknown>>>
+  readonly receive: () => Promise<Readonly<Record<string, unknown>>>
 }
 
 /** Larger than any expected response. */
@@ -14,12 +14,12 @@ const MAX_LINE_BYTES = 4 * 1024 * 1024
 /**
  * Connects to a socket, runs `talk`, and disconnects.
  * @returns The result of `talk`; `undefined` if nothing is listening.
- * @throws {@link Silence} if the peer disconnects or `withinMs` elapses.
+ * @throws {@link NoResponseError} if the peer disconnects or `withinMs` elapses.
  */
-export async function conversation<T>(
+export async function withJsonSocket<T>(
   socketPath: string,
   withinMs: number,
-  talk: (one: Conversation) => Promise<T>,
+  talk: (one: JsonSocket) => Promise<T>,
 ): Promise<T | undefined> {
   const socket = connect({ path: socketPath })
   let text = ''
@@ -36,13 +36,13 @@ export async function conversation<T>(
     changed()
   })
   socket.once('error', end)
-  socket.once('close', () => end(new Silence(`${socketPath}: connection closed`)))
-  const late = setTimeout(() => end(new Silence(`${socketPath}: no response within ${withinMs} ms`)), withinMs)
+  socket.once('close', () => end(new NoResponseError(`${socketPath}: connection closed`)))
+  const late = setTimeout(() => end(new NoResponseError(`${socketPath}: no response within ${withinMs} ms`)), withinMs)
   try {
     return await talk({
-      say: (message, lead = Buffer.alloc(0)) =>
+      send: (message, lead = Buffer.alloc(0)) =>
         void socket.write(Buffer.concat([lead, Buffer.from(`${JSON.stringify(message)}\n`)])),
-      heard: async () => {
+      receive: async () => {
         for (;;) {
           const [line, ...rest] = text.split('\n')
           if (line !== undefined && rest.length > 0) {
@@ -66,4 +66,4 @@ export async function conversation<T>(
 }
 
 /** The peer disconnected or did not respond in time. */
-export class Silence extends Error {}
+export class NoResponseError extends Error {}

@@ -1,11 +1,11 @@
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Computer } from './guest.ts'
+import type { Guest } from './guest.ts'
 import { openContainer } from './container.ts'
 import type { DiskImage } from './disk-image.ts'
 import type { LabNetwork } from './network.ts'
 import { program } from './program.ts'
-import { seedOf } from './seed.ts'
+import { buildSeed } from './seed.ts'
 import { openVirtualMachine, type VirtualMachine } from './virtual-machine.ts'
 
 const PREFIX = 24
@@ -30,7 +30,7 @@ interface AnyMachineOptions {
 export type MachineOptions = AnyMachineOptions & ({ readonly root: string } | { readonly image: DiskImage })
 
 /** A Debian machine with systemd, OpenSSH and cloud-init, like a manually installed host. */
-export interface Machine extends Computer {
+export interface Machine extends Guest {
   readonly user: string
   /** `ssh-ed25519 …`. cloud-init installs it, so it is known before the first boot. */
   readonly hostKey: string
@@ -47,7 +47,7 @@ export async function openMachine(options: MachineOptions): Promise<Machine> {
     publicKey: readFileSync(`${keyFile}.pub`, 'utf8').trim(),
   }
   const mac = `02:1a:b0:00:00:${number.toString(16).padStart(2, '0')}`
-  const seed = seedOf({
+  const seed = buildSeed({
     hostname: `${name}-fresh`,
     user: 'admin',
     authorizedKeys,
@@ -68,4 +68,4 @@ export async function openMachine(options: MachineOptions): Promise<Machine> {
 }
 
 /** True for a virtual machine, which has its own kernel and supports snapshots. */
-export const isVirtual = <T extends Computer>(one: T): one is T & VirtualMachine => 'save' in one
+export const isVirtual = <T extends Guest>(one: T): one is T & VirtualMachine => 'save' in one

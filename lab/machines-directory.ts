@@ -5,15 +5,15 @@ import type { LabNetwork } from './network.ts'
 /**
  * Creates the directory for the disks of a network's machines. The caller owns the network, so anything already there
  * was left by a killed lab and is removed.
- * @param kept - The lab's cache directory.
+ * @param cacheDir - The lab's cache directory.
  * @param group - Names a set of machines on the network that are created and removed together.
  */
-export function machinesFolder(
-  kept: string,
+export function machinesDirectory(
+  cacheDir: string,
   network: LabNetwork,
   group: string,
 ): { readonly path: string } & Disposable {
-  const path = join(kept, 'machines', network.bridge, group)
+  const path = join(cacheDir, 'machines', network.bridge, group)
   const remove = (): void => rmSync(path, { recursive: true, force: true })
   remove()
   mkdirSync(path, { recursive: true, mode: 0o700 })

@@ -3,15 +3,15 @@ import { existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { diskImage } from './disk-image.ts'
-import { askKeeper, keepLab, labPlace, MACHINE_KINDS, type LabStatus } from './daemon.ts'
-import { missingForLab, missingForSupplies, missingForVirtualMachines, missingPackages } from './requirements.ts'
+import { callDaemon, runDaemon, labPaths, MACHINE_KINDS, type LabStatus } from './daemon.ts'
+import { missingForLab, missingForArtifacts, missingForVirtualMachines, missingPackages } from './requirements.ts'
 import { rootFilesystem } from './root-filesystem.ts'
 import { ALL_SUPPLIES, DEPARTURES, LEAST_SUPPLIES } from './supplies/catalogue.ts'
 import { KUBERNETES_VERSIONS, type KubernetesVersion } from './supplies/kubernetes.ts'
 import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates } from './supplies/supply.ts'
 
 /** Cache of root file systems, packages and artifacts, shared with the tests. */
-const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
+const CACHE_DIR = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const POLL_INTERVAL_MS = 300
 
 const USAGE = `npm run lab -- COMMAND
@@ -49,7 +49,7 @@ const COMMANDS: Readonly<Record<string, (parameters: readonly string[]) => Promi
   down,
   clean,
   // Started by `up`, in the background.
-  keep: async (versions) => (await keepLab(KEPT, versions.map(parseVersion)), 0),
+  keep: async (versions) => (await runDaemon(CACHE_DIR, versions.map(parseVersion)), 0),
 }
 
 async function needs([flag]: readonly string[]): Promise<number> {
@@ -59,7 +59,7 @@ async function needs([flag]: readonly string[]): Promise<number> {
     if (!install(packages.lab)) return 1
     install(packages.virtualMachines)
   }
-  const missing = [missingForLab(), missingForSupplies()].filter((line) => line !== undefined)
+  const missing = [missingForLab(), missingForArtifacts()].filter((line) => line !== undefined)
   for (const line of missing) console.log(line)
   if (missing.length === 0) console.log('all prerequisites are installed')
   const missingForQemu = missingForVirtualMachines()
@@ -77,7 +77,7 @@ function aptGet(...parameters: readonly string[]): boolean {
 }
 
 async function build(parameters: readonly string[]): Promise<number> {
-  const missing = missingForSupplies()
+  const missing = missingForArtifacts()
   if (missing !== undefined) throw new Error(missing)
   const names = parameters.filter((one) => !one.startsWith('--'))
   const all = inOrder(ALL_SUPPLIES)
@@ -91,26 +91,26 @@ async function build(parameters: readonly string[]): Promise<number> {
         ? all
         : LEAST_SUPPLIES
   if (parameters.includes('--list')) {
-    for (const { supply, state } of supplyStates(KEPT, inOrder(selected)))
+    for (const { supply, state } of supplyStates(CACHE_DIR, inOrder(selected)))
       if (state === 'missing') console.log(supplyId(supply))
     return 0
   }
-  const states = await ensureSupplies(KEPT, selected, (line) => console.log(line))
+  const states = await ensureSupplies(CACHE_DIR, selected, (line) => console.log(line))
   for (const { supply, state, why } of states)
     console.log(`${supplyId(supply)}: ${state}${why === undefined ? '' : `: ${why}`}`)
   if (names.length === 0 && missingForLab() === undefined) {
-    console.log(`${await rootFilesystem(KEPT)}: there`)
-    if (missingForVirtualMachines() === undefined) console.log(`${(await diskImage(KEPT)).disk}: there`)
+    console.log(`${await rootFilesystem(CACHE_DIR)}: there`)
+    if (missingForVirtualMachines() === undefined) console.log(`${(await diskImage(CACHE_DIR)).disk}: there`)
   }
   return states.every(({ state }) => state === 'there') ? 0 : 1
 }
 
 async function status(): Promise<number> {
-  const lab = (await askKeeper(KEPT, 'status')) as LabStatus | undefined
+  const lab = (await callDaemon(CACHE_DIR, 'status')) as LabStatus | undefined
   if (lab === undefined) console.log('the lab is not running')
   else printStatus(lab)
   console.log('\nartifacts:')
-  for (const { supply, state, why } of supplyStates(KEPT, inOrder(ALL_SUPPLIES)))
+  for (const { supply, state, why } of supplyStates(CACHE_DIR, inOrder(ALL_SUPPLIES)))
     console.log(`  ${supplyId(supply).padEnd(34)} ${state}${why === undefined ? '' : `: ${why}`}`)
   console.log(`\ndifferences from upstream builds:\n  ${DEPARTURES.join('\n  ')}`)
   return 0
@@ -118,11 +118,12 @@ async function status(): Promise<number> {
 
 async function up(parameters: readonly string[]): Promise<number> {
   const { count, kind, versions } = parseUpArguments(parameters)
-  const missing = missingForLab() ?? missingForSupplies() ?? (kind === 'qemu' ? missingForVirtualMachines() : undefined)
+  const missing =
+    missingForLab() ?? missingForArtifacts() ?? (kind === 'qemu' ? missingForVirtualMachines() : undefined)
   if (missing !== undefined) throw new Error(missing)
   const kubernetes = versions.split(',').map(parseVersion)
-  if ((await askKeeper(KEPT, 'status')) === undefined) await startKeeper(kubernetes)
-  printStatus((await askKeeper(KEPT, `up/${count}/${kind}`)) as LabStatus)
+  if ((await callDaemon(CACHE_DIR, 'status')) === undefined) await startDaemon(kubernetes)
+  printStatus((await callDaemon(CACHE_DIR, `up/${count}/${kind}`)) as LabStatus)
   return 0
 }
 
@@ -147,8 +148,8 @@ function parseUpArguments(parameters: readonly string[]) {
 }
 
 /** Starts the lab daemon and prints its log until it responds. */
-async function startKeeper(kubernetes: readonly KubernetesVersion[]): Promise<void> {
-  const { folder, log } = labPlace(KEPT)
+async function startDaemon(kubernetes: readonly KubernetesVersion[]): Promise<void> {
+  const { folder, log } = labPaths(CACHE_DIR)
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   const output = openSync(log, 'a')
@@ -159,7 +160,7 @@ async function startKeeper(kubernetes: readonly KubernetesVersion[]): Promise<vo
   let ended = false
   keeper.once('exit', () => (ended = true))
   let shown = 0
-  while ((await askKeeper(KEPT, 'status')) === undefined) {
+  while ((await callDaemon(CACHE_DIR, 'status')) === undefined) {
     const text = existsSync(log) ? readFileSync(log, 'utf8') : ''
     process.stdout.write(text.slice(shown))
     shown = text.length
@@ -179,10 +180,10 @@ function printStatus({ machines, files, registry, debian, pid }: LabStatus): voi
 }
 
 async function ssh([name = '', ...command]: readonly string[]): Promise<number> {
-  const lab = (await askKeeper(KEPT, 'status')) as LabStatus | undefined
+  const lab = (await callDaemon(CACHE_DIR, 'status')) as LabStatus | undefined
   const machine = lab?.machines.find((one) => one.name === name)
   if (machine === undefined) throw new Error(lab === undefined ? 'the lab is not running' : `unknown machine ${name}`)
-  const { key, knownHosts } = labPlace(KEPT)
+  const { key, knownHosts } = labPaths(CACHE_DIR)
   const settings = [`UserKnownHostsFile=${knownHosts}`, 'StrictHostKeyChecking=yes', 'IdentitiesOnly=yes']
   const { status: ended } = spawnSync(
     'ssh',
@@ -201,27 +202,27 @@ async function ssh([name = '', ...command]: readonly string[]): Promise<number> 
 }
 
 async function clean(): Promise<number> {
-  for (const name of leftOver(KEPT, ALL_SUPPLIES)) {
+  for (const name of leftOver(CACHE_DIR, ALL_SUPPLIES)) {
     console.log(name)
-    rmSync(join(KEPT, 'supplies', name), { recursive: true, force: true })
+    rmSync(join(CACHE_DIR, 'supplies', name), { recursive: true, force: true })
   }
   return 0
 }
 
 async function controlMachine(verb: string, [name]: readonly string[]): Promise<number> {
   if (name === undefined) throw new Error(`${verb} needs a machine name`)
-  const answer = await askKeeper(KEPT, `${verb}/${name}`)
+  const answer = await callDaemon(CACHE_DIR, `${verb}/${name}`)
   if (answer === undefined) throw new Error('the lab is not running')
   if (typeof answer === 'string') console.log(answer)
   return 0
 }
 
 async function down(): Promise<number> {
-  if ((await askKeeper(KEPT, 'down')) === undefined) {
+  if ((await callDaemon(CACHE_DIR, 'down')) === undefined) {
     console.log('the lab is not running')
     return 0
   }
-  const { folder } = labPlace(KEPT)
+  const { folder } = labPaths(CACHE_DIR)
   while (existsSync(folder)) await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
   return 0
 }

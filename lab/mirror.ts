@@ -4,7 +4,7 @@ import { get as getHttps } from 'node:https'
 const MIRROR_TIMEOUT_MS = 60_000
 
 /** Sends a GET request to a mirror. The caller reads the response body. */
-export function fetched(url: string): Promise<IncomingMessage> {
+export function fetchFromMirror(url: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request = (url.startsWith('https:') ? getHttps : getHttp)(url, { timeout: MIRROR_TIMEOUT_MS }, resolve)
     request.on('timeout', () => request.destroy(new Error(`${url} timed out`)))

@@ -22,7 +22,7 @@ export async function openNameServer(address: string): Promise<NameServer> {
   const names = new Map<string, string>()
   const socket = createSocket('udp4')
   socket.on('message', (query, from) => {
-    const answer = answerTo(query, names)
+    const answer = dnsResponse(query, names)
     if (answer !== undefined) socket.send(answer, from.port, from.address)
   })
   await new Promise<void>((resolve, reject) => socket.once('error', reject).bind(PORT, address, resolve))
@@ -38,7 +38,7 @@ export async function openNameServer(address: string): Promise<NameServer> {
  * Builds the response to a single-question query; `undefined` for any other packet. @see
  * https://www.rfc-editor.org/rfc/rfc1035 section 4
  */
-export function answerTo(query: Buffer, names: ReadonlyMap<string, string>): Buffer | undefined {
+export function dnsResponse(query: Buffer, names: ReadonlyMap<string, string>): Buffer | undefined {
   if (query.length < 12 || (query.readUInt16BE(2) & 0x8000) !== 0 || query.readUInt16BE(4) !== 1) return undefined
   const labels: string[] = []
   let at = 12

@@ -4,12 +4,12 @@ import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { debianIndex } from './debian-index.ts'
-import { fetched } from './mirror.ts'
+import { fetchFromMirror } from './mirror.ts'
 
 export interface PackageServer extends AsyncDisposable {
   readonly url: string
   /** Requested site paths, oldest first. */
-  readonly asked: readonly string[]
+  readonly requested: readonly string[]
   /** Stops serving until {@link start}, which reuses the address. */
   stop(): Promise<void>
   start(): Promise<void>
@@ -22,16 +22,16 @@ const LISTS = '/debian/dists/bookworm/'
  * Serves everything that lab machines can download: Debian's server packages at `/debian`, through the host's mirror,
  * and local directories at `/site`. Packages are cached, because a published version never changes.
  * @param address - The listen address, on the machines' network only.
- * @param kept - The package cache directory.
+ * @param cacheDir - The package cache directory.
  * @param site - Directories to serve; the first one that has a file wins.
  */
 export async function openPackageServer(
   address: string,
   mirror: string,
-  kept: string,
+  cacheDir: string,
   ...site: readonly string[]
 ): Promise<PackageServer> {
-  const index = await debianIndex(kept, mirror)
+  const index = await debianIndex(cacheDir, mirror)
   const asked: string[] = []
   const server = createServer((request, response) => {
     const path = new URL(request.url ?? '/', 'http://lab').pathname
@@ -58,9 +58,9 @@ export async function openPackageServer(
   }
 
   async function debian(path: string, response: ServerResponse): Promise<void> {
-    const file = join(kept, decodeURIComponent(path))
+    const file = join(cacheDir, decodeURIComponent(path))
     if (existsSync(file)) return sendFile(file, response)
-    const from = await fetched(`${mirror}${path}`)
+    const from = await fetchFromMirror(`${mirror}${path}`)
     if (from.statusCode !== 200) {
       from.resume()
       return refuse(response, from.statusCode ?? 502)
@@ -88,7 +88,7 @@ export async function openPackageServer(
     await new Promise((resolve) => server.close(resolve))
   }
   await start()
-  return { url: `http://${address}:${port}`, asked, start, stop, [Symbol.asyncDispose]: stop }
+  return { url: `http://${address}:${port}`, requested: asked, start, stop, [Symbol.asyncDispose]: stop }
 }
 
 async function sendFile(file: string, response: ServerResponse): Promise<void> {

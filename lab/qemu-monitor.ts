@@ -1,7 +1,7 @@
-import { conversation } from './json-socket.ts'
+import { withJsonSocket } from './json-socket.ts'
 
 /** Everything except jobs responds immediately, unless the host is overloaded. */
-const ANSWER_MS = 20_000
+const RESPONSE_TIMEOUT_MS = 20_000
 /** Long enough to save or load a gigabyte of memory on a busy disk. */
 const JOB_MS = 120_000
 const LOOK_AGAIN_MS = 50
@@ -13,12 +13,12 @@ const LOOK_AGAIN_MS = 50
  * @throws Error with QEMU's message if the command fails. @see
  * https://www.qemu.org/docs/master/interop/qemu-qmp-ref.html
  */
-export async function tellQemu(
+export async function qmpCommand(
   socket: string,
   command: string,
   parameters: Readonly<Record<string, unknown>> = {},
 ): Promise<unknown> {
-  return conversation(socket, ANSWER_MS, async ({ say, heard }) => {
+  return withJsonSocket(socket, RESPONSE_TIMEOUT_MS, async ({ send: say, receive: heard }) => {
     const answer = async (): Promise<unknown> => {
       for (;;) {
         const line = await heard()
@@ -34,20 +34,20 @@ export async function tellQemu(
 }
 
 /** Starts a QMP background job and waits for it to finish. */
-export async function tellQemuAndWait(
+export async function qmpJob(
   socket: string,
   command: string,
   parameters: Readonly<Record<string, unknown>>,
 ): Promise<void> {
   const id = command
-  await tellQemu(socket, command, { 'job-id': id, ...parameters })
+  await qmpCommand(socket, command, { 'job-id': id, ...parameters })
   const until = Date.now() + JOB_MS
   for (;;) {
-    const jobs = (await tellQemu(socket, 'query-jobs')) as readonly Job[] | undefined
+    const jobs = (await qmpCommand(socket, 'query-jobs')) as readonly Job[] | undefined
     const job = jobs?.find((one) => one.id === id)
     if (job === undefined) throw new Error(`${command}: QEMU ended`)
     if (job.status === 'concluded') {
-      await tellQemu(socket, 'job-dismiss', { id })
+      await qmpCommand(socket, 'job-dismiss', { id })
       if (job.error !== undefined) throw new Error(`${command}: ${job.error}`)
       return
     }

@@ -92,7 +92,7 @@ export async function openRegistry({ program, folder, address, writable }: Regis
  * https://github.com/opencontainers/distribution-spec
  */
 export async function pushImage(registry: string, { reference, blobs, manifest }: OciImage): Promise<void> {
-  const { repository, tag } = inMirror(reference)
+  const { repository, tag } = mirrorName(reference)
   for (const { file, digest, size } of blobs) {
     const at = `${registry}/v2/${repository}/blobs`
     if ((await fetch(`${at}/${digest}`, { method: 'HEAD' })).ok) continue
@@ -113,7 +113,7 @@ export async function pushImage(registry: string, { reference, blobs, manifest }
 }
 
 /** `docker.io/library/busybox:1.35` → repository `library/busybox`, tag `1.35`. */
-export function inMirror(reference: string): { readonly repository: string; readonly tag: string } {
+export function mirrorName(reference: string): { readonly repository: string; readonly tag: string } {
   const match = /^[^/]+\/(.+):([^:/]+)$/.exec(reference)
   if (match === null) throw new Error(`${reference} does not name registry, repository and tag`)
   return { repository: match[1] ?? '', tag: match[2] ?? '' }

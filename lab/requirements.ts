@@ -26,7 +26,7 @@ const VIRTUAL_MACHINES: Readonly<Record<string, string>> = {
   mke2fs: 'e2fsprogs',
   setpriv: 'util-linux',
 }
-const SUPPLIES: Readonly<Record<string, string>> = {
+const ARTIFACTS: Readonly<Record<string, string>> = {
   mmdebstrap: 'mmdebstrap',
   gcc: 'gcc libc6-dev',
   tar: 'tar',
@@ -59,10 +59,10 @@ export function missingForVirtualMachines(): string | undefined {
 }
 
 /** Describes in one line what the host lacks to build artifacts. */
-export function missingForSupplies(): string | undefined {
+export function missingForArtifacts(): string | undefined {
   if (!isProgram('go'))
     return 'building artifacts needs Go 1.21 or later, which downloads the required toolchains: https://go.dev/dl'
-  const packages = packagesOf(SUPPLIES)
+  const packages = packagesOf(ARTIFACTS)
   if (packages.length > 0) return `building artifacts needs the packages ${packages.join(', ')}`
   return undefined
 }
@@ -76,7 +76,7 @@ export function missingPackages(): { readonly lab: readonly string[]; readonly v
     ...new Set(packagesOf(programs).flatMap((one) => one.split(' '))),
   ]
   return {
-    lab: names({ ...MACHINES, ...SUPPLIES }),
+    lab: names({ ...MACHINES, ...ARTIFACTS }),
     virtualMachines: process.arch === 'x64' ? names(VIRTUAL_MACHINES) : [],
   }
 }

@@ -30,7 +30,7 @@ export interface SeedValues {
  * this MAC address. It is written as JSON, which is valid YAML and avoids quoting problems. @see
  * https://git.proxmox.com/?p=qemu-server.git;a=blob;f=PVE/QemuServer/Cloudinit.pm
  */
-export function seedOf(values: SeedValues): Seed {
+export function buildSeed(values: SeedValues): Seed {
   const { hostname, user, mac, address, prefix, gateway, nameservers, searchDomain, hostKey } = values
   const userData = {
     hostname,

@@ -20,7 +20,7 @@ export interface Site extends AsyncDisposable {
   /** One mirror for all registries: `registry.k8s.io/pause` is at `<registry>/pause`. */
   readonly registry: string
   /** Requested paths under {@link files}, oldest first. */
-  readonly asked: readonly string[]
+  readonly requested: readonly string[]
   /** Stops the HTTP mirror, including Debian's packages. It restarts at the same address. */
   stopFiles(): Promise<void>
   startFiles(): Promise<void>
@@ -32,10 +32,10 @@ export interface Site extends AsyncDisposable {
 export interface SiteOptions {
   readonly network: LabNetwork
   /** The lab's cache directory. */
-  readonly kept: string
+  readonly cacheDir: string
   readonly kubernetes: readonly KubernetesVersion[]
   /** A directory of extra files to serve, laid out like {@link Site.files}. */
-  readonly more?: string
+  readonly extraFiles?: string
   /** Extra images for the registry. */
   readonly controllers?: readonly ControllerImage[]
   readonly report?: (line: string) => void
@@ -43,19 +43,19 @@ export interface SiteOptions {
 
 /** Builds missing artifacts, which takes minutes on the first run, and serves them on the network. */
 export async function openSite(options: SiteOptions): Promise<Site> {
-  const { network, kept } = options
+  const { network, cacheDir } = options
   const parts = new AsyncDisposableStack()
   try {
     const { files, images } = parts.use(
-      await siteFolder(kept, options.kubernetes, options.report ?? (() => undefined), options.controllers),
+      await siteFolder(cacheDir, options.kubernetes, options.report ?? (() => undefined), options.controllers),
     )
-    const folders = options.more === undefined ? [files] : [options.more, files]
+    const folders = options.extraFiles === undefined ? [files] : [options.extraFiles, files]
     const server = parts.use(
-      await openPackageServer(network.gateway, debianMirror(), join(kept, 'packages'), ...folders),
+      await openPackageServer(network.gateway, debianMirror(), join(cacheDir, 'packages'), ...folders),
     )
     const registry = parts.use(
       await openRegistry({
-        program: join(supplyFolder(kept, registryProgram), 'registry'),
+        program: join(supplyFolder(cacheDir, registryProgram), 'registry'),
         folder: images,
         address: network.gateway,
         writable: false,
@@ -65,7 +65,7 @@ export async function openSite(options: SiteOptions): Promise<Site> {
       debian: `${server.url}/debian`,
       files: `${server.url}/site`,
       registry: registry.url,
-      asked: server.asked,
+      requested: server.requested,
       stopFiles: () => server.stop(),
       startFiles: () => server.start(),
       stopRegistry: () => registry.stop(),

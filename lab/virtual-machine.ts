@@ -1,13 +1,13 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { acceleration, accelerator } from './accelerator.ts'
-import { untilAnswers, type Computer, type ComputerInterface } from './guest.ts'
+import { acceleratorArgs, detectAccelerator } from './accelerator.ts'
+import { waitForSsh, type Guest, type GuestNetworkInterface } from './guest.ts'
 import type { DiskImage } from './disk-image.ts'
-import { askAgent } from './guest-agent.ts'
+import { callGuestAgent } from './guest-agent.ts'
 import type { LabNetwork } from './network.ts'
 import { program } from './program.ts'
-import { tellQemu, tellQemuAndWait } from './qemu-monitor.ts'
+import { qmpCommand, qmpJob } from './qemu-monitor.ts'
 import { writeSeedDrive } from './seed-drive.ts'
 import type { Seed } from './seed.ts'
 
@@ -43,7 +43,7 @@ export interface VirtualMachineOptions {
 }
 
 /** A QEMU virtual machine with its own kernel, clock and disk. */
-export interface VirtualMachine extends Computer {
+export interface VirtualMachine extends Guest {
   /**
    * Sends a guest agent command, e.g. `guest-get-osinfo`.
    * @returns `undefined` while the agent is not responding.
@@ -59,7 +59,7 @@ export interface VirtualMachine extends Computer {
   /** Restores the snapshot in seconds, whether the machine is on or off, and sets its clock. */
   restore(): Promise<void>
   /** Changes the seed or grows the disk for the next start. The machine must be off. */
-  refit(changes: Pick<VirtualMachineOptions, 'seed' | 'cores' | 'memoryMiB' | 'diskGiB'>): Promise<void>
+  reconfigure(changes: Pick<VirtualMachineOptions, 'seed' | 'cores' | 'memoryMiB' | 'diskGiB'>): Promise<void>
 }
 
 /** Creates a virtual machine's disk and seed without starting it. */
@@ -73,7 +73,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   // QEMU creates the tap device, so it disappears however QEMU exits.
   writeFileSync(plug, `#!/bin/sh\nip link set "$1" master ${network.bridge} up\n`, { mode: 0o755 })
   appendFileSync(consoleFile, '')
-  const kind = await accelerator(image)
+  const kind = await detectAccelerator(image)
   if (!existsSync(disk)) await program('qemu-img', 'create', '-q', '-f', 'qcow2', '-F', 'qcow2', '-b', image.disk, disk)
 
   let fitted = options as Pick<VirtualMachineOptions, 'seed' | 'cores' | 'memoryMiB' | 'diskGiB'>
@@ -112,7 +112,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
     ['-append', `root=LABEL=root ro console=ttyS0 quiet mitigations=off lab.debian=${options.debian}`],
   ]
   const start = (...more: readonly string[]): void => {
-    const parameters = ['-no-user-config', '-nodefaults', ...acceleration(kind), ...hardware().flat(), ...more]
+    const parameters = ['-no-user-config', '-nodefaults', ...acceleratorArgs(kind), ...hardware().flat(), ...more]
     const child = spawn('setpriv', ['--pdeathsig', 'KILL', 'qemu-system-x86_64', ...parameters], {
       stdio: ['ignore', 'pipe', 'pipe'],
     })
@@ -140,7 +140,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   /** The monitor socket takes a moment to appear. */
   const ready = async (): Promise<void> => {
     const until = Date.now() + START_MS
-    while ((await tellQemu(monitor, 'query-status')) === undefined) {
+    while ((await qmpCommand(monitor, 'query-status')) === undefined) {
       if (process === undefined || Date.now() > until) throw new Error(`${name} failed to start: ${said()}`)
       await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
     }
@@ -151,7 +151,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   let asked: Promise<unknown> = Promise.resolve()
   let messages = 0
   const agent: VirtualMachine['agent'] = (command, parameters) => {
-    const next = asked.then(() => askAgent(agentSocket, (messages += 2), command, parameters))
+    const next = asked.then(() => callGuestAgent(agentSocket, (messages += 2), command, parameters))
     asked = next.catch(() => undefined)
     return next
   }
@@ -165,7 +165,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
     name,
     address,
     console: said,
-    answers: () => untilAnswers(machine, BOOT_MS, () => wanted),
+    waitForSsh: () => waitForSsh(machine, BOOT_MS, () => wanted),
     get isOn() {
       return process !== undefined
     },
@@ -174,7 +174,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
       const child = process
       if (child === undefined) return cutPower()
       const late = setTimeout(() => child.kill('SIGKILL'), SHUTDOWN_MS)
-      await ended(child, () => tellQemu(monitor, 'system_powerdown'))
+      await ended(child, () => qmpCommand(monitor, 'system_powerdown'))
       clearTimeout(late)
     },
     powerOn() {
@@ -206,27 +206,27 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
       return found === undefined ? undefined : interfacesOf(found.answer as readonly AgentInterface[])
     },
     agent,
-    reset: async () => void (await tellQemu(monitor, 'system_reset')),
+    reset: async () => void (await qmpCommand(monitor, 'system_reset')),
     async save() {
-      const saved = (await tellQemu(monitor, 'query-named-block-nodes', { flat: true })) as
+      const saved = (await qmpCommand(monitor, 'query-named-block-nodes', { flat: true })) as
         | readonly BlockNode[]
         | undefined
       if (saved === undefined) throw new Error(`${name} is off`)
       const there = saved
         .find((node) => node['node-name'] === 'disk')
         ?.image.snapshots?.some((one) => one.name === SAVED)
-      if (there === true) await tellQemuAndWait(monitor, 'snapshot-delete', { tag: SAVED, devices: ['disk'] })
-      await tellQemuAndWait(monitor, 'snapshot-save', { tag: SAVED, vmstate: 'disk', devices: ['disk'] })
+      if (there === true) await qmpJob(monitor, 'snapshot-delete', { tag: SAVED, devices: ['disk'] })
+      await qmpJob(monitor, 'snapshot-save', { tag: SAVED, vmstate: 'disk', devices: ['disk'] })
     },
     async restore() {
       if (process === undefined) start('-S')
       wanted = true
       await ready()
-      await tellQemuAndWait(monitor, 'snapshot-load', { tag: SAVED, vmstate: 'disk', devices: ['disk'] })
-      await tellQemu(monitor, 'cont')
+      await qmpJob(monitor, 'snapshot-load', { tag: SAVED, vmstate: 'disk', devices: ['disk'] })
+      await qmpCommand(monitor, 'cont')
       await agent('guest-set-time', { time: Date.now() * NANOSECONDS_A_MS })
     },
-    async refit(changes) {
+    async reconfigure(changes) {
       if (process !== undefined) throw new Error(`${name} is on`)
       await fit(changes)
     },
@@ -263,7 +263,7 @@ interface AgentInterface {
   }[]
 }
 
-function interfacesOf(list: readonly AgentInterface[]): readonly ComputerInterface[] {
+function interfacesOf(list: readonly AgentInterface[]): readonly GuestNetworkInterface[] {
   return list.map((one) => ({
     name: one.name,
     mac: one['hardware-address'] ?? '',

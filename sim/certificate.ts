@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 export type Name = readonly (readonly [attribute: 'CN' | 'O' | 'OU', value: string])[]
 
 /** A certificate's subject or issuer: a name and its ECDSA P-256 key. */
-export interface Holder {
+export interface Identity {
   readonly name: Name
   readonly key: KeyObject
 }
@@ -21,7 +21,7 @@ export interface CertificateRequest {
 }
 
 /** Creates an identity with a new key pair. */
-export async function holder(name: Name): Promise<Holder> {
+export async function createIdentity(name: Name): Promise<Identity> {
   const { privateKey } = await promisify(generateKeyPair)('ec', { namedCurve: 'P-256' })
   return { name, key: privateKey }
 }
@@ -37,7 +37,7 @@ export function subjectOf(pem: string): Name {
  * @see https://www.rfc-editor.org/rfc/rfc5280#section-4.1
  * @see docs/explanation/architecture.md
  */
-export function certificate(subject: Holder, issuer: Holder, request: CertificateRequest): string {
+export function issueCertificate(subject: Identity, issuer: Identity, request: CertificateRequest): string {
   const algorithm = sequence(oid('ecdsaWithSha256'))
   const signed = sequence(
     der(TAG.version, der(TAG.integer, Buffer.of(2))),
@@ -54,11 +54,11 @@ export function certificate(subject: Holder, issuer: Holder, request: Certificat
   return `-----BEGIN CERTIFICATE-----\n${text.replaceAll(/.{1,64}/g, '$&\n')}-----END CERTIFICATE-----\n`
 }
 
-function extensions(subject: Holder, issuer: Holder, { usages, subjects = [] }: CertificateRequest): Buffer[] {
+function extensions(subject: Identity, issuer: Identity, { usages, subjects = [] }: CertificateRequest): Buffer[] {
   const yes = der(TAG.boolean, Buffer.of(0xff))
   const plain = (id: Oid, value: Buffer): Buffer => sequence(oid(id), der(TAG.octets, value))
   const critical = (id: Oid, value: Buffer): Buffer => sequence(oid(id), yes, der(TAG.octets, value))
-  const keyId = (whose: Holder): Buffer => createHash('sha1').update(point(whose)).digest()
+  const keyId = (whose: Identity): Buffer => createHash('sha1').update(point(whose)).digest()
   const names = subjects.length === 0 ? [] : [plain('subjectAltName', sequence(...subjects.map(generalName)))]
   // KeyUsage bits, from the left: digitalSignature, keyEncipherment, keyCertSign.
   return usages === 'authority'
@@ -82,7 +82,7 @@ function distinguished(name: Name): Buffer {
 }
 
 /** The public key, uncompressed. */
-function point({ key }: Holder): Buffer {
+function point({ key }: Identity): Buffer {
   const { x = '', y = '' } = key.export({ format: 'jwk' })
   return Buffer.concat([Buffer.of(4), Buffer.from(x, 'base64url'), Buffer.from(y, 'base64url')])
 }

@@ -67,7 +67,7 @@ export function serveForgeControl(forge: SimForge, port = 0): Promise<WebServer>
 }
 
 /** A {@link SimForge} client for a simulator that runs in another process. */
-export async function controlledForge(controlUrl: string): Promise<SimForge> {
+export async function remoteForge(controlUrl: string): Promise<SimForge> {
   const described = (await (await fetch(controlUrl)).json()) as Pick<SimForge, 'kind' | 'apiUrl' | 'knownHosts'>
   const call = async (name: Call, args: readonly unknown[]): Promise<unknown> => {
     const response = await fetch(new URL(name, `${controlUrl.replace(/\/$/, '')}/`), {

@@ -10,7 +10,7 @@ interface Options {
 }
 
 /** Runs a simulated forge until SIGTERM. Prints its URLs, including the control URL, as one line of JSON. */
-export async function forgeProcess(start: (options: Options) => Promise<SimForge>): Promise<void> {
+export async function runForgeProcess(start: (options: Options) => Promise<SimForge>): Promise<void> {
   const { values } = parseArgs({
     options: {
       port: { type: 'string', default: '0' },

@@ -40,7 +40,7 @@ export interface SimRepo {
   readonly htmlUrl: string
 }
 
-export interface SimPull {
+export interface SimPullRequest {
   /** `owner/name` of the base repository. */
   readonly repo: string
   readonly number: number
@@ -178,18 +178,18 @@ export interface SimForge extends AsyncDisposable {
       readonly body?: string
       readonly from?: string
     },
-  ): Promise<SimPull>
+  ): Promise<SimPullRequest>
   pushToPull(
     fullName: string,
     number: number,
     change: { readonly files: Files; readonly author: string; readonly message?: string },
-  ): Promise<SimPull>
-  pull(fullName: string, number: number): Promise<SimPull>
-  pulls(fullName: string): Promise<readonly SimPull[]>
+  ): Promise<SimPullRequest>
+  pull(fullName: string, number: number): Promise<SimPullRequest>
+  pulls(fullName: string): Promise<readonly SimPullRequest[]>
   /** Merges as a user with write access. Throws if the forge would reject the merge. */
-  merge(fullName: string, number: number, login: string): Promise<SimPull>
-  close(fullName: string, number: number, login: string): Promise<SimPull>
-  reopen(fullName: string, number: number, login: string): Promise<SimPull>
+  merge(fullName: string, number: number, login: string): Promise<SimPullRequest>
+  close(fullName: string, number: number, login: string): Promise<SimPullRequest>
+  reopen(fullName: string, number: number, login: string): Promise<SimPullRequest>
   comment(fullName: string, number: number, login: string, body: string): Promise<SimComment>
   editComment(fullName: string, commentId: number, login: string, body: string): Promise<SimComment>
   approve(fullName: string, number: number, login: string): Promise<void>

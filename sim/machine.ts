@@ -8,7 +8,7 @@ export interface MachineSpec {
   readonly memoryMiB: number
   readonly diskGiB: number
   /** Disks other than the boot disk. */
-  readonly furtherDisks: readonly MachineDisk[]
+  readonly additionalDisks: readonly MachineDisk[]
   readonly mac: string
   /** Image that the disk was created from, e.g. `debian-12-generic-amd64-….qcow2`. */
   readonly image: string

@@ -46,7 +46,7 @@ export async function serveMachines(
 }
 
 /** A client for the machines that {@link serveMachines} exposes at `url`. */
-export function machinesOver(url: string): Machines {
+export function remoteMachines(url: string): Machines {
   const send = async (call: MachineCall): Promise<unknown> => {
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(call) })
     const answer = (await response.json()) as { readonly result?: unknown; readonly error?: string }

@@ -3,7 +3,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { controlledForge } from '../sim/forge-control.ts'
+import { remoteForge } from '../sim/forge-control.ts'
 import type { SimForge } from '../sim/forge.ts'
 import { newSigningKey } from '../src/secrets/signing.ts'
 import { yamlDocument } from '../src/core/manifest.ts'
@@ -76,7 +76,7 @@ export async function openSite(
         '--speed',
         String(SPEED),
       ]),
-      controlledForge(forgeChild.ready['controlUrl'] ?? ''),
+      remoteForge(forgeChild.ready['controlUrl'] ?? ''),
     ])
     await forge.createUser('ada')
     await forge.createUser('mallory')

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { SimAnnotation, SimComment, SimPull } from '../sim/forge.ts'
+import type { SimAnnotation, SimComment, SimPullRequest } from '../sim/forge.ts'
 import { starterCluster, STARTER } from '../templates/starters/cluster.ts'
 import { starterPolicy } from '../templates/starters/repository.ts'
 import { commentLines } from './comment.ts'
@@ -176,7 +176,7 @@ async function until<T>(what: string, look: () => Promise<T | undefined>): Promi
 }
 
 /** The plan comment once the check of the pull's newest commit has come to an end. */
-async function planComment(site: Site, pull: SimPull): Promise<SimComment> {
+async function planComment(site: Site, pull: SimPullRequest): Promise<SimComment> {
   return until(`the plan comment on #${pull.number}`, async () => {
     const now = await site.forge.pull(REPOSITORY, pull.number)
     const checks = await site.forge.checks(REPOSITORY, now.headSha)
@@ -221,7 +221,7 @@ async function runComment(
   return found
 }
 
-async function changedFiles(site: Site, pull: SimPull): Promise<readonly string[]> {
+async function changedFiles(site: Site, pull: SimPullRequest): Promise<readonly string[]> {
   const now = await site.forge.pull(REPOSITORY, pull.number)
   const candidates = [
     'kustomization.yaml',

@@ -3,7 +3,7 @@ import type { Machine } from '../../lab/machine.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { manifest } from '../../src/core/manifest.ts'
 import { benchSpec, readBenchSpec } from './bench-spec.ts'
-import { load, median, run, seconds, type Place } from './site.ts'
+import { load, median, run, seconds, type BenchSite } from './site.ts'
 import { slipwayPass, type PassReport } from './runner-pass.ts'
 
 const HOSTS = 3
@@ -19,7 +19,7 @@ interface Figures {
 }
 
 /** Times the way from blank hosts to three Ready nodes, with Slipway and with `cluster.sh`. */
-export async function benchCluster(place: Place, rounds: number, together: boolean): Promise<void> {
+export async function benchCluster(place: BenchSite, rounds: number, together: boolean): Promise<void> {
   const measured = { slipway: figures(), script: figures() }
   const pass = async (name: keyof typeof measured, label: string, hosts: readonly Machine[]): Promise<void> => {
     if (name === 'script') return console.log(`script:\n${await script(place, hosts)}`)
@@ -30,9 +30,9 @@ export async function benchCluster(place: Place, rounds: number, together: boole
   const measure = async (round: number, name: keyof typeof measured, hosts: readonly Machine[]): Promise<void> => {
     const label = `bench-${round}`
     const before = load()
-    const used = await place.processorSeconds(hosts)
+    const used = await place.cpuSeconds(hosts)
     const first = await seconds(() => pass(name, label, hosts))
-    const processor = (await place.processorSeconds(hosts)) - used
+    const processor = (await place.cpuSeconds(hosts)) - used
     const between = load()
     const second = await seconds(() => pass(name, label, hosts))
     measured[name].first.push(first)
@@ -79,7 +79,7 @@ export async function benchCluster(place: Place, rounds: number, together: boole
 
 const figures = (): Figures => ({ first: [], second: [], processor: [], peakMiB: [] })
 
-async function script(place: Place, hosts: readonly Machine[]): Promise<string> {
+async function script(place: BenchSite, hosts: readonly Machine[]): Promise<string> {
   const { components } = blueprint(readBenchSpec('bench', benchSpec('bench', hosts, place.site)))
   const source = components.find(({ name }) => name === 'flannel')?.source
   if (source?.from !== 'objects') throw new Error('no component provides the Flannel manifest')
@@ -98,7 +98,10 @@ async function script(place: Place, hosts: readonly Machine[]): Promise<string> 
 }
 
 /** Prints each step's start time and duration, to help find waits. */
-function timeline(label: string, { lookedMs, tookMs, processorMs, peakMiB, steps }: PassReport): string {
+function timeline(
+  label: string,
+  { factsMs: lookedMs, tookMs, cpuMs: processorMs, peakMiB, steps }: PassReport,
+): string {
   const s = (ms: number): string => (ms / 1_000).toFixed(1)
   return [
     `${label}: facts gathered after ${s(lookedMs)} s, finished after ${s(tookMs)} s, ${s(processorMs)} s CPU time, ${peakMiB.toFixed(0)} MiB`,

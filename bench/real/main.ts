@@ -1,9 +1,9 @@
 import { parseArgs } from 'node:util'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { benchCluster } from './cluster.ts'
-import { openPlace } from './site.ts'
+import { openBenchSite } from './site.ts'
 import { benchPreparation } from './preparation.ts'
-import { benchTen } from './scaling.ts'
+import { benchScaling } from './scaling.ts'
 
 const { values } = parseArgs({
   options: {
@@ -15,10 +15,10 @@ const { values } = parseArgs({
 })
 const rounds = Number(values.rounds)
 if (!Number.isSafeInteger(rounds) || rounds < 1) throw new Error('--rounds must be a positive integer')
-const missing = missingForLab() ?? missingForSupplies()
+const missing = missingForLab() ?? missingForArtifacts()
 if (missing !== undefined) throw new Error(missing)
 
-await using place = await openPlace()
+await using place = await openBenchSite()
 if (values.cluster) await benchCluster(place, rounds, values.together)
-if (values.ten) await benchTen(place, rounds)
+if (values.ten) await benchScaling(place, rounds)
 if (!values.cluster && !values.ten) await benchPreparation(place, rounds, values.together)

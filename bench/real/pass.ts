@@ -57,9 +57,9 @@ const report = await withLan(config, spec, { fence: lock.fence }, async (lan, ac
     }
   }
   return {
-    lookedMs,
+    factsMs: lookedMs,
     tookMs: performance.now(),
-    processorMs: (process.cpuUsage().user + process.cpuUsage().system) / 1_000,
+    cpuMs: (process.cpuUsage().user + process.cpuUsage().system) / 1_000,
     peakMiB: Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]) / 1_024,
     steps: [...times].map(([id, { from, tookMs = Number.NaN, outcome = '' }]) => ({ id, from, tookMs, outcome })),
   }

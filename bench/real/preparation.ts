@@ -10,7 +10,7 @@ import { digest } from '../../src/core/canonical.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import { benchSpec, readBenchSpec } from './bench-spec.ts'
-import { load, median, PATIENCE_MS, run, seconds, type Place } from './site.ts'
+import { load, median, PASS_TIMEOUT_MS, run, seconds, type BenchSite } from './site.ts'
 
 const HOSTS = 3
 /** Goals: the first pass relative to the script, the second relative to Ansible. */
@@ -28,7 +28,7 @@ interface Figures {
 }
 
 /** Times preparing three fresh hosts for kubeadm with Slipway, `prepare.sh` and, if it is on the PATH, Ansible. */
-export async function benchPreparation(place: Place, rounds: number, together: boolean): Promise<void> {
+export async function benchPreparation(place: BenchSite, rounds: number, together: boolean): Promise<void> {
   const ansible = (process.env['PATH'] ?? '')
     .split(delimiter)
     .map((folder) => join(folder, 'ansible-playbook'))
@@ -46,9 +46,9 @@ export async function benchPreparation(place: Place, rounds: number, together: b
   )
   const measure = async (round: number, name: string, pass: Pass, hosts: readonly Machine[]): Promise<void> => {
     const before = load()
-    const used = await place.processorSeconds(hosts)
+    const used = await place.cpuSeconds(hosts)
     const first = await seconds(() => pass(hosts))
-    const processor = (await place.processorSeconds(hosts)) - used
+    const processor = (await place.cpuSeconds(hosts)) - used
     const second = await seconds(() => pass(hosts))
     const figures = measured.get(name)
     figures?.first.push(first)
@@ -98,7 +98,7 @@ export async function benchPreparation(place: Place, rounds: number, together: b
 }
 
 /** Check, apply, check on all hosts in parallel, as the runner does. */
-async function slipway(place: Place, hosts: readonly Machine[]): Promise<void> {
+async function slipway(place: BenchSite, hosts: readonly Machine[]): Promise<void> {
   const spec = readBenchSpec('bench', benchSpec('bench', hosts, place.site))
   const config = readRunnerConfig(place.runnerYaml)
   await using lan = await openLan(config, fileKeystore(config.state), {
@@ -110,7 +110,7 @@ async function slipway(place: Place, hosts: readonly Machine[]): Promise<void> {
   const context = {
     progress: () => undefined,
     signal: new AbortController().signal,
-    deadline: Date.now() + PATIENCE_MS,
+    deadline: Date.now() + PASS_TIMEOUT_MS,
   }
   const { recipes } = blueprint(spec)
   await Promise.all(
@@ -130,13 +130,13 @@ async function slipway(place: Place, hosts: readonly Machine[]): Promise<void> {
   )
 }
 
-async function prepareByScript({ site, ssh }: Place, host: Machine): Promise<void> {
+async function prepareByScript({ site, ssh }: BenchSite, host: Machine): Promise<void> {
   const given = `NAME=${host.name} MIRROR=${site.files} REGISTRY=${site.registry}\n`
   const input = given + readFileSync(join(import.meta.dirname, 'prepare.sh'), 'utf8')
   await run('ssh', [...ssh, `${host.user}@${host.address}`, 'sudo bash -s'], input)
 }
 
-async function playbook(place: Place, program: string, hosts: readonly Machine[]): Promise<void> {
+async function playbook(place: BenchSite, program: string, hosts: readonly Machine[]): Promise<void> {
   const { folder, site, keyFile } = place
   const inventory = join(folder, 'inventory')
   const line = ({ name, address, user }: Machine): string =>

@@ -3,17 +3,17 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Machine } from '../../lab/machine.ts'
 import { benchSpec } from './bench-spec.ts'
-import { run, type Place } from './site.ts'
+import { run, type BenchSite } from './site.ts'
 
 const PROGRAM = fileURLToPath(import.meta.resolve('./pass.ts'))
 
 /** Measurements of one pass. Times are wall-clock milliseconds since process start. */
 export interface PassReport {
   /** When the first fact gathering finished. */
-  readonly lookedMs: number
+  readonly factsMs: number
   readonly tookMs: number
   /** CPU time since process start. */
-  readonly processorMs: number
+  readonly cpuMs: number
   /** Peak resident memory. */
   readonly peakMiB: number
   readonly steps: readonly {
@@ -29,7 +29,7 @@ export interface PassReport {
  * @param cluster - The cluster name; use one name per set of hosts.
  */
 export async function slipwayPass(
-  place: Place,
+  place: BenchSite,
   cluster: string,
   hosts: readonly Machine[],
   until: 'prepared' | 'ready',

@@ -1,4 +1,4 @@
-import { load, median, type Place } from './site.ts'
+import { load, median, type BenchSite } from './site.ts'
 import { slipwayPass } from './runner-pass.ts'
 
 const FEW = 3
@@ -9,7 +9,7 @@ const GOAL = 1.5
 const TURNS = 5
 
 /** Times a no-op pass over three prepared hosts and over ten. */
-export async function benchTen(place: Place, rounds: number): Promise<void> {
+export async function benchScaling(place: BenchSite, rounds: number): Promise<void> {
   await using many = await place.fresh(MANY, 'ten')
   const sets = { few: many.hosts.slice(0, FEW), many: many.hosts }
   // The three hosts are among the ten, so both sets must use one cluster name: a host has only one owner.
@@ -17,15 +17,15 @@ export async function benchTen(place: Place, rounds: number): Promise<void> {
   const measured = { few: figures(), many: figures() }
   for (let turn = 1; turn <= rounds * TURNS; turn++) {
     for (const set of turn % 2 === 1 ? (['few', 'many'] as const) : (['many', 'few'] as const)) {
-      const used = await place.processorSeconds(sets[set])
+      const used = await place.cpuSeconds(sets[set])
       const report = await slipwayPass(place, 'ten', sets[set], 'prepared')
-      measured[set].hosts.push((await place.processorSeconds(sets[set])) - used)
+      measured[set].hosts.push((await place.cpuSeconds(sets[set])) - used)
       const changed = report.steps.filter(({ outcome }) => outcome !== 'already')
       if (changed.length > 0 || report.steps.length !== sets[set].length)
         throw new Error(`the second pass made changes: ${JSON.stringify(report.steps)}`)
-      measured[set].looked.push(report.lookedMs / 1_000)
+      measured[set].looked.push(report.factsMs / 1_000)
       measured[set].took.push(report.tookMs / 1_000)
-      measured[set].processor.push(report.processorMs / 1_000)
+      measured[set].processor.push(report.cpuMs / 1_000)
       measured[set].peakMiB.push(report.peakMiB)
     }
   }

@@ -13,16 +13,16 @@ import { fileLanKeys } from '../../runner/state/file-keys.ts'
 import { systemClock } from '../../runner/clients/system-clock.ts'
 
 /** The lab's cache directory, shared with the tests on real machines. */
-const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
+const CACHE_DIR = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const FIRST_NUMBER = 11
 /** Long enough for a first pass on a busy machine. */
-export const PATIENCE_MS = 15 * 60_000
+export const PASS_TIMEOUT_MS = 15 * 60_000
 
 /** Freshly installed hosts, which are stopped and removed on disposal. */
 export type Hosts = AsyncDisposable & { readonly hosts: readonly Machine[] }
 
 /** An air-gapped lab site and the credentials for its hosts. */
-export interface Place extends AsyncDisposable {
+export interface BenchSite extends AsyncDisposable {
   /** A scratch directory. */
   readonly folder: string
   readonly site: Site
@@ -39,22 +39,28 @@ export interface Place extends AsyncDisposable {
    */
   fresh(count: number, label: string, from?: number): Promise<Hosts>
   /** CPU seconds that the hosts have used since boot, with cgroup v1 or v2. */
-  processorSeconds(hosts: readonly Machine[]): Promise<number>
+  cpuSeconds(hosts: readonly Machine[]): Promise<number>
 }
 
-export async function openPlace(): Promise<Place> {
+export async function openBenchSite(): Promise<BenchSite> {
   const parts = new AsyncDisposableStack()
   try {
     const temporary = (path: string): string =>
       parts.adopt(mkdtempSync(path), (made) => rmSync(made, { recursive: true, force: true }))
     const folder = temporary(join(tmpdir(), 'slipway-bench-'))
-    const disks = temporary(join(KEPT, 'bench-'))
+    const disks = temporary(join(CACHE_DIR, 'bench-'))
     const more = join(folder, 'files')
     mkdirSync(more)
-    const root = await rootFilesystem(KEPT)
+    const root = await rootFilesystem(CACHE_DIR)
     const network = parts.use(await openNetwork())
     const site = parts.use(
-      await openSite({ network, kept: KEPT, kubernetes: ['1.36.3'], more, report: (line) => console.log(line) }),
+      await openSite({
+        network,
+        cacheDir: CACHE_DIR,
+        kubernetes: ['1.36.3'],
+        extraFiles: more,
+        report: (line) => console.log(line),
+      }),
     )
     const runnerYaml = join(folder, 'runner.yaml')
     writeFileSync(runnerYaml, 'connections: {}\n', { mode: 0o600 })
@@ -92,7 +98,7 @@ export async function openPlace(): Promise<Place> {
               ),
             )
           }
-          await Promise.all(hosts.map((host) => host.answers()))
+          await Promise.all(hosts.map((host) => host.waitForSsh()))
           for (const { user, address } of hosts)
             await run('ssh', [...ssh, `${user}@${address}`, 'cloud-init status --wait'])
           return { hosts, [Symbol.asyncDispose]: () => own.disposeAsync() }
@@ -101,7 +107,7 @@ export async function openPlace(): Promise<Place> {
           throw error
         }
       },
-      async processorSeconds(hosts) {
+      async cpuSeconds(hosts) {
         const look =
           "cat /sys/fs/cgroup/cpuacct/cpuacct.usage 2>/dev/null || sed -n 's/^usage_usec \\(.*\\)/\\1000/p' /sys/fs/cgroup/cpu.stat"
         const said = await Promise.all(
@@ -127,7 +133,7 @@ export async function run(
   const child = spawn(program, parameters, {
     stdio: ['pipe', 'pipe', 'pipe'],
     env: { ...process.env, ...environment },
-    timeout: PATIENCE_MS,
+    timeout: PASS_TIMEOUT_MS,
   })
   // Ignore EPIPE from a command that exits without reading its input.
   child.stdin.on('error', () => undefined)

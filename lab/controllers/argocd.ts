@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { imageFolder } from './image-directory.ts'
-import { moduleFolder } from './module-files.ts'
+import { createImageDirectory } from './image-directory.ts'
+import { moduleDirectory } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 
 /** The newest version that builds from the Go module proxy. */
@@ -10,7 +10,7 @@ const MODULE = 'github.com/argoproj/argo-cd/v3'
 
 /** The release's `install.yaml`, from its Go module. */
 export async function argocdManifests(): Promise<string> {
-  return readFileSync(join(await moduleFolder(MODULE, `v${ARGOCD_VERSION}`), 'manifests/install.yaml'), 'utf8')
+  return readFileSync(join(await moduleDirectory(MODULE, `v${ARGOCD_VERSION}`), 'manifests/install.yaml'), 'utf8')
 }
 
 /**
@@ -21,13 +21,13 @@ export async function argocdImages(
   folder: string,
   programs: { readonly argocd: string; readonly helm: string; readonly kustomize: string },
 ): Promise<Record<string, LocalImage>> {
-  const scripts = join(await moduleFolder(MODULE, `v${ARGOCD_VERSION}`), 'hack')
+  const scripts = join(await moduleDirectory(MODULE, `v${ARGOCD_VERSION}`), 'hack')
   const names = ['application-controller', 'applicationset-controller', 'cmp-server', 'dex', 'git-ask-pass', 'k8s-auth']
   const links = [...names, 'notifications', 'repo-server', 'server'].map((name) => [`argocd-${name}`, 'argocd'])
   const wrappers = ['git-verify-wrapper.sh', 'gpg-wrapper.sh'].map((name) => [name, join(scripts, name)])
   return {
     argocd: {
-      programs: imageFolder(folder, { ...programs, ...Object.fromEntries([...links, ...wrappers]) }),
+      programs: createImageDirectory(folder, { ...programs, ...Object.fromEntries([...links, ...wrappers]) }),
       environment: { USER: 'argocd', HOME: '/home/argocd' },
     },
     redis: { programs: '/usr/bin', entrypoint: ['redis-server'] },

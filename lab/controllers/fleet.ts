@@ -2,8 +2,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { program } from '../program.ts'
-import { imageFolder } from './image-directory.ts'
-import { moduleFolder } from './module-files.ts'
+import { createImageDirectory } from './image-directory.ts'
+import { moduleDirectory } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 
 /** The newest version on the Go module proxy. */
@@ -16,7 +16,7 @@ const MODULE = 'github.com/rancher/fleet'
  * @returns File contents by path.
  */
 export async function fleetCharts(version: string): Promise<ReadonlyMap<string, string | Buffer>> {
-  const from = join(await moduleFolder(MODULE, `v${FLEET_VERSION}`), 'charts')
+  const from = join(await moduleDirectory(MODULE, `v${FLEET_VERSION}`), 'charts')
   const folder = mkdtempSync(join(tmpdir(), 'lab-fleet-'))
   try {
     const files = new Map<string, string | Buffer>()
@@ -43,12 +43,18 @@ export async function fleetCharts(version: string): Promise<ReadonlyMap<string, 
  * @param programs - Directory with `fleet`, `fleetcontroller` and `fleetagent`.
  */
 export async function fleetImages(folder: string, programs: string): Promise<Record<string, LocalImage>> {
-  const log = join(await moduleFolder(MODULE, `v${FLEET_VERSION}`), 'package/log.sh')
+  const log = join(await moduleDirectory(MODULE, `v${FLEET_VERSION}`), 'package/log.sh')
   const built = (name: string): Record<string, string> => ({ [name]: join(programs, name) })
   return {
     fleet: {
-      programs: imageFolder(join(folder, 'fleet'), { ...built('fleet'), ...built('fleetcontroller'), 'log.sh': log }),
+      programs: createImageDirectory(join(folder, 'fleet'), {
+        ...built('fleet'),
+        ...built('fleetcontroller'),
+        'log.sh': log,
+      }),
     },
-    'fleet-agent': { programs: imageFolder(join(folder, 'fleet-agent'), { ...built('fleetagent'), 'log.sh': log }) },
+    'fleet-agent': {
+      programs: createImageDirectory(join(folder, 'fleet-agent'), { ...built('fleetagent'), 'log.sh': log }),
+    },
   }
 }

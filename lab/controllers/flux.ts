@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { program } from '../program.ts'
-import { moduleFolder } from './module-files.ts'
+import { moduleDirectory } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 
 /** The controllers of a default installation, and the versions that the lab runs. */
@@ -22,10 +22,10 @@ export async function fluxManifests(version: string, kubectl: string): Promise<s
   const folder = mkdtempSync(join(tmpdir(), 'lab-flux-'))
   try {
     const manifests = join(folder, 'manifests')
-    cpSync(join(await moduleFolder('github.com/fluxcd/flux2/v2', `v${version}`), 'manifests'), manifests, COPY)
+    cpSync(join(await moduleDirectory('github.com/fluxcd/flux2/v2', `v${version}`), 'manifests'), manifests, COPY)
     await program('chmod', '-R', 'u+w', folder)
     for (const [name, controllerVersion] of Object.entries(FLUX_CONTROLLERS)) {
-      const from = await moduleFolder(`github.com/fluxcd/${name}`, controllerVersion)
+      const from = await moduleDirectory(`github.com/fluxcd/${name}`, controllerVersion)
       cpSync(join(from, 'config'), join(folder, name), COPY)
       const file = join(manifests, 'bases', name, 'kustomization.yaml')
       const text = readFileSync(file, 'utf8')

@@ -5,7 +5,7 @@ import { join } from 'node:path'
  * Creates a directory with an image's binaries.
  * @param programs - By name: a path on the host, or the name of another binary in the directory to link to.
  */
-export function imageFolder(folder: string, programs: Readonly<Record<string, string>>): string {
+export function createImageDirectory(folder: string, programs: Readonly<Record<string, string>>): string {
   mkdirSync(folder, { recursive: true })
   for (const [name, from] of Object.entries(programs)) {
     const to = join(folder, name)

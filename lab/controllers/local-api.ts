@@ -13,7 +13,7 @@ const ANSWER_MS = 30_000
 /** Validity of the certificates, which serve one run of the lab. */
 const DAYS = '2'
 
-export interface ApiAnswer {
+export interface ApiResponse {
   readonly status: number
   readonly body: Readonly<Record<string, unknown>>
 }
@@ -25,11 +25,11 @@ export interface LocalApi extends AsyncDisposable {
   /** The admin kubeconfig, as kubeadm writes it: self-contained, with a client certificate. */
   readonly kubeconfig: string
   /** Sends a request as the admin. `body` is sent as JSON with the content type `type`. */
-  call(method: string, path: string, body?: unknown, type?: string): Promise<ApiAnswer>
+  call(method: string, path: string, body?: unknown, type?: string): Promise<ApiResponse>
 }
 
 /** Paths of the binaries. */
-export interface ApiPrograms {
+export interface ApiBinaries {
   readonly etcd: string
   readonly 'kube-apiserver': string
   readonly 'kube-controller-manager': string
@@ -39,7 +39,7 @@ export interface ApiPrograms {
  * @param address - Where the API listens; etcd and the controller manager listen on loopback.
  * @param folder - Certificates, data and logs.
  */
-export async function openLocalApi(address: string, folder: string, programs: ApiPrograms): Promise<LocalApi> {
+export async function openLocalApi(address: string, folder: string, programs: ApiBinaries): Promise<LocalApi> {
   const parts = new AsyncDisposableStack()
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
@@ -108,7 +108,7 @@ async function until(process: LocalProcess, true_: () => Promise<boolean>): Prom
   const end = Date.now() + START_MS
   while (!(await true_().catch(() => false))) {
     if (process.exit() !== undefined || Date.now() > end)
-      throw new Error(`${process.name} did not start. Last output:\n${process.told()}`)
+      throw new Error(`${process.name} did not start. Last output:\n${process.logs()}`)
     await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
   }
 }

@@ -15,7 +15,7 @@ export interface LocalProcess extends AsyncDisposable {
   /** Resolves when the process exits. */
   readonly ended: Promise<number>
   /** The tail of its output. */
-  told(): string
+  logs(): string
 }
 
 /** @param folder - Directory for `NAME.log`. */
@@ -49,7 +49,7 @@ export function startProcess(
     name,
     exit: () => exit,
     ended,
-    told: () => readFileSync(log, 'utf8').trimEnd().split('\n').slice(-TOLD_LINES).join('\n'),
+    logs: () => readFileSync(log, 'utf8').trimEnd().split('\n').slice(-TOLD_LINES).join('\n'),
     async [Symbol.asyncDispose]() {
       if (exit !== undefined) return
       child.kill(options.killed === true ? 'SIGKILL' : 'SIGTERM')

@@ -1,7 +1,7 @@
 import { program } from '../program.ts'
 
 /** The directory of a Go module from the module proxy, including its manifests and charts. */
-export async function moduleFolder(path: string, version: string): Promise<string> {
+export async function moduleDirectory(path: string, version: string): Promise<string> {
   const { Dir } = JSON.parse(await program('go', 'mod', 'download', '-json', `${path}@${version}`)) as { Dir: string }
   return Dir
 }

@@ -98,7 +98,7 @@ export function podField({ metadata, spec }: Pod, path: string, address: string)
  * @param keyOf - Looks up a key of a Secret or ConfigMap in the pod's namespace.
  * @throws Error if a required key is missing.
  */
-export async function environmentOf(
+export async function containerEnvironment(
   pod: Pod,
   container: Container,
   address: string,
@@ -118,12 +118,12 @@ export async function environmentOf(
     const key = from.secretKeyRef ?? from.configMapKeyRef
     if (known === undefined && key !== undefined && key.optional !== true)
       throw new Error(`${name} of ${pod.metadata.name}: key ${key.key} not found in ${key.name}`)
-    if (known !== undefined) found[name] = expanded(known, found)
+    if (known !== undefined) found[name] = expandVariables(known, found)
   }
   return found
 }
 
 /** Expands `$(NAME)` references. Unknown variables are left unchanged. */
-export function expanded(text: string, variables: Readonly<Record<string, string>>): string {
+export function expandVariables(text: string, variables: Readonly<Record<string, string>>): string {
   return text.replace(/\$\(([A-Za-z_][A-Za-z0-9_]*)\)/g, (whole, name: string) => variables[name] ?? whole)
 }

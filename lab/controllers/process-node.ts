@@ -5,7 +5,7 @@ import type { LabNetwork } from '../network.ts'
 import { program } from '../program.ts'
 import type { LocalApi } from './local-api.ts'
 import { startProcess, type LocalProcess } from './local-process.ts'
-import { environmentOf, expanded, imageName, type Container, type Pod } from './pod.ts'
+import { containerEnvironment, expandVariables, imageName, type Container, type Pod } from './pod.ts'
 import { podVolumes, type PodVolumes } from './pod-volumes.ts'
 
 const LOOK_AGAIN_MS = 300
@@ -32,9 +32,9 @@ export interface LocalImage {
  */
 export interface ProcessNode extends AsyncDisposable {
   /** Containers that are reported as running but were not started: `NAMESPACE/POD CONTAINER`. */
-  readonly pretended: ReadonlySet<string>
+  readonly skippedContainers: ReadonlySet<string>
   /** Recent logs of the pods whose name has this prefix. */
-  told(pod: string): string
+  logs(pod: string): string
 }
 
 export interface ProcessNodeOptions {
@@ -101,8 +101,8 @@ export async function openProcessNode(options: ProcessNodeOptions): Promise<Proc
     }
   })()
   return {
-    pretended,
-    told: (start) =>
+    skippedContainers: pretended,
+    logs: (start) =>
       [...pods.values()]
         .filter(({ pod }) => pod.metadata.name.startsWith(start))
         .map((running) => running.told())
@@ -183,7 +183,7 @@ async function runPod(
 
   async function start(container: Container, image: LocalImage, filled: PodVolumes): Promise<LocalProcess> {
     const environment = {
-      ...(await environmentOf(pod, container, address, keyOf)),
+      ...(await containerEnvironment(pod, container, address, keyOf)),
       PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
       HOME: '/root',
       ...image.environment,
@@ -192,7 +192,7 @@ async function runPod(
       KUBERNETES_SERVICE_PORT: String(api.port),
     }
     const command = [...(container.command ?? image.entrypoint ?? []), ...(container.args ?? [])].map((word) =>
-      expanded(word, environment),
+      expandVariables(word, environment),
     )
     const root = join(own, `root-${container.name}`)
     for (const part of ['changes', 'work', 'root']) mkdirSync(join(root, part), { recursive: true })
@@ -332,7 +332,7 @@ async function runPod(
     pod,
     tick,
     told: () =>
-      [...said.slice(-3), ...[...started.values()].map(({ process }) => `${process.name}: ${process.told()}`)].join(
+      [...said.slice(-3), ...[...started.values()].map(({ process }) => `${process.name}: ${process.logs()}`)].join(
         '\n',
       ),
     [Symbol.asyncDispose]: () => parts.disposeAsync(),
@@ -358,7 +358,7 @@ function statusOf(
           terminated: {
             exitCode: state,
             reason: state === 0 ? 'Completed' : 'Error',
-            message: state === 0 ? '' : (known?.process.told() ?? ''),
+            message: state === 0 ? '' : (known?.process.logs() ?? ''),
             startedAt: now,
             finishedAt: now,
           },

@@ -5,7 +5,7 @@ import { parsePublicKey } from './public-key.ts'
 import type { GitAccess, SshPrincipal } from './ssh-server.ts'
 
 /** A forge's error messages for Git over SSH. */
-export interface RefusalWords {
+export interface SshErrorMessages {
   readonly notFound: string
   readonly readOnlyKey: string
   denied(repository: string, login: string): string
@@ -22,7 +22,7 @@ export interface KeyOwner extends SshPrincipal {
 /**
  * Authorizes SSH keys: users by role, deploy keys for their own repositories, read-only deploy keys for fetches only.
  */
-export function forgeAccess(hosting: Hosting, words: RefusalWords): GitAccess<KeyOwner> {
+export function forgeAccess(hosting: Hosting, words: SshErrorMessages): GitAccess<KeyOwner> {
   return {
     identify(blob) {
       const type = blob.subarray(4, 4 + blob.readUInt32BE(0)).toString('latin1')

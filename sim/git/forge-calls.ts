@@ -1,10 +1,10 @@
 import type { FaultPlan } from '../faults.ts'
-import type { ForgeFault, SimComment, SimDeployKey, SimForge, SimPull, SimRepo } from '../forge.ts'
+import type { ForgeFault, SimComment, SimDeployKey, SimForge, SimPullRequest, SimRepo } from '../forge.ts'
 import type { Deliveries } from './deliveries.ts'
 import type { Account } from './account.ts'
 import { atLeast, fullName, type Repository } from './hosted-repository.ts'
 import type { Hosting } from './hosting.ts'
-import type { Comment, Pull } from './hosted-repository.ts'
+import type { Comment, PullRequest } from './hosted-repository.ts'
 import { parsePublicKey, publicKeyLine } from './public-key.ts'
 import type { GitSshServer } from './ssh-server.ts'
 
@@ -32,12 +32,12 @@ export interface ForgeParts {
   readonly ssh: Pick<GitSshServer, 'host' | 'port'>
   /** The bot account that the app's requests act as. */
   readonly bot: Account
-  pullUrl(pull: Pull): string
+  pullUrl(pull: PullRequest): string
   repoUrl(repository: Repository): string
-  mergeMessage(pull: Pull): string
+  mergeMessage(pull: PullRequest): string
 }
 
-export function repositoryNamed(hosting: Hosting, name: string): Repository {
+export function findRepository(hosting: Hosting, name: string): Repository {
   const repository = hosting.repository(name)
   if (repository === undefined) throw new Error(`the simulated forge has no repository ${name}`)
   return repository
@@ -49,15 +49,15 @@ function personNamed(hosting: Hosting, login: string): Account {
   return account
 }
 
-function pullNumbered(hosting: Hosting, name: string, number: number): Pull {
-  const pull = repositoryNamed(hosting, name).pulls.find((candidate) => candidate.number === number)
+function pullNumbered(hosting: Hosting, name: string, number: number): PullRequest {
+  const pull = findRepository(hosting, name).pulls.find((candidate) => candidate.number === number)
   if (pull === undefined) throw new Error(`${name} has no pull ${number}`)
   return pull
 }
 
 export function forgeCalls(parts: ForgeParts): SharedCalls {
   const { hosting, deliveries, faults } = parts
-  const showPull = (pull: Pull): SimPull => ({
+  const showPull = (pull: PullRequest): SimPullRequest => ({
     repo: fullName(pull.repository),
     number: pull.number,
     title: pull.title,
@@ -88,25 +88,25 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
       personNamed(hosting, login).sshKeys.push(key)
     },
     async fork(name, login) {
-      const copy = await hosting.fork(repositoryNamed(hosting, name), personNamed(hosting, login))
-      return showRepository(parts, copy)
+      const copy = await hosting.fork(findRepository(hosting, name), personNamed(hosting, login))
+      return toSimRepo(parts, copy)
     },
     async grant(name, login, role) {
-      repositoryNamed(hosting, name).roles.set(personNamed(hosting, login).id, role)
+      findRepository(hosting, name).roles.set(personNamed(hosting, login).id, role)
     },
     async archive(name) {
-      repositoryNamed(hosting, name).archived = true
+      findRepository(hosting, name).archived = true
     },
     async deleteRepo(name) {
-      hosting.deleteRepository(repositoryNamed(hosting, name))
+      hosting.deleteRepository(findRepository(hosting, name))
     },
     commit(name, { branch, files, author, message = `Update ${branch}` }) {
-      const repository = repositoryNamed(hosting, name)
+      const repository = findRepository(hosting, name)
       return hosting.commitFiles(repository, { branch, files, message, author: personNamed(hosting, author) })
     },
     async openPull(name, { branch, files, title, author, body = null, from = name }) {
-      const repository = repositoryNamed(hosting, name)
-      const headRepository = repositoryNamed(hosting, from)
+      const repository = findRepository(hosting, name)
+      const headRepository = findRepository(hosting, from)
       const person = personNamed(hosting, author)
       await hosting.commitFiles(headRepository, { branch, files, author: person, message: title })
       const baseBranch = repository.defaultBranch
@@ -129,7 +129,7 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
       return showPull(pull)
     },
     pull: async (name, number) => showPull(pullNumbered(hosting, name, number)),
-    pulls: async (name) => repositoryNamed(hosting, name).pulls.map(showPull),
+    pulls: async (name) => findRepository(hosting, name).pulls.map(showPull),
     async merge(name, number, login) {
       const pull = pullNumbered(hosting, name, number)
       const person = personNamed(hosting, login)
@@ -153,7 +153,7 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
       return showComment(hosting.addComment(pullNumbered(hosting, name, number), personNamed(hosting, login), body))
     },
     async editComment(name, commentId, login, body) {
-      const found = hosting.findComment(repositoryNamed(hosting, name), commentId)
+      const found = hosting.findComment(findRepository(hosting, name), commentId)
       if (found === undefined) throw new Error(`${name} has no comment ${commentId}`)
       hosting.editComment(found.pull, found.comment, personNamed(hosting, login), body)
       return showComment(found.comment)
@@ -163,16 +163,16 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
     },
     comments: async (name, number) => pullNumbered(hosting, name, number).comments.map(showComment),
     deployKeys: async (name) =>
-      repositoryNamed(hosting, name).deployKeys.map(({ id, title, key, readOnly, lastUsed }): SimDeployKey => ({
+      findRepository(hosting, name).deployKeys.map(({ id, title, key, readOnly, lastUsed }): SimDeployKey => ({
         id,
         title,
         key: publicKeyLine(key),
         readOnly,
         lastUsed,
       })),
-    sshUrl: async (name) => sshUrl(parts.ssh, repositoryNamed(hosting, name)),
+    sshUrl: async (name) => sshUrl(parts.ssh, findRepository(hosting, name)),
     async readFile(name, revision, path) {
-      const { git } = repositoryNamed(hosting, name)
+      const { git } = findRepository(hosting, name)
       const sha = await git.objectId(`${revision}:${path}`)
       return sha === undefined ? undefined : (await git.blob(sha)).toString('utf8')
     },
@@ -195,7 +195,7 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
   }
 }
 
-export function showRepository(parts: Pick<ForgeParts, 'repoUrl'>, repository: Repository): SimRepo {
+export function toSimRepo(parts: Pick<ForgeParts, 'repoUrl'>, repository: Repository): SimRepo {
   const { id, defaultBranch } = repository
   return { id, fullName: fullName(repository), defaultBranch, htmlUrl: parts.repoUrl(repository) }
 }

@@ -117,11 +117,11 @@ export interface TreeItem {
 const ID_BYTES = 20
 const FOLDER = '40000'
 
-export function isFolder(item: TreeItem | undefined): item is TreeItem {
+export function isDirectory(item: TreeItem | undefined): item is TreeItem {
   return item?.mode === FOLDER
 }
 
-export function folder(sha: string): TreeItem {
+export function directoryItem(sha: string): TreeItem {
   return { mode: FOLDER, sha }
 }
 
@@ -140,7 +140,7 @@ export function parseTree(content: Buffer): Map<string, TreeItem> {
 /** Serializes a tree in Git's order: by name bytes, with `/` appended to directory names. */
 export function treeContent(items: ReadonlyMap<string, TreeItem>): Buffer {
   const sorted = [...items]
-    .map(([name, item]) => ({ ...item, name, key: Buffer.from(isFolder(item) ? `${name}/` : name) }))
+    .map(([name, item]) => ({ ...item, name, key: Buffer.from(isDirectory(item) ? `${name}/` : name) }))
     .sort((one, other) => Buffer.compare(one.key, other.key))
   return Buffer.concat(
     sorted.flatMap(({ mode, name, sha }) => [Buffer.from(`${mode} ${name}\0`), Buffer.from(sha, 'hex')]),

@@ -25,7 +25,7 @@ export interface Repository {
   readonly parent: Repository | undefined
   readonly roles: Map<number, Role>
   deployKeys: DeployKey[]
-  readonly pulls: Pull[]
+  readonly pulls: PullRequest[]
   readonly createdAt: string
   pushedAt: string
 }
@@ -48,7 +48,7 @@ export interface Review {
 }
 
 /** Head, base and merge base after one push, as in GitLab's merge request versions. */
-interface PullVersion {
+interface PullRequestVersion {
   readonly id: number
   readonly head: string
   readonly base: string
@@ -56,7 +56,7 @@ interface PullVersion {
   readonly at: string
 }
 
-export interface Pull {
+export interface PullRequest {
   readonly id: number
   readonly number: number
   readonly repository: Repository
@@ -77,7 +77,7 @@ export interface Pull {
   updatedAt: string
   comments: Comment[]
   reviews: Review[]
-  versions: PullVersion[]
+  versions: PullRequestVersion[]
 }
 
 const ROLES: readonly Role[] = ['none', 'read', 'triage', 'write', 'maintain', 'admin']

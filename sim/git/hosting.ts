@@ -5,7 +5,7 @@ import { hex, type Random } from '../random.ts'
 import type { Account } from './account.ts'
 import { fullName, type DeployKey, type Repository } from './hosted-repository.ts'
 import type { HostingEvent } from './hosting-event.ts'
-import type { Comment, Pull, Review } from './hosted-repository.ts'
+import type { Comment, PullRequest, Review } from './hosted-repository.ts'
 import { fingerprint, publicKeyLine, type PublicKey } from './public-key.ts'
 import type { Signature } from './git-objects.ts'
 import { GitRepository, NO_COMMIT } from './repository.ts'
@@ -243,7 +243,7 @@ export class Hosting {
     }
   }
 
-  async #advance(pull: Pull, headSha: string, actor: Account): Promise<void> {
+  async #advance(pull: PullRequest, headSha: string, actor: Account): Promise<void> {
     const before = { headSha: pull.headSha }
     pull.headSha = headSha
     pull.updatedAt = this.now()
@@ -251,7 +251,7 @@ export class Hosting {
     this.#onEvent({ kind: 'pull', action: 'synchronize', pull, actor, before })
   }
 
-  async #keepHead(pull: Pull): Promise<void> {
+  async #keepHead(pull: PullRequest): Promise<void> {
     const from = pull.headRepository ?? pull.repository
     await pull.repository.git.fetch(from.git, pull.headSha, `${this.#pullRefs}/${pull.number}/head`)
     const start = (await pull.repository.git.resolve(pull.baseBranch)) ?? pull.baseSha
@@ -270,12 +270,12 @@ export class Hosting {
       readonly body: string | null
       readonly author: Account
     },
-  ): Promise<Pull | 'exists' | 'no-head' | 'no-base' | 'no-commits'> {
+  ): Promise<PullRequest | 'exists' | 'no-head' | 'no-base' | 'no-commits'> {
     const headSha = await pull.headRepository.git.objectId(`refs/heads/${pull.headBranch}`)
     const baseSha = await repository.git.objectId(`refs/heads/${pull.baseBranch}`)
     if (headSha === undefined) return 'no-head'
     if (baseSha === undefined) return 'no-base'
-    const same = (open: Pull) =>
+    const same = (open: PullRequest) =>
       open.state === 'open' &&
       open.headRepository === pull.headRepository &&
       open.headBranch === pull.headBranch &&
@@ -283,7 +283,7 @@ export class Hosting {
     if (repository.pulls.some(same)) return 'exists'
     if (headSha === baseSha) return 'no-commits'
     const at = this.now()
-    const opened: Pull = {
+    const opened: PullRequest = {
       ...pull,
       id: this.nextId(),
       number: repository.pulls.length + 1,
@@ -306,7 +306,11 @@ export class Hosting {
     return opened
   }
 
-  editPull(pull: Pull, change: { readonly title?: string; readonly body?: string | null }, actor: Account): void {
+  editPull(
+    pull: PullRequest,
+    change: { readonly title?: string; readonly body?: string | null },
+    actor: Account,
+  ): void {
     const before = {
       ...(change.title !== undefined && change.title !== pull.title ? { title: pull.title } : {}),
       ...(change.body !== undefined && change.body !== pull.body ? { body: pull.body } : {}),
@@ -318,11 +322,11 @@ export class Hosting {
     this.#onEvent({ kind: 'pull', action: 'edited', pull, actor, before })
   }
 
-  closePull(pull: Pull, actor: Account): void {
+  closePull(pull: PullRequest, actor: Account): void {
     if (pull.state === 'open') this.#end(pull, 'closed', actor)
   }
 
-  reopenPull(pull: Pull, actor: Account): void {
+  reopenPull(pull: PullRequest, actor: Account): void {
     if (pull.state !== 'closed') return
     pull.state = 'open'
     pull.closedAt = undefined
@@ -331,7 +335,7 @@ export class Hosting {
     this.#onEvent({ kind: 'pull', action: 'reopened', pull, actor })
   }
 
-  #end(pull: Pull, state: 'closed' | 'merged', actor: Account): void {
+  #end(pull: PullRequest, state: 'closed' | 'merged', actor: Account): void {
     pull.state = state
     pull.closedAt = this.now()
     pull.closedBy = actor
@@ -340,7 +344,7 @@ export class Hosting {
   }
 
   /** The tree that a merge would produce now; `undefined` if the pull request cannot be merged. */
-  async mergeable(pull: Pull): Promise<string | undefined> {
+  async mergeable(pull: PullRequest): Promise<string | undefined> {
     const base = await pull.repository.git.resolve(pull.baseBranch)
     return base === undefined ? undefined : pull.repository.git.mergedTree(base, pull.headSha)
   }
@@ -350,7 +354,7 @@ export class Hosting {
    * @param method - `squash` and `rebase` both produce a single new commit here.
    */
   async mergePull(
-    pull: Pull,
+    pull: PullRequest,
     actor: Account,
     options: {
       readonly expectedHead?: string
@@ -382,7 +386,7 @@ export class Hosting {
     return { sha }
   }
 
-  addComment(pull: Pull, author: Account, body: string): Comment {
+  addComment(pull: PullRequest, author: Account, body: string): Comment {
     const at = this.now()
     const comment: Comment = { id: this.nextId(), author, body, createdAt: at, updatedAt: at }
     pull.comments.push(comment)
@@ -391,19 +395,22 @@ export class Hosting {
     return comment
   }
 
-  editComment(pull: Pull, comment: Comment, actor: Account, body: string): void {
+  editComment(pull: PullRequest, comment: Comment, actor: Account, body: string): void {
     const before = comment.body
     comment.body = body
     comment.updatedAt = this.now()
     this.#onEvent({ kind: 'comment', action: 'edited', pull, comment, actor, before })
   }
 
-  deleteComment(pull: Pull, comment: Comment, actor: Account): void {
+  deleteComment(pull: PullRequest, comment: Comment, actor: Account): void {
     pull.comments = pull.comments.filter((kept) => kept !== comment)
     this.#onEvent({ kind: 'comment', action: 'deleted', pull, comment, actor })
   }
 
-  findComment(repository: Repository, id: number): { readonly pull: Pull; readonly comment: Comment } | undefined {
+  findComment(
+    repository: Repository,
+    id: number,
+  ): { readonly pull: PullRequest; readonly comment: Comment } | undefined {
     for (const pull of repository.pulls) {
       const comment = pull.comments.find((candidate) => candidate.id === id)
       if (comment !== undefined) return { pull, comment }
@@ -411,7 +418,7 @@ export class Hosting {
     return undefined
   }
 
-  addReview(pull: Pull, author: Account, state: Review['state'], body: string): Review {
+  addReview(pull: PullRequest, author: Account, state: Review['state'], body: string): Review {
     const review: Review = { id: this.nextId(), author, state, body, commit: pull.headSha, at: this.now() }
     pull.reviews.push(review)
     if (state === 'APPROVED') this.#onEvent({ kind: 'pull', action: 'approved', pull, actor: author })

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { gitEnvironment } from './git-environment.ts'
 import {
   commitContent,
-  folder,
-  isFolder,
+  directoryItem,
+  isDirectory,
   parseCommit,
   parseNumstat,
   parseRaw,
@@ -24,7 +24,7 @@ import { moveRef, readRef, readRefs } from './refs.ts'
 const MAX_OUTPUT_BYTES = 256 * 1024 * 1024
 
 /** Size of the per-repository query cache. Objects are immutable, so entries never go stale. */
-const MAX_REMEMBERED = 2_000
+const MAX_CACHED_QUERIES = 2_000
 const WHOLE_ID = /^[0-9a-f]{40}$/
 /** `name`, `name^{tree}`, `name^{commit}` or `name:path`. */
 const PLAIN_EXPRESSION = /^([^:^]+)(?:\^\{(commit|tree)\}|:(.*))?$/s
@@ -43,7 +43,7 @@ export interface TreeChange {
 }
 
 /** `git` exited with a non-zero status. */
-class GitFailed extends Error {
+class GitCommandError extends Error {
   readonly exit: number
   readonly stderr: string
 
@@ -69,7 +69,7 @@ async function runGit(directory: string, args: readonly string[]): Promise<Buffe
     child.once('error', reject)
     child.once('close', (code) => resolve(code ?? -1))
   })
-  if (exit !== 0) throw new GitFailed(args, exit, stderr)
+  if (exit !== 0) throw new GitCommandError(args, exit, stderr)
   return Buffer.concat(chunks)
 }
 
@@ -95,7 +95,7 @@ export class GitRepository {
     this.#remembered.set(key, asked)
     asked.catch(() => this.#remembered.delete(key))
     const [oldest] = this.#remembered.keys()
-    if (this.#remembered.size > MAX_REMEMBERED && oldest !== undefined) this.#remembered.delete(oldest)
+    if (this.#remembered.size > MAX_CACHED_QUERIES && oldest !== undefined) this.#remembered.delete(oldest)
     return asked
   }
 
@@ -157,7 +157,7 @@ export class GitRepository {
     try {
       return (await this.#text(['rev-parse', '--verify', '--quiet', name])).trim()
     } catch (error) {
-      if (error instanceof GitFailed) return undefined
+      if (error instanceof GitCommandError) return undefined
       throw error
     }
   }
@@ -198,7 +198,7 @@ export class GitRepository {
       await runGit(this.directory, ['update-ref', '-d', ref, ...(before === undefined ? [] : [before])])
       return true
     } catch (error) {
-      if (error instanceof GitFailed) return false
+      if (error instanceof GitCommandError) return false
       throw error
     }
   }
@@ -255,7 +255,7 @@ export class GitRepository {
       try {
         return (await this.#text(['merge-tree', '--write-tree', one, other])).split('\n')[0]
       } catch (error) {
-        if (error instanceof GitFailed && error.exit === 1) return undefined
+        if (error instanceof GitCommandError && error.exit === 1) return undefined
         throw error
       }
     })
@@ -308,13 +308,13 @@ export class GitRepository {
       const [name = '', ...rest] = path.split('/')
       if (rest.length > 0) inFolders.set(name, [...(inFolders.get(name) ?? []), { path: rest.join('/'), mode, sha }])
       else if (sha !== null) items.set(name, { mode: mode.replace(/^0+/, ''), sha })
-      else if (!isFolder(items.get(name))) items.delete(name)
+      else if (!isDirectory(items.get(name))) items.delete(name)
     }
     for (const [name, inside] of inFolders) {
       const item = items.get(name)
-      const sha = this.#writeFolder(isFolder(item) ? item.sha : undefined, inside)
-      if (sha !== undefined) items.set(name, folder(sha))
-      else if (isFolder(item)) items.delete(name)
+      const sha = this.#writeFolder(isDirectory(item) ? item.sha : undefined, inside)
+      if (sha !== undefined) items.set(name, directoryItem(sha))
+      else if (isDirectory(item)) items.delete(name)
     }
     return items.size === 0 ? undefined : writeObject(this.directory, 'tree', treeContent(items))
   }

@@ -39,7 +39,7 @@ export async function webServer(
 }
 
 /** Middleware that passes every exchange to `observe`, with bodies as text. */
-export function observing(observe: Observe): MiddlewareHandler {
+export function observeExchanges(observe: Observe): MiddlewareHandler {
   return async (context, next) => {
     const requestBody = await context.req.raw.clone().text()
     await next()
@@ -60,7 +60,7 @@ export function observing(observe: Observe): MiddlewareHandler {
  * Middleware that injects network and server faults.
  * @param limited - Builds the forge's rate limit response.
  */
-export function faulty(
+export function injectFaults(
   faults: FaultPlan<ForgeFault>,
   limited: (context: Context) => Response,
 ): MiddlewareHandler<{ Bindings: HttpBindings }> {

@@ -1,7 +1,7 @@
 import { Hono } from 'hono'
 import type { Account } from '../git/account.ts'
 import { callerOf } from './caller.ts'
-import { notAccessible, notFound, Refusal } from './errors.ts'
+import { notAccessible, notFound, ApiError } from './errors.ts'
 import { nodeId, type GithubApp, type GithubWorld } from './world.ts'
 
 /** A user, organization or bot as embedded in other objects (`simple-user`). */
@@ -76,7 +76,7 @@ export function accountRoutes(world: GithubWorld): Hono {
     .get('/user', (context) => {
       const caller = callerOf(context, world)
       if (caller.kind === 'installation') throw notAccessible()
-      if (caller.kind !== 'user') throw new Refusal(401, 'Requires authentication')
+      if (caller.kind !== 'user') throw new ApiError(401, 'Requires authentication')
       return context.json(profileJson(world, caller.user))
     })
     .get('/users/:login', (context) => {

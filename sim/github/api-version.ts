@@ -1,5 +1,5 @@
 import type { MiddlewareHandler } from 'hono'
-import { Refusal } from './errors.ts'
+import { ApiError } from './errors.ts'
 
 const API_VERSIONS = ['2022-11-28', '2026-03-10'] as const
 export type ApiVersion = (typeof API_VERSIONS)[number]
@@ -12,7 +12,7 @@ export type ApiVersion = (typeof API_VERSIONS)[number]
 export function apiVersioning(defaultVersion: ApiVersion): MiddlewareHandler {
   return async (context, next) => {
     const version = context.req.header('x-github-api-version') ?? defaultVersion
-    if (!API_VERSIONS.some((supported) => supported === version)) throw new Refusal(400, 'Bad Request')
+    if (!API_VERSIONS.some((supported) => supported === version)) throw new ApiError(400, 'Bad Request')
     await next()
     if (version === '2026-03-10' && context.res.ok && /\/pulls(\/\d+)?$/.test(context.req.path)) {
       const body = JSON.stringify(await context.res.json(), (key, value: unknown) =>

@@ -5,9 +5,9 @@ import type { Account } from '../git/account.ts'
 import type { Repository } from '../git/hosted-repository.ts'
 import { accountJson, appJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
-import { callerOf, reaches, requireApp } from './caller.ts'
+import { callerOf, canAccess, requireApp } from './caller.ts'
 import { pageOf } from './page.ts'
-import { Refusal, notFound } from './errors.ts'
+import { ApiError, notFound } from './errors.ts'
 import { repositoryJson } from './repositories.ts'
 import type { GithubWorld, Installation, InstallationToken, Level, Permissions } from './world.ts'
 
@@ -81,7 +81,7 @@ function issueToken(
 ): InstallationToken {
   const owned = world.hosting.repositories.filter(({ owner }) => owner === installation.account)
   const repositories = chosenRepositories(owned, request)
-  if (installation.suspendedAt !== undefined) throw new Refusal(403, 'This installation has been suspended')
+  if (installation.suspendedAt !== undefined) throw new ApiError(403, 'This installation has been suspended')
   const granted = installation.accepted.permissions
   const permissions = request.permissions === undefined ? granted : narrowed(granted, request.permissions)
   const head = `ghs_${world.app.id}_`
@@ -105,7 +105,7 @@ function chosenRepositories(
   const byId = (request.repository_ids ?? []).map((id) => owned.find((repository) => repository.id === id))
   const chosen = [...byName, ...byId].filter((repository) => repository !== undefined)
   if (chosen.length < byName.length + byId.length) {
-    throw new Refusal(
+    throw new ApiError(
       422,
       'There is at least one repository that does not exist or is not accessible to the parent installation.',
     )
@@ -119,7 +119,7 @@ function narrowed(granted: Permissions, wanted: Readonly<Record<string, Level>>)
     const held = granted[name]
     return held === undefined || levels.indexOf(held) < levels.indexOf(level)
   })
-  if (excessive) throw new Refusal(422, 'The permissions requested are not granted to this installation.')
+  if (excessive) throw new ApiError(422, 'The permissions requested are not granted to this installation.')
   return { metadata: 'read', ...wanted }
 }
 
@@ -168,17 +168,17 @@ export function appRoutes(world: GithubWorld): Hono {
     .get('/installation/repositories', (context) => {
       const caller = callerOf(context, world)
       if (caller.kind !== 'installation')
-        throw new Refusal(
+        throw new ApiError(
           403,
           'You must authenticate with an installation access token in order to list repositories for an installation.',
         )
-      const all = world.hosting.repositories.filter((repository) => reaches(caller.token, repository))
+      const all = world.hosting.repositories.filter((repository) => canAccess(caller.token, repository))
       const repositories = pageOf(context, all).map((repository) => repositoryJson(world, repository))
       return context.json({ total_count: all.length, repository_selection: 'all', repositories })
     })
     .delete('/installation/token', (context) => {
       const caller = callerOf(context, world)
-      if (caller.kind !== 'installation') throw new Refusal(403, 'Resource not accessible')
+      if (caller.kind !== 'installation') throw new ApiError(403, 'Resource not accessible')
       world.tokens.splice(world.tokens.indexOf(caller.token), 1)
       return context.body(null, 204)
     })

@@ -1,6 +1,6 @@
 import type { Context } from 'hono'
 import * as z from 'zod'
-import { Refusal, invalid } from './errors.ts'
+import { ApiError, invalid } from './errors.ts'
 
 /** Parses and validates a JSON request body. Fails with 400 or 422, as GitHub does. */
 export async function bodyOf<Shape>(context: Context, shape: z.ZodType<Shape>, resource: string): Promise<Shape> {
@@ -20,6 +20,6 @@ function parseJson(text: string): unknown {
   try {
     return JSON.parse(text) as unknown
   } catch {
-    throw new Refusal(400, 'Problems parsing JSON')
+    throw new ApiError(400, 'Problems parsing JSON')
   }
 }

@@ -2,7 +2,7 @@ import { verify } from 'node:crypto'
 import type { Context } from 'hono'
 import type { Account } from '../git/account.ts'
 import { atLeast, type Repository } from '../git/hosted-repository.ts'
-import { badCredentials, notAccessible, notFound, Refusal } from './errors.ts'
+import { badCredentials, notAccessible, notFound, ApiError } from './errors.ts'
 import type { GithubWorld, InstallationToken, Level } from './world.ts'
 
 /** GitHub rejects JWTs with a longer lifetime. */
@@ -27,7 +27,7 @@ export function callerOf(context: Context, world: GithubWorld): Caller {
   const token = world.tokens.find((candidate) => candidate.token === credential)
   if (token !== undefined) {
     if (token.expiresAt <= world.hosting.clock.now()) throw badCredentials()
-    if (token.installation.suspendedAt !== undefined) throw new Refusal(403, 'This installation has been suspended')
+    if (token.installation.suspendedAt !== undefined) throw new ApiError(403, 'This installation has been suspended')
     return { kind: 'installation', token }
   }
   const user = world.hosting.accountByToken(credential)
@@ -42,31 +42,31 @@ export function callerOf(context: Context, world: GithubWorld): Caller {
 /** @see https://docs.github.com/apps/creating-github-apps/authenticating-with-a-github-app/generating-a-json-web-token-jwt-for-a-github-app */
 function checkAppToken(jwt: string, { app, hosting }: GithubWorld): void {
   const [header = '', payload = '', signature = ''] = jwt.split('.')
-  const undecodable = () => new Refusal(401, 'A JSON web token could not be decoded')
+  const undecodable = () => new ApiError(401, 'A JSON web token could not be decoded')
   const head = jsonPart(header)
   const claims = jsonPart(payload)
   if (head?.['alg'] !== 'RS256' || claims === undefined) throw undecodable()
   const signed = Buffer.from(`${header}.${payload}`)
   if (!verify('RSA-SHA256', signed, app.publicKey, Buffer.from(signature, 'base64url'))) throw undecodable()
   if (String(claims['iss']) !== `${app.id}` && claims['iss'] !== app.clientId) {
-    throw new Refusal(401, "'Issuer' claim ('iss') must be an Integer")
+    throw new ApiError(401, "'Issuer' claim ('iss') must be an Integer")
   }
   const { iat, exp } = claims
   const now = hosting.clock.now()
   if (typeof iat !== 'number' || iat * 1000 > now) {
-    throw new Refusal(
+    throw new ApiError(
       401,
       "'Issued at' claim ('iat') must be an Integer representing the time that the assertion was issued",
     )
   }
   if (typeof exp !== 'number' || exp * 1000 <= now) {
-    throw new Refusal(
+    throw new ApiError(
       401,
       "'Expiration time' claim ('exp') must be a numeric value representing the future time at which the assertion expires",
     )
   }
   if (exp * 1000 > now + MAX_JWT_MS + CLOCK_SKEW_MS) {
-    throw new Refusal(401, "'Expiration time' claim ('exp') is too far in the future")
+    throw new ApiError(401, "'Expiration time' claim ('exp') is too far in the future")
   }
 }
 
@@ -81,7 +81,7 @@ function jsonPart(part: string): Record<string, unknown> | undefined {
 
 export function requireApp(context: Context, world: GithubWorld): void {
   const caller = callerOf(context, world)
-  if (caller.kind !== 'app') throw new Refusal(401, 'A JSON web token could not be decoded')
+  if (caller.kind !== 'app') throw new ApiError(401, 'A JSON web token could not be decoded')
 }
 
 /** The account that a change is attributed to. */
@@ -89,7 +89,7 @@ export function actorOf(context: Context, world: GithubWorld): Account {
   const caller = callerOf(context, world)
   if (caller.kind === 'user') return caller.user
   if (caller.kind === 'installation') return world.app.bot
-  throw new Refusal(401, 'Requires authentication')
+  throw new ApiError(401, 'Requires authentication')
 }
 
 export type Area =
@@ -104,7 +104,7 @@ export type Area =
   | 'administration'
 
 /** The role that a user needs for the same access. Readers can comment and open pull requests. */
-const PERSON_NEEDS: Readonly<
+const REQUIRED_ROLE: Readonly<
   Record<Area, { readonly read: 'read' | 'write' | 'admin'; readonly write: 'read' | 'write' | 'admin' }>
 > = {
   metadata: { read: 'read', write: 'write' },
@@ -139,21 +139,23 @@ export function repositoryFor(
   const wanted = typeof areas === 'string' ? [areas] : areas
   switch (caller.kind) {
     case 'app':
-      throw new Refusal(401, 'A JSON web token could not be decoded')
+      throw new ApiError(401, 'A JSON web token could not be decoded')
     case 'installation':
       checkInstallation(caller.token, repository, wanted, level)
       break
     case 'anonymous':
       if (repository.private) throw notFound()
-      if (level === 'write') throw new Refusal(401, 'Requires authentication')
+      if (level === 'write') throw new ApiError(401, 'Requires authentication')
       if (wanted.includes('administration')) throw notFound()
       break
     case 'user': {
       const role = world.hosting.role(repository, caller.user)
       if (!atLeast(role, 'read')) throw notFound()
-      const needed = wanted.map((area) => PERSON_NEEDS[area][level])
+      const needed = wanted.map((area) => REQUIRED_ROLE[area][level])
       if (!needed.some((role_) => atLeast(role, role_))) {
-        throw wanted.includes('administration') ? notFound() : new Refusal(403, 'Must have admin rights to Repository.')
+        throw wanted.includes('administration')
+          ? notFound()
+          : new ApiError(403, 'Must have admin rights to Repository.')
       }
       break
     }
@@ -161,7 +163,7 @@ export function repositoryFor(
       caller satisfies never
   }
   if (level === 'write' && repository.archived) {
-    throw new Refusal(403, 'Repository was archived so is read-only.')
+    throw new ApiError(403, 'Repository was archived so is read-only.')
   }
   return repository
 }
@@ -172,7 +174,7 @@ function checkInstallation(
   areas: readonly Area[],
   level: 'read' | 'write',
 ): void {
-  if (!reaches(token, repository)) {
+  if (!canAccess(token, repository)) {
     if (repository.private) throw notFound()
     if (level === 'write' || areas.includes('administration')) throw notAccessible()
     return
@@ -184,6 +186,6 @@ function checkInstallation(
   if (!allowed) throw notAccessible()
 }
 
-export function reaches({ installation, repositories }: InstallationToken, repository: Repository): boolean {
+export function canAccess({ installation, repositories }: InstallationToken, repository: Repository): boolean {
   return repository.owner === installation.account && (repositories === undefined || repositories.includes(repository))
 }

@@ -6,7 +6,7 @@ import { bodyOf } from './body.ts'
 import { callerOf, repositoryFor } from './caller.ts'
 import { resolveOr } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
+import { notFound, ApiError } from './errors.ts'
 import { nodeId, type CheckRun, type GithubWorld } from './world.ts'
 
 /** Annotations per request; clients add more with further updates. */
@@ -116,10 +116,10 @@ function applyChanges(run: CheckRun, changes: z.infer<typeof ChangedRun>, now: s
 
 function checkConsistent(changes: z.infer<typeof ChangedRun>): void {
   if (changes.status === 'completed' && changes.conclusion === undefined) {
-    throw new Refusal(422, "Invalid request.\n\nFor 'anyOf/0', \"conclusion\" wasn't supplied.")
+    throw new ApiError(422, "Invalid request.\n\nFor 'anyOf/0', \"conclusion\" wasn't supplied.")
   }
   if (changes.output !== undefined && changes.output.title === undefined) {
-    throw new Refusal(422, 'Invalid request.\n\n"title" wasn\'t supplied.')
+    throw new ApiError(422, 'Invalid request.\n\n"title" wasn\'t supplied.')
   }
 }
 
@@ -136,7 +136,7 @@ export function checkRoutes(
   const forApps = (context: Context) => {
     const repository = repositoryFor(context, world, 'checks', 'write')
     if (callerOf(context, world).kind !== 'installation') {
-      throw new Refusal(403, 'You must authenticate via a GitHub App.')
+      throw new ApiError(403, 'You must authenticate via a GitHub App.')
     }
     return repository
   }
@@ -145,7 +145,7 @@ export function checkRoutes(
       const repository = forApps(context)
       const request = await bodyOf(context, NewRun, 'CheckRun')
       checkConsistent(request)
-      const missing = () => new Refusal(422, `No commit found for SHA: ${request.head_sha}`)
+      const missing = () => new ApiError(422, `No commit found for SHA: ${request.head_sha}`)
       const headSha = await resolveOr(repository, request.head_sha, missing)
       const suite = world.checks.find((run) => run.repository === repository && run.headSha === headSha)
       const now = world.hosting.now()
@@ -178,7 +178,7 @@ export function checkRoutes(
     .patch('/repos/:owner/:repo/check-runs/:run', async (context) => {
       const run = runOf(context, forApps(context))
       if (run.appId !== world.app.id) {
-        throw new Refusal(403, 'Invalid app_id - check run can only be modified by the GitHub App that created it.')
+        throw new ApiError(403, 'Invalid app_id - check run can only be modified by the GitHub App that created it.')
       }
       const changes = await bodyOf(context, ChangedRun, 'CheckRun')
       checkConsistent(changes)

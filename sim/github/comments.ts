@@ -1,13 +1,13 @@
 import { Hono, type Context } from 'hono'
 import * as z from 'zod'
 import { atLeast, fullName, type Repository } from '../git/hosted-repository.ts'
-import type { Comment, Pull } from '../git/hosted-repository.ts'
+import type { Comment, PullRequest } from '../git/hosted-repository.ts'
 import { accountJson, appJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, callerOf, repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { authorAssociation, pullOf, pullUrl } from './pull-requests.ts'
-import { invalid, notAccessible, notFound, Refusal } from './errors.ts'
+import { authorAssociation, pullRequestOf, pullRequestUrl } from './pull-requests.ts'
+import { invalid, notAccessible, notFound, ApiError } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** Characters, as GitHub counts them. */
@@ -18,12 +18,12 @@ const AREAS = ['issues', 'pull_requests'] as const
 const Body = z.object({ body: z.string() })
 
 /** A comment in a pull request's conversation (`issue-comment`). */
-export function commentJson(world: GithubWorld, pull: Pull, comment: Comment) {
+export function commentJson(world: GithubWorld, pull: PullRequest, comment: Comment) {
   const api = `${world.url}/repos/${fullName(pull.repository)}/issues`
   const url = `${api}/comments/${comment.id}`
   return {
     url,
-    html_url: `${pullUrl(world, pull)}#issuecomment-${comment.id}`,
+    html_url: `${pullRequestUrl(world, pull)}#issuecomment-${comment.id}`,
     issue_url: `${api}/${pull.number}`,
     id: comment.id,
     node_id: nodeId('IC', comment.id),
@@ -73,18 +73,18 @@ export function commentRoutes(world: GithubWorld): Hono {
     if (match.comment.author === actor) return { ...match, actor }
     if (caller.kind === 'installation') throw notAccessible()
     if (!atLeast(hosting.role(repository, actor), 'write'))
-      throw new Refusal(403, 'Must have admin rights to Repository.')
+      throw new ApiError(403, 'Must have admin rights to Repository.')
     return { ...match, actor }
   }
   return new Hono()
     .get('/repos/:owner/:repo/issues/:number/comments', (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, AREAS, 'read'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, AREAS, 'read'))
       const since = context.req.query('since')
       const comments = since === undefined ? pull.comments : pull.comments.filter(({ updatedAt }) => updatedAt >= since)
       return context.json(pageOf(context, comments).map((comment) => commentJson(world, pull, comment)))
     })
     .post('/repos/:owner/:repo/issues/:number/comments', async (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, AREAS, 'write'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, AREAS, 'write'))
       const comment = hosting.addComment(pull, actorOf(context, world), await commentBody(context))
       return context.json(commentJson(world, pull, comment), 201)
     })

@@ -4,7 +4,7 @@ import type { CommitObject, FileChange, Signature } from '../git/git-objects.ts'
 import { accountJson } from './accounts.ts'
 import { repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
+import { notFound, ApiError } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** A comparison lists at most this many files; pagination does not add more. */
@@ -78,7 +78,7 @@ export function fileJson(world: GithubWorld, repository: Repository, head: strin
 export async function resolveOr(
   repository: Repository,
   revision: string,
-  refusal: () => Refusal = notFound,
+  refusal: () => ApiError = notFound,
 ): Promise<string> {
   const sha = await repository.git.resolve(revision)
   if (sha === undefined) throw refusal()
@@ -96,7 +96,7 @@ export function commitRoutes(world: GithubWorld): Hono {
     .get('/repos/:owner/:repo/commits/:ref{.+}', async (context) => {
       const repository = repositoryFor(context, world, 'contents', 'read')
       const revision = context.req.param('ref')
-      const missing = () => new Refusal(422, `No commit found for SHA: ${revision}`)
+      const missing = () => new ApiError(422, `No commit found for SHA: ${revision}`)
       const sha = await resolveOr(repository, revision, missing)
       if (context.req.header('accept')?.includes('application/vnd.github.sha') === true) return context.text(sha)
       const commit = await repository.git.commit(sha)
@@ -115,7 +115,7 @@ export function commitRoutes(world: GithubWorld): Hono {
       const base = await resolveAcross(world, repository, baseName)
       const head = await resolveAcross(world, repository, headName)
       const merging = await repository.git.mergeBase(base, head)
-      if (merging === undefined) throw new Refusal(404, `No common ancestor between ${baseName} and ${headName}.`)
+      if (merging === undefined) throw new ApiError(404, `No common ancestor between ${baseName} and ${headName}.`)
       const ahead = await repository.git.log(`${base}..${head}`)
       const behind = await repository.git.count(`${head}..${base}`)
       const files = await repository.git.diff(merging, head)

@@ -6,8 +6,8 @@ import { NO_COMMIT } from '../git/repository.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { resolveOr } from './commits.ts'
-import { gitCommitJson, inLines } from './git-data.ts'
-import { notFound, Refusal } from './errors.ts'
+import { gitCommitJson, wrapBase64 } from './git-data.ts'
+import { notFound, ApiError } from './errors.ts'
 import type { GithubWorld } from './world.ts'
 
 /** Larger files are returned without content unless the raw media type is requested. */
@@ -66,7 +66,7 @@ export function contentsRoutes(world: GithubWorld): Hono {
     const repository = repositoryFor(context, world, 'contents', 'read')
     const path = (context.req.param('path') ?? '').replace(/\/$/, '')
     const ref = context.req.query('ref') ?? repository.defaultBranch
-    const sha = await resolveOr(repository, ref, () => new Refusal(404, `No commit found for the ref ${ref}`))
+    const sha = await resolveOr(repository, ref, () => new ApiError(404, `No commit found for the ref ${ref}`))
     const entry = path === '' ? undefined : await findEntry(repository, sha, path)
     if (path === '' || entry?.type === 'tree') {
       const entries = await repository.git.tree(sha, { path })
@@ -89,7 +89,7 @@ export function contentsRoutes(world: GithubWorld): Hono {
     const inline = content.length <= MAX_INLINE_BYTES
     return context.json({
       ...described,
-      content: inline ? inLines(content.toString('base64')) : '',
+      content: inline ? wrapBase64(content.toString('base64')) : '',
       encoding: inline ? 'base64' : 'none',
     })
   }
@@ -104,13 +104,13 @@ export function contentsRoutes(world: GithubWorld): Hono {
       const branch = request.branch ?? repository.defaultBranch
       const ref = `refs/heads/${branch}`
       const parent = await repository.git.objectId(ref)
-      if (parent === undefined) throw new Refusal(404, `Branch ${branch} not found`)
+      if (parent === undefined) throw new ApiError(404, `Branch ${branch} not found`)
       const existing = await findEntry(repository, parent, path)
       if (existing !== undefined && request.sha === undefined) {
-        throw new Refusal(422, `Invalid request.\n\n"sha" wasn't supplied.`)
+        throw new ApiError(422, `Invalid request.\n\n"sha" wasn't supplied.`)
       }
       if (request.sha !== undefined && existing?.sha !== request.sha) {
-        throw new Refusal(409, `${path} does not match ${request.sha}`)
+        throw new ApiError(409, `${path} does not match ${request.sha}`)
       }
       const actor = actorOf(context, world)
       const self = world.hosting.signature(actor)
@@ -124,7 +124,7 @@ export function contentsRoutes(world: GithubWorld): Hono {
         committer: { ...self, ...(request.committer ?? request.author) },
       })
       if (!(await world.hosting.moveRef(repository, { ref, before: parent ?? NO_COMMIT, after: sha }, actor))) {
-        throw new Refusal(409, `is at ${parent} but expected another commit`)
+        throw new ApiError(409, `is at ${parent} but expected another commit`)
       }
       const entry = await findEntry(repository, sha, path)
       if (entry === undefined) throw new Error(`${path} is missing right after it was written`)

@@ -5,7 +5,7 @@ import { accountJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
+import { notFound, ApiError } from './errors.ts'
 import { nodeId, type Deployment, type DeploymentStatus, type Environment, type GithubWorld } from './world.ts'
 
 const NewDeployment = z.object({
@@ -140,7 +140,7 @@ export function deploymentRoutes(world: GithubWorld): Hono {
       const repository = repositoryFor(context, world, 'deployments', 'write')
       const request = await bodyOf(context, NewDeployment, 'Deployment')
       const sha = await repository.git.resolve(request.ref)
-      if (sha === undefined) throw new Refusal(422, `No ref found for: ${request.ref}`)
+      if (sha === undefined) throw new ApiError(422, `No ref found for: ${request.ref}`)
       const required = request.required_contexts
       const pending = world.checks.filter(
         (run) =>
@@ -149,7 +149,7 @@ export function deploymentRoutes(world: GithubWorld): Hono {
           run.conclusion !== 'success' &&
           (required === undefined || required.includes(run.name)),
       )
-      if (pending.length > 0) throw new Refusal(409, `Conflict: Commit status checks failed for ${request.ref}.`)
+      if (pending.length > 0) throw new ApiError(409, `Conflict: Commit status checks failed for ${request.ref}.`)
       const deployment: Deployment = {
         id: world.hosting.nextId(),
         repository,

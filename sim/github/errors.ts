@@ -11,7 +11,7 @@ export interface FieldError {
 }
 
 /** An error response in GitHub's format: `message`, `documentation_url`, `status` and, for 422, `errors`. */
-export class Refusal extends Error {
+export class ApiError extends Error {
   readonly status: ContentfulStatusCode
   readonly errors: readonly FieldError[] | undefined
 
@@ -22,12 +22,12 @@ export class Refusal extends Error {
   }
 }
 
-export const notFound = (): Refusal => new Refusal(404, 'Not Found')
-export const badCredentials = (): Refusal => new Refusal(401, 'Bad credentials')
-export const notAccessible = (): Refusal => new Refusal(403, 'Resource not accessible by integration')
-export const invalid = (...errors: readonly FieldError[]): Refusal => new Refusal(422, 'Validation Failed', errors)
+export const notFound = (): ApiError => new ApiError(404, 'Not Found')
+export const badCredentials = (): ApiError => new ApiError(401, 'Bad credentials')
+export const notAccessible = (): ApiError => new ApiError(403, 'Resource not accessible by integration')
+export const invalid = (...errors: readonly FieldError[]): ApiError => new ApiError(422, 'Validation Failed', errors)
 
-export function refuse(context: Context, refusal: Refusal): Response {
+export function errorResponse(context: Context, refusal: ApiError): Response {
   const { status, message, errors } = refusal
   return context.json(
     { message, ...(errors === undefined ? {} : { errors }), documentation_url: DOCUMENTATION, status: `${status}` },

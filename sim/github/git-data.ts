@@ -6,7 +6,7 @@ import { NO_COMMIT, type TreeChange } from '../git/repository.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { invalid, notFound, Refusal } from './errors.ts'
+import { invalid, notFound, ApiError } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** GitHub truncates a recursive listing at this size and sets `truncated: true`. */
@@ -95,13 +95,13 @@ export function gitDataRoutes(world: GithubWorld): Hono {
       if ((await repository.git.objectType(sha)) !== 'blob') throw notFound()
       const content = await repository.git.blob(sha)
       if (content.length > MAX_BLOB_BYTES)
-        throw new Refusal(403, 'The requested blob is too large to fetch via the API.')
+        throw new ApiError(403, 'The requested blob is too large to fetch via the API.')
       return context.json({
         sha,
         node_id: nodeId('B', repository.id),
         size: content.length,
         url: `${world.url}/repos/${fullName(repository)}/git/blobs/${sha}`,
-        content: inLines(content.toString('base64')),
+        content: wrapBase64(content.toString('base64')),
         encoding: 'base64',
       })
     })
@@ -125,18 +125,18 @@ export function gitDataRoutes(world: GithubWorld): Hono {
       const request = await bodyOf(context, TreeRequest, 'Tree')
       const base = request.base_tree
       if (base !== undefined && (await repository.git.objectId(`${base}^{tree}`)) === undefined) {
-        throw new Refusal(422, 'base_tree is not a valid tree oid')
+        throw new ApiError(422, 'base_tree is not a valid tree oid')
       }
       const changes: TreeChange[] = []
       for (const { path, mode, sha, content } of request.tree) {
         if (sha !== undefined && content !== undefined) {
-          throw new Refusal(422, 'Must supply either tree.sha or tree.content, not both')
+          throw new ApiError(422, 'Must supply either tree.sha or tree.content, not both')
         }
         if (content !== undefined) changes.push({ path, mode, sha: repository.git.writeBlob(content) })
         else if (sha === null) changes.push({ path, mode, sha })
-        else if (sha === undefined) throw new Refusal(422, 'Must supply either tree.sha or tree.content')
+        else if (sha === undefined) throw new ApiError(422, 'Must supply either tree.sha or tree.content')
         else if ((await repository.git.objectType(sha)) === undefined && mode !== '160000') {
-          throw new Refusal(422, `tree.sha ${sha} is not a valid blob`)
+          throw new ApiError(422, `tree.sha ${sha} is not a valid blob`)
         } else changes.push({ path, mode, sha })
       }
       const sha = await repository.git.writeTree(base, changes)
@@ -151,10 +151,10 @@ export function gitDataRoutes(world: GithubWorld): Hono {
     .post('/repos/:owner/:repo/git/commits', async (context) => {
       const repository = repositoryFor(context, world, 'contents', 'write')
       const { message, tree, parents, author, committer } = await bodyOf(context, CommitRequest, 'Commit')
-      if ((await repository.git.objectType(tree)) !== 'tree') throw new Refusal(422, 'Tree SHA does not exist')
+      if ((await repository.git.objectType(tree)) !== 'tree') throw new ApiError(422, 'Tree SHA does not exist')
       for (const parent of parents) {
         if ((await repository.git.objectType(parent)) !== 'commit')
-          throw new Refusal(422, 'Parent SHA does not exist or is not a commit object')
+          throw new ApiError(422, 'Parent SHA does not exist or is not a commit object')
       }
       const self = hosting.signature(actorOf(context, world))
       const person = (given: z.infer<typeof Person> | undefined) =>
@@ -184,11 +184,11 @@ export function gitDataRoutes(world: GithubWorld): Hono {
       const repository = repositoryFor(context, world, 'contents', 'write')
       const { ref, sha } = await bodyOf(context, NewRef, 'Reference')
       if (!/^refs\/(heads|tags)\/[^\s~^:?*[\\]+$/.test(ref) || ref.includes('..') || ref.endsWith('.lock')) {
-        throw new Refusal(422, 'Reference name must start with "refs/" and have at least two slashes.')
+        throw new ApiError(422, 'Reference name must start with "refs/" and have at least two slashes.')
       }
-      if ((await repository.git.objectType(sha)) !== 'commit') throw new Refusal(422, 'Object does not exist')
+      if ((await repository.git.objectType(sha)) !== 'commit') throw new ApiError(422, 'Object does not exist')
       if (!(await hosting.moveRef(repository, { ref, before: NO_COMMIT, after: sha }, actorOf(context, world)))) {
-        throw new Refusal(422, 'Reference already exists')
+        throw new ApiError(422, 'Reference already exists')
       }
       return context.json(refJson(world, repository, ref, sha), 201)
     })
@@ -197,15 +197,15 @@ export function gitDataRoutes(world: GithubWorld): Hono {
       const ref = `refs/${context.req.param('ref')}`
       const { sha, force } = await bodyOf(context, MovedRef, 'Reference')
       const before = repository.git.refs(ref).get(ref)
-      if (before === undefined) throw new Refusal(422, 'Reference does not exist')
-      if ((await repository.git.objectType(sha)) !== 'commit') throw new Refusal(422, 'Object does not exist')
+      if (before === undefined) throw new ApiError(422, 'Reference does not exist')
+      if ((await repository.git.objectType(sha)) !== 'commit') throw new ApiError(422, 'Object does not exist')
       if (!force && !(await repository.git.isAncestor(before, sha)))
-        throw new Refusal(422, 'Update is not a fast forward')
+        throw new ApiError(422, 'Update is not a fast forward')
       if (
         before !== sha &&
         !(await hosting.moveRef(repository, { ref, before, after: sha }, actorOf(context, world)))
       ) {
-        throw new Refusal(422, 'Reference cannot be updated')
+        throw new ApiError(422, 'Reference cannot be updated')
       }
       return context.json(refJson(world, repository, ref, sha))
     })
@@ -220,6 +220,6 @@ export function gitDataRoutes(world: GithubWorld): Hono {
 }
 
 /** Base64 as GitHub sends it: a line break after every 60 characters. */
-export function inLines(base64: string): string {
+export function wrapBase64(base64: string): string {
   return base64.replaceAll(/.{1,60}/g, '$&\n')
 }

@@ -1,4 +1,4 @@
-import { forgeProcess } from '../forge-process.ts'
+import { runForgeProcess } from '../forge-process.ts'
 import { simGithub } from './server.ts'
 
-await forgeProcess(simGithub)
+await runForgeProcess(simGithub)

@@ -1,15 +1,15 @@
 import type { Account } from '../git/account.ts'
-import type { Pull } from '../git/hosted-repository.ts'
+import type { PullRequest } from '../git/hosted-repository.ts'
 import { NO_COMMIT } from '../git/repository.ts'
 import { mergeMessage } from './pull-requests.ts'
 import { deliverChecksRequested } from './webhooks.ts'
-import type { CheckRun, GithubWorld, QueuedPull } from './world.ts'
+import type { CheckRun, GithubWorld, QueuedPullRequest } from './world.ts'
 
 /**
  * Merges a pull request into a temporary merge queue branch and requests its checks. @see
  * https://docs.github.com/repositories/configuring-branches-and-merges-in-your-repository/configuring-pull-request-merges/managing-a-merge-queue
  */
-export async function enqueue(world: GithubWorld, pull: Pull, by: Account, check: string): Promise<string> {
+export async function enqueue(world: GithubWorld, pull: PullRequest, by: Account, check: string): Promise<string> {
   const { hosting } = world
   const { repository, baseBranch, number, headSha } = pull
   const base = await repository.git.resolve(baseBranch)
@@ -20,7 +20,7 @@ export async function enqueue(world: GithubWorld, pull: Pull, by: Account, check
   const message = mergeMessage(pull)
   const sha = repository.git.writeCommit({ tree, parents: [base, headSha], author, committer: author, message })
   const ref = `refs/heads/gh-readonly-queue/${baseBranch}/pr-${number}-${base}`
-  const queued: QueuedPull = { pull, ref, base, sha, check, by }
+  const queued: QueuedPullRequest = { pull, ref, base, sha, check, by }
   world.queue.push(queued)
   await hosting.moveRef(repository, { ref, before: NO_COMMIT, after: sha }, by)
   deliverChecksRequested(world, queued)
@@ -28,7 +28,7 @@ export async function enqueue(world: GithubWorld, pull: Pull, by: Account, check
 }
 
 /** Advances the base branch if the queued commit's check succeeded. Any other conclusion dequeues the pull request. */
-export async function settleQueue(world: GithubWorld, run: CheckRun): Promise<void> {
+export async function advanceQueue(world: GithubWorld, run: CheckRun): Promise<void> {
   const queued = world.queue.find(({ sha, check }) => sha === run.headSha && check === run.name)
   if (queued === undefined || run.status !== 'completed') return
   const { pull, ref, base, sha, by } = queued

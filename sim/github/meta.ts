@@ -1,9 +1,9 @@
 import { Hono } from 'hono'
 import { callerOf } from './caller.ts'
-import type { Limits } from './rate-limits.ts'
+import type { RateLimits } from './rate-limits.ts'
 import type { GithubWorld } from './world.ts'
 
-export function metaRoutes(world: GithubWorld, limits: Limits): Hono {
+export function metaRoutes(world: GithubWorld, limits: RateLimits): Hono {
   return new Hono()
     .get('/meta', (context) =>
       context.json({

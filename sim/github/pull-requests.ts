@@ -2,13 +2,13 @@ import { Hono, type Context } from 'hono'
 import * as z from 'zod'
 import type { Account } from '../git/account.ts'
 import { atLeast, fullName, type Repository } from '../git/hosted-repository.ts'
-import type { Pull, Review } from '../git/hosted-repository.ts'
+import type { PullRequest, Review } from '../git/hosted-repository.ts'
 import { accountJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, callerOf, repositoryFor } from './caller.ts'
 import { commitsJson, fileJson, MAX_PULL_FILES, resolveOr } from './commits.ts'
 import { pageOf } from './page.ts'
-import { invalid, notFound, Refusal } from './errors.ts'
+import { invalid, notFound, ApiError } from './errors.ts'
 import { repositoryJson } from './repositories.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
@@ -52,11 +52,11 @@ export function authorAssociation(world: GithubWorld, repository: Repository, ac
 }
 
 /** A pull request in a list (`pull-request-simple`). */
-function pullListJson(world: GithubWorld, pull: Pull) {
+function pullListJson(world: GithubWorld, pull: PullRequest) {
   const { repository } = pull
   const self = `${world.url}/repos/${fullName(repository)}/pulls/${pull.number}`
   const issue = `${world.url}/repos/${fullName(repository)}/issues/${pull.number}`
-  const html = pullUrl(world, pull)
+  const html = pullRequestUrl(world, pull)
   const statuses = `${world.url}/repos/${fullName(repository)}/statuses/${pull.headSha}`
   const headOwner = pull.headRepository?.owner ?? pull.author
   return {
@@ -121,7 +121,7 @@ function pullListJson(world: GithubWorld, pull: Pull) {
 }
 
 /** A full pull request (`pull-request`). */
-export async function pullJson(world: GithubWorld, pull: Pull) {
+export async function pullRequestJson(world: GithubWorld, pull: PullRequest) {
   const { git } = pull.repository
   const files = await changedFiles(pull)
   const mergeable = pull.state === 'open' ? (await world.hosting.mergeable(pull)) !== undefined : null
@@ -142,23 +142,23 @@ export async function pullJson(world: GithubWorld, pull: Pull) {
   }
 }
 
-async function changedFiles(pull: Pull) {
+async function changedFiles(pull: PullRequest) {
   const { git } = pull.repository
   const start = (await git.mergeBase(pull.baseSha, pull.headSha)) ?? pull.baseSha
   return git.diff(start, pull.headSha)
 }
 
-export function pullUrl(world: Pick<GithubWorld, 'url'>, pull: Pull): string {
+export function pullRequestUrl(world: Pick<GithubWorld, 'url'>, pull: PullRequest): string {
   return `${world.url}/${fullName(pull.repository)}/pull/${pull.number}`
 }
 
-export function mergeMessage(pull: Pull): string {
+export function mergeMessage(pull: PullRequest): string {
   const from = `${(pull.headRepository ?? pull.repository).owner.login}/${pull.headBranch}`
   return `Merge pull request #${pull.number} from ${from}\n\n${pull.title}\n`
 }
 
-function reviewJson(world: GithubWorld, pull: Pull, review: Review) {
-  const html = `${pullUrl(world, pull)}#pullrequestreview-${review.id}`
+function reviewJson(world: GithubWorld, pull: PullRequest, review: Review) {
+  const html = `${pullRequestUrl(world, pull)}#pullrequestreview-${review.id}`
   const api = `${world.url}/repos/${fullName(pull.repository)}/pulls/${pull.number}`
   return {
     id: review.id,
@@ -175,7 +175,7 @@ function reviewJson(world: GithubWorld, pull: Pull, review: Review) {
   }
 }
 
-export function pullOf(context: Context, repository: Repository): Pull {
+export function pullRequestOf(context: Context, repository: Repository): PullRequest {
   const number = Number(context.req.param('number'))
   const pull = repository.pulls.find((candidate) => candidate.number === number)
   if (pull === undefined) throw notFound()
@@ -183,11 +183,11 @@ export function pullOf(context: Context, repository: Repository): Pull {
 }
 
 /** Authors can edit their own pull requests; everyone else needs write access. */
-function checkMayChange(context: Context, world: GithubWorld, pull: Pull): void {
+function checkMayChange(context: Context, world: GithubWorld, pull: PullRequest): void {
   const caller = callerOf(context, world)
   if (caller.kind !== 'user' || caller.user === pull.author) return
   if (!atLeast(world.hosting.role(pull.repository, caller.user), 'triage')) {
-    throw new Refusal(403, 'Must have admin rights to Repository.')
+    throw new ApiError(403, 'Must have admin rights to Repository.')
   }
 }
 
@@ -202,7 +202,7 @@ function headOf(world: GithubWorld, repository: Repository, head: string): { rep
   return { repository: found, branch: head.slice(colon + 1) }
 }
 
-export function pullRoutes(world: GithubWorld): Hono {
+export function pullRequestRoutes(world: GithubWorld): Hono {
   const { hosting } = world
   return new Hono()
     .get('/repos/:owner/:repo/pulls', (context) => {
@@ -244,15 +244,15 @@ export function pullRoutes(world: GithubWorld): Hono {
         case 'no-base':
           throw invalid({ resource: 'PullRequest', field: 'base', code: 'invalid' })
         default:
-          return context.json(await pullJson(world, opened), 201)
+          return context.json(await pullRequestJson(world, opened), 201)
       }
     })
     .get('/repos/:owner/:repo/pulls/:number', async (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
-      return context.json(await pullJson(world, pull))
+      const pull = pullRequestOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
+      return context.json(await pullRequestJson(world, pull))
     })
     .patch('/repos/:owner/:repo/pulls/:number', async (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, 'pull_requests', 'write'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, 'pull_requests', 'write'))
       checkMayChange(context, world, pull)
       const { title, body, state, base } = await bodyOf(context, ChangedPull, 'PullRequest')
       if (base !== undefined && (await pull.repository.git.objectId(`refs/heads/${base}`)) === undefined) {
@@ -267,30 +267,30 @@ export function pullRoutes(world: GithubWorld): Hono {
       )
       if (state === 'closed') hosting.closePull(pull, actor)
       if (state === 'open') hosting.reopenPull(pull, actor)
-      return context.json(await pullJson(world, pull))
+      return context.json(await pullRequestJson(world, pull))
     })
     .get('/repos/:owner/:repo/commits/:sha/pulls', async (context) => {
       const repository = repositoryFor(context, world, 'pull_requests', 'read')
       const sha = await resolveOr(repository, context.req.param('sha'))
-      const within = async (pull: Pull) =>
+      const within = async (pull: PullRequest) =>
         pull.merge?.sha === sha ||
         ((await repository.git.isAncestor(sha, pull.headSha)) && !(await repository.git.isAncestor(sha, pull.baseSha)))
-      const found: Pull[] = []
+      const found: PullRequest[] = []
       for (const pull of repository.pulls) if (await within(pull)) found.push(pull)
       return context.json(pageOf(context, found).map((pull) => pullListJson(world, pull)))
     })
     .get('/repos/:owner/:repo/pulls/:number/commits', async (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
       const shas = [...(await pull.repository.git.log(`${pull.baseSha}..${pull.headSha}`))].reverse()
       return context.json(await commitsJson(world, pull.repository, pageOf(context, shas)))
     })
     .get('/repos/:owner/:repo/pulls/:number/files', async (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
       const files = (await changedFiles(pull)).slice(0, MAX_PULL_FILES)
       return context.json(pageOf(context, files).map((file) => fileJson(world, pull.repository, pull.headSha, file)))
     })
     .put('/repos/:owner/:repo/pulls/:number/merge', async (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, 'contents', 'write'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, 'contents', 'write'))
       const request = (await bodyOf(context, MergeRequest, 'PullRequest')) ?? { merge_method: 'merge' as const }
       const title = request.commit_title ?? mergeMessage(pull)
       const merged = await hosting.mergePull(pull, actorOf(context, world), {
@@ -303,27 +303,27 @@ export function pullRoutes(world: GithubWorld): Hono {
       }
       switch (merged.refused) {
         case 'head-moved':
-          throw new Refusal(409, 'Head branch was modified. Review and try the merge again.')
+          throw new ApiError(409, 'Head branch was modified. Review and try the merge again.')
         case 'base-moved':
-          throw new Refusal(405, 'Base branch was modified. Review and try the merge again.')
+          throw new ApiError(405, 'Base branch was modified. Review and try the merge again.')
         case 'conflict':
         case 'not-open':
-          throw new Refusal(405, 'Pull Request is not mergeable')
+          throw new ApiError(405, 'Pull Request is not mergeable')
         default:
           return merged.refused satisfies never
       }
     })
     .get('/repos/:owner/:repo/pulls/:number/reviews', (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, 'pull_requests', 'read'))
       return context.json(pageOf(context, pull.reviews).map((review) => reviewJson(world, pull, review)))
     })
     .post('/repos/:owner/:repo/pulls/:number/reviews', async (context) => {
-      const pull = pullOf(context, repositoryFor(context, world, 'pull_requests', 'write'))
+      const pull = pullRequestOf(context, repositoryFor(context, world, 'pull_requests', 'write'))
       const { event, body } = await bodyOf(context, NewReview, 'PullRequestReview')
       const states = { APPROVE: 'APPROVED', REQUEST_CHANGES: 'CHANGES_REQUESTED', COMMENT: 'COMMENTED' } as const
       const author = actorOf(context, world)
       if (author === pull.author && event === 'APPROVE') {
-        throw new Refusal(422, 'Unprocessable Entity: Can not approve your own pull request')
+        throw new ApiError(422, 'Unprocessable Entity: Can not approve your own pull request')
       }
       return context.json(reviewJson(world, pull, hosting.addReview(pull, author, states[event], body)))
     })

@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto'
 import type { Context, MiddlewareHandler } from 'hono'
 import type { SimClock } from '../clock.ts'
-import { Refusal, refuse } from './errors.ts'
+import { ApiError, errorResponse } from './errors.ts'
 
 /** Requests per hour per credential. */
 const LIMIT = 5_000
@@ -17,7 +17,7 @@ interface Window {
 }
 
 /** The primary rate limit, and conditional requests (`ETag`, `If-None-Match`, 304). */
-export class Limits {
+export class RateLimits {
   readonly #clock: SimClock
   readonly #windows = new Map<string, Window>()
 
@@ -40,7 +40,7 @@ export class Limits {
       const window = this.of(context)
       window.used += 1
       if (window.used > window.limit) {
-        context.res = refuse(context, new Refusal(403, 'API rate limit exceeded for user ID 1.'))
+        context.res = errorResponse(context, new ApiError(403, 'API rate limit exceeded for user ID 1.'))
       } else {
         await next()
       }
@@ -68,8 +68,8 @@ async function revalidated(context: Context, window: Window): Promise<void> {
 }
 
 /** The response for the secondary rate limit. */
-export function limited(context: Context, status: 403 | 429): Response {
+export function rateLimitResponse(context: Context, status: 403 | 429): Response {
   context.header('retry-after', '1')
   const message = 'You have exceeded a secondary rate limit. Please wait a few minutes before you try again.'
-  return refuse(context, new Refusal(status, message))
+  return errorResponse(context, new ApiError(status, message))
 }

@@ -7,7 +7,7 @@ import { bodyOf } from './body.ts'
 import { actorOf, callerOf, repositoryFor } from './caller.ts'
 import { commitJson } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
+import { notFound, ApiError } from './errors.ts'
 import { nodeId, type GithubWorld } from './world.ts'
 
 /** A repository as embedded in lists, pull requests and webhooks (`repository`). */
@@ -116,7 +116,7 @@ function fullRepositoryJson(world: GithubWorld, repository: Repository) {
 }
 
 /** Legacy permission names: `maintain` maps to write, `triage` to read. */
-const OLD_WORD: Readonly<Record<Role, string>> = {
+const LEGACY_PERMISSION: Readonly<Record<Role, string>> = {
   none: 'none',
   read: 'read',
   triage: 'read',
@@ -151,7 +151,7 @@ export function repositoryRoutes(world: GithubWorld): Hono {
       const repository = repositoryFor(context, world, 'contents', 'read')
       const name = context.req.param('branch')
       const sha = await repository.git.objectId(`refs/heads/${name}`)
-      if (sha === undefined) throw new Refusal(404, 'Branch not found')
+      if (sha === undefined) throw new ApiError(404, 'Branch not found')
       const self = branchUrl(repository, name)
       return context.json({
         name,
@@ -164,20 +164,20 @@ export function repositoryRoutes(world: GithubWorld): Hono {
     })
     .get('/repos/:owner/:repo/branches/:branch/protection', (context) => {
       repositoryFor(context, world, 'administration', 'read')
-      throw new Refusal(404, 'Branch not protected')
+      throw new ApiError(404, 'Branch not protected')
     })
     .get('/repos/:owner/:repo/collaborators/:login/permission', (context) => {
       const caller = callerOf(context, world)
-      if (caller.kind === 'anonymous') throw new Refusal(401, 'Requires authentication')
+      if (caller.kind === 'anonymous') throw new ApiError(401, 'Requires authentication')
       const repository = repositoryFor(context, world, 'metadata', 'read')
       if (caller.kind === 'user' && world.hosting.role(repository, caller.user) === 'read') {
-        throw new Refusal(403, 'Must have push access to view collaborator permission.')
+        throw new ApiError(403, 'Must have push access to view collaborator permission.')
       }
       const account = world.hosting.account(context.req.param('login'))
-      if (account === undefined) throw new Refusal(404, `${context.req.param('login')} is not a user`)
+      if (account === undefined) throw new ApiError(404, `${context.req.param('login')} is not a user`)
       const role = world.hosting.role(repository, account)
       return context.json({
-        permission: OLD_WORD[role],
+        permission: LEGACY_PERMISSION[role],
         role_name: role,
         user: {
           ...accountJson(world, account),

@@ -9,13 +9,13 @@ import { scaledClock, type SimClock } from '../clock.ts'
 import { FaultPlan } from '../faults.ts'
 import type { ForgeFault, ForgeFaults, SimForge } from '../forge.ts'
 import { Deliveries } from '../git/deliveries.ts'
-import { forgeAccess, type RefusalWords } from '../git/forge-access.ts'
-import { forgeCalls, repositoryNamed, showRepository, type ForgeParts } from '../git/forge-calls.ts'
+import { forgeAccess, type SshErrorMessages } from '../git/forge-access.ts'
+import { forgeCalls, findRepository, toSimRepo, type ForgeParts } from '../git/forge-calls.ts'
 import { fullName } from '../git/hosted-repository.ts'
 import { Hosting } from '../git/hosting.ts'
 import type { HostingEvent } from '../git/hosting-event.ts'
 import { gitServer, type GitServerKind } from '../git/git-server.ts'
-import { faulty, observing, webServer, type Observe } from '../git/web-server.ts'
+import { injectFaults, observeExchanges, webServer, type Observe } from '../git/web-server.ts'
 import { hex, seeded } from '../random.ts'
 import { accountRoutes } from './accounts.ts'
 import { apiVersioning, type ApiVersion } from './api-version.ts'
@@ -29,11 +29,11 @@ import { deploymentRoutes } from './deployments.ts'
 import { gitDataRoutes } from './git-data.ts'
 import { hookRoutes } from './hooks.ts'
 import { keyRoutes } from './keys.ts'
-import { limited, Limits } from './rate-limits.ts'
-import { enqueue, settleQueue } from './merge-queue.ts'
+import { rateLimitResponse, RateLimits } from './rate-limits.ts'
+import { enqueue, advanceQueue } from './merge-queue.ts'
 import { metaRoutes } from './meta.ts'
-import { mergeMessage, pullRoutes, pullUrl } from './pull-requests.ts'
-import { Refusal, notFound, refuse } from './errors.ts'
+import { mergeMessage, pullRequestRoutes, pullRequestUrl } from './pull-requests.ts'
+import { ApiError, notFound, errorResponse } from './errors.ts'
 import { repositoryRoutes } from './repositories.ts'
 import { statusRoutes } from './statuses.ts'
 import { grantable } from './subscriptions.ts'
@@ -93,7 +93,7 @@ const PERMISSIONS: Permissions = {
 const EVENTS = ['check_run', 'issue_comment', 'merge_group', 'pull_request', 'push']
 
 /** The messages of github.com for Git over SSH. */
-const WORDS: RefusalWords = {
+const SSH_MESSAGES: SshErrorMessages = {
   notFound: 'ERROR: Repository not found.',
   readOnlyKey: 'ERROR: The key you are authenticating with has been marked as read only.',
   denied: (repository, login) => `ERROR: Permission to ${repository}.git denied to ${login}.`,
@@ -131,7 +131,7 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
   const deliveries = new Deliveries(clock, faults)
   const happened = (event: HostingEvent) => deliver(world, event)
   const hosting = new Hosting({ clock, random, directory, pullRefs: 'refs/pull', onEvent: happened })
-  const ssh = await gitServer(forgeAccess(hosting, WORDS), options.gitServer)
+  const ssh = await gitServer(forgeAccess(hosting, SSH_MESSAGES), options.gitServer)
   const root = new Hono<{ Bindings: HttpBindings }>()
   const web = await webServer((request, env) => root.fetch(request, env), options.port ?? 0)
   const url = `http://127.0.0.1:${web.port}`
@@ -154,16 +154,16 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
     environments: [],
     ssh,
   }
-  const limits = new Limits(clock)
-  if (options.observe !== undefined) root.use(observing(options.observe))
-  root.use(faulty(faults, (context) => limited(context, random() < 0.5 ? 403 : 429)))
+  const limits = new RateLimits(clock)
+  if (options.observe !== undefined) root.use(observeExchanges(options.observe))
+  root.use(injectFaults(faults, (context) => rateLimitResponse(context, random() < 0.5 ? 403 : 429)))
   root.use(limits.middleware())
   root.use(apiVersioning(options.defaultApiVersion ?? '2022-11-28'))
   root.onError((error, context) => {
-    if (error instanceof Refusal) return refuse(context, error)
+    if (error instanceof ApiError) return errorResponse(context, error)
     throw error
   })
-  root.notFound((context) => refuse(context, notFound()))
+  root.notFound((context) => errorResponse(context, notFound()))
   const routes = [
     metaRoutes(world, limits),
     accountRoutes(world),
@@ -173,10 +173,10 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
     checkRoutes(
       world,
       (run, context) => deliverRerequested(world, run, actorOf(context, world)),
-      (run) => settleQueue(world, run),
+      (run) => advanceQueue(world, run),
     ),
     statusRoutes(world),
-    pullRoutes(world),
+    pullRequestRoutes(world),
     commitRoutes(world),
     gitDataRoutes(world),
     contentsRoutes(world),
@@ -196,7 +196,7 @@ export async function simGithub(options: SimGithubOptions = {}): Promise<SimGith
     tokenPrefix: 'ghp_',
     ssh,
     bot: world.app.bot,
-    pullUrl: (pull) => pullUrl(world, pull),
+    pullUrl: (pull) => pullRequestUrl(world, pull),
     repoUrl: (repository) => `${url}/${fullName(repository)}`,
     mergeMessage,
   }
@@ -239,7 +239,7 @@ function appCalls(
 > {
   const { hosting } = world
   const newestRuns = (name: string, sha: string): readonly CheckRun[] => {
-    const repository = repositoryNamed(hosting, name)
+    const repository = findRepository(hosting, name)
     const at = world.checks.filter((run) => run.repository === repository && run.headSha === sha)
     return at.filter((run) => at.findLast((other) => other.name === run.name) === run)
   }
@@ -260,7 +260,7 @@ function appCalls(
       const isNew = !world.installations.some(({ account }) => account === owner)
       const installation = install(world, owner)
       if (isNew) deliverInstallation(world, 'created', installation)
-      return showRepository(parts, repository)
+      return toSimRepo(parts, repository)
     },
     checks: async (name, sha) =>
       newestRuns(name, sha).map((run) => ({
@@ -283,7 +283,7 @@ function appCalls(
       ),
     deployments: async (name) =>
       world.deployments
-        .filter(({ repository }) => repository === repositoryNamed(hosting, name))
+        .filter(({ repository }) => repository === findRepository(hosting, name))
         .map((deployment) => ({
           id: deployment.id,
           environment: deployment.environment,
@@ -341,7 +341,7 @@ function appCalls(
       deliverRerequested(world, run, person)
     },
     async enqueue(name, number, login, checkName) {
-      const pull = repositoryNamed(hosting, name).pulls.find((candidate) => candidate.number === number)
+      const pull = findRepository(hosting, name).pulls.find((candidate) => candidate.number === number)
       const person = hosting.account(login)
       if (pull === undefined || person === undefined) throw new Error(`no pull ${name}#${number} or no user ${login}`)
       const passed = newestRuns(name, pull.headSha).some((run) => run.name === checkName && runState(run) === 'success')
@@ -353,7 +353,7 @@ function appCalls(
         id: hosting.nextId(),
         appId: world.app.id + 1,
         suiteId: hosting.nextId(),
-        repository: repositoryNamed(hosting, name),
+        repository: findRepository(hosting, name),
         headSha: sha,
         name: checkName,
         externalId: '',

@@ -6,7 +6,7 @@ import { bodyOf } from './body.ts'
 import { actorOf, repositoryFor } from './caller.ts'
 import { resolveOr } from './commits.ts'
 import { pageOf } from './page.ts'
-import { Refusal } from './errors.ts'
+import { ApiError } from './errors.ts'
 import { repositoryJson } from './repositories.ts'
 import { nodeId, type CommitStatus, type GithubWorld } from './world.ts'
 
@@ -41,7 +41,7 @@ export function statusRoutes(world: GithubWorld): Hono {
       const repository = repositoryFor(context, world, 'statuses', 'write')
       const { state, target_url, description, context: name } = await bodyOf(context, NewStatus, 'Status')
       const wanted = context.req.param('sha')
-      const sha = await resolveOr(repository, wanted, () => new Refusal(422, `No commit found for SHA: ${wanted}`))
+      const sha = await resolveOr(repository, wanted, () => new ApiError(422, `No commit found for SHA: ${wanted}`))
       const status: CommitStatus = {
         id: world.hosting.nextId(),
         repository,

@@ -3,7 +3,7 @@ import type { Webhook } from '../git/deliveries.ts'
 import type { Account } from '../git/account.ts'
 import { fullName, type Repository } from '../git/hosted-repository.ts'
 import type { HostingEvent } from '../git/hosting-event.ts'
-import type { Pull } from '../git/hosted-repository.ts'
+import type { PullRequest } from '../git/hosted-repository.ts'
 import type { CommitObject } from '../git/git-objects.ts'
 import { NO_COMMIT } from '../git/repository.ts'
 import type { RefUpdate } from '../git/ssh-server.ts'
@@ -12,10 +12,10 @@ import { accountJson } from './accounts.ts'
 import { installationFor, installationJson } from './apps.ts'
 import { checkRunJson } from './checks.ts'
 import { commentJson, reactionsJson } from './comments.ts'
-import { authorAssociation, pullJson, pullUrl } from './pull-requests.ts'
+import { authorAssociation, pullRequestJson, pullRequestUrl } from './pull-requests.ts'
 import { isSubscribed } from './subscriptions.ts'
 import { repositoryJson } from './repositories.ts'
-import { nodeId, type CheckRun, type GithubWorld, type Installation, type QueuedPull } from './world.ts'
+import { nodeId, type CheckRun, type GithubWorld, type Installation, type QueuedPullRequest } from './world.ts'
 
 /** GitHub's limit on commits in a push payload. */
 const MAX_PUSHED_COMMITS = 2_048
@@ -62,7 +62,7 @@ export function deliverRerequested(world: GithubWorld, run: CheckRun, sender: Ac
   })
 }
 
-export function deliverChecksRequested(world: GithubWorld, { pull, ref, base, sha, by }: QueuedPull): void {
+export function deliverChecksRequested(world: GithubWorld, { pull, ref, base, sha, by }: QueuedPullRequest): void {
   world.deliveries.prepare(async () => {
     const { repository, baseBranch } = pull
     const { tree, message, author, committer } = await repository.git.commit(sha)
@@ -152,7 +152,7 @@ async function pullWebhook(
     number: pull.number,
     ...(action === 'edited' ? { changes } : {}),
     ...(action === 'synchronize' ? { before: event.before?.headSha, after: pull.headSha } : {}),
-    pull_request: await pullJson(world, pull),
+    pull_request: await pullRequestJson(world, pull),
   }
   return repositoryWebhook(world, 'pull_request', action, pull.repository, actor, payload)
 }
@@ -169,10 +169,10 @@ function commentWebhook(world: GithubWorld, event: Extract<HostingEvent, { kind:
 }
 
 /** A pull request represented as an issue; the `pull_request` field distinguishes it from a real issue. */
-function issueJson(world: GithubWorld, pull: Pull) {
+function issueJson(world: GithubWorld, pull: PullRequest) {
   const { repository } = pull
   const self = `${world.url}/repos/${fullName(repository)}/issues/${pull.number}`
-  const html = pullUrl(world, pull)
+  const html = pullRequestUrl(world, pull)
   return {
     url: self,
     repository_url: `${world.url}/repos/${fullName(repository)}`,

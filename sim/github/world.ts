@@ -1,6 +1,6 @@
 import type { KeyObject } from 'node:crypto'
 import type { Account } from '../git/account.ts'
-import type { Pull, Repository } from '../git/hosted-repository.ts'
+import type { PullRequest, Repository } from '../git/hosted-repository.ts'
 import type { Hosting } from '../git/hosting.ts'
 import type { Deliveries } from '../git/deliveries.ts'
 
@@ -78,8 +78,8 @@ export interface CheckRun {
 }
 
 /** A pull request in the merge queue of its base branch. */
-export interface QueuedPull {
-  readonly pull: Pull
+export interface QueuedPullRequest {
+  readonly pull: PullRequest
   /** Ref of the merge commit: `refs/heads/gh-readonly-queue/<base>/pr-<number>-<base commit>`. */
   readonly ref: string
   readonly base: string
@@ -146,7 +146,7 @@ export interface GithubWorld {
   readonly deployKeysDisabled: Set<Account>
   readonly tokens: InstallationToken[]
   readonly checks: CheckRun[]
-  readonly queue: QueuedPull[]
+  readonly queue: QueuedPullRequest[]
   readonly statuses: CommitStatus[]
   readonly deployments: Deployment[]
   readonly environments: Environment[]

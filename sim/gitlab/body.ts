@@ -1,6 +1,6 @@
 import type { Context } from 'hono'
 import * as z from 'zod'
-import { WrongParameter } from './errors.ts'
+import { InvalidParameterError } from './errors.ts'
 
 /**
  * Parses the parameters of a mutating request. Like GitLab, accepts JSON, a form or the query string. In forms and
@@ -15,7 +15,7 @@ export async function bodyOf<Shape>(context: Context, shape: z.ZodType<Shape>): 
     const name = `${first}${rest.map((part) => `[${part}]`).join('')}`
     return `${name} ${code === 'invalid_type' && message.includes('received undefined') ? 'is missing' : 'is invalid'}`
   })
-  throw new WrongParameter(told.join(', '))
+  throw new InvalidParameterError(told.join(', '))
 }
 
 async function readBody(context: Context): Promise<Record<string, unknown>> {
@@ -30,7 +30,7 @@ async function readBody(context: Context): Promise<Record<string, unknown>> {
     const value: unknown = JSON.parse(text)
     return value !== null && typeof value === 'object' ? (value as Record<string, unknown>) : {}
   } catch {
-    throw new WrongParameter('The request body is not valid JSON')
+    throw new InvalidParameterError('The request body is not valid JSON')
   }
 }
 

@@ -36,7 +36,7 @@ export function actorOf(context: Context, world: GitlabWorld): Account {
 }
 
 /** Finds a project by id or URL-encoded path. */
-export function projectNamed(world: GitlabWorld, id: string): Repository | undefined {
+export function findProject(world: GitlabWorld, id: string): Repository | undefined {
   return /^\d+$/.test(id) ? world.hosting.repositoryById(Number(id)) : world.hosting.repository(id)
 }
 
@@ -45,7 +45,7 @@ export function projectNamed(world: GitlabWorld, id: string): Repository | undef
  */
 export function projectFor(context: Context, world: GitlabWorld, needed: Role): Repository {
   const account = callerOf(context, world)
-  const repository = projectNamed(world, context.req.param('id') ?? '')
+  const repository = findProject(world, context.req.param('id') ?? '')
   if (repository === undefined) throw notFound('Project')
   const role = world.hosting.role(repository, account)
   if (!atLeast(role, 'read')) throw notFound('Project')

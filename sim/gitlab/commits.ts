@@ -6,8 +6,8 @@ import { NO_COMMIT, type TreeChange } from '../git/repository.ts'
 import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
-import { instant, type GitlabWorld } from './world.ts'
+import { notFound, ApiError } from './errors.ts'
+import { withMilliseconds, type GitlabWorld } from './world.ts'
 
 const Action = z.object({
   action: z.enum(['create', 'update', 'delete', 'move', 'chmod']),
@@ -36,16 +36,16 @@ function commitObjectJson(world: GitlabWorld, repository: Repository, commit: Co
   return {
     id: commit.sha,
     short_id: commit.sha.slice(0, 8),
-    created_at: instant(commit.committer.date),
+    created_at: withMilliseconds(commit.committer.date),
     parent_ids: commit.parents,
     title: commit.message.split('\n')[0] ?? '',
     message: commit.message,
     author_name: commit.author.name,
     author_email: commit.author.email,
-    authored_date: instant(commit.author.date),
+    authored_date: withMilliseconds(commit.author.date),
     committer_name: commit.committer.name,
     committer_email: commit.committer.email,
-    committed_date: instant(commit.committer.date),
+    committed_date: withMilliseconds(commit.committer.date),
     trailers: {},
     extended_trailers: {},
     web_url: `${world.url}/${fullName(repository)}/-/commit/${commit.sha}`,
@@ -93,30 +93,30 @@ async function changesOf(
     if (action.last_commit_id !== undefined && parent !== undefined) {
       const [newest] = await git.log(parent, { path, limit: 1 })
       if (newest !== action.last_commit_id) {
-        throw new Refusal(400, 'You are attempting to update a file that has changed since you started editing it.')
+        throw new ApiError(400, 'You are attempting to update a file that has changed since you started editing it.')
       }
     }
     switch (action.action) {
       case 'create':
-        if (existing !== undefined) throw new Refusal(400, 'A file with this name already exists')
+        if (existing !== undefined) throw new ApiError(400, 'A file with this name already exists')
         changes.push({ path, mode, sha: blobOf(action) })
         break
       case 'update':
-        if (existing === undefined) throw new Refusal(400, "A file with this name doesn't exist")
+        if (existing === undefined) throw new ApiError(400, "A file with this name doesn't exist")
         changes.push({ path, mode, sha: blobOf(action) })
         break
       case 'delete':
-        if (existing === undefined) throw new Refusal(400, "A file with this name doesn't exist")
+        if (existing === undefined) throw new ApiError(400, "A file with this name doesn't exist")
         changes.push({ path, mode, sha: null })
         break
       case 'chmod':
-        if (existing === undefined) throw new Refusal(400, "A file with this name doesn't exist")
+        if (existing === undefined) throw new ApiError(400, "A file with this name doesn't exist")
         changes.push({ path, mode, sha: existing })
         break
       case 'move': {
         const from = action.previous_path ?? ''
         const moved = await at(from)
-        if (moved === undefined) throw new Refusal(400, "A file with this name doesn't exist")
+        if (moved === undefined) throw new ApiError(400, "A file with this name doesn't exist")
         changes.push({ path: from, mode, sha: null })
         changes.push({ path, mode, sha: action.content === undefined ? moved : blobOf(action) })
         break
@@ -154,14 +154,14 @@ export function commitRoutes(world: GitlabWorld): Hono {
       const existing = await repository.git.objectId(ref)
       const starts = request.start_branch ?? request.start_sha
       if (existing !== undefined && starts !== undefined && !request.force) {
-        throw new Refusal(
+        throw new ApiError(
           400,
           `A branch called '${request.branch}' already exists. Switch to that branch in order to make changes`,
         )
       }
       const parent = starts === undefined ? existing : await repository.git.resolve(starts)
       if (parent === undefined) {
-        throw new Refusal(400, 'You can only create or edit files when you are on a branch')
+        throw new ApiError(400, 'You can only create or edit files when you are on a branch')
       }
       const tree = await repository.git.writeTree(parent, await changesOf(repository, parent, request.actions))
       const actor = actorOf(context, world)
@@ -178,7 +178,7 @@ export function commitRoutes(world: GitlabWorld): Hono {
         message: request.commit_message,
       })
       if (!(await hosting.moveRef(repository, { ref, before: existing ?? NO_COMMIT, after: sha }, actor))) {
-        throw new Refusal(400, 'Could not update branch. Please refresh and try again.')
+        throw new ApiError(400, 'Could not update branch. Please refresh and try again.')
       }
       return context.json(
         { ...(await commitJson(world, repository, sha)), status: null, project_id: repository.id },
@@ -228,10 +228,10 @@ export function commitRoutes(world: GitlabWorld): Hono {
     .get('/projects/:id/repository/merge_base', async (context) => {
       const repository = projectFor(context, world, 'read')
       const refs = context.req.queries('refs[]') ?? []
-      if (refs.length < 2) throw new Refusal(400, 'Provide at least 2 refs')
+      if (refs.length < 2) throw new ApiError(400, 'Provide at least 2 refs')
       const known = async (ref: string) => {
         const sha = await repository.git.resolve(ref)
-        if (sha === undefined) throw new Refusal(400, `Could not find ref: ${ref}`)
+        if (sha === undefined) throw new ApiError(400, `Could not find ref: ${ref}`)
         return sha
       }
       let base = await known(refs[0] ?? '')

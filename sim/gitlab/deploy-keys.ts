@@ -5,8 +5,8 @@ import { fingerprint, md5Fingerprint, parsePublicKey, publicKeyLine } from '../g
 import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
-import { instant, type GitlabWorld } from './world.ts'
+import { notFound, ApiError } from './errors.ts'
+import { withMilliseconds, type GitlabWorld } from './world.ts'
 
 const NewKey = z.object({
   title: z.string(),
@@ -20,9 +20,9 @@ function keyJson(key: DeployKey) {
   return {
     id: key.id,
     title: key.title,
-    created_at: instant(key.createdAt),
+    created_at: withMilliseconds(key.createdAt),
     expires_at: key.expiresAt ?? null,
-    last_used_at: key.lastUsed === undefined ? null : instant(key.lastUsed),
+    last_used_at: key.lastUsed === undefined ? null : withMilliseconds(key.lastUsed),
     key: publicKeyLine(key.key),
     usage_type: 'auth',
     fingerprint: md5Fingerprint(key.key),
@@ -58,8 +58,8 @@ export function deployKeyRoutes(world: GitlabWorld): Hono {
       const repository = projectFor(context, world, 'maintain')
       const request = await bodyOf(context, NewKey)
       const key = parsePublicKey(request.key)
-      if (key === undefined) throw new Refusal(400, { 'deploy_key.key': ['is invalid'] })
-      const taken = () => new Refusal(400, { 'deploy_key.fingerprint_sha256': ['has already been taken'] })
+      if (key === undefined) throw new ApiError(400, { 'deploy_key.key': ['is invalid'] })
+      const taken = () => new ApiError(400, { 'deploy_key.fingerprint_sha256': ['has already been taken'] })
       const holders = hosting.keyHolders(key)
       const here = holders.some((holder) => 'deployKey' in holder && holder.repository === repository)
       if (here || holders.some((holder) => 'login' in holder)) throw taken()

@@ -5,9 +5,9 @@ import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { commitJson } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
+import { notFound, ApiError } from './errors.ts'
 import { userJson } from './users.ts'
-import { instant, type Deployment, type Environment, type GitlabWorld } from './world.ts'
+import { withMilliseconds, type Deployment, type Environment, type GitlabWorld } from './world.ts'
 
 const NewEnvironment = z.object({
   name: z.string().max(255),
@@ -36,8 +36,8 @@ function environmentJson(environment: Environment) {
     name: environment.name,
     slug: slug(environment.name),
     external_url: environment.externalUrl,
-    created_at: instant(environment.createdAt),
-    updated_at: instant(environment.createdAt),
+    created_at: withMilliseconds(environment.createdAt),
+    updated_at: withMilliseconds(environment.createdAt),
     tier: environment.tier,
     state: environment.state,
     auto_stop_at: null,
@@ -52,8 +52,8 @@ async function deploymentJson(world: GitlabWorld, deployment: Deployment) {
     iid: deployment.iid,
     ref: deployment.ref,
     sha: deployment.sha,
-    created_at: instant(deployment.createdAt),
-    updated_at: instant(deployment.updatedAt),
+    created_at: withMilliseconds(deployment.createdAt),
+    updated_at: withMilliseconds(deployment.updatedAt),
     user: userJson(world, deployment.user),
     environment: {
       id: environment.id,
@@ -110,7 +110,7 @@ export function deploymentRoutes(world: GitlabWorld): Hono {
       const repository = projectFor(context, world, 'write')
       const { name, external_url = null, tier = 'other' } = await bodyOf(context, NewEnvironment)
       if (ofProject(repository).some((environment) => environment.name === name)) {
-        throw new Refusal(400, { name: ['has already been taken'] })
+        throw new ApiError(400, { name: ['has already been taken'] })
       }
       return context.json(environmentJson(create(repository, name, external_url, tier)), 201)
     })
@@ -145,7 +145,7 @@ export function deploymentRoutes(world: GitlabWorld): Hono {
       const repository = projectFor(context, world, 'write')
       const request = await bodyOf(context, NewDeployment)
       const sha = await repository.git.resolve(request.sha)
-      if (sha === undefined) throw new Refusal(400, { sha: ['The commit does not exist'] })
+      if (sha === undefined) throw new ApiError(400, { sha: ['The commit does not exist'] })
       const known = ofProject(repository).find(({ name }) => name === request.environment)
       const environment = known ?? create(repository, request.environment, null, 'other')
       environment.state = 'available'
@@ -173,7 +173,7 @@ export function deploymentRoutes(world: GitlabWorld): Hono {
       const { status } = await bodyOf(context, ChangedDeployment)
       // Only a deployment that a job created and that is waiting for it can move to `running`.
       if (status === deployment.status || status === 'running') {
-        throw new Refusal(400, { status: [`cannot transition via "${status}"`] })
+        throw new ApiError(400, { status: [`cannot transition via "${status}"`] })
       }
       deployment.status = status
       deployment.updatedAt = hosting.now()

@@ -4,7 +4,7 @@ import type { ContentfulStatusCode } from 'hono/utils/http-status'
 type Message = string | readonly string[] | Readonly<Record<string, readonly string[]>>
 
 /** An error response in GitLab's format: `{"message":…}` with a string or with errors by field. */
-export class Refusal extends Error {
+export class ApiError extends Error {
   readonly status: ContentfulStatusCode
   readonly answer: Message
 
@@ -16,14 +16,14 @@ export class Refusal extends Error {
 }
 
 /** @param what - e.g. `Project`, `Commit`. */
-export const notFound = (what?: string): Refusal =>
-  new Refusal(404, what === undefined ? '404 Not found' : `404 ${what} Not Found`)
-export const unauthorized = (): Refusal => new Refusal(401, '401 Unauthorized')
-export const forbidden = (): Refusal => new Refusal(403, '403 Forbidden')
+export const notFound = (what?: string): ApiError =>
+  new ApiError(404, what === undefined ? '404 Not found' : `404 ${what} Not Found`)
+export const unauthorized = (): ApiError => new ApiError(401, '401 Unauthorized')
+export const forbidden = (): ApiError => new ApiError(403, '403 Forbidden')
 
-export function refuse(context: Context, { status, answer }: Refusal): Response {
+export function errorResponse(context: Context, { status, answer }: ApiError): Response {
   return context.json({ message: answer }, status)
 }
 
 /** An invalid parameter. Unlike other errors, GitLab reports it under `error`. */
-export class WrongParameter extends Error {}
+export class InvalidParameterError extends Error {}

@@ -6,7 +6,7 @@ import { bodyOf, Flag } from './body.ts'
 import { projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
 import { notFound } from './errors.ts'
-import { instant, type GitlabWorld, type Hook } from './world.ts'
+import { withMilliseconds, type GitlabWorld, type Hook } from './world.ts'
 
 const ChangedHook = z.object({
   url: z.url().optional(),
@@ -24,7 +24,7 @@ function hookJson(hook: Hook) {
     id: hook.id,
     url: hook.url,
     name: null,
-    created_at: instant(hook.createdAt),
+    created_at: withMilliseconds(hook.createdAt),
     push_events: hook.events.push,
     tag_push_events: false,
     merge_requests_events: hook.events.mergeRequests,
@@ -52,7 +52,7 @@ function hookJson(hook: Hook) {
 }
 
 /** @param repository - `undefined` for a group hook. */
-export function makeHook(
+export function createHook(
   world: Pick<GitlabWorld, 'hosting'>,
   repository: Repository | undefined,
   options: Pick<Hook, 'url' | 'token' | 'signingToken' | 'events'>,
@@ -77,7 +77,7 @@ export function hookRoutes(world: GitlabWorld): Hono {
     .post('/projects/:id/hooks', async (context) => {
       const repository = projectFor(context, world, 'maintain')
       const request = await bodyOf(context, NewHook)
-      const hook = makeHook(world, repository, {
+      const hook = createHook(world, repository, {
         url: request.url,
         token: request.token ?? '',
         signingToken: request.signing_token,

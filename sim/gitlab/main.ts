@@ -1,4 +1,4 @@
-import { forgeProcess } from '../forge-process.ts'
+import { runForgeProcess } from '../forge-process.ts'
 import { simGitlab } from './server.ts'
 
-await forgeProcess(simGitlab)
+await runForgeProcess(simGitlab)

@@ -1,15 +1,15 @@
 import { Hono, type Context } from 'hono'
 import * as z from 'zod'
 import { atLeast, fullName, type Repository } from '../git/hosted-repository.ts'
-import type { Pull } from '../git/hosted-repository.ts'
+import type { PullRequest } from '../git/hosted-repository.ts'
 import { bodyOf, Flag } from './body.ts'
-import { actorOf, callerOf, projectFor, projectNamed } from './caller.ts'
+import { actorOf, callerOf, projectFor, findProject } from './caller.ts'
 import { commitsJson, diffJson } from './commits.ts'
 import { pageOf } from './page.ts'
 import { headPipeline, pipelineJson } from './pipelines.ts'
-import { forbidden, notFound, Refusal } from './errors.ts'
+import { forbidden, notFound, ApiError } from './errors.ts'
 import { userJson } from './users.ts'
-import { instant, type GitlabWorld } from './world.ts'
+import { withMilliseconds, type GitlabWorld } from './world.ts'
 
 const NewMergeRequest = z.object({
   source_branch: z.string(),
@@ -33,21 +33,21 @@ const Merge = z.object({
 })
 
 /** GitLab's name for a merge request's state. */
-export function stateWord(pull: Pull): 'opened' | 'closed' | 'merged' {
+export function stateName(pull: PullRequest): 'opened' | 'closed' | 'merged' {
   return pull.state === 'open' ? 'opened' : pull.state
 }
 
-export function mergeRequestUrl(world: Pick<GitlabWorld, 'url'>, pull: Pull): string {
+export function mergeRequestUrl(world: Pick<GitlabWorld, 'url'>, pull: PullRequest): string {
   return `${world.url}/${fullName(pull.repository)}/-/merge_requests/${pull.number}`
 }
 
-export function mergeMessage(pull: Pull): string {
+export function mergeMessage(pull: PullRequest): string {
   const reference = `${fullName(pull.repository)}!${pull.number}`
   return `Merge branch '${pull.headBranch}' into '${pull.baseBranch}'\n\n${pull.title}\n\nSee merge request ${reference}\n`
 }
 
 /** A merge request in a list. */
-async function listedJson(world: GitlabWorld, pull: Pull) {
+async function listedJson(world: GitlabWorld, pull: PullRequest) {
   const { repository } = pull
   const mergeable = pull.state === 'open' && (await world.hosting.mergeable(pull)) !== undefined
   const merger = pull.merge === undefined ? null : userJson(world, pull.merge.by)
@@ -58,14 +58,14 @@ async function listedJson(world: GitlabWorld, pull: Pull) {
     project_id: repository.id,
     title: pull.title,
     description: pull.body ?? '',
-    state: stateWord(pull),
-    created_at: instant(pull.createdAt),
-    updated_at: instant(pull.updatedAt),
+    state: stateName(pull),
+    created_at: withMilliseconds(pull.createdAt),
+    updated_at: withMilliseconds(pull.updatedAt),
     merged_by: merger,
     merge_user: merger,
-    merged_at: pull.merge === undefined ? null : instant(pull.merge.at),
+    merged_at: pull.merge === undefined ? null : withMilliseconds(pull.merge.at),
     closed_by: closed && pull.closedBy !== undefined ? userJson(world, pull.closedBy) : null,
-    closed_at: closed && pull.closedAt !== undefined ? instant(pull.closedAt) : null,
+    closed_at: closed && pull.closedAt !== undefined ? withMilliseconds(pull.closedAt) : null,
     target_branch: pull.baseBranch,
     source_branch: pull.headBranch,
     user_notes_count: pull.comments.length,
@@ -93,7 +93,7 @@ async function listedJson(world: GitlabWorld, pull: Pull) {
     discussion_locked: null,
     should_remove_source_branch: null,
     force_remove_source_branch: null,
-    prepared_at: instant(pull.createdAt),
+    prepared_at: withMilliseconds(pull.createdAt),
     reference: `!${pull.number}`,
     references: {
       short: `!${pull.number}`,
@@ -112,7 +112,7 @@ async function listedJson(world: GitlabWorld, pull: Pull) {
 }
 
 /** A full merge request. */
-async function mergeRequestJson(world: GitlabWorld, pull: Pull, context: Context) {
+async function mergeRequestJson(world: GitlabWorld, pull: PullRequest, context: Context) {
   const version = pull.versions.at(-1)
   const files = await filesOf(pull)
   const account = callerOf(context, world)
@@ -134,12 +134,12 @@ async function mergeRequestJson(world: GitlabWorld, pull: Pull, context: Context
   }
 }
 
-function filesOf(pull: Pull) {
+function filesOf(pull: PullRequest) {
   const version = pull.versions.at(-1)
   return pull.repository.git.diff(version?.base ?? pull.baseSha, pull.headSha)
 }
 
-export function mergeRequestOf(context: Context, repository: Repository): Pull {
+export function mergeRequestOf(context: Context, repository: Repository): PullRequest {
   const pull = repository.pulls.find(({ number }) => `${number}` === context.req.param('iid'))
   if (pull === undefined) throw notFound()
   return pull
@@ -147,18 +147,18 @@ export function mergeRequestOf(context: Context, repository: Repository): Pull {
 
 export function mergeRequestRoutes(world: GitlabWorld): Hono {
   const { hosting } = world
-  const versionJson = (pull: Pull, version: Pull['versions'][number]) => ({
+  const versionJson = (pull: PullRequest, version: PullRequest['versions'][number]) => ({
     id: version.id,
     head_commit_sha: version.head,
     base_commit_sha: version.base,
     start_commit_sha: version.start,
-    created_at: instant(version.at),
+    created_at: withMilliseconds(version.at),
     merge_request_id: pull.id,
     state: 'collected',
     real_size: '1',
     patch_id_sha: null,
   })
-  const approvalsJson = (pull: Pull) => ({
+  const approvalsJson = (pull: PullRequest) => ({
     user_has_approved: false,
     user_can_approve: true,
     approved: true,
@@ -166,7 +166,7 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
     approvals_left: 0,
     approved_by: pull.reviews
       .filter(({ state }) => state === 'APPROVED')
-      .map(({ author, at }) => ({ user: userJson(world, author), approved_at: instant(at) })),
+      .map(({ author, at }) => ({ user: userJson(world, author), approved_at: withMilliseconds(at) })),
   })
   return new Hono()
     .get('/projects/:id/merge_requests', async (context) => {
@@ -175,7 +175,7 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
       const iids = context.req.queries('iids[]')
       const matching = repository.pulls.filter(
         (pull) =>
-          (state === 'all' || state === stateWord(pull)) &&
+          (state === 'all' || state === stateName(pull)) &&
           (source_branch === undefined || source_branch === pull.headBranch) &&
           (target_branch === undefined || target_branch === pull.baseBranch) &&
           (updated_after === undefined || Date.parse(pull.updatedAt) >= Date.parse(updated_after)) &&
@@ -188,7 +188,7 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
       const source = projectFor(context, world, 'read')
       const request = await bodyOf(context, NewMergeRequest)
       const target =
-        request.target_project_id === undefined ? source : projectNamed(world, `${request.target_project_id}`)
+        request.target_project_id === undefined ? source : findProject(world, `${request.target_project_id}`)
       if (target === undefined) throw notFound('Project')
       const author = actorOf(context, world)
       if (!atLeast(hosting.role(source, author), 'write')) throw forbidden()
@@ -203,16 +203,16 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
       switch (opened) {
         case 'exists': {
           const open = target.pulls.find((pull) => pull.state === 'open' && pull.headBranch === request.source_branch)
-          throw new Refusal(409, [
+          throw new ApiError(409, [
             `Another open merge request already exists for this source branch: !${open?.number ?? 0}`,
           ])
         }
         case 'no-head':
-          throw new Refusal(400, { source_branch: ["doesn't exist"] })
+          throw new ApiError(400, { source_branch: ["doesn't exist"] })
         case 'no-base':
-          throw new Refusal(400, { target_branch: ["doesn't exist"] })
+          throw new ApiError(400, { target_branch: ["doesn't exist"] })
         case 'no-commits':
-          throw new Refusal(422, { base: ['There are no commits between the branches'] })
+          throw new ApiError(422, { base: ['There are no commits between the branches'] })
         default:
           return context.json(await mergeRequestJson(world, opened, context), 201)
       }
@@ -238,7 +238,7 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
     .put('/projects/:id/merge_requests/:iid/merge', async (context) => {
       const pull = mergeRequestOf(context, projectFor(context, world, 'read'))
       const actor = actorOf(context, world)
-      if (!atLeast(hosting.role(pull.repository, actor), 'write')) throw new Refusal(401, '401 Unauthorized')
+      if (!atLeast(hosting.role(pull.repository, actor), 'write')) throw new ApiError(401, '401 Unauthorized')
       const { sha, squash, merge_commit_message } = await bodyOf(context, Merge)
       const merged = await hosting.mergePull(pull, actor, {
         method: squash ? 'squash' : 'merge',
@@ -248,12 +248,12 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
       if ('sha' in merged) return context.json(await mergeRequestJson(world, pull, context))
       switch (merged.refused) {
         case 'head-moved':
-          throw new Refusal(409, 'SHA does not match HEAD of source branch')
+          throw new ApiError(409, 'SHA does not match HEAD of source branch')
         case 'not-open':
-          throw new Refusal(405, '405 Method Not Allowed')
+          throw new ApiError(405, '405 Method Not Allowed')
         case 'conflict':
         case 'base-moved':
-          throw new Refusal(422, 'Branch cannot be merged')
+          throw new ApiError(422, 'Branch cannot be merged')
         default:
           return merged.refused satisfies never
       }
@@ -277,7 +277,7 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
       const repository = projectFor(context, world, 'read')
       const sha = await repository.git.resolve(context.req.param('sha'))
       if (sha === undefined) throw notFound('Commit')
-      const found: Pull[] = []
+      const found: PullRequest[] = []
       for (const pull of repository.pulls) {
         const base = pull.versions.at(-1)?.base ?? pull.baseSha
         const within =
@@ -306,7 +306,7 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
     .post('/projects/:id/merge_requests/:iid/approve', async (context) => {
       const pull = mergeRequestOf(context, projectFor(context, world, 'write'))
       const { sha } = await bodyOf(context, z.object({ sha: z.string().optional() }))
-      if (sha !== undefined && sha !== pull.headSha) throw new Refusal(409, 'SHA does not match HEAD of source branch')
+      if (sha !== undefined && sha !== pull.headSha) throw new ApiError(409, 'SHA does not match HEAD of source branch')
       hosting.addReview(pull, actorOf(context, world), 'APPROVED', '')
       return context.json(approvalsJson(pull), 201)
     })

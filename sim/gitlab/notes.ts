@@ -2,16 +2,16 @@ import { Hono, type Context } from 'hono'
 import * as z from 'zod'
 import type { Account } from '../git/account.ts'
 import { atLeast } from '../git/hosted-repository.ts'
-import type { Comment, Pull } from '../git/hosted-repository.ts'
+import type { Comment, PullRequest } from '../git/hosted-repository.ts'
 import type { FileChange } from '../git/git-objects.ts'
 import { hex } from '../random.ts'
 import { bodyOf, Flag } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { mergeRequestOf } from './merge-requests.ts'
 import { pageOf } from './page.ts'
-import { forbidden, notFound, Refusal } from './errors.ts'
+import { forbidden, notFound, ApiError } from './errors.ts'
 import { userJson } from './users.ts'
-import { instant, type GitlabWorld, type Position, type Thread } from './world.ts'
+import { withMilliseconds, type GitlabWorld, type Position, type Thread } from './world.ts'
 
 const MAX_NOTE_CHARACTERS = 1_000_000
 
@@ -29,9 +29,9 @@ const PositionShape = z.object({
 const NewDiscussion = z.object({ body: z.string(), position: PositionShape.optional() })
 
 function checkedText(body: string): string {
-  if (body.trim() === '') throw new Refusal(400, '400 Bad request - Note {:note=>["can\'t be blank"]}')
+  if (body.trim() === '') throw new ApiError(400, '400 Bad request - Note {:note=>["can\'t be blank"]}')
   if (Array.from(body).length > MAX_NOTE_CHARACTERS) {
-    throw new Refusal(400, '400 Bad request - Note {:note=>["is too long (maximum is 1000000 characters)"]}')
+    throw new ApiError(400, '400 Bad request - Note {:note=>["is too long (maximum is 1000000 characters)"]}')
   }
   return body
 }
@@ -51,7 +51,7 @@ function threadOf(world: GitlabWorld, note: number): Thread {
   return thread
 }
 
-function noteJson(world: GitlabWorld, pull: Pull, comment: Comment) {
+function noteJson(world: GitlabWorld, pull: PullRequest, comment: Comment) {
   const { individual, position, resolved } = threadOf(world, comment.id)
   return {
     id: comment.id,
@@ -59,8 +59,8 @@ function noteJson(world: GitlabWorld, pull: Pull, comment: Comment) {
     body: comment.body,
     attachment: null,
     author: userJson(world, comment.author),
-    created_at: instant(comment.createdAt),
-    updated_at: instant(comment.updatedAt),
+    created_at: withMilliseconds(comment.createdAt),
+    updated_at: withMilliseconds(comment.updatedAt),
     system: false,
     noteable_id: pull.id,
     noteable_type: 'MergeRequest',
@@ -72,7 +72,7 @@ function noteJson(world: GitlabWorld, pull: Pull, comment: Comment) {
       : {
           resolved: resolved !== undefined,
           resolved_by: resolved === undefined ? null : userJson(world, resolved.by),
-          resolved_at: resolved === undefined ? null : instant(resolved.at),
+          resolved_at: resolved === undefined ? null : withMilliseconds(resolved.at),
         }),
     confidential: false,
     internal: false,
@@ -83,7 +83,7 @@ function noteJson(world: GitlabWorld, pull: Pull, comment: Comment) {
   }
 }
 
-function discussionJson(world: GitlabWorld, pull: Pull, thread: Thread) {
+function discussionJson(world: GitlabWorld, pull: PullRequest, thread: Thread) {
   const notes = pull.comments.filter(({ id }) => thread.notes.includes(id))
   return { id: thread.id, individual_note: thread.individual, notes: notes.map((note) => noteJson(world, pull, note)) }
 }
@@ -103,8 +103,8 @@ function addedLines({ hunks = '' }: FileChange): ReadonlySet<number> {
 
 /** True if both line numbers refer to the same unchanged line. */
 async function isUnchanged(
-  { repository: { git } }: Pull,
-  { base, head }: Pull['versions'][number],
+  { repository: { git } }: PullRequest,
+  { base, head }: PullRequest['versions'][number],
   { path, previousPath = path }: FileChange,
   { old_line, new_line }: z.infer<typeof PositionShape>,
 ): Promise<boolean> {
@@ -119,11 +119,11 @@ async function isUnchanged(
 /**
  * Validates a diff position as GitLab does: the file must be changed, and an unchanged line needs both line numbers.
  */
-async function checkedPosition(pull: Pull, given: z.infer<typeof PositionShape>): Promise<Position> {
+async function checkedPosition(pull: PullRequest, given: z.infer<typeof PositionShape>): Promise<Position> {
   const version = pull.versions.find(({ head, base }) => head === given.head_sha && base === given.base_sha)
   const path = given.new_path ?? given.old_path ?? ''
   const invalid = () =>
-    new Refusal(400, `400 Bad request - Note {:line_code=>["can't be blank", "must be a valid line code"]}`)
+    new ApiError(400, `400 Bad request - Note {:line_code=>["can't be blank", "must be a valid line code"]}`)
   if (version === undefined) throw invalid()
   const files = await pull.repository.git.diff(version.base, version.head)
   const file = files.find((candidate) => candidate.path === path)
@@ -146,16 +146,18 @@ async function checkedPosition(pull: Pull, given: z.infer<typeof PositionShape>)
 export function noteRoutes(world: GitlabWorld): Hono {
   const { hosting } = world
   const pullOf = (context: Context) => mergeRequestOf(context, projectFor(context, world, 'read'))
-  const noteOf = (context: Context, pull: Pull): Comment => {
+  const noteOf = (context: Context, pull: PullRequest): Comment => {
     const note = pull.comments.find(({ id }) => `${id}` === context.req.param('note'))
     if (note === undefined) throw notFound('Note')
     return note
   }
-  const checkMayChange = (pull: Pull, note: Comment, actor: Account) => {
+  const checkMayChange = (pull: PullRequest, note: Comment, actor: Account) => {
     if (note.author !== actor && !atLeast(hosting.role(pull.repository, actor), 'maintain')) throw forbidden()
   }
-  const threads = (pull: Pull): readonly Thread[] => [...new Set(pull.comments.map(({ id }) => threadOf(world, id)))]
-  const threadNamed = (context: Context, pull: Pull): Thread => {
+  const threads = (pull: PullRequest): readonly Thread[] => [
+    ...new Set(pull.comments.map(({ id }) => threadOf(world, id))),
+  ]
+  const threadNamed = (context: Context, pull: PullRequest): Thread => {
     const thread = threads(pull).find(({ id }) => id === context.req.param('discussion'))
     if (thread === undefined) throw notFound('Discussion')
     return thread

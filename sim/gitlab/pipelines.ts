@@ -1,12 +1,12 @@
 import type { HostingEvent } from '../git/hosting-event.ts'
 import { fullName, type Repository } from '../git/hosted-repository.ts'
-import type { Pull } from '../git/hosted-repository.ts'
-import { instant, type GitlabWorld, type Pipeline } from './world.ts'
+import type { PullRequest } from '../git/hosted-repository.ts'
+import { withMilliseconds, type GitlabWorld, type Pipeline } from './world.ts'
 
 /** GitLab creates a pipeline in a background job, after it has sent the push webhook. */
 const PIPELINE_DELAY_MS = 2_000
 
-export function makePipeline(world: GitlabWorld, made: Pick<Pipeline, 'repository' | 'sha' | 'ref' | 'source'>) {
+export function createPipeline(world: GitlabWorld, made: Pick<Pipeline, 'repository' | 'sha' | 'ref' | 'source'>) {
   const pipeline: Pipeline = { id: world.hosting.nextId(), createdAt: world.hosting.now(), ...made }
   world.pipelines.push(pipeline)
   return pipeline
@@ -24,7 +24,7 @@ export function newestPipeline(world: GitlabWorld, repository: Repository, sha: 
  * The pipeline that decides the "Pipelines must succeed" merge check. A merge request pipeline takes precedence over a
  * branch pipeline. Pipelines for the same commit on other branches do not count.
  */
-export function headPipeline(world: GitlabWorld, pull: Pull): Pipeline | undefined {
+export function headPipeline(world: GitlabWorld, pull: PullRequest): Pipeline | undefined {
   const of = (ref: string) => newestPipeline(world, pull.repository, pull.headSha, ref)
   return of(`refs/merge-requests/${pull.number}/head`) ?? of(pull.headBranch)
 }
@@ -41,8 +41,8 @@ export function pipelineJson(world: GitlabWorld, pipeline: Pipeline) {
     ref,
     status,
     source,
-    created_at: instant(pipeline.createdAt),
-    updated_at: instant(pipeline.createdAt),
+    created_at: withMilliseconds(pipeline.createdAt),
+    updated_at: withMilliseconds(pipeline.createdAt),
     web_url: `${world.url}/${fullName(repository)}/-/pipelines/${id}`,
   }
 }
@@ -54,7 +54,7 @@ export function runPipelines(world: GitlabWorld, event: HostingEvent): void {
   const start = async () => {
     await world.hosting.clock.sleep(PIPELINE_DELAY_MS)
     if ((await repository.git.objectId(`${sha}:.gitlab-ci.yml`)) === undefined) return
-    makePipeline(world, { repository, sha, ref: `refs/merge-requests/${number}/head`, source: 'merge_request_event' })
+    createPipeline(world, { repository, sha, ref: `refs/merge-requests/${number}/head`, source: 'merge_request_event' })
   }
   // The simulator may have been disposed of by then.
   start().catch(() => undefined)

@@ -5,9 +5,9 @@ import { bodyOf } from './body.ts'
 import { accessLevel, actorOf, callerOf, projectFor } from './caller.ts'
 import { commitJson } from './commits.ts'
 import { pageOf } from './page.ts'
-import { notFound, Refusal } from './errors.ts'
+import { notFound, ApiError } from './errors.ts'
 import { userJson } from './users.ts'
-import { instant, type GitlabWorld } from './world.ts'
+import { withMilliseconds, type GitlabWorld } from './world.ts'
 
 export function sshUrlOf(world: GitlabWorld, repository: Repository): string {
   return `ssh://git@${world.ssh.host}:${world.ssh.port}/${fullName(repository)}.git`
@@ -25,7 +25,7 @@ function projectJson(world: GitlabWorld, repository: Repository) {
     name_with_namespace: `${owner.name} / ${repository.name}`,
     path: repository.name,
     path_with_namespace: path,
-    created_at: instant(repository.createdAt),
+    created_at: withMilliseconds(repository.createdAt),
     default_branch: repository.defaultBranch,
     tag_list: [],
     topics: [],
@@ -36,7 +36,7 @@ function projectJson(world: GitlabWorld, repository: Repository) {
     avatar_url: null,
     forks_count: world.hosting.repositories.filter(({ parent }) => parent === repository).length,
     star_count: 0,
-    last_activity_at: instant(repository.pushedAt),
+    last_activity_at: withMilliseconds(repository.pushedAt),
     namespace: {
       id: owner.id,
       name: owner.name,
@@ -106,7 +106,7 @@ export function projectRoutes(world: GitlabWorld): Hono {
     return {
       ...userJson(world, account),
       access_level: accessLevel(granted),
-      created_at: instant(repository.createdAt),
+      created_at: withMilliseconds(repository.createdAt),
       expires_at: null,
       membership_state: 'active',
     }
@@ -196,10 +196,10 @@ export function projectRoutes(world: GitlabWorld): Hono {
       const repository = projectFor(context, world, 'write')
       const { branch, ref } = await bodyOf(context, z.object({ branch: z.string(), ref: z.string() }))
       const sha = await repository.git.resolve(ref)
-      if (sha === undefined) throw new Refusal(400, `Invalid reference name: ${ref}`)
+      if (sha === undefined) throw new ApiError(400, `Invalid reference name: ${ref}`)
       const update = { ref: `refs/heads/${branch}`, before: '0'.repeat(40), after: sha }
       if (!(await hosting.moveRef(repository, update, actorOf(context, world)))) {
-        throw new Refusal(400, 'Branch already exists')
+        throw new ApiError(400, 'Branch already exists')
       }
       return context.json(await branchJson(repository, branch, sha), 201)
     })

@@ -7,24 +7,24 @@ import { scaledClock, type SimClock } from '../clock.ts'
 import { FaultPlan } from '../faults.ts'
 import type { ForgeFault, ForgeFaults, SimCheck, SimForge } from '../forge.ts'
 import { Deliveries } from '../git/deliveries.ts'
-import { forgeAccess, type RefusalWords } from '../git/forge-access.ts'
-import { forgeCalls, repositoryNamed, showRepository, type ForgeParts } from '../git/forge-calls.ts'
+import { forgeAccess, type SshErrorMessages } from '../git/forge-access.ts'
+import { forgeCalls, findRepository, toSimRepo, type ForgeParts } from '../git/forge-calls.ts'
 import { fullName } from '../git/hosted-repository.ts'
 import { Hosting } from '../git/hosting.ts'
 import type { HostingEvent } from '../git/hosting-event.ts'
 import { gitServer, type GitServerKind } from '../git/git-server.ts'
-import { faulty, observing, webServer, type Observe } from '../git/web-server.ts'
+import { injectFaults, observeExchanges, webServer, type Observe } from '../git/web-server.ts'
 import { hex, seeded } from '../random.ts'
 import { commitRoutes } from './commits.ts'
 import { deployKeyRoutes } from './deploy-keys.ts'
 import { deploymentRoutes } from './deployments.ts'
 import { fileRoutes } from './files.ts'
-import { hookRoutes, makeHook } from './hooks.ts'
+import { hookRoutes, createHook } from './hooks.ts'
 import { mergeMessage, mergeRequestRoutes, mergeRequestUrl } from './merge-requests.ts'
 import { noteRoutes } from './notes.ts'
 import { runPipelines } from './pipelines.ts'
 import { projectRoutes } from './projects.ts'
-import { Refusal, refuse, WrongParameter } from './errors.ts'
+import { ApiError, errorResponse, InvalidParameterError } from './errors.ts'
 import { statusRoutes } from './statuses.ts'
 import { userRoutes } from './users.ts'
 import { deliver } from './webhooks.ts'
@@ -62,7 +62,7 @@ const framed = (text: string) =>
   ]
     .map((line) => `remote: ${line}`.trimEnd())
     .join('\n')
-const WORDS: RefusalWords = {
+const WORDS: SshErrorMessages = {
   notFound: framed("The project you were looking for could not be found or you don't have permission to view it."),
   readOnlyKey: framed('This deploy key does not have write access to this project.'),
   denied: () => framed('You are not allowed to push code to this project.'),
@@ -98,15 +98,15 @@ export async function simGitlab(options: SimGitlabOptions = {}): Promise<SimGitl
     hooks: [],
     ssh,
   }
-  if (options.observe !== undefined) root.use(observing(options.observe))
+  if (options.observe !== undefined) root.use(observeExchanges(options.observe))
   root.use(
-    faulty(faults, (context) =>
+    injectFaults(faults, (context) =>
       context.text('Retry later\n', 429, { 'retry-after': '1', 'ratelimit-remaining': '0', 'ratelimit-limit': '2000' }),
     ),
   )
   root.onError((error, context) => {
-    if (error instanceof Refusal) return refuse(context, error)
-    if (error instanceof WrongParameter) return context.json({ error: error.message }, 400)
+    if (error instanceof ApiError) return errorResponse(context, error)
+    if (error instanceof InvalidParameterError) return context.json({ error: error.message }, 400)
     throw error
   })
   root.notFound((context) => context.json({ error: '404 Not Found' }, 404))
@@ -159,7 +159,7 @@ function tokenCalls(
   signingToken: string | undefined,
 ): Pick<SimForge, 'credentials' | 'createRepo' | 'checks' | 'annotations' | 'deployments' | 'setWebhook'> {
   const { hosting } = world
-  const groupHook = makeHook(world, undefined, {
+  const groupHook = createHook(world, undefined, {
     url: '',
     token: hex(hosting.random, 40),
     signingToken,
@@ -180,10 +180,10 @@ function tokenCalls(
       const repository = await hosting.createRepository(owner, repositoryName, files, isPrivate)
       // The group's access token is a member of each of its projects.
       repository.roles.set(world.bot.id, 'maintain')
-      return showRepository(parts, repository)
+      return toSimRepo(parts, repository)
     },
     async checks(name, sha) {
-      const repository = repositoryNamed(hosting, name)
+      const repository = findRepository(hosting, name)
       const at = world.statuses.filter((status) => status.repository === repository && status.sha === sha)
       return at
         .filter((status) => at.findLast((other) => other.name === status.name) === status)
@@ -197,7 +197,7 @@ function tokenCalls(
         }))
     },
     async annotations(name, sha) {
-      const repository = repositoryNamed(hosting, name)
+      const repository = findRepository(hosting, name)
       return repository.pulls.flatMap((pull) =>
         pull.comments.flatMap((comment) => {
           const thread = world.threads.get(comment.id)
@@ -210,7 +210,7 @@ function tokenCalls(
     },
     deployments: async (name) =>
       world.deployments
-        .filter(({ repository }) => repository === repositoryNamed(hosting, name))
+        .filter(({ repository }) => repository === findRepository(hosting, name))
         .map(({ id, environment, sha, status: state }) => ({
           id,
           environment: environment.name,

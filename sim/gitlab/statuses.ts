@@ -4,10 +4,10 @@ import type { Repository } from '../git/hosted-repository.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
-import { makePipeline, newestPipeline } from './pipelines.ts'
-import { notFound, Refusal } from './errors.ts'
+import { createPipeline, newestPipeline } from './pipelines.ts'
+import { notFound, ApiError } from './errors.ts'
 import { userJson } from './users.ts'
-import { instant, type CommitStatus, type GitlabWorld } from './world.ts'
+import { withMilliseconds, type CommitStatus, type GitlabWorld } from './world.ts'
 
 const NewStatus = z.object({
   state: z.enum(['pending', 'running', 'success', 'failed', 'canceled', 'skipped']),
@@ -43,9 +43,9 @@ function statusJson(world: GitlabWorld, status: CommitStatus) {
     name: status.name,
     target_url: status.targetUrl,
     description: status.description,
-    created_at: instant(status.createdAt),
-    started_at: status.startedAt === null ? null : instant(status.startedAt),
-    finished_at: status.finishedAt === null ? null : instant(status.finishedAt),
+    created_at: withMilliseconds(status.createdAt),
+    started_at: status.startedAt === null ? null : withMilliseconds(status.startedAt),
+    finished_at: status.finishedAt === null ? null : withMilliseconds(status.finishedAt),
     allow_failure: false,
     coverage: null,
     pipeline_id: status.pipeline.id,
@@ -75,16 +75,16 @@ export function statusRoutes(world: GitlabWorld): Hono {
       const name = request.name ?? request.context ?? 'default'
       const { description } = request
       if (description !== undefined && description !== null && description.length > MAX_DESCRIPTION) {
-        throw new Refusal(400, { description: ['is too long (maximum is 255 characters)'] })
+        throw new ApiError(400, { description: ['is too long (maximum is 255 characters)'] })
       }
       const now = hosting.now()
-      const pipeline = known ?? makePipeline(world, { repository, sha, ref, source: 'external' })
+      const pipeline = known ?? createPipeline(world, { repository, sha, ref, source: 'external' })
       const open = world.statuses.findLast(
         (status) => status.pipeline === pipeline && status.name === name && !isFinished(status.state),
       )
       if (open?.state === request.state || (open?.state === 'running' && request.state === 'pending')) {
         const step = TRANSITION[request.state]
-        throw new Refusal(
+        throw new ApiError(
           400,
           `Cannot transition status via :${step} from :${open.state} (Reason(s): Status cannot transition via "${step}")`,
         )

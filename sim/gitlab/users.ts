@@ -3,7 +3,7 @@ import type { Account } from '../git/account.ts'
 import { actorOf } from './caller.ts'
 import { pageOf } from './page.ts'
 import { notFound } from './errors.ts'
-import { instant, type GitlabWorld } from './world.ts'
+import { withMilliseconds, type GitlabWorld } from './world.ts'
 
 /** A group access token is valid for at most a year. */
 const TOKEN_LIFETIME_MS = 365 * 24 * 60 * 60_000
@@ -28,7 +28,7 @@ export function userRoutes(world: GitlabWorld): Hono {
       const account = actorOf(context, world)
       return context.json({
         ...userJson(world, account),
-        created_at: instant(account.createdAt),
+        created_at: withMilliseconds(account.createdAt),
         bio: '',
         location: '',
         website_url: '',
@@ -36,7 +36,7 @@ export function userRoutes(world: GitlabWorld): Hono {
         job_title: '',
         bot: account.kind === 'bot',
         last_sign_in_at: null,
-        confirmed_at: instant(account.createdAt),
+        confirmed_at: withMilliseconds(account.createdAt),
         last_activity_on: null,
         email: account.email,
         commit_email: account.email,
@@ -74,7 +74,7 @@ export function userRoutes(world: GitlabWorld): Hono {
         name: account.login,
         description: null,
         revoked: false,
-        created_at: instant(account.createdAt),
+        created_at: withMilliseconds(account.createdAt),
         scopes: ['api'],
         user_id: account.id,
         last_used_at: null,

@@ -3,11 +3,11 @@ import type { Webhook } from '../git/deliveries.ts'
 import type { Account } from '../git/account.ts'
 import { fullName, type Repository } from '../git/hosted-repository.ts'
 import type { HostingEvent } from '../git/hosting-event.ts'
-import type { Pull } from '../git/hosted-repository.ts'
+import type { PullRequest } from '../git/hosted-repository.ts'
 import type { CommitObject } from '../git/git-objects.ts'
 import { NO_COMMIT } from '../git/repository.ts'
 import { hex } from '../random.ts'
-import { mergeRequestUrl, stateWord } from './merge-requests.ts'
+import { mergeRequestUrl, stateName } from './merge-requests.ts'
 import { sshUrlOf } from './projects.ts'
 import type { GitlabWorld, Hook } from './world.ts'
 
@@ -119,7 +119,7 @@ function commitJson(world: GitlabWorld, repository: Repository, commit: CommitOb
 }
 
 /** A merge request in merge request and note webhook payloads. */
-async function attributesJson(world: GitlabWorld, pull: Pull) {
+async function attributesJson(world: GitlabWorld, pull: PullRequest) {
   const mergeable = pull.state === 'open' && (await world.hosting.mergeable(pull)) !== undefined
   return {
     id: pull.id,
@@ -138,7 +138,7 @@ async function attributesJson(world: GitlabWorld, pull: Pull) {
     last_edited_by_id: null,
     milestone_id: null,
     state_id: { open: 1, closed: 2, merged: 3 }[pull.state],
-    state: stateWord(pull),
+    state: stateName(pull),
     blocking_discussions_resolved: true,
     work_in_progress: false,
     draft: false,

@@ -105,6 +105,6 @@ export interface GitlabWorld {
 }
 
 /** Formats a timestamp with milliseconds, as GitLab always does. */
-export function instant(time: string): string {
+export function withMilliseconds(time: string): string {
   return new Date(time).toISOString()
 }

@@ -48,7 +48,7 @@ export interface ListOptions {
   readonly continue?: string
 }
 
-export interface Written {
+export interface WriteResult {
   readonly object: KubeObject
   readonly created: boolean
   readonly warnings: readonly string[]
@@ -123,7 +123,7 @@ export class KubeApi {
     }
   }
 
-  create(kind: ResourceKind, namespace: string | undefined, input: unknown, options: WriteOptions = {}): Written {
+  create(kind: ResourceKind, namespace: string | undefined, input: unknown, options: WriteOptions = {}): WriteResult {
     const object = this.#read(kind, namespace, undefined, input)
     const warnings = this.#checkFields(kind, object, options)
     this.#requireNamespace(kind, object)
@@ -157,7 +157,7 @@ export class KubeApi {
     name: string,
     input: unknown,
     options: WriteOptions = {},
-  ): Written {
+  ): WriteResult {
     const object = this.#read(kind, namespace, name, input)
     const warnings = this.#checkFields(kind, object, options)
     const live = this.get(kind, namespace, name)
@@ -171,7 +171,7 @@ export class KubeApi {
     type: PatchType,
     patch: unknown,
     options: WriteOptions = {},
-  ): Written {
+  ): WriteResult {
     const found = this.store.get(kind, namespace, name)
     const live = found === undefined ? undefined : inVersion(kind, found)
     if (type === 'apply') return this.#apply(kind, namespace, name, live, patch, options)
@@ -202,7 +202,7 @@ export class KubeApi {
     live: KubeObject | undefined,
     patch: unknown,
     options: WriteOptions,
-  ): Written {
+  ): WriteResult {
     if (options.fieldManager === undefined || options.fieldManager === '')
       throw invalidOption('fieldManager', 'Required value: is required for apply patch')
     const applied = this.#read(kind, namespace, name, patch)
@@ -398,7 +398,7 @@ export class KubeApi {
    * A write by a controller or kubelet, without defaulting or field managers. Returns whether anything changed. Apart
    * from its metadata, the draft shares data with the store, so change it only with {@link put}.
    */
-  settle(kind: ResourceKind, object: KubeObject, change: (draft: KubeObject) => void): boolean {
+  mutate(kind: ResourceKind, object: KubeObject, change: (draft: KubeObject) => void): boolean {
     const live = this.store.get(kind, object.metadata.namespace, object.metadata.name)
     if (live === undefined || live.metadata.uid !== object.metadata.uid) return false
     const draft = { ...live, metadata: copy(live.metadata) }
@@ -508,7 +508,7 @@ export class KubeApi {
     for (const kind of this.resources.all())
       for (const object of this.store.list(kind))
         if (object.metadata.ownerReferences?.some(({ uid }) => uid === owner.metadata.uid) === true)
-          this.settle(kind, object, (draft) => {
+          this.mutate(kind, object, (draft) => {
             draft.metadata.ownerReferences = (draft.metadata.ownerReferences ?? []).filter(
               ({ uid }) => uid !== owner.metadata.uid,
             )

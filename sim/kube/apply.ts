@@ -141,7 +141,7 @@ function merge(schema: Schema | undefined, live: unknown, applied: unknown, atRo
 }
 
 /** `.spec.template.spec.containers[name="app"].image` */
-const shown = (path: Path): string =>
+const formatPath = (path: Path): string =>
   path
     .filter((step) => step !== '.')
     .map((step) => {
@@ -177,7 +177,7 @@ function entry(writer: Writer, operation: 'Apply' | 'Update', apiVersion: string
 }
 
 /** Drops entries that own nothing, preserves the time of unchanged entries, and sorts as the API server does. */
-function settle(before: readonly ManagedFields[], after: readonly ManagedFields[]): ManagedFields[] {
+function normalizeManagedFields(before: readonly ManagedFields[], after: readonly ManagedFields[]): ManagedFields[] {
   const order = ({ operation, time = '', manager }: ManagedFields) => `${operation} ${time} ${manager}`
   return after
     .filter((item) => Object.keys(item.fieldsV1).length > 0)
@@ -236,7 +236,7 @@ export function apply(
   }
   merged.metadata = {
     ...merged.metadata,
-    managedFields: settle(before, [
+    managedFields: normalizeManagedFields(before, [
       ...others.map(({ item, paths }) => ({ ...item, fieldsV1: treeFrom(paths) })),
       entry(writer, 'Apply', applied.apiVersion, wanted),
     ]),
@@ -250,7 +250,7 @@ function applyConflict(
   const causes = conflicts.map(({ manager, apiVersion, path }) => ({
     reason: 'FieldManagerConflict',
     message: `conflict with "${manager}" using ${apiVersion}`,
-    field: shown(path),
+    field: formatPath(path),
   }))
   const managers = new Map<string, string[]>()
   for (const { message, field } of causes) {
@@ -295,5 +295,5 @@ export function trackUpdate(
   for (const [key, path] of mine === undefined ? [] : leaves(mine.fieldsV1))
     if (find(next, path) !== undefined) own.set(key, path)
   for (const [key, path] of changed) own.set(key, path)
-  return settle(before, [...kept, entry(writer, 'Update', next.apiVersion, own)])
+  return normalizeManagedFields(before, [...kept, entry(writer, 'Update', next.apiVersion, own)])
 }

@@ -52,7 +52,7 @@ const NODE_READS = new Set([
   'runtimeclasses',
 ])
 
-export const mayReadPath = (user: User, path: string): boolean =>
+export const canReadPath = (user: User, path: string): boolean =>
   isAdmin(user) ||
   OPEN_PATHS.has(path) ||
   (user.groups.includes('system:authenticated') && /^\/(apis?|openapi)(\/|$)/.test(path))
@@ -61,7 +61,7 @@ export const mayReadPath = (user: User, path: string): boolean =>
  * RBAC, reduced to kubeadm's bindings: admins can do everything, joining nodes and kubelets get what they need, and
  * everyone can read `kube-public/cluster-info`.
  */
-export function may(
+export function isAllowed(
   user: User,
   verb: string,
   kind: ResourceKind,

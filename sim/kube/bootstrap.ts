@@ -181,7 +181,7 @@ export function putToken(api: KubeApi, token: string, ttlMs: number): void {
   const header = encode(JSON.stringify({ alg: 'HS256', kid: id }))
   const payload = encode(text(info, 'data', 'kubeconfig') ?? '')
   const signature = createHmac('sha256', secret).update(`${header}.${payload}`).digest('base64url')
-  api.settle(maps, info, (draft) => put(draft, ['data', `jws-kubeconfig-${id}`], `${header}..${signature}`))
+  api.mutate(maps, info, (draft) => put(draft, ['data', `jws-kubeconfig-${id}`], `${header}..${signature}`))
 }
 
 /**
@@ -290,7 +290,7 @@ const kubeProxy = (version: string): Fields => ({
 export function setVersion(api: KubeApi, version: string): void {
   const maps = api.kind('v1', 'ConfigMap')
   const config = api.get(maps, 'kube-system', 'kubeadm-config')
-  api.settle(maps, config, (draft) => {
+  api.mutate(maps, config, (draft) => {
     const old = text(draft, 'data', 'ClusterConfiguration') ?? ''
     put(
       draft,
@@ -301,7 +301,7 @@ export function setVersion(api: KubeApi, version: string): void {
   const sets = api.kind('apps/v1', 'DaemonSet')
   const proxy = api.store.get(sets, 'kube-system', 'kube-proxy')
   if (proxy !== undefined)
-    api.settle(sets, proxy, (draft) => {
+    api.mutate(sets, proxy, (draft) => {
       put(
         draft,
         ['spec', 'template', 'spec', 'containers'],

@@ -1,12 +1,12 @@
 import type { ClusterInit } from './cluster.ts'
-import type { Authority, Leaf } from './pki.ts'
-import { authority, issue, keyPair, readAuthority } from './pki.ts'
+import type { CertificateAuthority, Leaf } from './pki.ts'
+import { createCa, issue, keyPair, readCa } from './pki.ts'
 
 const FOLDER = '/etc/kubernetes/pki'
 
 /** A control plane's PKI files by path, and the cluster CA. */
 export interface ClusterPki {
-  readonly root: Authority
+  readonly root: CertificateAuthority
   readonly files: Map<string, string>
 }
 
@@ -16,9 +16,9 @@ export interface ClusterPki {
  */
 export async function clusterPki({ node, pki }: Pick<ClusterInit, 'node' | 'pki'>, now: number): Promise<ClusterPki> {
   const present = (name: string): string | undefined => pki?.get(`${FOLDER}/${name}`)
-  const root = async (name: string, commonName: string): Promise<Authority> => {
+  const root = async (name: string, commonName: string): Promise<CertificateAuthority> => {
     const [pem, keyPem] = [present(`${name}.crt`), present(`${name}.key`)]
-    return pem === undefined || keyPem === undefined ? authority(commonName, now) : readAuthority(pem, keyPem)
+    return pem === undefined || keyPem === undefined ? createCa(commonName, now) : readCa(pem, keyPem)
   }
   const [main, etcd, frontProxy] = await Promise.all([
     root('ca', 'kubernetes'),
@@ -31,9 +31,9 @@ export async function clusterPki({ node, pki }: Pick<ClusterInit, 'node' | 'pki'
     [`${FOLDER}/sa.key`, serviceAccount.keyPem],
     [`${FOLDER}/sa.pub`, serviceAccount.publicPem],
   ])
-  keepLeaf(files, 'ca', main)
-  keepLeaf(files, 'etcd/ca', etcd)
-  keepLeaf(files, 'front-proxy-ca', frontProxy)
+  storeLeaf(files, 'ca', main)
+  storeLeaf(files, 'etcd/ca', etcd)
+  storeLeaf(files, 'front-proxy-ca', frontProxy)
   const names = [node.name, 'localhost', node.address, '127.0.0.1', '::1']
   const leaves = await Promise.all([
     issue(
@@ -55,11 +55,11 @@ export async function clusterPki({ node, pki }: Pick<ClusterInit, 'node' | 'pki'
     'etcd/server',
     'etcd/peer',
   ].entries())
-    keepLeaf(files, name, leaves[at]!)
+    storeLeaf(files, name, leaves[at]!)
   return { root: main, files }
 }
 
-export function keepLeaf(files: Map<string, string>, name: string, { pem, keyPem }: Leaf): void {
+export function storeLeaf(files: Map<string, string>, name: string, { pem, keyPem }: Leaf): void {
   files.set(`${FOLDER}/${name}.crt`, pem)
   files.set(`${FOLDER}/${name}.key`, keyPem)
 }

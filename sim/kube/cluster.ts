@@ -98,7 +98,7 @@ export interface NodeInfo {
   readonly conditions?: Readonly<Record<string, { readonly reason: string; readonly message: string }>>
 }
 
-export type JoinRefusal = 'unknown-token' | 'wrong-ca-hash' | 'no-certificate-key' | 'node-ready' | 'etcd-learner-busy'
+export type JoinError = 'unknown-token' | 'wrong-ca-hash' | 'no-certificate-key' | 'node-ready' | 'etcd-learner-busy'
 
 export interface KubeCluster {
   readonly endpoint: string
@@ -114,7 +114,7 @@ export interface KubeCluster {
     readonly caCertHashes: readonly string[]
     readonly node: NodeInfo
     readonly controlPlane?: { readonly certificateKey?: string }
-  }): Promise<{ readonly ok: true } | { readonly ok: false; readonly refused: JoinRefusal }>
+  }): Promise<{ readonly ok: true } | { readonly ok: false; readonly refused: JoinError }>
   /** etcd members as `etcdctl member list` shows them. */
   etcdMembers(): readonly {
     readonly id: string
@@ -135,7 +135,7 @@ export interface KubeCluster {
   upgradeNode(node: string): void
   kubeletVersion(node: string, version: string): void
   /** Reports the resources that a kubelet reserves, in millicores and KiB. */
-  keep(node: string, reserved: { readonly milliCpu: number; readonly memoryKi: number }): void
+  setReserved(node: string, reserved: { readonly milliCpu: number; readonly memoryKi: number }): void
   /** Reports that a node's API server and etcd manifests were removed or restored. */
   staticPods(node: string, state: 'running' | 'stopped'): void
   /** `kubeadm certs renew all`: returns a control plane's reissued certificates and kubeconfigs by path. */

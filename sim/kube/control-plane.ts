@@ -8,8 +8,8 @@ import { KubeApi } from './api.ts'
 import { bootstrapUser } from './auth.ts'
 import { putCertificates, putStaticPods, putToken, seedCluster, seedK3s, setVersion } from './bootstrap.ts'
 import { addCiliumOperator } from './cilium-operator.ts'
-import type { ClusterInit, JoinRefusal, K3sControl, K3sInit, KubeCluster, NodeInfo } from './cluster.ts'
-import { clusterPki, keepLeaf } from './cluster-pki.ts'
+import type { ClusterInit, JoinError, K3sControl, K3sInit, KubeCluster, NodeInfo } from './cluster.ts'
+import { clusterPki, storeLeaf } from './cluster-pki.ts'
 import { conditionOf } from './conditions.ts'
 import { Controllers } from './controllers.ts'
 import { addArgoCd } from './gitops/argocd.ts'
@@ -19,10 +19,10 @@ import { Engines } from './gitops/engine.ts'
 import { addFleet } from './gitops/fleet.ts'
 import { addFlux } from './gitops/flux.ts'
 import { Housekeeping } from './housekeeping.ts'
-import { k3sControl, keptAddress } from './k3s.ts'
+import { k3sControl, virtualIp } from './k3s.ts'
 import { runKubectl } from './kubectl/kubectl.ts'
 import { Nodes, withV } from './nodes.ts'
-import type { Authority, Leaf } from './pki.ts'
+import type { CertificateAuthority, Leaf } from './pki.ts'
 import { issue, publicKeyHash } from './pki.ts'
 import { Pods } from './pods.ts'
 import type { ApiServer, KubeFault } from './server.ts'
@@ -75,7 +75,7 @@ export class SimulatedCluster implements KubeCluster {
   #k3sInit: K3sInit | undefined
   readonly #parts: ClusterParts
   #input: ClusterInit
-  readonly #authority: Authority
+  readonly #authority: CertificateAuthority
   readonly #pki: Map<string, string>
   /** Control planes whose static pod manifests were removed. */
   readonly #stopped = new Set<string>()
@@ -90,7 +90,7 @@ export class SimulatedCluster implements KubeCluster {
   private constructor(
     parts: ClusterParts,
     input: ClusterInit,
-    root: Authority,
+    root: CertificateAuthority,
     pki: Map<string, string>,
     k3s?: K3sInit,
   ) {
@@ -187,7 +187,7 @@ export class SimulatedCluster implements KubeCluster {
     if (this.#k3sInit === undefined) await this.#issueUser('admin', 'kubernetes-admin', ['kubeadm:cluster-admins'])
     else await this.#issueUser('admin', 'system:admin', ['system:masters'])
     await this.#issueUser('super-admin', 'kubernetes-super-admin', ['system:masters'])
-    keepLeaf(this.#pki, 'apiserver', await this.#serve(input.node))
+    storeLeaf(this.#pki, 'apiserver', await this.#serve(input.node))
     if (this.#k3sInit === undefined) seedCluster(this.api, input, this.#authority.pem)
     else seedK3s(this.api, this.#k3sInit)
     for (const { token, ttlMs } of input.bootstrapTokens) this.createToken(token, ttlMs)
@@ -307,7 +307,7 @@ export class SimulatedCluster implements KubeCluster {
   /** A kubeadm cluster's shared endpoint is always up. A K3s cluster has one only if kube-vip is deployed. */
   #shared(): { readonly host: string; readonly port: number } | undefined {
     if (this.#k3sInit !== undefined) {
-      const host = keptAddress(this.api)
+      const host = virtualIp(this.api)
       return host === undefined ? undefined : { host, port: API_PORT }
     }
     const cut = this.endpoint.lastIndexOf(':')
@@ -358,8 +358,8 @@ export class SimulatedCluster implements KubeCluster {
     ])
   }
 
-  async join(input: JoinInput): Promise<{ readonly ok: true } | { readonly ok: false; readonly refused: JoinRefusal }> {
-    const refuse = (refused: JoinRefusal) => ({ ok: false as const, refused })
+  async join(input: JoinInput): Promise<{ readonly ok: true } | { readonly ok: false; readonly refused: JoinError }> {
+    const refuse = (refused: JoinError) => ({ ok: false as const, refused })
     if (bootstrapUser(this.api, input.token) === undefined) return refuse('unknown-token')
     if (input.caCertHashes.length > 0 && !input.caCertHashes.includes(this.caCertHash)) return refuse('wrong-ca-hash')
     const node = this.api.store.get(this.api.kind('v1', 'Node'), undefined, input.node.name)
@@ -436,7 +436,7 @@ export class SimulatedCluster implements KubeCluster {
     const kubelet = this.nodes.kubelets.get(node)
     if (kubelet === undefined) throw new Error(`the simulated cluster has no control plane "${node}"`)
     const { files } = await clusterPki({ node: kubelet.info, pki: this.#pki }, this.#parts.clock.now())
-    keepLeaf(files, 'apiserver', await this.#servingCertificate(kubelet.info))
+    storeLeaf(files, 'apiserver', await this.#servingCertificate(kubelet.info))
     await this.#issueUser('admin', 'kubernetes-admin', ['kubeadm:cluster-admins'])
     await this.#issueUser('super-admin', 'kubernetes-super-admin', ['system:masters'])
     return files
@@ -447,7 +447,7 @@ export class SimulatedCluster implements KubeCluster {
     for (const [component, given] of annotations) {
       const pod = this.api.store.get(pods, 'kube-system', `${component}-${node}`)
       if (pod === undefined) continue
-      this.api.settle(pods, pod, (draft) => {
+      this.api.mutate(pods, pod, (draft) => {
         draft.metadata.annotations = { ...draft.metadata.annotations, ...given }
       })
     }
@@ -463,8 +463,8 @@ export class SimulatedCluster implements KubeCluster {
     this.controllers.poke()
   }
 
-  keep(node: string, reserved: { readonly milliCpu: number; readonly memoryKi: number }): void {
-    this.nodes.keep(node, reserved)
+  setReserved(node: string, reserved: { readonly milliCpu: number; readonly memoryKi: number }): void {
+    this.nodes.setReserved(node, reserved)
   }
 
   staticPods(node: string, state: 'running' | 'stopped'): void {

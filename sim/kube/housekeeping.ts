@@ -84,7 +84,7 @@ export class Housekeeping {
         conditionOf(definition, 'Established')?.['status'] === 'True' &&
         definition.metadata.finalizers === undefined
       )
-        this.#api.settle(kind, definition, (draft) => {
+        this.#api.mutate(kind, definition, (draft) => {
           draft.metadata.finalizers = ['customresourcecleanup.apiextensions.k8s.io']
         })
     }
@@ -99,7 +99,7 @@ export class Housekeeping {
   #establish(definition: KubeObject): void {
     const now = stamp(this.#api.clock.now())
     this.#establishing.delete(definition.metadata.uid ?? '')
-    this.#api.settle(this.#api.kind('apiextensions.k8s.io/v1', 'CustomResourceDefinition'), definition, (draft) => {
+    this.#api.mutate(this.#api.kind('apiextensions.k8s.io/v1', 'CustomResourceDefinition'), definition, (draft) => {
       setCondition(
         draft,
         { type: 'NamesAccepted', status: 'True', reason: 'NoConflicts', message: 'no conflicts found' },
@@ -172,7 +172,7 @@ export class Housekeeping {
           volumeMode: 'Filesystem',
         },
       })
-      this.#api.settle(kind, claim, (draft) => {
+      this.#api.mutate(kind, claim, (draft) => {
         put(draft, ['spec', 'volumeName'], volume)
         put(draft, ['spec', 'storageClassName'], found.metadata.name)
         draft['status'] = { phase: 'Bound', accessModes, capacity }
@@ -184,7 +184,7 @@ export class Housekeeping {
     const kind = this.#api.kind('policy/v1', 'PodDisruptionBudget')
     for (const budget of this.#api.store.list(kind)) {
       const state = budgetState(budget, this.#api.store.list(this.#api.kind('v1', 'Pod'), budget.metadata.namespace))
-      this.#api.settle(kind, budget, (draft) => {
+      this.#api.mutate(kind, budget, (draft) => {
         put(draft, ['status'], {
           ...fields(draft, 'status'),
           currentHealthy: state.healthy,
@@ -228,7 +228,7 @@ export class Housekeeping {
       const rest = finalizers.filter((finalizer) => finalizer !== 'foregroundDeletion')
       if (rest.length === 0) this.#api.store.remove(kind, namespace, name)
       else
-        this.#api.settle(kind, object, (draft) => {
+        this.#api.mutate(kind, object, (draft) => {
           draft.metadata.finalizers = rest
         })
     }

@@ -12,7 +12,7 @@ const REMOVED = 'etcd.k3s.cattle.io/removed-node-name'
 const ETCD_ROLE = 'node-role.kubernetes.io/etcd'
 
 /** What the K3s logic needs from its cluster. */
-interface K3sSeams {
+interface K3sContext {
   readonly api: KubeApi
   readonly controllers: Controllers
   readonly init: K3sInit
@@ -30,7 +30,7 @@ interface K3sSeams {
  * removes a server from etcd when its Node is annotated or deleted. @see
  * https://github.com/k3s-io/k3s/blob/master/pkg/etcd/member_controller.go
  */
-export function k3sControl(seams: K3sSeams): K3sControl {
+export function k3sControl(seams: K3sContext): K3sControl {
   const { api, controllers } = seams
   const nodes = () => api.kind('v1', 'Node')
   /** Members whose Node has existed. A new member registers its Node shortly after joining. */
@@ -44,7 +44,7 @@ export function k3sControl(seams: K3sSeams): K3sControl {
       if (node === undefined ? !registered.has(id) : !asked) continue
       seams.removeMember(id)
       if (node === undefined) continue
-      api.settle(nodes(), node, (draft) => {
+      api.mutate(nodes(), node, (draft) => {
         draft.metadata.annotations = { ...draft.metadata.annotations, [REMOVED]: name }
         delete draft.metadata.labels?.[ETCD_ROLE]
       })
@@ -112,7 +112,7 @@ export function k3sControl(seams: K3sSeams): K3sControl {
       const node = api.store.get(nodes(), undefined, name)
       if (node === undefined || started.network === undefined) return
       const backend = { [FLANNEL_BACKEND]: started.network }
-      api.settle(nodes(), node, (draft) => {
+      api.mutate(nodes(), node, (draft) => {
         draft.metadata.annotations = { ...draft.metadata.annotations, ...backend }
       })
     },
@@ -131,7 +131,7 @@ export function k3sControl(seams: K3sSeams): K3sControl {
 }
 
 /** The virtual IP of the kube-vip DaemonSet; `undefined` if there is none. */
-export function keptAddress(api: KubeApi): string | undefined {
+export function virtualIp(api: KubeApi): string | undefined {
   for (const set of api.store.list(api.kind('apps/v1', 'DaemonSet')))
     for (const container of list(set, 'spec', 'template', 'spec', 'containers')) {
       if (!(text(container, 'image') ?? '').includes('/kube-vip:')) continue

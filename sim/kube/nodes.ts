@@ -89,7 +89,7 @@ export class Nodes {
       era: ++this.#eras,
       podCidr,
     })
-    this.#api.settle(kind, created, (draft) => {
+    this.#api.mutate(kind, created, (draft) => {
       put(draft, ['status'], { ...fields(draft, 'status'), ...nodeStatus(info) })
       const calm = { lastHeartbeatTime: now }
       setCondition(
@@ -151,7 +151,7 @@ export class Nodes {
     const kind = this.#api.kind('coordination.k8s.io/v1', 'Lease')
     const lease = this.#api.store.get(kind, 'kube-node-lease', name)
     if (lease === undefined || this.kubelets.get(name)?.running !== true) return
-    this.#api.settle(kind, lease, (draft) => put(draft, ['spec', 'renewTime'], this.#renewTime()))
+    this.#api.mutate(kind, lease, (draft) => put(draft, ['spec', 'renewTime'], this.#renewTime()))
   }
 
   /** Attaches the kubelets to the current Node objects, regardless of what created them. */
@@ -195,7 +195,7 @@ export class Nodes {
     const node = this.#api.store.get(this.#kind(), undefined, name)
     if (node === undefined) return
     const now = stamp(this.#api.clock.now())
-    this.#api.settle(this.#kind(), node, (draft) => {
+    this.#api.mutate(this.#kind(), node, (draft) => {
       if (reachable) {
         // The machine's address may have changed.
         const { info } = this.kubelets.get(name) ?? {}
@@ -237,7 +237,7 @@ export class Nodes {
     if (!reachable)
       for (const pod of this.#api.store.list(pods))
         if (text(pod, 'spec', 'nodeName') === name)
-          this.#api.settle(pods, pod, (draft) =>
+          this.#api.mutate(pods, pod, (draft) =>
             setCondition(draft, { type: 'Ready', status: 'False', reason: 'NodeNotReady', message: '' }, now, {
               lastProbeTime: null,
             }),
@@ -261,19 +261,19 @@ export class Nodes {
     const node = this.#api.store.get(this.#kind(), undefined, name)
     if (kubelet === undefined || node === undefined) return
     kubelet.info = { ...kubelet.info, kubeletVersion: version }
-    this.#api.settle(this.#kind(), node, (draft) =>
+    this.#api.mutate(this.#kind(), node, (draft) =>
       put(draft, ['status', 'nodeInfo', 'kubeletVersion'], withV(version)),
     )
   }
 
   /** Sets allocatable resources: capacity minus reservations and the eviction threshold. */
-  keep(name: string, { milliCpu, memoryKi }: { readonly milliCpu: number; readonly memoryKi: number }): void {
+  setReserved(name: string, { milliCpu, memoryKi }: { readonly milliCpu: number; readonly memoryKi: number }): void {
     const kubelet = this.kubelets.get(name)
     const node = this.#api.store.get(this.#kind(), undefined, name)
     if (kubelet === undefined || node === undefined) return
     const { cores, memoryMiB } = kubelet.info
     const cpu = cores * 1_000 - milliCpu
-    this.#api.settle(this.#kind(), node, (draft) => {
+    this.#api.mutate(this.#kind(), node, (draft) => {
       put(draft, ['status', 'allocatable', 'cpu'], cpu % 1_000 === 0 ? String(cpu / 1_000) : `${cpu}m`)
       put(draft, ['status', 'allocatable', 'memory'], `${Math.max(0, memoryMiB * 1024 - memoryKi - EVICTION_KI)}Ki`)
     })
@@ -297,7 +297,7 @@ export class Nodes {
         })
       }
       if (conditionOf(node, 'Ready')?.['status'] === 'False' && !taintKeys(node).includes(NOT_READY))
-        this.#api.settle(kind, node, (draft) =>
+        this.#api.mutate(kind, node, (draft) =>
           setTaints(draft, [], [{ effect: 'NoSchedule', key: NOT_READY, timeAdded: now }]),
         )
     }
@@ -307,7 +307,7 @@ export class Nodes {
     const node = this.#api.store.get(this.#kind(), undefined, name)
     if (node === undefined || this.kubelets.get(name)?.running !== true) return
     const now = stamp(this.#api.clock.now())
-    this.#api.settle(this.#kind(), node, (draft) => {
+    this.#api.mutate(this.#kind(), node, (draft) => {
       setCondition(
         draft,
         { type: 'Ready', status: 'True', reason: 'KubeletReady', message: 'kubelet is posting ready status' },

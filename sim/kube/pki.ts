@@ -1,5 +1,5 @@
 import { X509Certificate, createHash, createPrivateKey, createPublicKey } from 'node:crypto'
-import { certificate, holder, subjectOf, type Holder } from '../certificate.ts'
+import { issueCertificate, createIdentity, subjectOf, type Identity } from '../certificate.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
 /** kubeadm's defaults: 8760 h for certificates, 87600 h for CAs. */
@@ -17,20 +17,20 @@ export interface Leaf {
   readonly keyPem: string
 }
 
-export interface Authority extends Leaf, Holder {}
+export interface CertificateAuthority extends Leaf, Identity {}
 
 /** SEC 1 (`EC PRIVATE KEY`), as Go's tools write it. */
-const privatePem = ({ key }: Holder): string => key.export({ type: 'sec1', format: 'pem' }).toString()
+const privatePem = ({ key }: Identity): string => key.export({ type: 'sec1', format: 'pem' }).toString()
 
-export async function authority(commonName: string, now: number): Promise<Authority> {
-  const self = await holder([['CN', commonName]])
+export async function createCa(commonName: string, now: number): Promise<CertificateAuthority> {
+  const self = await createIdentity([['CN', commonName]])
   const life = { notBefore: now - BACKDATED_MS, notAfter: now + AUTHORITY_MS }
-  const pem = certificate(self, self, { ...life, usages: 'authority', subjects: [commonName] })
+  const pem = issueCertificate(self, self, { ...life, usages: 'authority', subjects: [commonName] })
   return { ...self, pem, keyPem: privatePem(self) }
 }
 
 /** Loads an existing CA, as kubeadm does when it finds the files. */
-export async function readAuthority(pem: string, keyPem: string): Promise<Authority> {
+export async function readCa(pem: string, keyPem: string): Promise<CertificateAuthority> {
   return { name: subjectOf(pem), key: createPrivateKey(keyPem), pem, keyPem }
 }
 
@@ -42,16 +42,20 @@ export interface LeafRequest {
   readonly subjects?: readonly string[]
 }
 
-export async function issue(by: Authority, request: LeafRequest, now: number): Promise<Leaf> {
+export async function issue(by: CertificateAuthority, request: LeafRequest, now: number): Promise<Leaf> {
   const { commonName, organizations = [], ...wanted } = request
-  const subject = await holder([...organizations.map((name) => ['O', name] as const), ['CN', commonName]])
-  const pem = certificate(subject, by, { ...wanted, notBefore: now - BACKDATED_MS, notAfter: now + CERTIFICATE_MS })
+  const subject = await createIdentity([...organizations.map((name) => ['O', name] as const), ['CN', commonName]])
+  const pem = issueCertificate(subject, by, {
+    ...wanted,
+    notBefore: now - BACKDATED_MS,
+    notAfter: now + CERTIFICATE_MS,
+  })
   return { pem, keyPem: privatePem(subject) }
 }
 
 /** A bare key pair: the service account signing key. */
 export async function keyPair(): Promise<{ readonly keyPem: string; readonly publicPem: string }> {
-  const keyPem = privatePem(await holder([]))
+  const keyPem = privatePem(await createIdentity([]))
   return { keyPem, publicPem: createPublicKey(keyPem).export({ type: 'spki', format: 'pem' }).toString() }
 }
 

@@ -54,7 +54,7 @@ export class Pods {
     const pods = this.#api.store.list(kind)
     const load = (node: KubeObject) =>
       pods.filter((other) => text(other, 'spec', 'nodeName') === node.metadata.name).length
-    const refusals = nodes.map((node) => refusal(pod, node))
+    const refusals = nodes.map((node) => unschedulableReason(pod, node))
     const fits = nodes.filter((_, index) => refusals[index] === undefined).sort((a, b) => load(a) - load(b))
     const [best] = fits
     if (best === undefined || waiting !== undefined) {
@@ -63,14 +63,14 @@ export class Pods {
       const why =
         waiting ??
         `0/${nodes.length} nodes are available: ${[...counted].map(([reason, count]) => `${count} ${reason}`).join(', ')}. no new claims to deallocate, preemption: 0/${nodes.length} nodes are available: ${nodes.length} Preemption is not helpful for scheduling.`
-      this.#api.settle(kind, pod, (draft) =>
+      this.#api.mutate(kind, pod, (draft) =>
         setCondition(draft, { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: why }, now, {
           lastProbeTime: null,
         }),
       )
       return
     }
-    this.#api.settle(kind, pod, (draft) => bind(draft, best.metadata.name, now))
+    this.#api.mutate(kind, pod, (draft) => bind(draft, best.metadata.name, now))
   }
 
   /** Claims bind when their class exists; without a class the pod waits. */
@@ -121,7 +121,7 @@ export class Pods {
       (at(pod, 'spec', 'hostNetwork') === true
         ? hostAddress
         : `${podCidr.split('.').slice(0, 3).join('.')}.${(this.#addresses++ % 250) + 2}`)
-    this.#api.settle(this.#api.kind('v1', 'Pod'), pod, (draft) => {
+    this.#api.mutate(this.#api.kind('v1', 'Pod'), pod, (draft) => {
       const probe = { lastProbeTime: null }
       for (const type of ['PodReadyToStartContainers', 'Initialized', 'Ready', 'ContainersReady'])
         setReady(draft, type, now, probe)
@@ -137,7 +137,7 @@ export class Pods {
 
   #finish(pod: KubeObject): void {
     const now = stamp(this.#api.clock.now())
-    this.#api.settle(this.#api.kind('v1', 'Pod'), pod, (draft) => {
+    this.#api.mutate(this.#api.kind('v1', 'Pod'), pod, (draft) => {
       put(draft, ['status', 'phase'], 'Succeeded')
       for (const type of ['Ready', 'ContainersReady'])
         setCondition(draft, { type, status: 'False', reason: 'PodCompleted', message: '' }, now, {
@@ -202,7 +202,7 @@ function tolerates(pod: unknown, taint: Taint): boolean {
 }
 
 /** The scheduler's reason why the pod does not fit the node; `undefined` if it fits. */
-export function refusal(pod: unknown, node: KubeObject): string | undefined {
+export function unschedulableReason(pod: unknown, node: KubeObject): string | undefined {
   if (
     at(node, 'spec', 'unschedulable') === true &&
     !tolerates(pod, { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' })

@@ -7,7 +7,7 @@ import type { FaultPlan } from '../faults.ts'
 import type { DeleteOptions, KubeApi, ListOptions, PatchType, WriteOptions } from './api.ts'
 import { inVersion, selection } from './api.ts'
 import type { User } from './auth.ts'
-import { ANONYMOUS, bootstrapUser, certificateUser, may, mayReadPath } from './auth.ts'
+import { ANONYMOUS, bootstrapUser, certificateUser, isAllowed, canReadPath } from './auth.ts'
 import { discovery } from './discovery.ts'
 import { at, number, text } from './object.ts'
 import type { ResourceKind } from './resource.ts'
@@ -144,11 +144,11 @@ class Exchange {
     const path = this.#url.pathname
     const target = this.#target(path)
     if (target === undefined) {
-      if (!mayReadPath(user, path)) throw forbiddenPath(user.name, path, (this.#request.method ?? 'get').toLowerCase())
+      if (!canReadPath(user, path)) throw forbiddenPath(user.name, path, (this.#request.method ?? 'get').toLowerCase())
       return this.#plain(path)
     }
     const verb = this.#verb(target)
-    if (!may(user, verb, target.kind, target.namespace, target.name))
+    if (!isAllowed(user, verb, target.kind, target.namespace, target.name))
       throw forbidden(user.name, verb, target.kind, target.name, target.namespace)
     if (verb === 'watch') return this.#watch(target)
     const [code, answer] = this.#operate(verb, target, body)

@@ -4,7 +4,7 @@ import { setCondition } from './conditions.ts'
 import type { Controllers } from './controllers.ts'
 import type { Fields, KubeObject } from './object.ts'
 import { fields, list, number, put, same, stamp, text } from './object.ts'
-import { bind, podFrom, refusal, templateHash } from './pods.ts'
+import { bind, podFrom, unschedulableReason, templateHash } from './pods.ts'
 
 /** Maximum pods created per owner and pass. A real controller manager creates them in growing batches. */
 const MAX_NEW_PODS = 500
@@ -57,7 +57,7 @@ export class Workloads {
   }
 
   #status(object: KubeObject, change: (draft: KubeObject) => void): void {
-    this.#api.settle(this.#api.kind(object.apiVersion, object.kind), object, (draft) => {
+    this.#api.mutate(this.#api.kind(object.apiVersion, object.kind), object, (draft) => {
       put(draft, ['status', 'observedGeneration'], draft.metadata.generation ?? 1)
       change(draft)
     })
@@ -105,12 +105,12 @@ export class Workloads {
       })
       return
     }
-    this.#api.settle(sets, current, (draft) => put(draft, ['spec', 'replicas'], wanted))
+    this.#api.mutate(sets, current, (draft) => put(draft, ['spec', 'replicas'], wanted))
     const ready = this.#pods(current).filter(isReady).length
     const old = owned.filter((set) => set !== current)
     // Old pods are deleted once the new ones are ready; partial steps of a rolling update are not simulated.
     if (ready >= wanted)
-      for (const set of old) this.#api.settle(sets, set, (draft) => put(draft, ['spec', 'replicas'], 0))
+      for (const set of old) this.#api.mutate(sets, set, (draft) => put(draft, ['spec', 'replicas'], 0))
     const oldPods = old.flatMap((set) => this.#pods(set))
     const available = ready + oldPods.filter(isReady).length
     const made = this.#pods(current).length
@@ -205,7 +205,7 @@ export class Workloads {
     ]
     const template = { spec: { ...fields(set, 'spec', 'template', 'spec'), tolerations } }
     const pods = this.#pods(set)
-    const wanted = nodes.filter((node) => refusal(template, node) === undefined)
+    const wanted = nodes.filter((node) => unschedulableReason(template, node) === undefined)
     const now = stamp(this.#api.clock.now())
     for (const node of wanted) {
       const { name } = node.metadata
@@ -222,7 +222,7 @@ export class Workloads {
       const { object } = this.#api.create(kind, set.metadata.namespace, pod, {
         fieldManager: 'kube-controller-manager',
       })
-      this.#api.settle(kind, object, (draft) => bind(draft, name, now))
+      this.#api.mutate(kind, object, (draft) => bind(draft, name, now))
     }
     for (const pod of pods)
       if (!nodes.some(({ metadata }) => metadata.name === text(pod, 'spec', 'nodeName')) || !stays(pod, nodes))
@@ -331,7 +331,7 @@ export class Workloads {
         },
       )
     const done = pods.some((pod) => text(pod, 'status', 'phase') === 'Succeeded')
-    this.#api.settle(this.#api.kind('batch/v1', 'Job'), job, (draft) => {
+    this.#api.mutate(this.#api.kind('batch/v1', 'Job'), job, (draft) => {
       put(draft, ['status', 'startTime'], text(draft, 'status', 'startTime') ?? now)
       put(draft, ['status', 'ready'], pods.filter(isReady).length)
       counts(draft, { active: done ? 0 : pods.length, succeeded: done ? 1 : 0 })
@@ -381,5 +381,5 @@ function counts(draft: KubeObject, values: Readonly<Record<string, number>>): vo
 function stays(pod: KubeObject, nodes: readonly KubeObject[]): boolean {
   const node = nodes.find(({ metadata }) => metadata.name === text(pod, 'spec', 'nodeName'))
   const executing = list(node, 'spec', 'taints').filter((taint) => text(taint, 'effect') === 'NoExecute')
-  return node !== undefined && refusal(pod, { ...node, spec: { taints: executing } }) === undefined
+  return node !== undefined && unschedulableReason(pod, { ...node, spec: { taints: executing } }) === undefined
 }

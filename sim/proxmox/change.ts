@@ -2,10 +2,10 @@ import { badParameters, failed } from './errors.ts'
 import { DISK_KEY, isConfigKey } from './config-keys.ts'
 import type { Value } from './config-keys.ts'
 import { normalize } from './create.ts'
-import { checkDrives, makeDrive } from './drive.ts'
+import { checkDrives, createDrive } from './drive.ts'
 import { configLock, LOCK_WAIT_MS } from './locks.ts'
 import { parseProperties, parseSize, printProperties, printSize } from './property.ts'
-import { digestOf, disksOf, furtherDisks, refuseLocked } from './vm.ts'
+import { digestOf, disksOf, additionalDisks, assertUnlocked } from './vm.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
@@ -32,7 +32,7 @@ export function checkChange(world: World, vm: Vm, change: ConfigChange): void {
     throw failed('detected modified configuration - file changed by other user? Try again.')
   }
   checkDrives(world, values)
-  refuseLocked(vm)
+  assertUnlocked(vm)
 }
 
 /** Applies a validated change under the config lock, immediately or as pending. */
@@ -46,7 +46,7 @@ export function applyChange(world: World, vm: Vm, change: ConfigChange, log: (li
       let stored: Value | undefined
       if (DISK_KEY.test(key)) {
         releaseDrive(world, vm, key)
-        stored = (await makeDrive(world, vm, key, String(value), log)).value
+        stored = (await createDrive(world, vm, key, String(value), log)).value
       } else stored = normalize(world, key, value)
       log(`update VM ${vm.vmid}: -${key}`)
       if (vm.running && !isLive(vm, key)) vm.pending.set(key, stored)
@@ -69,7 +69,7 @@ function isLive({ config }: Vm, key: string): boolean {
 }
 
 async function showDisks(world: World, vm: Vm): Promise<void> {
-  if (vm.running) await world.machines.plug?.(world.machineId(vm.vmid), furtherDisks(vm, world.storages))
+  if (vm.running) await world.machines.plug?.(world.machineId(vm.vmid), additionalDisks(vm, world.storages))
 }
 
 function removeKey(world: World, vm: Vm, key: string): void {
@@ -104,7 +104,7 @@ function releaseDrive(world: World, vm: Vm, key: string): void {
 /** `PUT …/resize`: `40G` or `+8G`; grows only. */
 export function resizeDisk(world: World, vm: Vm, disk: string, size: string, user: string): string {
   const load = () => {
-    refuseLocked(vm)
+    assertUnlocked(vm)
     const value = vm.config.get(disk)
     if (value === undefined) throw failed(`disk '${disk}' does not exist`)
     const { first, named } = parseProperties(String(value))
@@ -130,7 +130,7 @@ export function resizeDisk(world: World, vm: Vm, disk: string, size: string, use
 /** `DELETE /nodes/{node}/qemu/{vmid}` */
 export function destroyVm(world: World, vm: Vm, user: string): string {
   const check = () => {
-    refuseLocked(vm)
+    assertUnlocked(vm)
     if (vm.config.get('protection') === 1) throw failed(`can't remove VM ${vm.vmid} - protection mode enabled`)
     if (vm.running) throw failed(`VM ${vm.vmid} is running - destroy failed`)
     const base = world.storages

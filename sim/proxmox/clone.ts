@@ -5,7 +5,7 @@ import { allocate } from './drive.ts'
 import { CLONE_SOURCE_LOCK_WAIT_MS, configLock } from './locks.ts'
 import { parseProperties, printProperties } from './property.ts'
 import type { Volume } from './storage.ts'
-import { disksOf, isTemplate, refuseLocked } from './vm.ts'
+import { disksOf, isTemplate, assertUnlocked } from './vm.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
@@ -37,7 +37,7 @@ export async function cloneVm(world: World, source: Vm, input: CloneInput): Prom
   }
   return world.locks.hold(configLock(source.vmid), CLONE_SOURCE_LOCK_WAIT_MS, async () => {
     await world.clock.work(world.durations.cloneLookup)
-    refuseLocked(source)
+    assertUnlocked(source)
     if (world.vms.has(newid)) throw failed(`unable to create VM ${newid}: config file already exists`)
     const disks = disksOf(source).map((disk) => ({ ...disk, volume: world.storages.find(source.node, disk.volid) }))
     for (const { key, volid, volume } of disks) {
@@ -129,8 +129,8 @@ async function copyDisks(
 }
 
 /** `POST …/template`: disks become base volumes. */
-export function makeTemplate(world: World, vm: Vm, user: string): string {
-  refuseLocked(vm)
+export function convertToTemplate(world: World, vm: Vm, user: string): string {
+  assertUnlocked(vm)
   if (isTemplate(vm)) throw failed("you can't convert a template to a template")
   if (vm.running) throw failed("you can't convert a VM to template if VM is running")
   return world.tasks.start(vm.node, 'qmtemplate', String(vm.vmid), user, async () => {

@@ -34,7 +34,7 @@ export interface Control {
   tasks(): readonly Task[]
   setFaults(faults: Faults<ProxmoxFault>): void
   /** Resolves when no task is running. */
-  settle(): Promise<void>
+  waitForTasks(): Promise<void>
 }
 
 export function control(world: World): Control {
@@ -92,7 +92,7 @@ export function control(world: World): Control {
         .flatMap(({ volid, vmid, sizeBytes }) => (vmid === undefined ? [] : [{ volid, vmid, sizeBytes }])),
     tasks: () => world.tasks.all(),
     setFaults: (faults) => world.faults.set(faults),
-    settle: () => world.tasks.settle(),
+    waitForTasks: () => world.tasks.waitForIdle(),
   }
 }
 

@@ -2,7 +2,7 @@ import type { Access } from './access.ts'
 import { badParameters, failed } from './errors.ts'
 import { DISK_KEY } from './config-keys.ts'
 import type { Value } from './config-keys.ts'
-import { checkDrives, makeDrive } from './drive.ts'
+import { checkDrives, createDrive } from './drive.ts'
 import { configLock, LOCK_WAIT_MS } from './locks.ts'
 import { startVm } from './power.ts'
 import { parseProperties, printProperties } from './property.ts'
@@ -72,7 +72,7 @@ async function finishConfig(
       if (stored !== undefined) config.set(key, stored)
       continue
     }
-    const drive = await makeDrive(world, vm, key, String(value), log)
+    const drive = await createDrive(world, vm, key, String(value), log)
     if (drive.made !== undefined) made.push(drive.made)
     config.set(key, drive.value)
   }

@@ -14,14 +14,14 @@ const FIRMWARE_BYTES = 4 * MIB
 const CLOUD_INIT_BYTES = 4 * MIB
 
 /** A parsed drive value. */
-type Wanted =
+type DriveRequest =
   | { readonly kind: 'empty' }
   | { readonly kind: 'cdrom'; readonly volid: string }
   | { readonly kind: 'cloud-init'; readonly storage: string }
   | { readonly kind: 'new'; readonly storage: string; readonly gib: number; readonly source: string | undefined }
   | { readonly kind: 'existing'; readonly volid: string }
 
-function wanted(value: string): Wanted {
+function wanted(value: string): DriveRequest {
   const { first, named } = parseProperties(value)
   const file = named.get('file') ?? first
   if (file === 'none' || file === 'cdrom') return { kind: 'empty' }
@@ -67,7 +67,7 @@ export function checkDrives(world: World, values: Values): void {
  * Creates the volume for a drive value.
  * @returns The config value, e.g. `local-lvm:vm-101-disk-0,discard=on,size=3G`, and the new volume, if any.
  */
-export async function makeDrive(
+export async function createDrive(
   world: World,
   vm: Vm,
   key: string,

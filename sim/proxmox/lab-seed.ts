@@ -1,5 +1,5 @@
 import type { LabNetwork } from '../../lab/network.ts'
-import { seedOf, type Seed } from '../../lab/seed.ts'
+import { buildSeed, type Seed } from '../../lab/seed.ts'
 import type { MachineSpec } from '../machine.ts'
 
 /**
@@ -14,7 +14,7 @@ export function labSeed(spec: MachineSpec, network: LabNetwork): { readonly numb
   const number = Number(address.split('.')[3])
   if (network.address(number) !== address) throw new Error(`${name}: ${address} is not in the lab's network`)
   const { gateway, searchDomain } = cloudInit
-  const seed = seedOf({
+  const seed = buildSeed({
     hostname: name,
     user: cloudInit.user ?? 'debian',
     authorizedKeys: cloudInit.sshKeys,

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { scaledClock } from '../clock.ts'
-import { machinesOver } from '../machines-http.ts'
+import { remoteMachines } from '../machines-http.ts'
 import { GUIDE_TOKEN } from './guide-token.ts'
 import { simProxmox } from './proxmox.ts'
 
@@ -21,7 +21,7 @@ const pve = await simProxmox({
   port: Number(values.port),
   tokens: [GUIDE_TOKEN],
   images: values.image,
-  ...(values.machines !== undefined && { machines: machinesOver(values.machines) }),
+  ...(values.machines !== undefined && { machines: remoteMachines(values.machines) }),
 })
 const { url, caPem, fingerprint, authorization } = pve
 process.stdout.write(`${JSON.stringify({ ready: true, url, caPem, fingerprint, authorization })}\n`)

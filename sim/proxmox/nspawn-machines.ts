@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Computer } from '../../lab/guest.ts'
+import type { Guest } from '../../lab/guest.ts'
 import { openContainer } from '../../lab/container.ts'
 import type { LabNetwork } from '../../lab/network.ts'
 import type { Machines, MachineSpec } from '../machine.ts'
@@ -17,12 +17,12 @@ export interface NspawnMachinesOptions {
 
 export interface NspawnMachines extends Machines, AsyncDisposable {
   /** Returns a machine that has been started at least once. */
-  container(name: string): Computer
+  container(name: string): Guest
 }
 
 interface Made {
   readonly spec: MachineSpec
-  readonly container: Computer
+  readonly container: Guest
 }
 
 /** A back end of real Debian containers from the lab, seeded with the cloud-init values set through the API. */
@@ -30,7 +30,7 @@ export function nspawnMachines(options: NspawnMachinesOptions): NspawnMachines {
   const { network } = options
   const machines = new Map<string, Made>()
 
-  async function make(spec: MachineSpec): Promise<Computer> {
+  async function make(spec: MachineSpec): Promise<Guest> {
     const { name, mac } = spec
     const { number, seed } = labSeed(spec, network)
     const folder = join(options.folder, spec.generation)

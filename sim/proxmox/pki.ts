@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { certificate, holder } from '../certificate.ts'
+import { issueCertificate, createIdentity } from '../certificate.ts'
 
 /**
  * Maximum lifetimes of `pveproxy` certificates and of the cluster CA:
@@ -18,23 +18,23 @@ export interface Pki {
 }
 
 /** Creates a CA and a server certificate. Validity uses the real clock, because TLS clients check against it. */
-export async function makePki(names: readonly string[], addresses: readonly string[]): Promise<Pki> {
+export async function createPki(names: readonly string[], addresses: readonly string[]): Promise<Pki> {
   const now = Date.now()
   const notBefore = now - 60_000
-  const ca = await holder([
+  const ca = await createIdentity([
     ['CN', 'Proxmox Virtual Environment'],
     ['OU', 'simulated'],
     ['O', 'PVE Cluster Manager CA'],
   ])
-  const leaf = await holder([
+  const leaf = await createIdentity([
     ['CN', names[0] ?? 'pve'],
     ['OU', 'PVE Cluster Node'],
     ['O', 'Proxmox Virtual Environment'],
   ])
   const subjects = [...names, ...addresses]
-  const certPem = certificate(leaf, ca, { notBefore, notAfter: now + LEAF_LIFE_MS, usages: ['server'], subjects })
+  const certPem = issueCertificate(leaf, ca, { notBefore, notAfter: now + LEAF_LIFE_MS, usages: ['server'], subjects })
   return {
-    caPem: certificate(ca, ca, { notBefore, notAfter: now + CA_LIFE_MS, usages: 'authority' }),
+    caPem: issueCertificate(ca, ca, { notBefore, notAfter: now + CA_LIFE_MS, usages: 'authority' }),
     certPem,
     keyPem: leaf.key.export({ type: 'pkcs8', format: 'pem' }).toString(),
     fingerprint: new X509Certificate(certPem).fingerprint256,

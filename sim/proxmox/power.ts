@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { failed } from './errors.ts'
 import { parseProperties } from './property.ts'
 import { configLock, LOCK_WAIT_MS } from './locks.ts'
-import { isTemplate, machineSpec, memoryMiB, refuseLocked } from './vm.ts'
+import { isTemplate, machineSpec, memoryMiB, assertUnlocked } from './vm.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
@@ -15,7 +15,7 @@ export type PowerParameters = Readonly<Record<string, unknown>>
 export function startVm(world: World, vm: Vm, user: string): string {
   return world.tasks.start(vm.node, 'qmstart', String(vm.vmid), user, (log) =>
     world.locks.hold(configLock(vm.vmid), LOCK_WAIT_MS, async () => {
-      refuseLocked(vm)
+      assertUnlocked(vm)
       if (isTemplate(vm)) throw new Error("you can't start a vm if it's a template")
       if (vm.running) throw new Error(`VM ${vm.vmid} already running`)
       applyPending(vm)
@@ -31,7 +31,7 @@ export function startVm(world: World, vm: Vm, user: string): string {
 export function stopVm(world: World, vm: Vm, user: string): string {
   return world.tasks.start(vm.node, 'qmstop', String(vm.vmid), user, () =>
     world.locks.hold(configLock(vm.vmid), LOCK_WAIT_MS, async () => {
-      refuseLocked(vm)
+      assertUnlocked(vm)
       await world.clock.work(world.durations.stop)
       await cutPower(world, vm)
     }),
@@ -44,7 +44,7 @@ export function stopVm(world: World, vm: Vm, user: string): string {
 export function shutdownVm(world: World, vm: Vm, user: string, params: PowerParameters): string {
   return world.tasks.start(vm.node, 'qmshutdown', String(vm.vmid), user, () =>
     world.locks.hold(configLock(vm.vmid), LOCK_WAIT_MS, async () => {
-      refuseLocked(vm)
+      assertUnlocked(vm)
       await world.clock.work(world.durations.shutdown)
       await shutDown(world, vm, Number(params['timeout'] ?? SHUTDOWN_S), params['forceStop'] === 1)
     }),
@@ -54,7 +54,7 @@ export function shutdownVm(world: World, vm: Vm, user: string, params: PowerPara
 /** `POST …/status/reboot`: shuts down and starts again, applying pending changes. */
 export function rebootVm(world: World, vm: Vm, user: string, params: PowerParameters): string {
   if (!vm.running) throw failed(`VM ${vm.vmid} not running`)
-  refuseLocked(vm)
+  assertUnlocked(vm)
   return world.tasks.start(vm.node, 'qmreboot', String(vm.vmid), user, async (log) => {
     log('requesting reboot')
     await world.clock.work(world.durations.shutdown)
@@ -67,7 +67,7 @@ export function rebootVm(world: World, vm: Vm, user: string, params: PowerParame
 /** `POST …/status/reset`: a hard reset, which does not apply pending changes. */
 export function resetVm(world: World, vm: Vm, user: string): string {
   if (!vm.running) throw failed(`VM ${vm.vmid} not running`)
-  refuseLocked(vm)
+  assertUnlocked(vm)
   return world.tasks.start(vm.node, 'qmreset', String(vm.vmid), user, async () => {
     const { machines } = world
     const id = world.machineId(vm.vmid)

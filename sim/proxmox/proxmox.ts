@@ -19,7 +19,7 @@ import { control } from './control.ts'
 import type { Control } from './control.ts'
 import { memoryMachines } from './memory-machines.ts'
 import { nodeRoutes } from './node-routes.ts'
-import { makePki } from './pki.ts'
+import { createPki } from './pki.ts'
 import { qemuRoutes } from './qemu-routes.ts'
 import { checkParameters, matchRoute } from './route.ts'
 import type { Route } from './route.ts'
@@ -136,7 +136,7 @@ export async function simProxmox(options: SimProxmoxOptions = {}): Promise<SimPr
     for (const { node } of nodes) world.addImage(node, storage, file.slice(file.indexOf('/') + 1))
   }
   const routes = [...clusterRoutes(RELEASES[release]), ...nodeRoutes, ...qemuRoutes, ...agentRoutes]
-  const pki = await makePki([...nodes.map(({ node }) => node), 'localhost'], ['127.0.0.1', '::1'])
+  const pki = await createPki([...nodes.map(({ node }) => node), 'localhost'], ['127.0.0.1', '::1'])
   let serverErrors = 0
 
   async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -53,7 +53,7 @@ export function qemuMachines(options: QemuMachinesOptions): QemuMachines {
       if (!isSame) await destroy(spec.id)
       const machine = isSame ? earlier.machine : await make(spec)
       machines.set(spec.id, { spec, machine })
-      if (isSame) await machine.refit({ ...sizes(spec), seed: labSeed(spec, network).seed })
+      if (isSame) await machine.reconfigure({ ...sizes(spec), seed: labSeed(spec, network).seed })
       machine.powerOn()
     },
     async powerOff(id, how) {

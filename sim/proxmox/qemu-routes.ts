@@ -1,7 +1,7 @@
 import { failed, forbidden } from './errors.ts'
 import { applyChange, checkChange, destroyVm, resizeDisk } from './change.ts'
 import type { ConfigChange } from './change.ts'
-import { cloneVm, makeTemplate } from './clone.ts'
+import { cloneVm, convertToTemplate } from './clone.ts'
 import { checkConfig } from './config-keys.ts'
 import type { Values } from './config-keys.ts'
 import { createVm } from './create.ts'
@@ -151,7 +151,7 @@ export const qemuRoutes: readonly Route[] = [
     path: `${VM}/template`,
     needs: [ON_VM, 'VM.Allocate'],
     parameters: { disk: { ...DISK, optional: true } },
-    run: (call) => makeTemplate(call.world, vmOf(call), call.user),
+    run: (call) => convertToTemplate(call.world, vmOf(call), call.user),
   },
   {
     method: 'DELETE',

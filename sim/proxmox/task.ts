@@ -2,7 +2,7 @@ import type { SimClock } from '../clock.ts'
 import { failed } from './errors.ts'
 
 /** pveproxy's task index holds this many finished tasks; the simulator drops older ones. */
-const TASKS_KEPT = 1_000
+const MAX_TASKS = 1_000
 const FIRST_PID = 0x1_00_00
 
 export interface Task {
@@ -55,7 +55,7 @@ export class Tasks {
     const task: Task = { upid, node, type, id, user, pid, pstart, starttime, log: [] }
     this.#tasks.set(upid, task)
     const oldest = this.#tasks.keys().next().value
-    if (this.#tasks.size > TASKS_KEPT && oldest !== undefined) this.#tasks.delete(oldest)
+    if (this.#tasks.size > MAX_TASKS && oldest !== undefined) this.#tasks.delete(oldest)
     if (!this.#faults.stalls(task)) this.#running.set(upid, this.#run(task, work))
     return upid
   }
@@ -96,7 +96,7 @@ export class Tasks {
   }
 
   /** Resolves when no task is running, ignoring stalled ones. */
-  async settle(): Promise<void> {
+  async waitForIdle(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running.values())
   }
 }

@@ -42,7 +42,7 @@ export function digestOf(vm: Vm): string {
 }
 
 /** @throws {@link PveError} 500 `VM is locked (backup)`, as for any change to a locked VM. */
-export function refuseLocked(vm: Vm): void {
+export function assertUnlocked(vm: Vm): void {
   const lock = vm.config.get('lock')
   if (lock !== undefined) throw failed(`VM is locked (${lock})`)
 }
@@ -76,7 +76,7 @@ function macOf(vm: Vm): string {
 }
 
 /** The VM's disks other than the boot disk. */
-export function furtherDisks(vm: Vm, storages: Storages): readonly MachineDisk[] {
+export function additionalDisks(vm: Vm, storages: Storages): readonly MachineDisk[] {
   const boot = bootDisk(vm, storages)
   return disksOf(vm).flatMap(({ key, volid, value }) => {
     const volume = /^(scsi|virtio|sata|ide)/.test(key) ? storages.find(vm.node, volid) : undefined
@@ -95,7 +95,7 @@ export function machineSpec(vm: Vm, id: string, storages: Storages): MachineSpec
     cores: cores(vm),
     memoryMiB: memoryMiB(vm),
     diskGiB: (disk?.sizeBytes ?? 0) / GIB,
-    furtherDisks: furtherDisks(vm, storages),
+    additionalDisks: additionalDisks(vm, storages),
     mac: macOf(vm),
     image: disk?.image ?? '',
     cloudInit: cloudInitOf(vm.config),

@@ -2,7 +2,7 @@
  * Runs a task that is aborted by the first of several signals. `AbortSignal.any` would poll every source on each check,
  * and the shell checks before every command.
  */
-export async function stoppedBy<T>(
+export async function withAbortSignals<T>(
   signals: readonly (AbortSignal | undefined)[],
   perform: (stop: AbortController) => Promise<T>,
 ): Promise<T> {

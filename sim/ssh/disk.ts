@@ -45,11 +45,11 @@ const WORDS: Record<FileError, string> = {
 const MAX_LINKS = 40
 /**
  * Marks the target of an output redirection. just-bash only reports one redirection error, "Is a directory", so a
- * target that cannot be opened is presented as a directory and the message is corrected later (see `asBashSays`).
+ * target that cannot be opened is presented as a directory and the message is corrected later (see `correctBashMessages`).
  */
 export const REDIRECT_MARK = '\u0001'
 /** Shell builtins, which do not depend on PATH. */
-const SHELL_WORDS: ReadonlySet<string> = new Set([
+const SHELL_BUILTINS: ReadonlySet<string> = new Set([
   'trap',
   'umask',
   'ulimit',
@@ -352,7 +352,7 @@ export class DiskView implements IFileSystem {
   }
 
   /** The raw entry, for commands that show owners. */
-  look(path: string, follow = true): Entry {
+  entryAt(path: string, follow = true): Entry {
     return this.#get(path, 'stat', follow)
   }
 
@@ -516,7 +516,7 @@ function decode(content: string | Uint8Array, options: unknown): Uint8Array {
 const unmarked = (path: string): string => (path.includes(REDIRECT_MARK) ? path.slice(2) : path)
 
 function isShellWord(path: string): boolean {
-  return path.startsWith('/usr/bin/') && SHELL_WORDS.has(path.slice('/usr/bin/'.length))
+  return path.startsWith('/usr/bin/') && SHELL_BUILTINS.has(path.slice('/usr/bin/'.length))
 }
 
 function statOf(entry: Entry): FsStat {

@@ -37,7 +37,7 @@ const DIRECTORIES = [
 const FIRST_UID = 1000
 
 /** Writes the files that the image and cloud-init put on a new disk. */
-export function firstFiles(host: SimHost): void {
+export function writeImageFiles(host: SimHost): void {
   const { disk, spec } = host
   for (const path of DIRECTORIES) disk.dir(path)
   disk.link('/bin', 'usr/bin')
@@ -122,14 +122,14 @@ function accounts(host: SimHost): void {
 }
 
 /** Writes cloud-init's result files. */
-export function cloudInitEnded({ disk, spec }: SimHost): void {
+export function writeCloudInitResult({ disk, spec }: SimHost): void {
   disk.put('/var/lib/cloud/instance/boot-finished', `${spec.name}\n`)
   const v1 = { datasource: 'DataSourceNoCloud [seed=/dev/sr0][dsmode=net]', errors: [] }
   disk.put(CLOUD_INIT_RESULT, `${JSON.stringify({ v1 }, null, 1)}\n`)
 }
 
 /** Writes the files that the kernel and systemd recreate on every boot. */
-export function bootFiles(host: SimHost): void {
+export function writeBootFiles(host: SimHost): void {
   const { disk, spec, clock } = host
   for (const path of ['/proc', '/sys', '/run', '/dev']) disk.empty(path)
   if (spec.os.version === '13') disk.empty('/tmp')

@@ -1,16 +1,16 @@
 import type { Entry } from './disk.ts'
 import type { SimHost } from './host.ts'
-import type { Installed } from './package.ts'
+import type { InstalledPackage } from './package.ts'
 import type { Unit } from './unit.ts'
 
 /** Directories that the kernel recreates on every boot. */
-const OF_THE_KERNEL = ['proc', 'sys', 'run', 'dev']
+const KERNEL_DIRECTORIES = ['proc', 'sys', 'run', 'dev']
 
 /** A copy of a host's disk. Each host that starts from it gets its own copy. */
 export interface HostImage {
   readonly files: Entry
   readonly freeBytes: number
-  readonly packages: readonly Installed[]
+  readonly packages: readonly InstalledPackage[]
   readonly lists: readonly string[]
   readonly units: readonly Unit[]
   readonly images: readonly string[]
@@ -18,7 +18,7 @@ export interface HostImage {
 
 export function imageOf({ disk, packages, lists, units, images }: SimHost): HostImage {
   const files = disk.copied(disk.root)
-  for (const name of OF_THE_KERNEL) files.children.delete(name)
+  for (const name of KERNEL_DIRECTORIES) files.children.delete(name)
   return {
     files,
     freeBytes: disk.freeBytes,
@@ -32,7 +32,7 @@ export function imageOf({ disk, packages, lists, units, images }: SimHost): Host
 /** Loads an image onto a host that is powered off and has not written to its disk yet. */
 export function startFromImage(host: SimHost, image: HostImage): void {
   const { children } = host.disk.copied(image.files)
-  for (const name of OF_THE_KERNEL) children.set(name, host.disk.dir(`/${name}`))
+  for (const name of KERNEL_DIRECTORIES) children.set(name, host.disk.dir(`/${name}`))
   host.disk.root.children = children
   host.disk.freeBytes = image.freeBytes
   refill(host.packages, image.packages)

@@ -11,14 +11,14 @@ import { hex } from '../random.ts'
 import type { BlockDevice } from './block-device.ts'
 import { Disk } from './disk.ts'
 import type { HostFault } from './fault.ts'
-import { isOver, KUBELET_CERTIFICATE } from './kubeadm/kubelet-certificate.ts'
+import { isExpired, KUBELET_CERTIFICATE } from './kubeadm/kubelet-certificate.ts'
 import { KernelSettings } from './kernel-settings.ts'
 import { Netfilter } from './netfilter.ts'
 import type { Os } from './os.ts'
-import type { Installed } from './package.ts'
+import type { InstalledPackage } from './package.ts'
 import { basePackages } from './package-catalogue.ts'
 import type { Login } from './login.ts'
-import type { Answer, Start } from './script.ts'
+import type { CommandResult, Script } from './script.ts'
 import { reservedByFiles } from './reserved.ts'
 import type { SimTailnet } from './tailnet.ts'
 import type { Unit } from './unit.ts'
@@ -49,7 +49,7 @@ export interface HostSoftware {
   boot(host: SimHost): void
   unitStarted(host: SimHost, unit: Unit): void
   unitStopped(host: SimHost, unit: Unit): void
-  run(host: SimHost, script: Start & { readonly login: Login }): Promise<Answer>
+  run(host: SimHost, script: Script & { readonly login: Login }): Promise<CommandResult>
 }
 
 export interface HostSpec {
@@ -115,7 +115,7 @@ export class SimHost {
   readonly spec: HostSpec
   readonly world: HostWorld
   readonly disk: Disk
-  readonly packages = new Map<string, Installed>()
+  readonly packages = new Map<string, InstalledPackage>()
   /** Repository URLs whose package lists the last `apt-get update` fetched. */
   readonly lists = new Set<string>()
   readonly units = new Map<string, Unit>()
@@ -379,7 +379,7 @@ export class SimHost {
       this.node.cluster.kubeletVersion(this.node.nodeName, this.node.kubeletVersion)
     }
     this.node.cluster.kubelet(this.node.nodeName, 'running')
-    this.node.cluster.keep(this.node.nodeName, reservedByFiles(this.disk))
+    this.node.cluster.setReserved(this.node.nodeName, reservedByFiles(this.disk))
   }
 
   kubeletHealthy(): boolean {
@@ -388,7 +388,7 @@ export class SimHost {
       at?.active === true &&
       this.disk.find('/var/lib/kubelet/config.yaml') !== undefined &&
       this.disk.find('/etc/kubernetes/kubelet.conf') !== undefined &&
-      !isOver(this.disk.text(KUBELET_CERTIFICATE), this.clock.now()) &&
+      !isExpired(this.disk.text(KUBELET_CERTIFICATE), this.clock.now()) &&
       !this.swapOn &&
       this.runtimeSocket() !== undefined
     )
@@ -485,7 +485,7 @@ export class SimHost {
     return { name: 'root', uid: 0, gid: 0, home: '/root' }
   }
 
-  run(start: Start): Promise<Answer> {
+  run(start: Script): Promise<CommandResult> {
     return this.#software.run(this, { login: this.root, ...start })
   }
 

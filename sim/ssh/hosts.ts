@@ -9,13 +9,13 @@ import { hex, seeded } from '../random.ts'
 import type { HostFault } from './fault.ts'
 import type { HostSpec, HostWorld } from './host.ts'
 import { SimHost } from './host.ts'
-import { cloudInitEnded } from './host-files.ts'
+import { writeCloudInitResult } from './host-files.ts'
 import type { HostImage } from './host-image.ts'
 import { imageOf, startFromImage } from './host-image.ts'
 import { networkFetch } from './network-fetch.ts'
 import type { OsName } from './os.ts'
 import { osNamed, osOfImage } from './os.ts'
-import type { Answer } from './script.ts'
+import type { CommandResult } from './script.ts'
 import type { SshServer } from './server.ts'
 import { sshServer } from './server.ts'
 import { hostSoftware } from './software.ts'
@@ -97,7 +97,7 @@ export interface SimHosts extends Machines, AsyncDisposable {
   /** Copies the host's disk, for another host to start from. */
   image(name: string): HostImage
   /** Runs a command as root, without recording it in {@link SimHosts.commands}. */
-  runAsRoot(name: string, command: string, stdin?: string): Promise<Answer>
+  runAsRoot(name: string, command: string, stdin?: string): Promise<CommandResult>
   /** Cuts the power and leaves the host off. */
   crash(name: string): Promise<void>
   /** Starts a host that crashed or shut itself down. */
@@ -210,7 +210,7 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
       if (made.cycle === cycle) made.agentAnswers = spec.cloudInit !== undefined
       await clock.work(CLOUD_INIT_MS * factor)
       if (made.cycle !== cycle) return
-      cloudInitEnded(host)
+      writeCloudInitResult(host)
     })()
   }
 
@@ -268,7 +268,7 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
         if (machineSpec.image.includes('tailscale')) installTailscale(made.host)
       }
       if (made.power !== 'off') return
-      made.host.plug(machineSpec.furtherDisks)
+      made.host.plug(machineSpec.additionalDisks)
       const drive = JSON.stringify([machineSpec.name, machineSpec.cloudInit])
       if (made.drive !== undefined && made.drive !== drive && !trustsItsCache(made.host)) replaceHostKey(made)
       made.drive = drive

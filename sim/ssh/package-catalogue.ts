@@ -1,12 +1,12 @@
 import type { Os } from './os.ts'
-import type { Offered, Source } from './package.ts'
+import type { AvailablePackage, Source } from './package.ts'
 
 /** An apt repository, with the key id that `apt-get` reports if its key is missing. */
 export interface Repository {
   readonly key: string
   readonly keyId: string
   readonly origin: string
-  packages(os: Os): readonly Offered[]
+  packages(os: Os): readonly AvailablePackage[]
 }
 
 interface Shape {
@@ -198,7 +198,7 @@ export function basePackages(os: Os): [name: string, version: string][] {
 
 export const programsOf = (name: string): readonly string[] => SHAPES[name]?.programs ?? []
 
-function offer(name: string, version: string): Offered {
+function offer(name: string, version: string): AvailablePackage {
   const shape = SHAPES[name] ?? {}
   const kb = shape.kb ?? 100
   return {

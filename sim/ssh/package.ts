@@ -2,7 +2,7 @@
 export const LOCK_FRONTEND = '/var/lib/dpkg/lock-frontend'
 
 /** A package as a repository offers it. */
-export interface Offered {
+export interface AvailablePackage {
   readonly name: string
   readonly version: string
   readonly depends: readonly string[]
@@ -15,7 +15,7 @@ export interface Offered {
   readonly conflicts: readonly string[]
 }
 
-export interface Installed {
+export interface InstalledPackage {
   readonly name: string
   version: string
   held: boolean

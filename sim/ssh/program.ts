@@ -1,7 +1,7 @@
 import type { DiskView } from './disk.ts'
 import type { SimHost } from './host.ts'
 import type { Login } from './login.ts'
-import type { Answer, Start } from './script.ts'
+import type { CommandResult, Script } from './script.ts'
 
 /** One invocation of a command on a host. */
 export interface Call {
@@ -17,9 +17,9 @@ export interface Call {
   readonly files: DiskView
   readonly signal: AbortSignal | undefined
   /** Runs another command or script in a new shell and waits for it. */
-  run(start: Start): Promise<Answer>
+  run(start: Script): Promise<CommandResult>
   /** Runs just-bash's implementation of this command, if it has one. */
-  original(argv: readonly string[]): Promise<Answer>
+  original(argv: readonly string[]): Promise<CommandResult>
   /** For builtins such as `trap`. */
   readonly shell: ShellState
 }
@@ -34,10 +34,10 @@ export interface ShellState {
   kill(signal: string): void
 }
 
-export type Program = (call: Call) => Answer | Promise<Answer>
+export type Program = (call: Call) => CommandResult | Promise<CommandResult>
 
-export const out = (stdout = '', exit = 0): Answer => ({ stdout, stderr: '', exit })
-export const err = (stderr: string, exit = 1, stdout = ''): Answer => ({ stdout, stderr, exit })
+export const out = (stdout = '', exit = 0): CommandResult => ({ stdout, stderr: '', exit })
+export const err = (stderr: string, exit = 1, stdout = ''): CommandResult => ({ stdout, stderr, exit })
 
 export const quote = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
@@ -48,7 +48,7 @@ export const quoteAll = (words: readonly string[]): string => words.map(quote).j
  * Splits `argv` into flags and positional arguments. `valued` lists the flags that take a value (`-o`, `--format`).
  * Supports `--name=value`, `-ovalue` and combined short flags (`-qy`).
  */
-export function switches(
+export function parseFlags(
   argv: readonly string[],
   valued: readonly string[] = [],
 ): {

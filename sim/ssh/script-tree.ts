@@ -111,7 +111,7 @@ function complete(tree: unknown): unknown {
 }
 
 /** A parsed and rewritten script. */
-export interface ReadScript {
+export interface ParsedScript {
   readonly statements: readonly StatementNode[]
   /** The function definitions, which an EXIT trap usually needs. */
   readonly functions: readonly StatementNode[]
@@ -121,10 +121,10 @@ export interface ReadScript {
 
 /** Size of the parse cache. The runner sends the same few scripts repeatedly, and some are long. */
 const MAX_READ = 200
-const readBefore = new Map<string, ReadScript>()
+const readBefore = new Map<string, ParsedScript>()
 
 /** Parses a script. Returns `undefined` if it is empty or invalid; the shell then reports the error. */
-export function readScript(text: string): ReadScript | undefined {
+export function parseScript(text: string): ParsedScript | undefined {
   // Callers set variables, which can contain scripts, and then append the same long function.
   for (const { index } of text.matchAll(FUNCTION_LINE)) {
     const head = text.slice(0, index)
@@ -136,7 +136,7 @@ export function readScript(text: string): ReadScript | undefined {
   return remembered(text)
 }
 
-function remembered(text: string): ReadScript | undefined {
+function remembered(text: string): ParsedScript | undefined {
   const read = readBefore.get(text) ?? parsed(text)
   if (read === undefined) return undefined
   // Evict the least recently used entry first.
@@ -150,7 +150,7 @@ function remembered(text: string): ReadScript | undefined {
 const FUNCTION_LINE = /^\w+\(\) \{$/gm
 const ASSIGNMENTS = /^(?:echo [\w-]+\n|\w+=(?:'[^']*'|\\')*\n)*$/
 
-function parsed(text: string): ReadScript | undefined {
+function parsed(text: string): ParsedScript | undefined {
   if (text.trim() === '') return undefined
   let tree: ScriptNode
   try {
@@ -163,7 +163,7 @@ function parsed(text: string): ReadScript | undefined {
   return { statements, functions: functionsOf(statements), words }
 }
 
-function joined(one: ReadScript, other: ReadScript): ReadScript {
+function joined(one: ParsedScript, other: ParsedScript): ParsedScript {
   return {
     statements: [...one.statements, ...other.statements],
     functions: [...one.functions, ...other.functions],
@@ -202,7 +202,7 @@ function functionsOf(statements: readonly StatementNode[]): readonly StatementNo
 }
 
 /** A just-bash plugin for one shell: rewrites its scripts, or substitutes already parsed statements. */
-export class Completing implements TransformPlugin {
+export class RewritePlugin implements TransformPlugin {
   readonly name = 'complete-script'
   #waiting: readonly StatementNode[] | undefined
 

@@ -1,14 +1,14 @@
 import type { Login } from './login.ts'
 
 /** The output and exit code of a command or script. */
-export interface Answer {
+export interface CommandResult {
   readonly stdout: string
   readonly stderr: string
   readonly exit: number
 }
 
 /** A script and the shell to run it in. */
-export interface Start {
+export interface Script {
   readonly script: string
   /** `$0` and the positional parameters. */
   readonly args?: readonly string[]

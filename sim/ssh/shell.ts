@@ -1,31 +1,31 @@
 import { posix } from 'node:path'
 import { Bash, defineCommand, latin1FromBytes, type BashExecResult, type ResolvedCommandContext } from 'just-bash'
-import { programsOfTheShell } from './base-programs.ts'
+import { justBashPrograms } from './base-programs.ts'
 import type { FileError } from './disk.ts'
 import { DiskError, DiskView, REDIRECT_MARK } from './disk.ts'
 import type { SimHost } from './host.ts'
 import type { Login } from './login.ts'
 import { loginEnv } from './login.ts'
-import type { Answer, Start } from './script.ts'
+import type { CommandResult, Script } from './script.ts'
 import type { Call, Program, ShellState } from './program.ts'
 import { quoteAll } from './program.ts'
 import { programs } from './programs/index.ts'
-import { makesProcess, STARTERS } from './programs/shell.ts'
-import { Completing, readScript } from './script-tree.ts'
-import { stoppedBy } from './abort-signals.ts'
+import { startsProcess, WRAPPER_COMMANDS } from './programs/shell.ts'
+import { RewritePlugin, parseScript } from './script-tree.ts'
+import { withAbortSignals } from './abort-signals.ts'
 
 /** Real-time limit of one script. The client is expected to time out a hung `kubeadm join` first. */
 const MAX_SCRIPT_MS = 3_600_000
 /** Far more than an hour of polling once per second. */
 const MAX_COMMANDS = 1_000_000
 /** Commands that just-bash implements but that are separate processes on a real host. */
-const WATCHED = programsOfTheShell.filter((name) => makesProcess(name) && !(name in programs))
+const WATCHED = justBashPrograms.filter((name) => startsProcess(name) && !(name in programs))
 
-export interface Run extends Start {
+export interface Run extends Script {
   readonly login: Login
 }
 
-export interface RunResult extends Answer {
+export interface RunResult extends CommandResult {
   /** Set if the shell was killed by a signal, e.g. `KILL`. */
   readonly killedBy?: string
 }
@@ -35,7 +35,7 @@ export interface RunResult extends Answer {
  * commands on the PATH.
  */
 export function runScript(host: SimHost, run: Run): Promise<RunResult> {
-  return stoppedBy([host.powerSignal, run.signal], (stop) => runStoppable(host, run, stop))
+  return withAbortSignals([host.powerSignal, run.signal], (stop) => runStoppable(host, run, stop))
 }
 
 async function runStoppable(host: SimHost, run: Run, stop: AbortController): Promise<RunResult> {
@@ -57,7 +57,7 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
   const home = run.cwd ?? run.login.home
   const cwd = host.disk.find(home)?.kind === 'dir' ? home : '/'
   const [name, ...args] = run.args ?? []
-  const read = readScript(run.script)
+  const read = parseScript(run.script)
   const starter = starterOf(host, read?.words, env)
   if (starter !== undefined) {
     const [word = '', ...argv] = read?.words ?? []
@@ -94,7 +94,7 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
     ...(run.options ?? []).map((option) => (/^[a-z]$/i.test(option) ? `set -${option}` : `set -o ${option}`)),
     ...(args.length > 0 ? [`set -- ${quoteAll(args)}`] : []),
   ].join('; ')
-  const completing = new Completing()
+  const completing = new RewritePlugin()
   bash.registerTransformPlugin(completing)
 
   async function start(program: string, execute: Program, argv: string[], context: ResolvedCommandContext) {
@@ -131,7 +131,7 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
   if (read !== undefined) completing.next(read.statements)
   let result = await settle(bash.exec(read === undefined ? before + run.script : `${before}:`, options))
   if (shell.exitTrap !== undefined && killedBy === undefined && result !== 'aborted') {
-    const trap = readScript(shell.exitTrap)
+    const trap = parseScript(shell.exitTrap)
     if (trap !== undefined) completing.next([...(read?.functions ?? []), ...trap.statements])
     const trapped = await settle(
       bash.exec(trap === undefined ? shell.exitTrap : ':', {
@@ -148,7 +148,7 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
   return ended(
     {
       stdout: result.stdout,
-      stderr: asBashSays(result.stderr, name, run.script, files, home),
+      stderr: correctBashMessages(result.stderr, name, run.script, files, home),
       exit: result.exitCode,
       ...kindOf(result),
     },
@@ -157,7 +157,7 @@ async function runStoppable(host: SimHost, run: Run, stop: AbortController): Pro
 }
 
 /** The result that the client sees. `answer` is `undefined` if the shell was aborted. */
-function ended(answer: Answer | undefined, killedBy: string | undefined): RunResult {
+function ended(answer: CommandResult | undefined, killedBy: string | undefined): RunResult {
   if (answer === undefined) return { stdout: '', stderr: '', exit: 130, killedBy: killedBy ?? 'TERM' }
   return killedBy === undefined ? answer : { ...answer, exit: 137, killedBy }
 }
@@ -172,12 +172,12 @@ function starterOf(
   env: Readonly<Record<string, string>>,
 ): Program | undefined {
   const [word] = words ?? []
-  if (word === undefined || !STARTERS.has(word)) return undefined
+  if (word === undefined || !WRAPPER_COMMANDS.has(word)) return undefined
   const found = (env['PATH'] ?? '').split(':').some((folder) => host.disk.find(`${folder}/${word}`)?.kind === 'file')
   return found ? programs[word] : undefined
 }
 
-const nothing = (): Promise<Answer> => Promise.resolve({ stdout: '', stderr: '', exit: 127 })
+const nothing = (): Promise<CommandResult> => Promise.resolve({ stdout: '', stderr: '', exit: 127 })
 
 function aborted(signal: AbortSignal): Promise<undefined> {
   return new Promise((resolve) => {
@@ -188,7 +188,7 @@ function aborted(signal: AbortSignal): Promise<undefined> {
 
 /** Builds the {@link Call} for a command that a shell starts. */
 function callOf(host: SimHost, { login }: Run, seen: Omit<Call, 'host' | 'login' | 'run'>): Call {
-  if (makesProcess(seen.name)) host.world.started([seen.name, ...seen.argv])
+  if (startsProcess(seen.name)) host.world.started([seen.name, ...seen.argv])
   return {
     ...seen,
     host,
@@ -229,7 +229,7 @@ const WORDS: Partial<Record<FileError, string>> = {
  * Corrects just-bash's messages to match bash: the reason why a redirection failed, and the line number in "command not
  * found", which is known for one-line scripts.
  */
-function asBashSays(
+function correctBashMessages(
   stderr: string,
   name: string | undefined,
   script: string,

@@ -1,12 +1,12 @@
 import type { HostSoftware } from './host.ts'
-import { bootFiles, firstFiles } from './host-files.ts'
+import { writeBootFiles, writeImageFiles } from './host-files.ts'
 import { isK3sUnit, startK3s, stopK3s } from './k3s/service.ts'
 import { runScript } from './shell.ts'
 
 /** The software of every simulated host: its system files, the shell and the K3s service. */
 export const hostSoftware: HostSoftware = {
-  install: firstFiles,
-  boot: bootFiles,
+  install: writeImageFiles,
+  boot: writeBootFiles,
   unitStarted(host, unit) {
     if (isK3sUnit(unit.name)) host.started = startK3s(host, unit)
   },

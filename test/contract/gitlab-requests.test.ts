@@ -2,7 +2,7 @@ import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { webServer, type WebServer } from '../../sim/git/web-server.ts'
-import { makePki } from '../../sim/proxmox/pki.ts'
+import { createPki } from '../../sim/proxmox/pki.ts'
 import { gitlabForge } from '../../src/forge/gitlab/index.ts'
 import type { Forge } from '../../src/ports/forge.ts'
 
@@ -177,7 +177,7 @@ test('service accounts are bots, and who is blocked has no right, whatever their
 })
 
 test('a certificate that nobody knows is named with what to do; waiting would not help', async () => {
-  const pki = await makePki(['gitlab.test'], ['127.0.0.1'])
+  const pki = await createPki(['gitlab.test'], ['127.0.0.1'])
   const own = createServer({ key: pki.keyPem, cert: pki.certPem })
   await new Promise<void>((resolve) => own.listen(0, '127.0.0.1', resolve))
   const { port } = own.address() as AddressInfo

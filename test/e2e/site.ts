@@ -20,7 +20,7 @@ import { rotate } from '../../runner/workflows/rotate/rotate.ts'
 import { journalOf, resultNotes } from '../../runner/agent/start.ts'
 import { systemClock } from '../../runner/clients/system-clock.ts'
 import { scaledClock } from '../../sim/clock.ts'
-import type { SimComment, SimForge, SimPull } from '../../sim/forge.ts'
+import type { SimComment, SimForge, SimPullRequest } from '../../sim/forge.ts'
 import { simGithub } from '../../sim/github/server.ts'
 import { simGitlab } from '../../sim/gitlab/server.ts'
 import { simWorld, type SimWorld, type SimWorldOptions } from '../../sim/lan-world/world.ts'
@@ -129,18 +129,18 @@ export interface StorySite extends AsyncDisposable {
   kubectl(...argv: readonly string[]): Promise<string>
   /** How often has happened what must happen once. */
   effects(): { readonly inits: number; readonly joins: number; readonly vmsMade: number }
-  mergedPull(files: Readonly<Record<string, string | null>>): Promise<SimPull>
+  mergedPull(files: Readonly<Record<string, string | null>>): Promise<SimPullRequest>
   openPull(
     files: Readonly<Record<string, string | null>>,
     more?: { readonly author?: string; readonly from?: string; readonly title?: string },
-  ): Promise<SimPull>
+  ): Promise<SimPullRequest>
   /** The plan comment, once the check of the pull's newest commit has ended. */
-  plan(pull: SimPull): Promise<string>
+  plan(pull: SimPullRequest): Promise<string>
   /**
    * The run comment once it says that the run has ended, or whatever `enough` waits for. A run that is done has done no
    * machine more harm than the comment that {@link plan} last gave had said.
    */
-  run(pull: SimPull, enough?: (body: string) => boolean): Promise<string>
+  run(pull: SimPullRequest, enough?: (body: string) => boolean): Promise<string>
   until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T>
 }
 
@@ -268,7 +268,7 @@ export async function storySite({
       await sleep(LOOK_MS)
     }
   }
-  const ours = async (pull: SimPull, topic: string): Promise<SimComment | undefined> =>
+  const ours = async (pull: SimPullRequest, topic: string): Promise<SimComment | undefined> =>
     (await forge.comments(REPOSITORY, pull.number)).find(
       ({ byApp, body }) => byApp && body.includes(`slipway:${topic}`),
     )

@@ -6,9 +6,9 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { FLUX_CONTROLLERS, fluxManifests } from '../../lab/controllers/flux.ts'
 import { openMachine, type Machine } from '../../lab/machine.ts'
-import { machinesFolder } from '../../lab/machines-directory.ts'
+import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { openNetwork } from '../../lab/network.ts'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import { openSite } from '../../lab/site.ts'
 import { gitopsProgram } from '../../lab/supplies/gitops.ts'
@@ -30,7 +30,7 @@ import { blocksOf } from './page.ts'
 
 const PAGE = 'air-gapped.md'
 const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
-const missing = missingForLab() ?? missingForSupplies()
+const missing = missingForLab() ?? missingForArtifacts()
 
 /** The world outside in small, a machine with mirrors of it, and a machine that reaches only those. */
 async function site() {
@@ -40,14 +40,14 @@ async function site() {
       rmSync(path, { recursive: true, force: true }),
     )
     const network = parts.use(await openNetwork())
-    const disks = parts.use(machinesFolder(KEPT, network, 'mirrors')).path
+    const disks = parts.use(machinesDirectory(KEPT, network, 'mirrors')).path
     const more = join(folder, 'files')
     const world = parts.use(
       await openSite({
         network,
-        kept: KEPT,
+        cacheDir: KEPT,
         kubernetes: ['1.36.3'],
-        more,
+        extraFiles: more,
         controllers: CONTROLLERS.map((name) => ({
           reference: `ghcr.io/fluxcd/${name}:${FLUX_CONTROLLERS[name]}`,
           supply: gitopsProgram(name),
@@ -83,7 +83,7 @@ async function site() {
     const mirror = await open('mirror', 11)
     const node = await open('n-1', 12)
     network.names.set('mirror.lan', mirror.address).set('registry.lan', mirror.address)
-    await Promise.all([mirror.answers(), node.answers()])
+    await Promise.all([mirror.waitForSsh(), node.waitForSsh()])
 
     /** Runs a script as root, by itself: nothing of it can be read by a program as its input. */
     const on = async (machine: Machine, script: string): Promise<{ readonly exit: number; readonly said: string }> => {

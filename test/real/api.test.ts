@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { openLocalApi } from '../../lab/controllers/local-api.ts'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { openNetwork } from '../../lab/network.ts'
 import { etcd } from '../../lab/supplies/etcd.ts'
 import { kubernetes } from '../../lab/supplies/kubernetes.ts'
@@ -12,7 +12,7 @@ import { ensureSupplies } from '../../lab/supplies/supply.ts'
 import { startedCluster } from '../unit/sim/kube-fixture.ts'
 import { KEPT } from './kept.ts'
 
-const lacking = missingForLab() ?? missingForSupplies()
+const lacking = missingForLab() ?? missingForArtifacts()
 
 interface Answer {
   readonly status: number

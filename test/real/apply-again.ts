@@ -1,4 +1,4 @@
-import type { SimPull } from '../../sim/forge.ts'
+import type { SimPullRequest } from '../../sim/forge.ts'
 import { REPOSITORY, type StorySite } from './story-site.ts'
 
 /**
@@ -7,7 +7,7 @@ import { REPOSITORY, type StorySite } from './story-site.ts'
  */
 export async function applyAgain(
   site: StorySite,
-  pull: SimPull,
+  pull: SimPullRequest,
 ): Promise<{ readonly plan: string; readonly run: string }> {
   const say = (text: string): Promise<unknown> => site.forge.comment(REPOSITORY, pull.number, 'ada', text)
   await say('/slipway plan')

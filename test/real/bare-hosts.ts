@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openMachine, type Machine } from '../../lab/machine.ts'
-import { machinesFolder } from '../../lab/machines-directory.ts'
+import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import { KEPT } from './kept.ts'
 import type { StorySite } from './story-site.ts'
@@ -22,7 +22,7 @@ export interface BareHosts extends AsyncDisposable {
 export async function openBareHosts(site: StorySite, names: readonly string[]): Promise<BareHosts> {
   const parts = new AsyncDisposableStack()
   try {
-    const disks = parts.use(machinesFolder(KEPT, site.network, 'hosts')).path
+    const disks = parts.use(machinesDirectory(KEPT, site.network, 'hosts')).path
     const root = await rootFilesystem(KEPT)
     const key = readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()
     const hosts = new Map<string, Machine>()
@@ -43,7 +43,7 @@ export async function openBareHosts(site: StorySite, names: readonly string[]): 
       if (found === undefined) throw new Error(`there is no host ${name}`)
       return found
     }
-    await Promise.all([...hosts.values()].map((machine) => machine.answers()))
+    await Promise.all([...hosts.values()].map((machine) => machine.waitForSsh()))
     return {
       host,
       spec() {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { kubernetes } from '../../lab/supplies/kubernetes.ts'
 import { supplyFolder } from '../../lab/supplies/supply.ts'
-import type { SimPull } from '../../sim/forge.ts'
+import type { SimPullRequest } from '../../sim/forge.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { KEPT } from './kept.ts'
 import { REPOSITORY, type StorySite } from './story-site.ts'
@@ -22,7 +22,7 @@ export interface Checkout extends Disposable {
   /** Runs a block of a page as it stands, as bash that ends at the first command that fails. Returns what it printed. */
   run(block: string): Promise<string>
   /** Asks for the branch to be merged that {@link run} has pushed, as its author does in a browser. */
-  openPull(branch: string): Promise<SimPull>
+  openPull(branch: string): Promise<SimPullRequest>
 }
 
 export async function openCheckout(site: StorySite): Promise<Checkout> {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { localPath } from '../../lab/supplies/local-path.ts'
 import { openCheckout } from './checkout.ts'
 import { missingForCi } from './kept.ts'
@@ -8,7 +8,7 @@ import { measured } from './measured.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from './story-site.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
-const missing = missingForLab() ?? missingForSupplies()
+const missing = missingForLab() ?? missingForArtifacts()
 
 const missingVolumes = missingForCi(localPath)
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { kubernetes } from '../../lab/supplies/kubernetes.ts'
-import type { SimPull } from '../../sim/forge.ts'
+import type { SimPullRequest } from '../../sim/forge.ts'
 import { applyAgain } from './apply-again.ts'
 import { openCheckout, type Checkout } from './checkout.ts'
 import { missingForCi } from './kept.ts'
@@ -13,7 +13,7 @@ import { allTraffic, traffic } from './traffic.ts'
 
 const TO = '1.36.3'
 const OLDER = '1.35.4'
-const missing = missingForLab() ?? missingForSupplies()
+const missing = missingForLab() ?? missingForArtifacts()
 const missingOlder = missingForCi(kubernetes(OLDER))
 /** What they begin on: the older minor version, where it can be had. */
 const FROM = missingOlder === undefined ? OLDER : TO
@@ -29,7 +29,7 @@ describe.skipIf(missing !== undefined)(
   () => {
     let site: StorySite
     let checkout: Checkout
-    let pull: SimPull
+    let pull: SimPullRequest
     const at = (version: string): string => site.spec(WORKERS, { version, controlPlanes: PLANES.length })
     const [look = '', members = ''] = blocksOf('replace-a-node.md', 'sh')
     beforeAll(async () => {

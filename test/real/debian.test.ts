@@ -185,7 +185,7 @@ describe.skipIf(missing !== undefined)(
         `Real: Debian 12 with systemd, OpenSSH, cloud-init, apt, nftables, chrony. Stand-ins:\n  ${STAND_INS.join('\n  ')}`,
       )
       place = await site()
-      await Promise.all([...place.machines.values()].map((machine) => machine.answers()))
+      await Promise.all([...place.machines.values()].map((machine) => machine.waitForSsh()))
     })
     afterAll(() => place?.[Symbol.asyncDispose]())
 
@@ -252,7 +252,7 @@ describe.skipIf(missing !== undefined)(
       for (const { path, content, mode } of step.recipe.files)
         expect(await sh(`stat -c %a ${path}; cat ${path}`)).toBe(`${mode.replace(/^0/, '')}\n${content.trim()}`)
       expect(await sh('apt-get check')).toContain('Reading package lists')
-      expect(place.server.asked).toContain('/pkgs.k8s.io/core:/stable:/v1.36/deb/Release.key')
+      expect(place.server.requested).toContain('/pkgs.k8s.io/core:/stable:/v1.36/deb/Release.key')
     })
 
     test('the firewall lets in what it names, drops the rest, and leaves rules of others', async () => {

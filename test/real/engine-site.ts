@@ -7,7 +7,7 @@ import { missingForGitServer } from '../../lab/git-server.ts'
 import { openLocalApi, type LocalApi } from '../../lab/controllers/local-api.ts'
 import { openProcessNode, type LocalImage, type ProcessNode } from '../../lab/controllers/process-node.ts'
 import { openNetwork } from '../../lab/network.ts'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { actions } from '../../runner/executor/actions.ts'
 import { readRunnerConfig } from '../../runner/config.ts'
 import type { ActionContext } from '../../runner/executor/action.ts'
@@ -310,5 +310,5 @@ async function fileServer(
 
 /** What this machine lacks for an engine's site, as one line. */
 export function missingForEngines(): string | undefined {
-  return missingForGitServer() ?? missingForLab() ?? missingForSupplies()
+  return missingForGitServer() ?? missingForLab() ?? missingForArtifacts()
 }

@@ -115,7 +115,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       while (!(await holds())) {
         if (performance.now() - start > WAIT_MS)
           throw new Error(
-            `${what}: not within ${WAIT_MS / 1000} s; ${JSON.stringify(await status())}\n${site.node.told('')}`,
+            `${what}: not within ${WAIT_MS / 1000} s; ${JSON.stringify(await status())}\n${site.node.logs('')}`,
           )
         await new Promise((resolve) => setTimeout(resolve, 200))
       }
@@ -183,11 +183,13 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
     test('is installed and pointed by the runner, and follows the repository', async (context) => {
       had(context)
       const steps = await site.bringEngine().catch((error: unknown) => {
-        told(`it was at this:\n${site.node.told('')}`)
+        told(`it was at this:\n${site.node.logs('')}`)
         throw error
       })
       told(steps.join(', '))
-      const without = [...site.node.pretended].map((name) => name.split(' ')[0]!.replace(/(-[0-9a-f]+)?-[^-]+$/, ''))
+      const without = [...site.node.skippedContainers].map((name) =>
+        name.split(' ')[0]!.replace(/(-[0-9a-f]+)?-[^-]+$/, ''),
+      )
       told(`only said to run: ${[...new Set(without)].join(', ')}`)
       expect(await status()).toMatchObject({ state: 'ready', commit: expect.stringMatching(/^[0-9a-f]{40}$/) })
       await until(

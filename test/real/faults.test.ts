@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { seeded } from '../../sim/random.ts'
 import { faultName, watchFor, type Fault } from './faults.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from './story-site.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
-const missing = missingForLab() ?? missingForSupplies()
+const missing = missingForLab() ?? missingForArtifacts()
 const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 const SEED = Number(process.env['SLIPWAY_SEED'] ?? 20)
 /** Faults that one cluster has while it is made; more of them at different steps cost little. */

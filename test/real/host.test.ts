@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openMachine } from '../../lab/machine.ts'
 import { openNetwork } from '../../lab/network.ts'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import { openSite } from '../../lab/site.ts'
 import { awaitHost } from '../../runner/host/await-host.ts'
@@ -21,7 +21,7 @@ import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import { hostContract, type HostUnderTest } from '../contract/host-contract.ts'
 import { KEPT } from './kept.ts'
 
-const missing = missingForLab() ?? missingForSupplies()
+const missing = missingForLab() ?? missingForArtifacts()
 const TIMEOUT_MS = 300_000
 const REPOSITORY = {
   sshUrl: 'ssh://git@git.example/jane/homelab.git',
@@ -55,7 +55,7 @@ async function preparedMachine(): Promise<HostUnderTest & { prepare(): Promise<v
       rmSync(path, { recursive: true, force: true }),
     )
     const network = parts.use(await openNetwork())
-    const site = parts.use(await openSite({ network, kept: KEPT, kubernetes: ['1.36.3'] }))
+    const site = parts.use(await openSite({ network, cacheDir: KEPT, kubernetes: ['1.36.3'] }))
     writeFileSync(join(folder, 'runner.yaml'), 'connections: {}\n', { mode: 0o600 })
     const keystore = fileKeystore(join(folder, 'state'))
     const { publicKey } = await fileLanKeys(keystore, 'local', 'any', systemClock).site()
@@ -72,7 +72,7 @@ async function preparedMachine(): Promise<HostUnderTest & { prepare(): Promise<v
         debian: site.debian,
       }),
     )
-    await machine.answers()
+    await machine.waitForSsh()
     const { spec, problems } = parseClusterSpec(
       `apiVersion: slipway.dev/v1alpha1
 kind: Cluster

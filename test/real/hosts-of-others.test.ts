@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
-import type { SimPull } from '../../sim/forge.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
+import type { SimPullRequest } from '../../sim/forge.ts'
 import { openBareHosts, type BareHosts } from './bare-hosts.ts'
 import { measured } from './measured.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from './story-site.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
-const missing = missingForLab() ?? missingForSupplies()
+const missing = missingForLab() ?? missingForArtifacts()
 /** Everything that the other cluster is made of, by content. */
 const CONTENT = 'find /etc/kubernetes /var/lib/kubelet/config.yaml /etc/containerd -type f | sort | xargs sha256sum'
 const NODES = 'kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --no-headers'
@@ -16,7 +16,7 @@ describe.skipIf(missing !== undefined)(
   () => {
     let site: StorySite
     let hosts: BareHosts
-    let pull: SimPull
+    let pull: SimPullRequest
     beforeAll(async () => {
       site = await storySite({ kubernetes: ['1.36.3'] })
       hosts = await openBareHosts(site, ['cp-1', 'w-1'])

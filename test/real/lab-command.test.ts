@@ -1,14 +1,14 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, test } from 'vitest'
-import { askKeeper } from '../../lab/daemon.ts'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { callDaemon } from '../../lab/daemon.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const missing =
   missingForLab() ??
-  missingForSupplies() ??
-  ((await askKeeper(KEPT, 'status')) === undefined ? undefined : 'a lab is up here, and is left alone')
+  missingForArtifacts() ??
+  ((await callDaemon(KEPT, 'status')) === undefined ? undefined : 'a lab is up here, and is left alone')
 
 async function lab(...parameters: readonly string[]): Promise<{ readonly exit: number; readonly said: string }> {
   return promisify(execFile)(process.execPath, ['lab/main.ts', ...parameters]).then(
@@ -60,7 +60,7 @@ describe.skipIf(missing !== undefined)(`npm run lab${missing === undefined ? '' 
   })
 
   test('down leaves nothing', async () => {
-    const bridge = ((await askKeeper(KEPT, 'status')) as { readonly bridge: string }).bridge
+    const bridge = ((await callDaemon(KEPT, 'status')) as { readonly bridge: string }).bridge
     expect((await lab('down')).exit).toBe(0)
     const { stdout } = await promisify(execFile)('ip', ['-brief', 'link'])
     expect(stdout).not.toMatch(new RegExp(`^${bridge}`, 'm'))

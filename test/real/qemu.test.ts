@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { accelerator } from '../../lab/accelerator.ts'
+import { detectAccelerator } from '../../lab/accelerator.ts'
 import { diskImage } from '../../lab/disk-image.ts'
-import { machinesFolder } from '../../lab/machines-directory.ts'
+import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { openNetwork } from '../../lab/network.ts'
 import { openPackageServer } from '../../lab/package-server.ts'
 import { missingForLab, missingForVirtualMachines } from '../../lab/requirements.ts'
@@ -51,7 +51,7 @@ async function site() {
     )
     const image = await diskImage(KEPT)
     const network = parts.use(await openNetwork())
-    const disks = parts.use(machinesFolder(KEPT, network, 'qemu')).path
+    const disks = parts.use(machinesDirectory(KEPT, network, 'qemu')).path
     const server = parts.use(await openPackageServer(network.gateway, debianMirror(), join(KEPT, 'packages')))
     const debian = `${server.url}/debian`
     const machines = parts.use(qemuMachines({ network, image, folder: disks, debian }))
@@ -157,7 +157,7 @@ describe.skipIf(missing !== undefined)(
     beforeAll(async () => {
       place = await site()
       console.log(
-        `Real: QEMU (${await accelerator(place.image)}), Debian 12 with its own kernel. Simulated: Proxmox VE's API.`,
+        `Real: QEMU (${await detectAccelerator(place.image)}), Debian 12 with its own kernel. Simulated: Proxmox VE's API.`,
       )
     }, BOOT_MS)
     afterAll(() => place?.[Symbol.asyncDispose](), SCRIPT_MS)
@@ -225,7 +225,7 @@ describe.skipIf(missing !== undefined)(
         expect(await place.on('cat /root/file')).toBe('kept')
 
         // A boot is half a minute of emulation: with KVM, or where time is no matter.
-        if (!ALL && (await accelerator(place.image)) !== 'kvm') return
+        if (!ALL && (await detectAccelerator(place.image)) !== 'kvm') return
         const second = await place.on(BOOT_ID)
         start = performance.now()
         await place.on('systemctl reboot').catch(() => undefined)

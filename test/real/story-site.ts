@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { openBalancer } from '../../lab/balancer.ts'
 import { FLUX_CONTROLLERS, fluxManifests } from '../../lab/controllers/flux.ts'
-import type { Computer } from '../../lab/guest.ts'
-import { machinesFolder } from '../../lab/machines-directory.ts'
+import type { Guest } from '../../lab/guest.ts'
+import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { openNetwork, type LabNetwork } from '../../lab/network.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import { openSite, type Site } from '../../lab/site.ts'
@@ -24,7 +24,7 @@ import type { KubeApi } from '../../runner/clients/kube-api.ts'
 import type { Lan } from '../../runner/clients/lan.ts'
 import { openLan } from '../../runner/clients/open-lan.ts'
 import { scaledClock } from '../../sim/clock.ts'
-import type { SimComment, SimForge, SimPull } from '../../sim/forge.ts'
+import type { SimComment, SimForge, SimPullRequest } from '../../sim/forge.ts'
 import { simGithub } from '../../sim/github/server.ts'
 import { GUIDE_TOKEN } from '../../sim/proxmox/guide-token.ts'
 import { nspawnMachines, type NspawnMachines } from '../../sim/proxmox/nspawn-machines.ts'
@@ -99,7 +99,7 @@ export interface StorySite extends AsyncDisposable {
   slipway(...args: readonly string[]): Promise<string>
   /** One control plane, or as many as the options say, and this many workers. */
   spec(workers: number, options?: SpecOptions): string
-  machine(name: string): Computer
+  machine(name: string): Guest
   facts(spec: string): Promise<Facts>
   /** Ids of the steps that the spec still needs, planned from what the runner sees now. */
   stepsLeft(spec: string): Promise<readonly string[]>
@@ -108,9 +108,9 @@ export interface StorySite extends AsyncDisposable {
   kubectl(spec: string, ...argv: readonly string[]): Promise<string>
   /** Asks the API as the runner does, from outside of the cluster. */
   kube<T>(spec: string, ask: (kube: KubeApi) => Promise<T>): Promise<T>
-  openPull(files: Readonly<Record<string, string | null>>): Promise<SimPull>
-  plan(pull: SimPull): Promise<string>
-  run(pull: SimPull, enough?: (body: string) => boolean): Promise<string>
+  openPull(files: Readonly<Record<string, string | null>>): Promise<SimPullRequest>
+  plan(pull: SimPullRequest): Promise<string>
+  run(pull: SimPullRequest, enough?: (body: string) => boolean): Promise<string>
   until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T>
 }
 
@@ -123,14 +123,14 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
     const [newest = '1.36.3'] = options.kubernetes
     const root = await rootFilesystem(KEPT)
     const network = parts.use(await openNetwork())
-    const disks = parts.use(machinesFolder(KEPT, network, 'story')).path
+    const disks = parts.use(machinesDirectory(KEPT, network, 'story')).path
     const more = join(folder, 'files')
     const lab = parts.use(
       await openSite({
         network,
-        kept: KEPT,
+        cacheDir: KEPT,
         kubernetes: options.kubernetes,
-        more,
+        extraFiles: more,
         controllers: [
           ...CONTROLLERS.map((name) => ({
             reference: `ghcr.io/fluxcd/${name}:${FLUX_CONTROLLERS[name]}`,
@@ -267,7 +267,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
       })
       return await look(lan, spec)
     }
-    const ours = async (pull: SimPull, topic: string): Promise<SimComment | undefined> =>
+    const ours = async (pull: SimPullRequest, topic: string): Promise<SimComment | undefined> =>
       (await forge.comments(REPOSITORY, pull.number)).find(
         ({ byApp, body }) => byApp && body.includes(`slipway:${topic}`),
       )

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { debianIndex } from '../../lab/debian-index.ts'
-import { inMirror, openRegistry, type Registry } from '../../lab/registry.ts'
-import { missingForSupplies } from '../../lab/requirements.ts'
+import { mirrorName, openRegistry, type Registry } from '../../lab/registry.ts'
+import { missingForArtifacts } from '../../lab/requirements.ts'
 import { debianMirror } from '../../lab/root-filesystem.ts'
 import { siteFolder, type SiteFolder } from '../../lab/site-folder.ts'
 import { ALL_SUPPLIES, DEPARTURES, LEAST_SUPPLIES, NODE_SUPPLIES, release } from '../../lab/supplies/catalogue.ts'
@@ -16,7 +16,7 @@ import { registryProgram } from '../../lab/supplies/registry.ts'
 import { ensureSupplies, inOrder, supplyFolder, supplyId, supplyStates } from '../../lab/supplies/supply.ts'
 
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
-const missing = missingForSupplies()
+const missing = missingForArtifacts()
 const why = missing === undefined ? '' : ` (${missing})`
 
 /** How a program says its version, where it does. */
@@ -106,7 +106,7 @@ describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
     const references = stdout.trim().split('\n')
     expect(references).toHaveLength(7)
     for (const reference of references) {
-      const { repository, tag } = inMirror(reference)
+      const { repository, tag } = mirrorName(reference)
       const answer = await fetch(`${registry.url}/v2/${repository}/manifests/${tag}`, {
         headers: { accept: 'application/vnd.oci.image.manifest.v1+json' },
       })

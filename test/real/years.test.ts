@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { missingForLab, missingForSupplies } from '../../lab/requirements.ts'
+import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { kubernetes } from '../../lab/supplies/kubernetes.ts'
-import type { SimPull } from '../../sim/forge.ts'
+import type { SimPullRequest } from '../../sim/forge.ts'
 import { newAgeKey, type AgeKeyPair } from '../../src/secrets/age.ts'
 import { applyAgain } from './apply-again.ts'
 import { openCheckout, type Checkout } from './checkout.ts'
@@ -16,7 +16,7 @@ import { allTraffic, traffic } from './traffic.ts'
 
 const FROM = '1.35.4'
 const TO = '1.36.3'
-const missing = missingForLab() ?? missingForSupplies() ?? missingForCi(kubernetes(FROM))
+const missing = missingForLab() ?? missingForArtifacts() ?? missingForCi(kubernetes(FROM))
 const NODES = ['cp-1', 'w-1', 'w-2']
 const KUBECTL = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
 const SERVED = 'openssl s_client -connect 127.0.0.1:6443 </dev/null 2>/dev/null | openssl x509 -noout -serial'
@@ -45,7 +45,7 @@ describe.skipIf(missing !== undefined)(
     let checkout: Checkout
     let recovery: AgeKeyPair
     /** The one that was applied last. */
-    let pull: SimPull
+    let pull: SimPullRequest
     const at = (version: string): string =>
       site.spec(2, { version, more: `  backup: { etcd: { recipients: [${recovery.recipient}] } }\n` })
     beforeAll(async () => {
@@ -142,7 +142,7 @@ describe.skipIf(missing !== undefined)(
       await site.on(spec, 'cp-1', END)
       await machine.cutPower()
       machine.powerOn()
-      await machine.answers()
+      await machine.waitForSsh()
       expect(await site.stepsLeft(spec)).toEqual(['renew-certificates/cp-1'])
       const start = performance.now()
       const { plan, run } = await applyAgain(site, pull)

@@ -3,11 +3,11 @@ import type { Fields, KubeObject } from '../object.ts'
 import { at, copy, fields, list, put, same, stamp, text } from '../object.ts'
 import type { ResourceKind } from '../resource.ts'
 import { StatusError } from '../status.ts'
-import { BuildError, build, folderOf, hasFolder, setNamespace } from './build.ts'
+import { BuildError, build, normalizeDirectory, hasDirectory, setNamespace } from './build.ts'
 import type { GitRemote, Tree } from './checkout.ts'
 import { GitError } from './checkout.ts'
 import type { Engines } from './engine.ts'
-import { isFoundation, isHealthy, secretData } from './engine.ts'
+import { isAppliedFirst, isHealthy, secretData } from './engine.ts'
 import { gitMessage } from './flux.ts'
 
 /**
@@ -125,10 +125,10 @@ class ArgoCd {
     const remote = this.#remote(url, revision)
     let tree: Tree
     let objects: KubeObject[]
-    const path = folderOf(text(source, 'path') ?? '')
+    const path = normalizeDirectory(text(source, 'path') ?? '')
     try {
       tree = await this.#engines.tree(remote)
-      if (!hasFolder(tree.files, path)) throw new BuildError(`${path}: app path does not exist`)
+      if (!hasDirectory(tree.files, path)) throw new BuildError(`${path}: app path does not exist`)
       objects = this.#built(object, tree, path)
     } catch (error) {
       if (error instanceof GitError)
@@ -313,7 +313,9 @@ class ArgoCd {
     )
       this.#api.create(namespaces, undefined, { metadata: { name: namespace } }, { fieldManager: 'argocd-controller' })
     const wave = ({ metadata }: KubeObject) => Number(metadata.annotations?.['argocd.argoproj.io/sync-wave'] ?? '0')
-    const ordered = [...objects].sort((a, b) => wave(a) - wave(b) || Number(isFoundation(b)) - Number(isFoundation(a)))
+    const ordered = [...objects].sort(
+      (a, b) => wave(a) - wave(b) || Number(isAppliedFirst(b)) - Number(isAppliedFirst(a)),
+    )
     for (const each of ordered) {
       const kind = this.#api.resources.byKind(each.apiVersion, each.kind)
       if (kind === undefined)
@@ -363,7 +365,7 @@ class ArgoCd {
     const rest = (object.metadata.finalizers ?? []).filter((finalizer) => finalizer !== CASCADE)
     if (rest.length === 0) this.#api.store.remove(kind, object.metadata.namespace, object.metadata.name)
     else
-      this.#api.settle(kind, object, (draft) => {
+      this.#api.mutate(kind, object, (draft) => {
         draft.metadata.finalizers = rest
       })
   }
@@ -373,7 +375,7 @@ class ArgoCd {
    * here.
    */
   #status(kind: ResourceKind, object: KubeObject, status: Fields): void {
-    this.#api.settle(kind, object, (draft) => {
+    this.#api.mutate(kind, object, (draft) => {
       const next: Fields = { ...fields(draft, 'status'), ...status }
       for (const [key, value] of Object.entries(next)) if (value === undefined) delete next[key]
       const old = fields(draft, 'status')

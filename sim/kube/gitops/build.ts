@@ -32,13 +32,13 @@ export interface BuildInput {
   readonly without: 'generate' | 'flat'
 }
 
-export const folderOf = (path: string): string =>
+export const normalizeDirectory = (path: string): string =>
   path
     .replace(/^\.?\//, '')
     .replace(/^\.$/, '')
     .replace(/\/+$/, '')
 
-export const hasFolder = (files: ReadonlyMap<string, string>, path: string): boolean =>
+export const hasDirectory = (files: ReadonlyMap<string, string>, path: string): boolean =>
   path === '' || [...files.keys()].some((file) => file.startsWith(`${path}/`))
 
 /** Builds a directory as kustomize would. */
@@ -77,7 +77,7 @@ function kustomize(
     const target = normal(joined(path, String(entry)))
     const content = files.get(target)
     if (content !== undefined) return parse(content, target).filter(isObject)
-    if (hasFolder(files, target)) {
+    if (hasDirectory(files, target)) {
       const inner = KUSTOMIZATION_FILES.map((name) => joined(target, name)).find((file) => files.has(file))
       if (inner === undefined)
         throw new BuildError(

@@ -26,13 +26,13 @@ export interface Tree {
   readonly files: ReadonlyMap<string, string>
 }
 
-export type GitTrouble = 'host-key' | 'key-refused' | 'no-ref' | 'no-repository' | 'unreachable'
+export type GitFailure = 'host-key' | 'key-refused' | 'no-ref' | 'no-repository' | 'unreachable'
 
 /** A failed Git operation, classified by the cases that controllers' messages distinguish. */
 export class GitError extends Error {
-  readonly trouble: GitTrouble
+  readonly trouble: GitFailure
 
-  constructor(trouble: GitTrouble, message: string) {
+  constructor(trouble: GitFailure, message: string) {
     super(message)
     this.name = 'GitError'
     this.trouble = trouble

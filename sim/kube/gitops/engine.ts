@@ -39,7 +39,7 @@ const SHORTEST_INTERVAL_MS = 1_000
  * Minimum real time between periodic reconciliations. Each one spawns Git and OpenSSH, and simulated time can run a
  * thousand times faster than real time.
  */
-const LOOKS_APART_MS = 400
+const MIN_REAL_INTERVAL_MS = 400
 /** Checkouts cached in memory, so that polling an unchanged ref does not clone. */
 const MAX_TREES = 20
 
@@ -106,7 +106,7 @@ export class Engines {
           this.#start(key, reconciler, kind, namespace, name)
       }
       this.#due.set(key, again)
-      void setTimeout(LOOKS_APART_MS, undefined, { ref: false }).then(() =>
+      void setTimeout(MIN_REAL_INTERVAL_MS, undefined, { ref: false }).then(() =>
         controllers.after(Math.max(next, SHORTEST_INTERVAL_MS), again),
       )
     }
@@ -161,14 +161,15 @@ export function isHealthy(object: KubeObject): boolean {
 }
 
 /** Every engine applies namespaces and CRDs before other objects. */
-export const isFoundation = ({ kind }: KubeObject): boolean =>
+export const isAppliedFirst = ({ kind }: KubeObject): boolean =>
   kind === 'Namespace' || kind === 'CustomResourceDefinition'
 
 export const titleOf = (object: KubeObject): string =>
   [object.kind, object.metadata.namespace, object.metadata.name].filter((part) => part !== undefined).join('/')
 
 /** Returns the error if it came from the API server, otherwise `undefined`. */
-export const refusalOf = (error: unknown): StatusError | undefined => (error instanceof StatusError ? error : undefined)
+export const asStatusError = (error: unknown): StatusError | undefined =>
+  error instanceof StatusError ? error : undefined
 
 /** A Secret's fields, decoded. */
 export function secretData(secret: KubeObject | undefined): Readonly<Record<string, string>> {

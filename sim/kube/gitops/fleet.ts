@@ -7,10 +7,10 @@ import type { Fields, KubeObject } from '../object.ts'
 import { at, copy, fields, isRecord, list, put, same, stamp, text } from '../object.ts'
 import type { ResourceKind } from '../resource.ts'
 import { StatusError } from '../status.ts'
-import { BuildError, build, folderOf, hasFolder, setNamespace } from './build.ts'
+import { BuildError, build, normalizeDirectory, hasDirectory, setNamespace } from './build.ts'
 import { GitError } from './checkout.ts'
 import type { Engines } from './engine.ts'
-import { isFoundation, isHealthy, secretData } from './engine.ts'
+import { isAppliedFirst, isHealthy, secretData } from './engine.ts'
 import { gitMessage } from './flux.ts'
 
 /**
@@ -52,11 +52,14 @@ function foldersOf(repo: KubeObject): readonly (readonly [string, string])[] {
   const bundles = list(repo, 'spec', 'bundles')
   if (bundles.length > 0)
     return bundles.map((bundle) => {
-      const base = folderOf(text(bundle, 'base') ?? '')
+      const base = normalizeDirectory(text(bundle, 'base') ?? '')
       return [base, posix.join(base, text(bundle, 'options') ?? 'fleet.yaml')] as const
     })
   const paths = list(repo, 'spec', 'paths').map(String)
-  return (paths.length === 0 ? [''] : paths).map((path) => [folderOf(path), posix.join(folderOf(path), 'fleet.yaml')])
+  return (paths.length === 0 ? [''] : paths).map((path) => [
+    normalizeDirectory(path),
+    posix.join(normalizeDirectory(path), 'fleet.yaml'),
+  ])
 }
 
 class Fleet {
@@ -169,7 +172,7 @@ class Fleet {
   }
 
   #status(kind: ResourceKind, object: KubeObject, status: Fields): void {
-    this.#api.settle(kind, object, (draft) => {
+    this.#api.mutate(kind, object, (draft) => {
       const next: Fields = { ...fields(draft, 'status'), ...status }
       for (const [key, value] of Object.entries(next)) if (value === undefined) delete next[key]
       const old = fields(draft, 'status')
@@ -216,7 +219,7 @@ class Fleet {
     let objects: readonly KubeObject[] = []
     let problem: string | undefined
     try {
-      if (!hasFolder(files, path)) throw new BuildError(`no such path: ${path}`)
+      if (!hasDirectory(files, path)) throw new BuildError(`no such path: ${path}`)
       if (isRecord(at(options, 'helm', 'chart')) || text(options, 'helm', 'chart') !== undefined)
         throw new BuildError('the simulated Fleet deploys manifests and kustomizations; it renders no Helm charts')
       objects = this.#built(path, files, options, namespace)
@@ -312,7 +315,9 @@ class Fleet {
 
   #built(path: string, files: ReadonlyMap<string, string>, options: unknown, namespace: string): readonly KubeObject[] {
     const folder =
-      text(options, 'kustomize', 'dir') === undefined ? path : folderOf(`${path}/${text(options, 'kustomize', 'dir')}`)
+      text(options, 'kustomize', 'dir') === undefined
+        ? path
+        : normalizeDirectory(`${path}/${text(options, 'kustomize', 'dir')}`)
     const manifests = new Map([...files].filter(([file]) => !/(^|\/)fleet\.yaml$/.test(file)))
     return build({ files: manifests, path: folder, resources: this.#api.resources, without: 'generate' }).map((raw) => {
       const object = copy(raw)
@@ -325,7 +330,7 @@ class Fleet {
     const namespaces = this.#api.kind('v1', 'Namespace')
     if (this.#api.store.get(namespaces, undefined, namespace) === undefined)
       this.#api.create(namespaces, undefined, { metadata: { name: namespace } }, { fieldManager: 'fleetagent' })
-    for (const object of [...objects].sort((a, b) => Number(isFoundation(b)) - Number(isFoundation(a)))) {
+    for (const object of [...objects].sort((a, b) => Number(isAppliedFirst(b)) - Number(isAppliedFirst(a)))) {
       const kind = this.#api.resources.byKind(object.apiVersion, object.kind)
       if (kind === undefined)
         return `unable to build kubernetes objects from release manifest: resource mapping not found for name: "${object.metadata.name}" namespace: "${object.metadata.namespace ?? ''}" from "": no matches for kind "${object.kind}" in version "${object.apiVersion}"`
@@ -361,7 +366,7 @@ class Fleet {
         { metadata: { name, labels }, spec },
         { fieldManager: 'fleetcontroller' },
       ).object
-    this.#api.settle(kind, live, (draft) => {
+    this.#api.mutate(kind, live, (draft) => {
       put(draft, ['metadata', 'labels'], labels)
       put(draft, ['spec'], spec)
     })

@@ -7,11 +7,11 @@ import type { KubeObject } from '../object.ts'
 import { at, copy, fields, list, put, stamp, text } from '../object.ts'
 import type { ResourceKind } from '../resource.ts'
 import { apiVersionOf } from '../resource.ts'
-import { BuildError, build, folderOf, hasFolder, setNamespace } from './build.ts'
+import { BuildError, build, normalizeDirectory, hasDirectory, setNamespace } from './build.ts'
 import type { GitRemote } from './checkout.ts'
 import { GitError } from './checkout.ts'
 import type { Engines } from './engine.ts'
-import { isFoundation, isHealthy, refusalOf, secretData, titleOf } from './engine.ts'
+import { isAppliedFirst, isHealthy, asStatusError, secretData, titleOf } from './engine.ts'
 import { SopsError, decryptObject, isEncrypted } from './sops.ts'
 
 /**
@@ -105,7 +105,7 @@ class Flux {
     change: (draft: KubeObject, set: (condition: Omit<Condition, 'observedGeneration'>) => void) => void,
   ): void {
     const now = stamp(this.#engines.parts.clock.now())
-    this.#api.settle(kind, object, (draft) => {
+    this.#api.mutate(kind, object, (draft) => {
       const observedGeneration = draft.metadata.generation ?? 1
       put(draft, ['status', 'observedGeneration'], observedGeneration)
       const asked = object.metadata.annotations?.[REQUESTED]
@@ -115,7 +115,7 @@ class Flux {
   }
 
   #claim(kind: ResourceKind, object: KubeObject): void {
-    this.#api.settle(kind, object, (draft) => {
+    this.#api.mutate(kind, object, (draft) => {
       if (draft.metadata.deletionTimestamp === undefined && draft.metadata.finalizers?.includes(FINALIZER) !== true)
         draft.metadata.finalizers = [...(draft.metadata.finalizers ?? []), FINALIZER]
     })
@@ -125,7 +125,7 @@ class Flux {
     const rest = (object.metadata.finalizers ?? []).filter((finalizer) => finalizer !== FINALIZER)
     if (rest.length === 0) this.#api.store.remove(kind, object.metadata.namespace, object.metadata.name)
     else
-      this.#api.settle(kind, object, (draft) => {
+      this.#api.mutate(kind, object, (draft) => {
         draft.metadata.finalizers = rest
       })
   }
@@ -259,8 +259,8 @@ class Flux {
       )
         return fail('DependencyNotReady', `dependency '${namespace}/${text(dependency, 'name')}' is not ready`)
     }
-    const path = folderOf(text(object, 'spec', 'path') ?? '')
-    if (!hasFolder(tree.files, path))
+    const path = normalizeDirectory(text(object, 'spec', 'path') ?? '')
+    if (!hasDirectory(tree.files, path))
       return fail(
         'ArtifactFailed',
         `kustomization path not found: stat /tmp/kustomization-${digest(object.metadata.uid).slice(0, 9)}/${path}: no such file or directory`,
@@ -330,14 +330,14 @@ class Flux {
 
   /** Applies CRDs and namespaces first, then dry-runs and applies the rest. */
   async #applyAll(objects: readonly KubeObject[], timeoutMs: number): Promise<string | undefined> {
-    const foundation = objects.filter(isFoundation)
+    const foundation = objects.filter(isAppliedFirst)
     const refused = this.#applyStage(foundation)
     if (refused !== undefined) return refused
     for (let waited = 0; waited < timeoutMs; waited += LOOK_MS) {
       if (foundation.every((object) => isHealthy(this.#live(object) ?? object))) break
       await this.#engines.parts.clock.sleep(LOOK_MS)
     }
-    return this.#applyStage(objects.filter((object) => !isFoundation(object)))
+    return this.#applyStage(objects.filter((object) => !isAppliedFirst(object)))
   }
 
   #applyStage(objects: readonly KubeObject[]): string | undefined {
@@ -378,7 +378,7 @@ class Flux {
       )
       return undefined
     } catch (error) {
-      const refusal = refusalOf(error)
+      const refusal = asStatusError(error)
       if (refusal === undefined) throw error
       return `${refusal.reason === '' ? '' : ` (${refusal.reason})`}: ${refusal.message}`
     }
@@ -483,7 +483,7 @@ class Flux {
       const commit = (text(source, 'status', 'artifact', 'revision') ?? '').slice(-40)
       const content = this.#engines
         .treeOf(text(source, 'spec', 'url') ?? '', commit)
-        ?.files.get(`${folderOf(wanted)}/Chart.yaml`)
+        ?.files.get(`${normalizeDirectory(wanted)}/Chart.yaml`)
       if (content === undefined) return undefined
       const chart: unknown = parseYaml(content)
       return { name: text(chart, 'name') ?? '', version: `${text(chart, 'version') ?? ''}+${commit.slice(0, 12)}` }

@@ -28,7 +28,7 @@ export function addSopsOperator(engines: Engines): void {
     )
   }
   const say = (kind: ResourceKind, object: KubeObject, message: string): void =>
-    void api.settle(kind, object, (draft) => put(draft, ['status', 'message'], message))
+    void api.mutate(kind, object, (draft) => put(draft, ['status', 'message'], message))
   engines.add({
     apiVersion: 'isindir.github.com/v1alpha3',
     kind: 'SopsSecret',

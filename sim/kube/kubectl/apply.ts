@@ -4,7 +4,7 @@ import { at, isRecord, list, text } from '../object.ts'
 import type { ResourceKind } from '../resource.ts'
 import { StatusError } from '../status.ts'
 import type { CommandLine } from './command-line.ts'
-import type { KubectlSeams } from './context.ts'
+import type { KubectlContext } from './context.ts'
 import { UsageError } from './context.ts'
 import { shortForm } from './print.ts'
 
@@ -34,7 +34,7 @@ export function manifests(source: string): readonly KubeObject[] {
   })
 }
 
-export function mapped({ api }: KubectlSeams, object: KubeObject): ResourceKind {
+export function mapped({ api }: KubectlContext, object: KubeObject): ResourceKind {
   const kind = api.resources.byKind(object.apiVersion, object.kind)
   if (kind === undefined)
     throw new UsageError(
@@ -43,13 +43,13 @@ export function mapped({ api }: KubectlSeams, object: KubeObject): ResourceKind 
   return kind
 }
 
-export function apply(seams: KubectlSeams, line: CommandLine, source: string, namespace: string): string {
+export function apply(seams: KubectlContext, line: CommandLine, source: string, namespace: string): string {
   const objects = manifests(source)
   if (objects.length === 0) throw new UsageError('no objects passed to apply')
   return objects.map((object) => applyOne(seams, line, object, namespace)).join('')
 }
 
-function applyOne(seams: KubectlSeams, line: CommandLine, object: KubeObject, fallback: string): string {
+function applyOne(seams: KubectlContext, line: CommandLine, object: KubeObject, fallback: string): string {
   const { api } = seams
   const kind = mapped(seams, object)
   const namespace = kind.namespaced ? (object.metadata.namespace ?? fallback) : undefined

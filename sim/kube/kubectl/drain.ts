@@ -3,7 +3,7 @@ import { at, list, text } from '../object.ts'
 import { StatusError } from '../status.ts'
 import type { CommandLine } from './command-line.ts'
 import { durationMs } from './command-line.ts'
-import type { Answer, KubectlSeams } from './context.ts'
+import type { KubectlResult, KubectlContext } from './context.ts'
 import { setUnschedulable } from './node-commands.ts'
 
 /** kubectl's delay between eviction attempts. */
@@ -13,7 +13,7 @@ const LOOK_MS = 500
 const ENDLESS_MS = 3_600_000
 
 /** `kubectl drain`, with the output recorded in `vectors/hosts/kubectl.jsonl`. */
-export async function drain(seams: KubectlSeams, line: CommandLine, name: string): Promise<Answer> {
+export async function drain(seams: KubectlContext, line: CommandLine, name: string): Promise<KubectlResult> {
   const { api, clock } = seams
   const stdout: string[] = [setUnschedulable(seams, name, true)]
   const stderr: string[] = []
@@ -41,7 +41,7 @@ export async function drain(seams: KubectlSeams, line: CommandLine, name: string
         ]
       : []),
   ]
-  const failed = (why: string): Answer => ({
+  const failed = (why: string): KubectlResult => ({
     exit: 1,
     stdout: stdout.join(''),
     stderr: `${stderr.join('')}error: unable to drain node "${name}" due to error: ${why}, continuing command...\nThere are pending nodes to be drained:\n ${name}\n${why}\n`,

@@ -1,10 +1,10 @@
-import { dump } from './version.ts'
+import { printVersion } from './version.ts'
 import type { KubeObject } from '../object.ts'
 import { list, text } from '../object.ts'
 import type { ResourceKind } from '../resource.ts'
 import { HEALTH_CHECKS, versionInfo } from '../server.ts'
 import { StatusError, notFound } from '../status.ts'
-import type { Answer, KubectlSeams } from './context.ts'
+import type { KubectlResult, KubectlContext } from './context.ts'
 import { UsageError } from './context.ts'
 import { apply, manifests, mapped } from './apply.ts'
 import type { CommandLine } from './command-line.ts'
@@ -13,19 +13,23 @@ import { drain } from './drain.ts'
 import { evaluate } from './json-path.ts'
 import { mark, setUnschedulable, taint } from './node-commands.ts'
 import { isRolledOut } from '../rolled-out.ts'
-import { printed, shortForm, table } from './print.ts'
+import { formatOutput, shortForm, table } from './print.ts'
 
 /** Poll interval and default timeout of `wait` and `rollout status`. */
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 const WAIT_MS = 30_000
 
-const said = (stdout: string, stderr = ''): Answer => ({ exit: 0, stdout, stderr })
+const said = (stdout: string, stderr = ''): KubectlResult => ({ exit: 0, stdout, stderr })
 
 /**
  * Runs a kubectl command as the admin. The caller passes the content of `-f` files as `stdin`.
  * @param argv - Without the command name.
  */
-export async function runKubectl(seams: KubectlSeams, argv: readonly string[], stdin: string): Promise<Answer> {
+export async function runKubectl(
+  seams: KubectlContext,
+  argv: readonly string[],
+  stdin: string,
+): Promise<KubectlResult> {
   const line = parseCommandLine(argv[0] === 'kubectl' ? argv.slice(1) : argv)
   try {
     return await run(seams, line, stdin)
@@ -44,7 +48,7 @@ export async function runKubectl(seams: KubectlSeams, argv: readonly string[], s
   }
 }
 
-async function run(seams: KubectlSeams, line: CommandLine, stdin: string): Promise<Answer> {
+async function run(seams: KubectlContext, line: CommandLine, stdin: string): Promise<KubectlResult> {
   const [command = '', ...words] = line.words
   const namespace = line.flag('namespace') ?? 'default'
   switch (command) {
@@ -91,7 +95,7 @@ async function run(seams: KubectlSeams, line: CommandLine, stdin: string): Promi
     case 'patch':
       return patch(seams, line, words, namespace)
     case 'version':
-      return said(dump(seams.version, line.flag('output'), line.on('client')))
+      return said(printVersion(seams.version, line.flag('output'), line.on('client')))
     case 'auth': {
       const kind = seams.api.resources.byWord(words[2] ?? '')
       const scope = kind?.namespaced === false ? `Warning: resource '${kind.plural}' is not namespace scoped\n\n` : ''
@@ -111,14 +115,14 @@ async function run(seams: KubectlSeams, line: CommandLine, stdin: string): Promi
   }
 }
 
-const unknown = (command: string): Answer => ({
+const unknown = (command: string): KubectlResult => ({
   exit: 1,
   stdout: '',
   stderr: `error: unknown command "${command}" for "kubectl"\n`,
 })
 const bare = (word: string): string => word.replace(/^(nodes?|no)\//, '')
 
-function kindNamed({ api }: KubectlSeams, word: string): ResourceKind {
+function kindNamed({ api }: KubectlContext, word: string): ResourceKind {
   const kind = api.resources.byWord(word)
   if (kind === undefined) throw new UsageError(`the server doesn't have a resource type "${word}"`)
   return kind
@@ -130,7 +134,7 @@ interface Found {
 }
 
 /** `node k3`, `node/k3 node/k4`, `pods -l a=b`, `nodes --all`. */
-function find(seams: KubectlSeams, line: CommandLine, words: readonly string[], namespace: string): readonly Found[] {
+function find(seams: KubectlContext, line: CommandLine, words: readonly string[], namespace: string): readonly Found[] {
   const { api } = seams
   const [first = '', ...names] = words
   const selector = line.flag('selector')
@@ -153,19 +157,19 @@ function find(seams: KubectlSeams, line: CommandLine, words: readonly string[], 
 }
 
 function get(
-  seams: KubectlSeams,
+  seams: KubectlContext,
   line: CommandLine,
   words: readonly string[],
   namespace: string,
   stdin: string,
-): Answer {
+): KubectlResult {
   const { api, clock } = seams
   const raw = line.flag('raw')
   if (raw !== undefined) return getRaw(seams, raw)
   const format = line.flag('output') ?? ''
   const everywhere = line.on('all-namespaces')
   const now = clock.now()
-  const missing = (error: unknown): Answer => {
+  const missing = (error: unknown): KubectlResult => {
     if (error instanceof StatusError && error.code === 404 && line.on('ignore-not-found')) return said('')
     throw error
   }
@@ -196,7 +200,7 @@ function get(
   function output(kind: ResourceKind, objects: readonly KubeObject[], single: boolean): string {
     if (format !== '' && format !== 'wide') {
       try {
-        return printed(format, kind, objects, single)
+        return formatOutput(format, kind, objects, single)
       } catch (error) {
         throw new UsageError(error instanceof Error ? error.message : String(error))
       }
@@ -254,7 +258,7 @@ function get(
   }
 }
 
-function getRaw({ api, version }: KubectlSeams, raw: string): Answer {
+function getRaw({ api, version }: KubectlContext, raw: string): KubectlResult {
   const url = new URL(raw, 'https://kubernetes')
   const path = url.pathname
   if (path === '/version') return said(JSON.stringify(versionInfo(version), null, 2))
@@ -278,12 +282,12 @@ function getRaw({ api, version }: KubectlSeams, raw: string): Answer {
 }
 
 function create(
-  seams: KubectlSeams,
+  seams: KubectlContext,
   line: CommandLine,
   words: readonly string[],
   namespace: string,
   stdin: string,
-): Answer {
+): KubectlResult {
   const { api } = seams
   const options = {
     fieldManager: 'kubectl-create',
@@ -313,12 +317,12 @@ function create(
 }
 
 async function remove(
-  seams: KubectlSeams,
+  seams: KubectlContext,
   line: CommandLine,
   words: readonly string[],
   namespace: string,
   stdin: string,
-): Promise<Answer> {
+): Promise<KubectlResult> {
   const { api, clock } = seams
   const quiet = line.on('ignore-not-found')
   const cascade = line.flag('cascade')
@@ -368,7 +372,7 @@ async function remove(
       for (
         let waited = 0;
         api.store.get(kind, object.metadata.namespace, object.metadata.name)?.metadata.uid === object.metadata.uid;
-        waited += LOOK_MS
+        waited += POLL_INTERVAL_MS
       ) {
         if (waited >= limit)
           return {
@@ -376,7 +380,7 @@ async function remove(
             stdout,
             stderr: `${stderr}error: timed out waiting for the condition on ${kind.plural}/${object.metadata.name}\n`,
           }
-        await clock.sleep(LOOK_MS)
+        await clock.sleep(POLL_INTERVAL_MS)
       }
   return { exit: stderr === '' ? 0 : 1, stdout, stderr }
 }
@@ -385,18 +389,18 @@ async function remove(
 const ENDLESS_DELETE_MS = 3_600_000
 
 async function wait(
-  seams: KubectlSeams,
+  seams: KubectlContext,
   line: CommandLine,
   words: readonly string[],
   namespace: string,
-): Promise<Answer> {
+): Promise<KubectlResult> {
   const { clock } = seams
   const condition = line.flag('for') ?? ''
   const limit = line.flag('timeout') === undefined ? WAIT_MS : durationMs(line.flag('timeout') ?? '')
   const met = conditionTest(condition)
   const gone = condition === 'delete'
   const creation = condition === 'create'
-  for (let waited = 0; ; waited += LOOK_MS) {
+  for (let waited = 0; ; waited += POLL_INTERVAL_MS) {
     let targets: readonly Found[]
     try {
       targets = find(seams, line, words, namespace)
@@ -438,7 +442,7 @@ async function wait(
             .join('') || 'error: timed out waiting for the condition\n',
       }
     }
-    await clock.sleep(LOOK_MS)
+    await clock.sleep(POLL_INTERVAL_MS)
   }
 }
 
@@ -464,11 +468,11 @@ function conditionTest(condition: string): (object: KubeObject) => boolean {
 }
 
 async function rollout(
-  { api, clock, ...rest }: KubectlSeams,
+  { api, clock, ...rest }: KubectlContext,
   line: CommandLine,
   words: readonly string[],
   namespace: string,
-): Promise<Answer> {
+): Promise<KubectlResult> {
   const [verb = '', ...targets] = words
   if (verb !== 'status' && verb !== 'restart') return unknown(`rollout ${verb}`)
   const [found] = find({ api, clock, ...rest }, line, targets, namespace)
@@ -488,7 +492,7 @@ async function rollout(
     return said(`${shortForm(kind, name)} restarted\n`)
   }
   const limit = line.flag('timeout') === undefined ? ENDLESS_DELETE_MS : durationMs(line.flag('timeout') ?? '')
-  for (let waited = 0; ; waited += LOOK_MS) {
+  for (let waited = 0; ; waited += POLL_INTERVAL_MS) {
     if (isRolledOut(api.get(kind, namespace, name)))
       return said(
         kind.kind === 'DaemonSet'
@@ -498,11 +502,11 @@ async function rollout(
             : `statefulset rolling update complete\n`,
       )
     if (waited >= limit) return { exit: 1, stdout: '', stderr: 'error: timed out waiting for the condition\n' }
-    await clock.sleep(LOOK_MS)
+    await clock.sleep(POLL_INTERVAL_MS)
   }
 }
 
-function patch(seams: KubectlSeams, line: CommandLine, words: readonly string[], namespace: string): Answer {
+function patch(seams: KubectlContext, line: CommandLine, words: readonly string[], namespace: string): KubectlResult {
   const type = line.flag('type') ?? 'strategic'
   if (type !== 'json' && type !== 'merge' && type !== 'strategic')
     throw new UsageError(`--type must be one of [json merge strategic], not "${type}"`)

@@ -2,14 +2,14 @@ import type { Fields, KubeObject } from '../object.ts'
 import { at, list, text } from '../object.ts'
 import type { ResourceKind } from '../resource.ts'
 import type { CommandLine } from './command-line.ts'
-import type { KubectlSeams } from './context.ts'
+import type { KubectlContext } from './context.ts'
 import { UsageError } from './context.ts'
 import { shortForm } from './print.ts'
 
 const MANAGER = { fieldManager: 'kubectl' }
 
 /** `cordon` and `uncordon`, and the first line of `drain`. */
-export function setUnschedulable({ api }: KubectlSeams, name: string, wanted: boolean): string {
+export function setUnschedulable({ api }: KubectlContext, name: string, wanted: boolean): string {
   const kind = api.kind('v1', 'Node')
   const node = api.get(kind, undefined, name)
   const verb = wanted ? 'cordoned' : 'uncordoned'
@@ -31,7 +31,7 @@ export function setUnschedulable({ api }: KubectlSeams, name: string, wanted: bo
 
 /** `label` and `annotate`: `key=value` sets, `key-` removes. Changing an existing value needs `--overwrite`. */
 export function mark(
-  { api }: KubectlSeams,
+  { api }: KubectlContext,
   line: CommandLine,
   what: 'labels' | 'annotations',
   kind: ResourceKind,
@@ -63,7 +63,12 @@ export function mark(
 }
 
 /** `taint`: `key=value:Effect` sets, `key:Effect-` or `key-` removes. */
-export function taint({ api }: KubectlSeams, line: CommandLine, node: KubeObject, changes: readonly string[]): string {
+export function taint(
+  { api }: KubectlContext,
+  line: CommandLine,
+  node: KubeObject,
+  changes: readonly string[],
+): string {
   let taints = [...list(node, 'spec', 'taints')] as Fields[]
   let added = false
   let replaced = false

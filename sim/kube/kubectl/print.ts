@@ -164,7 +164,12 @@ const withoutOwners = (object: KubeObject): KubeObject => {
 }
 
 /** `-o json|yaml|name|jsonpath=…` of one object, or of a List of them. */
-export function printed(format: string, kind: ResourceKind, objects: readonly KubeObject[], single: boolean): string {
+export function formatOutput(
+  format: string,
+  kind: ResourceKind,
+  objects: readonly KubeObject[],
+  single: boolean,
+): string {
   const clean = objects.map(withoutOwners)
   const whole: unknown = single
     ? clean[0]

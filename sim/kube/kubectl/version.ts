@@ -4,7 +4,7 @@ import { versionInfo } from '../server.ts'
 const KUSTOMIZE = 'v5.8.1'
 
 /** `kubectl version`, for a client with the server's version. */
-export function dump(version: string, format: string | undefined, clientOnly: boolean): string {
+export function printVersion(version: string, format: string | undefined, clientOnly: boolean): string {
   const info = {
     clientVersion: versionInfo(version),
     kustomizeVersion: KUSTOMIZE,

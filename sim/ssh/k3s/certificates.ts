@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import type { KubeCluster } from '../../kube/cluster.ts'
-import { type Authority, issue, readAuthority } from '../../kube/pki.ts'
+import { type CertificateAuthority, issue, readCa } from '../../kube/pki.ts'
 import type { SimHost } from '../host.ts'
 
 const DATA = '/var/lib/rancher/k3s'
@@ -44,11 +44,17 @@ function lasts(host: SimHost, path: string): boolean {
   return pem !== undefined && Date.parse(new X509Certificate(pem).validTo) > host.clock.now() + RENEW_MS
 }
 
-function signerOf({ pki }: KubeCluster): Promise<Authority> {
-  return readAuthority(pki.get('/etc/kubernetes/pki/ca.crt')!, pki.get('/etc/kubernetes/pki/ca.key')!)
+function signerOf({ pki }: KubeCluster): Promise<CertificateAuthority> {
+  return readCa(pki.get('/etc/kubernetes/pki/ca.crt')!, pki.get('/etc/kubernetes/pki/ca.key')!)
 }
 
-async function keep(host: SimHost, path: string, signer: Authority, name: string, group: string): Promise<void> {
+async function keep(
+  host: SimHost,
+  path: string,
+  signer: CertificateAuthority,
+  name: string,
+  group: string,
+): Promise<void> {
   const request = { commonName: name, organizations: [group], usages: ['client'] as const }
   const { pem, keyPem } = await issue(signer, request, host.clock.now())
   host.disk.put(`${path}.crt`, pem, 0o600)

@@ -1,7 +1,7 @@
 import { hex } from '../../random.ts'
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../script.ts'
-import { err, out, switches } from '../program.ts'
+import type { CommandResult } from '../script.ts'
+import { err, out, parseFlags } from '../program.ts'
 
 const MANIFESTS = '/var/lib/rancher/k3s/server/manifests'
 
@@ -31,10 +31,10 @@ export function syncKubeVip(host: SimHost): void {
 }
 
 /** `k3s crictl ps -q` and `stop`; kube-vip is the only container. */
-export function k3sCrictl(host: SimHost, words: readonly string[]): Answer {
+export function k3sCrictl(host: SimHost, words: readonly string[]): CommandResult {
   if (host.unit('k3s')?.active !== true)
     return err('FATA[0000] dial unix /run/k3s/containerd/containerd.sock: connect: connection refused\n')
-  const { rest, values } = switches(words, ['--name', '--state', '--timeout'])
+  const { rest, values } = parseFlags(words, ['--name', '--state', '--timeout'])
   const [verb, id] = rest
   const container = kubeVipContainer(host)
   if (verb === 'ps') {

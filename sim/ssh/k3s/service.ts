@@ -6,7 +6,7 @@ import type { Unit } from '../unit.ts'
 import { reservedByFlags } from '../reserved.ts'
 import { agentCertificate, serverCertificates, withAdmin } from './certificates.ts'
 import { syncKubeVip } from './kube-vip.ts'
-import { digestOf, readSaved } from './snapshot.ts'
+import { digestOf, parseDatastore } from './snapshot.ts'
 import { hashOfCa, parseToken } from './token.ts'
 import { criticalSettings, readSettings, type K3sSettings } from './config.ts'
 
@@ -63,8 +63,9 @@ async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | un
   const gate = unknownFeatureGate(settings)
   if (gate !== undefined) return `kubelet exited: unrecognized feature gate: ${gate}`
   const known = host.disk.find(role === 'server' ? `${DATA}/server/token` : AGENT_CERTIFICATE)
-  if (known === undefined || (settings['server'] !== undefined && wasTakenOut(host))) host.node = undefined
-  if (host.node !== undefined) return kept(host, settings, await again(host, host.node.cluster, settings, version))
+  if (known === undefined || (settings['server'] !== undefined && wasRemovedFromEtcd(host))) host.node = undefined
+  if (host.node !== undefined)
+    return reportReserved(host, settings, await again(host, host.node.cluster, settings, version))
   if (token === undefined || token === '')
     return role === 'agent' ? '--token is required' : 'starting kubernetes: token is required to join a cluster'
   const server = settings['server']?.[0]
@@ -73,14 +74,14 @@ async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | un
     server === undefined
       ? await init(host, token, settings, version)
       : await join(host, { role, server, token, settings, version })
-  return kept(host, settings, refused)
+  return reportReserved(host, settings, refused)
 }
 
 /**
  * A server that was removed from etcd moves its data aside and rejoins through its configured server. @see
  * https://github.com/k3s-io/k3s/blob/master/pkg/etcd/etcd.go (tombstone)
  */
-function wasTakenOut({ node }: SimHost): boolean {
+function wasRemovedFromEtcd({ node }: SimHost): boolean {
   return node?.controlPlane === true && node.cluster.etcdMembers().every(({ name }) => name !== node.nodeName)
 }
 
@@ -90,8 +91,8 @@ function unknownFeatureGate(settings: K3sSettings): string | undefined {
 }
 
 /** The embedded kubelet reports its reserved resources. */
-function kept({ node }: SimHost, settings: K3sSettings, refused: string | undefined): string | undefined {
-  if (refused === undefined) node?.cluster.keep(node.nodeName, reservedByFlags(settings['kubelet-arg'] ?? []))
+function reportReserved({ node }: SimHost, settings: K3sSettings, refused: string | undefined): string | undefined {
+  if (refused === undefined) node?.cluster.setReserved(node.nodeName, reservedByFlags(settings['kubelet-arg'] ?? []))
   return refused
 }
 
@@ -129,7 +130,7 @@ async function init(host: SimHost, token: string, settings: K3sSettings, version
   await host.clock.work(INIT_MS / 2)
   if (powerSignal.aborted) return undefined
   const text = host.disk.text(RESTORED) ?? (datastore === 'sqlite' ? host.disk.text(STATE) : undefined) ?? ''
-  const saved = readSaved(text)
+  const saved = parseDatastore(text)
   if (saved !== undefined && saved.bootstrap.token !== digestOf(token))
     return 'starting kubernetes: preparing server: bootstrap data already found and encrypted with different token'
   const node = nodeInfo(host, 'server', settings, version, datastore)

@@ -8,7 +8,7 @@ const DIGEST_BYTES = 32
  * A K3s datastore: the objects, and the parts of the bootstrap data that a restore depends on (the CA, and the token
  * that decrypts it).
  */
-export interface K3sSaved {
+export interface K3sDatastore {
   readonly revision: number
   readonly bootstrap: { readonly token: string; readonly authority: string }
 }
@@ -16,16 +16,16 @@ export interface K3sSaved {
 export const digestOf = (token: string): string => createHash('sha256').update(parseToken(token).password).digest('hex')
 
 /** Serializes this server's datastore. */
-export function savedText(host: SimHost, token: string): string {
+export function serializeDatastore(host: SimHost, token: string): string {
   const { cluster } = host.node!
   const authority = cluster.pki.get('/etc/kubernetes/pki/ca.crt') ?? ''
   return JSON.stringify({ ...JSON.parse(cluster.saveEtcd()), bootstrap: { token: digestOf(token), authority } })
 }
 
 /** Parses a serialized datastore; `undefined` if the text is not one. */
-export function readSaved(text: string): K3sSaved | undefined {
+export function parseDatastore(text: string): K3sDatastore | undefined {
   try {
-    const value = JSON.parse(text) as K3sSaved
+    const value = JSON.parse(text) as K3sDatastore
     return value.bootstrap === undefined ? undefined : value
   } catch {
     return undefined
@@ -33,12 +33,12 @@ export function readSaved(text: string): K3sSaved | undefined {
 }
 
 /** Appends the SHA-256 checksum, as etcd's client does to a snapshot. */
-export function sealed(text: string): Uint8Array {
+export function appendChecksum(text: string): Uint8Array {
   return Buffer.concat([Buffer.from(text), createHash('sha256').update(text).digest()])
 }
 
 /** Returns a snapshot's content; `undefined` if its checksum does not match. */
-export function opened(snapshot: Uint8Array): string | undefined {
+export function verifyChecksum(snapshot: Uint8Array): string | undefined {
   const body = snapshot.subarray(0, -DIGEST_BYTES)
   return createHash('sha256').update(body).digest().equals(snapshot.subarray(-DIGEST_BYTES))
     ? Buffer.from(body).toString()

@@ -3,9 +3,9 @@ import type { NodeInfo } from '../../kube/cluster.ts'
 import { hex } from '../../random.ts'
 import type { SimHost } from '../host.ts'
 import { claimVirtualIp, startNodeNetwork } from '../node-network.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 import { containerdVersion, upstreamVersion } from '../programs/container.ts'
 import type { Document, KubeadmConfig } from './config.ts'
 import { durationMs, readConfig, recordOf, text } from './config.ts'
@@ -22,7 +22,7 @@ const DAY_MS = 86_400_000
 const DISCOVERY_MS = 300_000
 export const DEFAULT_SOCKET = 'unix:///var/run/containerd/containerd.sock'
 
-export const VALUED = [
+export const VALUE_FLAGS = [
   '--config',
   '--client-name',
   '--org',
@@ -54,7 +54,7 @@ export const VALUED = [
   '--groups',
 ]
 
-export async function configOf(call: Call, path: string | undefined): Promise<KubeadmConfig | Answer> {
+export async function configOf(call: Call, path: string | undefined): Promise<KubeadmConfig | CommandResult> {
   if (path === undefined)
     return {
       init: {},
@@ -75,12 +75,12 @@ export async function configOf(call: Call, path: string | undefined): Promise<Ku
   return typeof config === 'string' ? err(`error: ${config}\n${SEE_STACK}`) : config
 }
 
-function warned({ unknown }: KubeadmConfig, answer: Answer): Answer {
+function warned({ unknown }: KubeadmConfig, answer: CommandResult): CommandResult {
   const lines = unknown.map((what) => `W0000 00:00:00.000000       1 strict.go:55] ${what}\n`)
   return { ...answer, stderr: lines.join('') + answer.stderr }
 }
 
-const isAnswer = (value: object): value is Answer => 'exit' in value
+const isAnswer = (value: object): value is CommandResult => 'exit' in value
 
 function nodeInfo(host: SimHost, registration: Document, address: string, controlPlane: boolean): NodeInfo {
   const taints = registration['taints']
@@ -183,15 +183,15 @@ export function versionWarning(host: SimHost): string {
   return `W0000 00:00:00.000000       1 version.go:108] could not fetch a Kubernetes version from the internet: unable to get URL "${url}": Get "${url}": dial tcp: lookup dl.k8s.io on 127.0.0.53:53: server misbehaving\nW0000 00:00:00.000000       1 version.go:109] falling back to the local client version: v${upstreamVersion(host, 'kubeadm')}\n`
 }
 
-export async function init(call: Call): Promise<Answer> {
-  const { values } = switches(call.argv.slice(1), VALUED)
+export async function init(call: Call): Promise<CommandResult> {
+  const { values } = parseFlags(call.argv.slice(1), VALUE_FLAGS)
   const config = await configOf(call, values.get('--config')?.[0])
   return isAnswer(config) ? config : warned(config, await initAs(call, config))
 }
 
-async function initAs(call: Call, config: KubeadmConfig): Promise<Answer> {
+async function initAs(call: Call, config: KubeadmConfig): Promise<CommandResult> {
   const { host } = call
-  const { flags, values, rest } = switches(call.argv.slice(1), VALUED)
+  const { flags, values, rest } = parseFlags(call.argv.slice(1), VALUE_FLAGS)
   const value = (name: string): string | undefined => values.get(name)?.[0]
   const { init: start, cluster } = config
   const registration = recordOf(start['nodeRegistration'])
@@ -356,7 +356,7 @@ function phase(
   ignored: readonly string[],
   socket: string,
   warning: string,
-): Answer {
+): CommandResult {
   const { host } = call
   const [name] = words
   if (name === 'preflight') {
@@ -387,15 +387,15 @@ function phase(
   return err(`error: the simulator has no init phase "${words.join(' ')}"\n${SEE_STACK}`)
 }
 
-export async function join(call: Call): Promise<Answer> {
-  const { values } = switches(call.argv.slice(1), VALUED)
+export async function join(call: Call): Promise<CommandResult> {
+  const { values } = parseFlags(call.argv.slice(1), VALUE_FLAGS)
   const config = await configOf(call, values.get('--config')?.[0])
   return isAnswer(config) ? config : warned(config, await joinAs(call, config))
 }
 
-async function joinAs(call: Call, config: KubeadmConfig): Promise<Answer> {
+async function joinAs(call: Call, config: KubeadmConfig): Promise<CommandResult> {
   const { host } = call
-  const { flags, values, rest } = switches(call.argv.slice(1), VALUED)
+  const { flags, values, rest } = parseFlags(call.argv.slice(1), VALUE_FLAGS)
   const value = (name: string): string | undefined => values.get(name)?.[0]
   const document = config.join ?? {}
   const registration = recordOf(document['nodeRegistration'])
@@ -487,9 +487,9 @@ async function joinAs(call: Call, config: KubeadmConfig): Promise<Answer> {
   }
 }
 
-export async function reset(call: Call): Promise<Answer> {
+export async function reset(call: Call): Promise<CommandResult> {
   const { host } = call
-  const { flags, values } = switches(call.argv.slice(1), VALUED)
+  const { flags, values } = parseFlags(call.argv.slice(1), VALUE_FLAGS)
   const config = await configOf(call, values.get('--config')?.[0])
   if (isAnswer(config)) return config
   const force = flags.has('-f') || flags.has('--force') || config.reset?.['force'] === true
@@ -524,9 +524,9 @@ export async function reset(call: Call): Promise<Answer> {
   }
 }
 
-export async function upgrade(call: Call): Promise<Answer> {
+export async function upgrade(call: Call): Promise<CommandResult> {
   const { host } = call
-  const { rest, values } = switches(call.argv.slice(1), [...VALUED, '--certificate-renewal', '--etcd-upgrade'])
+  const { rest, values } = parseFlags(call.argv.slice(1), [...VALUE_FLAGS, '--certificate-renewal', '--etcd-upgrade'])
   const [verb, asked] = rest
   const { node } = host
   const own = `v${upstreamVersion(host, 'kubeadm')}`

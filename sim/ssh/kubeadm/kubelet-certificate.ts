@@ -12,6 +12,6 @@ export function clientPem(kubeconfig: string): string | undefined {
 }
 
 /** True if the certificate has expired. Without a bootstrap token to request a new one, the kubelet then exits. */
-export function isOver(pem: string | undefined, now: number): boolean {
+export function isExpired(pem: string | undefined, now: number): boolean {
   return pem !== undefined && Date.parse(new X509Certificate(pem).validTo) <= now
 }

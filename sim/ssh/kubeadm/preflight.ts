@@ -1,7 +1,7 @@
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import { err } from '../program.ts'
-import { criRefusal, upstreamVersion } from '../programs/container.ts'
+import { criError, upstreamVersion } from '../programs/container.ts'
 
 const MIN_CPUS = 2
 const MIN_MEMORY_MIB = 1700
@@ -16,7 +16,11 @@ export interface Preflight {
 const CONTROL_PLANE_PODS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
 
 /** kubeadm's preflight checks for init and join, in its order; `undefined` if there is no fatal error. */
-export function preflight(host: SimHost, { kind, ignored, socket }: Preflight, stdout: string): Answer | undefined {
+export function preflight(
+  host: SimHost,
+  { kind, ignored, socket }: Preflight,
+  stdout: string,
+): CommandResult | undefined {
   const found: [check: string, message: string][] = []
   const warned: [check: string, message: string][] = []
   const { disk } = host
@@ -47,7 +51,7 @@ export function preflight(host: SimHost, { kind, ignored, socket }: Preflight, s
   }
   if (kind !== 'init')
     for (const path of ['/etc/kubernetes/kubelet.conf', '/etc/kubernetes/bootstrap-kubelet.conf']) fileFree(path)
-  const refusal = criRefusal(host, socket)
+  const refusal = criError(host, socket)
   if (refusal !== undefined)
     for (const check of ['CRI', 'ContainerRuntimeVersion'])
       found.push([

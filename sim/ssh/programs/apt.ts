@@ -1,11 +1,11 @@
 import type { SimHost } from '../host.ts'
 import type { Os } from '../os.ts'
-import type { Offered, Source } from '../package.ts'
+import type { AvailablePackage, Source } from '../package.ts'
 import { compareVersions, LOCK_FRONTEND, matchesVersion } from '../package.ts'
 import { keyringAccepts, keyringExpired, repositoryAt, sourcesIn } from '../package-catalogue.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 
 /** apt's durations on a small machine near a mirror. */
 const UPDATE_MS = 1_500
@@ -20,7 +20,7 @@ const READING = 'Reading package lists...\n'
 const BUILDING = 'Building dependency tree...\nReading state information...\n'
 
 interface Candidate {
-  readonly offered: Offered
+  readonly offered: AvailablePackage
   readonly source: Source
 }
 
@@ -62,7 +62,7 @@ export function candidates(host: SimHost, name: string): Candidate[] {
 }
 
 const aptGet: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-o', '--option', '-c', '-t'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-o', '--option', '-c', '-t'])
   const [verb, ...names] = rest
   const yes =
     ['-y', '--yes', '--assume-yes'].some((flag) => flags.has(flag)) ||
@@ -99,7 +99,11 @@ interface Asked {
 }
 
 /** Acquires dpkg's lock, or reports its holder. */
-async function takeLock(call: Call, verb: string, waitMs: number): Promise<{ readonly waited: string } | Answer> {
+async function takeLock(
+  call: Call,
+  verb: string,
+  waitMs: number,
+): Promise<{ readonly waited: string } | CommandResult> {
   const { host, login } = call
   if (login.uid !== 0) {
     const path = verb === 'update' ? '/var/lib/apt/lists/lock' : LOCK_FRONTEND
@@ -137,7 +141,7 @@ async function takeLock(call: Call, verb: string, waitMs: number): Promise<{ rea
   return { waited }
 }
 
-async function update({ host }: Call): Promise<Answer> {
+async function update({ host }: Call): Promise<CommandResult> {
   await host.clock.work(UPDATE_MS)
   let stdout = ''
   let warnings = ''
@@ -210,7 +214,7 @@ interface Choice {
 function choose(
   host: SimHost,
   names: readonly string[],
-): { readonly chosen: Map<string, Choice>; readonly said: string } | Answer {
+): { readonly chosen: Map<string, Choice>; readonly said: string } | CommandResult {
   const chosen = new Map<string, Choice>()
   let said = ''
   let missing = ''
@@ -249,7 +253,7 @@ const block = (title: string, names: readonly string[]): string =>
   names.length === 0 ? '' : `${title}\n  ${names.toSorted().join(' ')}\n`
 
 /** Upgrades installed packages, except held ones. New dependencies are not simulated. */
-async function upgrade({ host }: Call, asked: Asked): Promise<Answer> {
+async function upgrade({ host }: Call, asked: Asked): Promise<CommandResult> {
   await host.clock.work(READ_LISTS_MS)
   const preferred = asked.release === undefined ? /$^/ : new RegExp(asked.release.slice(1, -1))
   if (asked.release !== undefined && !sourcesOf(host).some(({ suite }) => preferred.test(suite)))
@@ -293,7 +297,7 @@ function archiveOf({ uri, suite }: Source, { id, version, codename }: Os): strin
   return suite.startsWith(codename) ? `Debian:${version}.12/${name}` : uri
 }
 
-async function install(call: Call, asked: Asked): Promise<Answer> {
+async function install(call: Call, asked: Asked): Promise<CommandResult> {
   const { host } = call
   const { flags } = asked
   await host.clock.work(READ_LISTS_MS)
@@ -381,7 +385,7 @@ async function carryOut(
   chosen: readonly Choice[],
   removed: readonly string[],
   head: string,
-): Promise<Answer> {
+): Promise<CommandResult> {
   if (chosen.length === 0 && removed.length === 0) return out(head)
   const kb = chosen.reduce((sum, { candidate }) => sum + candidate.offered.kb, 0)
   const disk = chosen.reduce((sum, { candidate }) => sum + candidate.offered.installedKb, 0)
@@ -412,7 +416,7 @@ async function carryOut(
 }
 
 /** Unpacks and configures a package: files, units, and what its maintainer scripts do. */
-function setUp(host: SimHost, offered: Offered, auto: boolean): string {
+function setUp(host: SimHost, offered: AvailablePackage, auto: boolean): string {
   const before = host.packages.get(offered.name)
   const upgrade = before !== undefined && before.configOnly !== true
   const now = {
@@ -483,7 +487,7 @@ function remove(host: SimHost, name: string, purge: boolean): void {
   host.mutated(`apt-get remove ${name}`)
 }
 
-async function removeVerb(call: Call, asked: Asked, purge: boolean): Promise<Answer> {
+async function removeVerb(call: Call, asked: Asked, purge: boolean): Promise<CommandResult> {
   const { host } = call
   await host.clock.work(READ_LISTS_MS)
   const unknown = asked.names.filter((name) => !host.packages.has(name) && candidates(host, name).length === 0)
@@ -522,7 +526,7 @@ function orphaned(host: SimHost, gone: readonly string[]): string[] {
     .filter((name) => host.packages.get(name)?.auto === true && isInstalled(host, name) && !needed.includes(name))
 }
 
-const actions: Readonly<Record<string, (call: Call, asked: Asked) => Promise<Answer>>> = {
+const actions: Readonly<Record<string, (call: Call, asked: Asked) => Promise<CommandResult>>> = {
   update: (call) => update(call),
   install,
   remove: (call, asked) => removeVerb(call, asked, false),
@@ -579,7 +583,7 @@ function placeOf({ uri, suite, components }: Source): string {
 const aptMark: Program = ({ host, argv, login }) => {
   const [verb, ...names] = argv.filter((word) => !word.startsWith('-'))
   const all = [...host.packages.values()].filter(({ configOnly }) => configOnly !== true)
-  const listed = (keep: (each: (typeof all)[number]) => boolean): Answer =>
+  const listed = (keep: (each: (typeof all)[number]) => boolean): CommandResult =>
     out(
       all
         .filter((each) => keep(each) && (names.length === 0 || names.includes(each.name)))

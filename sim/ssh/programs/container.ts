@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 import { etcdctl } from './etcdctl.ts'
 
 export function upstreamVersion(host: SimHost, name: string): string | undefined {
@@ -49,7 +49,7 @@ const socketMissing = (socket: string): string =>
   `validate service connection: validate CRI v1 runtime API for endpoint "${socket}": rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: dial unix ${socket.replace('unix://', '')}: connect: no such file or directory"`
 
 /** The CRI client's error if this socket cannot run containers. */
-export function criRefusal(host: SimHost, socket: string): string | undefined {
+export function criError(host: SimHost, socket: string): string | undefined {
   if (!host.runtimeSockets().some((each) => each.replace('/var/run', '/run') === socket.replace('/var/run', '/run')))
     return socketMissing(socket)
   if (socket.includes('containerd') && !criState(host).enabled)
@@ -143,7 +143,7 @@ const ctr: Program = (call) => {
 }
 
 /** `ctr tasks exec --exec-id X <container> etcdctl …` */
-function execIn(host: SimHost, words: readonly string[]): Answer {
+function execIn(host: SimHost, words: readonly string[]): CommandResult {
   const at = words.indexOf('etcdctl')
   if (at < 0) return err('ctr: the simulator runs etcdctl in containers only\n')
   if (!staticPods(host).includes('etcd')) return err('ctr: no running task found: task not found: not found\n')
@@ -152,7 +152,7 @@ function execIn(host: SimHost, words: readonly string[]): Answer {
 
 const crictl: Program = (call) => {
   const { host, argv, login } = call
-  const { values, rest, flags } = switches(argv, [
+  const { values, rest, flags } = parseFlags(argv, [
     '-r',
     '--runtime-endpoint',
     '-i',
@@ -174,7 +174,7 @@ const crictl: Program = (call) => {
     'unix:///run/containerd/containerd.sock'
   if (login.uid !== 0)
     return err(`FATA[0000] ${socketMissing(socket).replace('no such file or directory', 'permission denied')}\n`)
-  const refusal = criRefusal(host, socket)
+  const refusal = criError(host, socket)
   if (refusal !== undefined) return err(`FATA[0000] ${refusal}\n`)
   const [verb, ...words] = rest
   const runtime = socket.includes('crio')

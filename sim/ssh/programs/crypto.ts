@@ -1,8 +1,8 @@
 import { createHash, createPublicKey, X509Certificate } from 'node:crypto'
 import { armour, dearmour } from '../package-catalogue.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 
 /** Reads a file, or stdin for `-` or no path. */
 async function input(call: Call, path: string | undefined): Promise<Buffer | undefined> {
@@ -12,11 +12,11 @@ async function input(call: Call, path: string | undefined): Promise<Buffer | und
   return Buffer.from(await call.files.readFileBuffer(at))
 }
 
-const bytes = (data: Uint8Array): Answer =>
-  ({ stdout: Buffer.from(data).toString('latin1'), stderr: '', exit: 0, stdoutKind: 'bytes' }) as Answer
+const bytes = (data: Uint8Array): CommandResult =>
+  ({ stdout: Buffer.from(data).toString('latin1'), stderr: '', exit: 0, stdoutKind: 'bytes' }) as CommandResult
 
 const gpg: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-o', '--output', '--homedir', '--keyring'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-o', '--output', '--homedir', '--keyring'])
   const data = await input(call, rest[0])
   if (data === undefined) return err(`gpg: can't open '${rest[0]}': No such file or directory\n`, 2)
   const target = values.get('-o')?.[0] ?? values.get('--output')?.[0]
@@ -91,7 +91,7 @@ function x509(
   certificate: X509Certificate,
   has: (name: string) => boolean,
   option: (name: string) => string | undefined,
-): Answer {
+): CommandResult {
   if (has('-checkend')) {
     const ends = Date.parse(certificate.validTo) < call.host.clock.now() + Number(option('-checkend')) * 1000
     return out(`Certificate will ${ends ? '' : 'not '}expire\n`, ends ? 1 : 0)
@@ -110,7 +110,7 @@ function x509(
 }
 
 const sshKeygen: Program = async (call) => {
-  const { values, flags } = switches(call.argv, ['-f', '-t', '-N', '-C', '-b', '-E'])
+  const { values, flags } = parseFlags(call.argv, ['-f', '-t', '-N', '-C', '-b', '-E'])
   const path = values.get('-f')?.[0] ?? ''
   if (flags.has('-A')) return out()
   const data = await input(call, path)

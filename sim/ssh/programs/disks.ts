@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import type { BlockDevice } from '../block-device.ts'
 import type { SimHost } from '../host.ts'
 import type { Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 
 /**
  * Exit code of `blkid -p` when it finds nothing. @see https://man7.org/linux/man-pages/man8/blkid.8.html (exit status)
@@ -28,7 +28,7 @@ function known({ content }: BlockDevice): BlockDevice['content'] {
 }
 
 const lsblk: Program = ({ argv, host }) => {
-  const { flags, values, rest } = switches(argv, ['-o', '--output'])
+  const { flags, values, rest } = parseFlags(argv, ['-o', '--output'])
   const size = host.spec.diskGiB * 2 ** 30
   if (flags.has('-J') || flags.has('--json')) {
     const bytes = flags.has('-b') ? size : `${host.spec.diskGiB}G`
@@ -56,7 +56,7 @@ const lsblk: Program = ({ argv, host }) => {
 
 /** `blkid -p`, which probes the device. A partition table has no file system type or UUID. */
 const blkid: Program = ({ argv, host }) => {
-  const { values, rest } = switches(argv, ['-s', '-o'])
+  const { values, rest } = parseFlags(argv, ['-s', '-o'])
   const device = deviceAt(host, rest[0])
   const content = device && known(device)
   if (content === undefined) return out('', NOTHING_FOUND)
@@ -69,7 +69,7 @@ const blkid: Program = ({ argv, host }) => {
 }
 
 const wipefs: Program = ({ argv, host }) => {
-  const { flags, rest } = switches(argv, ['--output'])
+  const { flags, rest } = parseFlags(argv, ['--output'])
   const device = deviceAt(host, rest[0])
   if (device === undefined) return err(`wipefs: error: ${rest[0]}: probing initialization failed: No such file\n`)
   const { mounted } = device
@@ -82,7 +82,7 @@ const wipefs: Program = ({ argv, host }) => {
 }
 
 const mkfs: Program = ({ argv, host, login }) => {
-  const device = deviceAt(host, switches(argv, ['-m', '-L']).rest[0])
+  const device = deviceAt(host, parseFlags(argv, ['-m', '-L']).rest[0])
   if (device === undefined || login.uid !== 0)
     return err('mke2fs 1.47.0 (5-Feb-2023)\nThe file does not exist and no size was specified.\n')
   if (device.mounted !== undefined) return err(`/dev/${device.name} is mounted; will not make a filesystem here!\n`)
@@ -94,7 +94,7 @@ const mkfs: Program = ({ argv, host, login }) => {
 }
 
 const dumpe2fs: Program = ({ argv, host }) => {
-  const content = deviceAt(host, switches(argv).rest[0])?.content
+  const content = deviceAt(host, parseFlags(argv).rest[0])?.content
   if (content?.files === undefined) return err('dumpe2fs: Bad magic number in super-block while trying to open it\n')
   const blocks = (content.gib * 2 ** 30) / BLOCK_BYTES
   return out(
@@ -112,7 +112,7 @@ const resize2fs: Program = ({ argv, host }) => {
 
 /** Mounts an /etc/fstab entry. Other mounts succeed without effect. */
 const mount: Program = ({ argv, host }) => {
-  const { flags, rest } = switches(argv, ['-t', '-o'])
+  const { flags, rest } = parseFlags(argv, ['-t', '-o'])
   if (argv.length === 0) return out('/dev/sda1 on / type ext4 (rw,relatime)\n')
   const [path = ''] = rest
   if (rest.length !== 1 || flags.size > 0) return out()
@@ -129,7 +129,7 @@ const umount: Program = ({ argv, host }) => {
 const chattr: Program = ({ argv, files, cwd, login }) => {
   const [change = '', path = ''] = argv
   if (login.uid !== 0) return err(`chattr: Operation not permitted while setting flags on ${path}\n`)
-  files.look(posix.resolve(cwd, path)).immutable = change === '+i'
+  files.entryAt(posix.resolve(cwd, path)).immutable = change === '+i'
   return out()
 }
 

@@ -1,15 +1,16 @@
-import type { Installed } from '../package.ts'
+import type { InstalledPackage } from '../package.ts'
 import { compareVersions } from '../package.ts'
 import { programsOf } from '../package-catalogue.ts'
 import type { Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 
-const abbreviation = ({ held, configOnly }: Installed): string => `${configOnly === true ? 'rc' : held ? 'hi' : 'ii'} `
-const status = ({ held, configOnly }: Installed): string =>
+const abbreviation = ({ held, configOnly }: InstalledPackage): string =>
+  `${configOnly === true ? 'rc' : held ? 'hi' : 'ii'} `
+const status = ({ held, configOnly }: InstalledPackage): string =>
   configOnly === true ? 'deinstall ok config-files' : `${held ? 'hold' : 'install'} ok installed`
 
 const dpkgQuery: Program = (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-f', '--showformat'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-f', '--showformat'])
   if (flags.has('-s') || flags.has('--status') || flags.has('-L') || flags.has('-l') || flags.has('-S'))
     return dpkg(call)
   const format =
@@ -46,7 +47,7 @@ const dpkgQuery: Program = (call) => {
 
 const dpkg: Program = (call) => {
   const { host, login } = call
-  const { flags, rest } = switches(call.argv)
+  const { flags, rest } = parseFlags(call.argv)
   if (flags.has('--print-architecture')) return out('amd64\n')
   if (flags.has('--print-foreign-architectures')) return out()
   if (flags.has('--compare-versions')) {

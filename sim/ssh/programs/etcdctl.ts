@@ -1,5 +1,5 @@
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import { err, out } from '../program.ts'
 
 /** The Raft term and sizes are those of a small, idle cluster. */
@@ -7,7 +7,7 @@ const CLUSTER_ID = '5023442599383484787'
 const ETCD_VERSION = '3.6.8'
 
 /** `etcdctl` against the cluster of which this host is a control plane. */
-export function etcdctl(host: SimHost, argv: readonly string[]): Answer {
+export function etcdctl(host: SimHost, argv: readonly string[]): CommandResult {
   const words: string[] = []
   let json = false
   let everyone = false

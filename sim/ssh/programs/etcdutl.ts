@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../script.ts'
-import { err, out, switches } from '../program.ts'
+import type { CommandResult } from '../script.ts'
+import { err, out, parseFlags } from '../program.ts'
 
 /** The simulated snapshot format: the cluster's state as text. */
 interface Saved {
@@ -13,8 +13,8 @@ interface Saved {
  * `etcdutl` 3.6 on this host's files. A restore writes the snapshot's text in place of etcd's database, and a control
  * plane that starts on it continues from that state. @see https://etcd.io/docs/v3.6/op-guide/recovery/
  */
-export function etcdutl(host: SimHost, argv: readonly string[]): Answer {
-  const { rest, values } = switches(argv, [
+export function etcdutl(host: SimHost, argv: readonly string[]): CommandResult {
+  const { rest, values } = parseFlags(argv, [
     '-w',
     '--write-out',
     '--data-dir',

@@ -2,9 +2,9 @@ import { posix } from 'node:path'
 import { DiskError } from '../disk.ts'
 import type { Entry } from '../disk.ts'
 import type { SimHost } from '../host.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 import { firstBytes } from './disks.ts'
 import { hex } from '../../random.ts'
 
@@ -53,7 +53,7 @@ const sizeOf = (entry: Entry): number =>
 const SHORT_LISTING: ReadonlySet<string> = new Set(['-1', '-a', '-A', '-d'])
 
 const ls: Program = async (call) => {
-  const { flags, rest } = switches(call.argv)
+  const { flags, rest } = parseFlags(call.argv)
   const long = flags.has('-l') || flags.has('-n')
   if (!long && [...flags].some((flag) => !SHORT_LISTING.has(flag))) return call.original(call.argv)
   const lines: string[] = []
@@ -70,8 +70,8 @@ const ls: Program = async (call) => {
   const directories: string[] = []
   for (const word of paths) {
     try {
-      const entry = call.files.look(call.files.resolvePath(call.cwd, word), false)
-      const followed = call.files.look(call.files.resolvePath(call.cwd, word))
+      const entry = call.files.entryAt(call.files.resolvePath(call.cwd, word), false)
+      const followed = call.files.entryAt(call.files.resolvePath(call.cwd, word))
       if (followed.kind === 'dir' && !flags.has('-d')) directories.push(word)
       else lines.push(line(entry, word))
     } catch (cause) {
@@ -85,10 +85,10 @@ const ls: Program = async (call) => {
       const names = await call.files.readdir(path)
       if (long) lines.push(`total ${names.length * 4}\n`)
       if (flags.has('-a'))
-        lines.push(line(call.files.look(path), '.'), line(call.files.look(posix.dirname(path)), '..'))
+        lines.push(line(call.files.entryAt(path), '.'), line(call.files.entryAt(posix.dirname(path)), '..'))
       for (const name of names)
         if (flags.has('-a') || flags.has('-A') || !name.startsWith('.'))
-          lines.push(line(call.files.look(posix.join(path, name), false), name))
+          lines.push(line(call.files.entryAt(posix.join(path, name), false), name))
     } catch (cause) {
       stderr += `ls: cannot open directory '${word}': ${reason(cause)}\n`
     }
@@ -97,14 +97,14 @@ const ls: Program = async (call) => {
 }
 
 const stat: Program = (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-c', '--format', '--printf'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-c', '--format', '--printf'])
   const format = values.get('-c')?.[0] ?? values.get('--format')?.[0]
   const printf = values.get('--printf')?.[0]
   let stdout = ''
   let stderr = ''
   for (const word of rest) {
     try {
-      const entry = call.files.look(call.files.resolvePath(call.cwd, word), flags.has('-L'))
+      const entry = call.files.entryAt(call.files.resolvePath(call.cwd, word), flags.has('-L'))
       if (flags.has('-f')) {
         stdout +=
           (format ?? '%T').replaceAll('%T', word.startsWith('/sys/fs/cgroup') ? 'cgroup2fs' : 'ext2/ext3') + '\n'
@@ -154,7 +154,7 @@ function eachBelow(call: Call, path: string, act: (path: string) => void): void 
 
 function chownOf(kind: 'chown' | 'chgrp'): Program {
   return (call) => {
-    const { flags, values, rest } = switches(call.argv, ['--reference'])
+    const { flags, values, rest } = parseFlags(call.argv, ['--reference'])
     const reference = values.get('--reference')?.[0]
     const [spec, ...paths] = reference === undefined ? rest : ['', ...rest]
     const [user, group] = kind === 'chgrp' ? ['', spec!] : (spec ?? '').split(/[:.]/)
@@ -166,7 +166,8 @@ function chownOf(kind: 'chown' | 'chgrp'): Program {
     for (const word of paths) {
       const path = call.files.resolvePath(call.cwd, word)
       try {
-        const like = reference === undefined ? undefined : call.files.look(call.files.resolvePath(call.cwd, reference))
+        const like =
+          reference === undefined ? undefined : call.files.entryAt(call.files.resolvePath(call.cwd, reference))
         const act = (at: string): void => call.files.chown(at, like?.uid ?? uid, like?.gid ?? gid, !flags.has('-h'))
         if (flags.has('-R')) eachBelow(call, path, act)
         else act(path)
@@ -181,7 +182,7 @@ function chownOf(kind: 'chown' | 'chgrp'): Program {
 }
 
 const install: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-m', '-o', '-g', '-t', '--mode', '--owner', '--group'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-m', '-o', '-g', '-t', '--mode', '--owner', '--group'])
   const mode = Number.parseInt(values.get('-m')?.[0] ?? values.get('--mode')?.[0] ?? '755', 8)
   const owner = values.get('-o')?.[0] ?? values.get('--owner')?.[0]
   const group = values.get('-g')?.[0] ?? values.get('--group')?.[0]
@@ -205,7 +206,7 @@ const install: Program = async (call) => {
     const sources = into === undefined ? rest.slice(0, -1) : rest
     const target = into ?? rest.at(-1)
     if (target === undefined || sources.length === 0) return err(`install: missing file operand\n`)
-    const isDirectory = (await call.files.exists(at(target))) && call.files.look(at(target)).kind === 'dir'
+    const isDirectory = (await call.files.exists(at(target))) && call.files.entryAt(at(target)).kind === 'dir'
     for (const source of sources) {
       const path = isDirectory ? posix.join(at(target), posix.basename(source)) : at(target)
       if (flags.has('-D')) await call.files.mkdir(posix.dirname(path), { recursive: true })
@@ -228,7 +229,7 @@ const install: Program = async (call) => {
 }
 
 const mktemp: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-p', '--tmpdir', '--suffix'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-p', '--tmpdir', '--suffix'])
   const template = rest[0] ?? 'tmp.XXXXXXXXXX'
   const dir =
     values.get('-p')?.[0] ??
@@ -252,7 +253,7 @@ const mktemp: Program = async (call) => {
 
 /** `cp` with the flags that preserve owners, modes and times, which just-bash lacks. */
 const cp: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-t', '--target-directory', '--preserve'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-t', '--target-directory', '--preserve'])
   const keep = ['-a', '-p', '--preserve', '--archive'].some((flag) => flags.has(flag))
   const recursive = ['-a', '-r', '-R', '--recursive', '--archive'].some((flag) => flags.has(flag))
   const into = values.get('-t')?.[0] ?? values.get('--target-directory')?.[0]
@@ -261,7 +262,7 @@ const cp: Program = async (call) => {
   if (target === undefined || sources.length === 0) return err(`cp: missing file operand\n`)
   const at = (word: string): string => call.files.resolvePath(call.cwd, word)
   const targetIsDirectory =
-    (await call.files.exists(at(target))) && call.files.look(at(target)).kind === 'dir' && !flags.has('-T')
+    (await call.files.exists(at(target))) && call.files.entryAt(at(target)).kind === 'dir' && !flags.has('-T')
   for (const source of sources) {
     const path = targetIsDirectory ? posix.join(at(target), posix.basename(source)) : at(target)
     try {
@@ -275,7 +276,7 @@ const cp: Program = async (call) => {
       }
       if (!(await call.files.exists(at(source)))) return err(`cp: cannot stat '${source}': No such file or directory\n`)
       if (flags.has('-n') && (await call.files.exists(path))) continue
-      if (call.files.look(at(source)).kind === 'dir' && !recursive)
+      if (call.files.entryAt(at(source)).kind === 'dir' && !recursive)
         return err(`cp: -r not specified; omitting directory '${source}'\n`)
       await call.files.cp(at(source), path, { recursive })
       if (keep) copyLooks(call, at(source), path)
@@ -298,7 +299,7 @@ function copyLooks(call: Call, source: string, target: string): void {
 }
 
 const truncate: Program = async (call) => {
-  const { values, rest } = switches(call.argv, ['-s', '--size'])
+  const { values, rest } = parseFlags(call.argv, ['-s', '--size'])
   const size = Number(values.get('-s')?.[0] ?? values.get('--size')?.[0] ?? Number.NaN)
   if (!Number.isInteger(size)) return err(`truncate: you must specify either '--size' or '--reference'\n`)
   for (const word of rest) {
@@ -316,7 +317,7 @@ const truncate: Program = async (call) => {
 }
 
 const cmp: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-n'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-n'])
   const limit = Number(values.get('-n')?.[0] ?? Number.POSITIVE_INFINITY)
   const contents: Buffer[] = []
   for (const word of rest.slice(0, 2)) {
@@ -371,7 +372,7 @@ function sizeWord(word: string): number {
 }
 
 const realpath: Program = async (call) => {
-  const { flags, rest } = switches(call.argv)
+  const { flags, rest } = parseFlags(call.argv)
   let stdout = ''
   for (const word of rest) {
     const path = call.files.resolvePath(call.cwd, word)
@@ -386,7 +387,7 @@ const realpath: Program = async (call) => {
 }
 
 const id: Program = (call) => {
-  const { flags, rest } = switches(call.argv)
+  const { flags, rest } = parseFlags(call.argv)
   const login = rest[0] === undefined ? call.login : call.host.login(rest[0])
   if (login === undefined) return err(`id: '${rest[0]}': no such user\n`)
   const groups = groupsOf(call.host, login.name, login.gid)
@@ -428,7 +429,7 @@ function addLine(host: SimHost, file: string, line: string): void {
 }
 
 const useradd: Program = (call) => {
-  const { values, rest, flags } = switches(
+  const { values, rest, flags } = parseFlags(
     call.argv,
     ['-u', '-g', '-G', '-s', '-d', '-c', '-m', '--home-dir', '--shell', '--uid'].filter((word) => word !== '-m'),
   )
@@ -449,7 +450,7 @@ const useradd: Program = (call) => {
 }
 
 const groupadd: Program = (call) => {
-  const { rest, flags } = switches(call.argv, ['-g'])
+  const { rest, flags } = parseFlags(call.argv, ['-g'])
   const name = rest[0] ?? ''
   const lines = (call.host.disk.text('/etc/group') ?? '').split('\n')
   if (lines.some((line) => line.startsWith(`${name}:`)))
@@ -459,10 +460,10 @@ const groupadd: Program = (call) => {
 }
 
 const mountpoint: Program = (call) => {
-  const { flags, rest } = switches(call.argv)
+  const { flags, rest } = parseFlags(call.argv)
   const mounted = ['/', '/proc', '/sys', '/run', '/dev'].includes(rest[0] ?? '')
   const text = mounted ? `${rest[0]} is a mountpoint\n` : `${rest[0]} is not a mountpoint\n`
-  const answer: Answer = out(flags.has('-q') ? '' : text, mounted ? 0 : 32)
+  const answer: CommandResult = out(flags.has('-q') ? '' : text, mounted ? 0 : 32)
   return answer
 }
 

@@ -4,15 +4,15 @@ import type { SimHost } from '../host.ts'
 import { k3sCrictl } from '../k3s/kube-vip.ts'
 import { isOption } from '../k3s/options.ts'
 import { readSettings } from '../k3s/config.ts'
-import { digestOf, opened, readSaved, savedText, sealed } from '../k3s/snapshot.ts'
-import type { Answer } from '../script.ts'
+import { digestOf, verifyChecksum, parseDatastore, serializeDatastore, appendChecksum } from '../k3s/snapshot.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 
 const SERVER = '/var/lib/rancher/k3s/server'
 const SNAPSHOTS = `${SERVER}/db/snapshots`
 const RESET_FLAG = `${SERVER}/db/reset-flag`
-const fatal = (text: string): Answer => err(`time="1970-01-01T00:00:00Z" level=fatal msg="${text}"\n`)
+const fatal = (text: string): CommandResult => err(`time="1970-01-01T00:00:00Z" level=fatal msg="${text}"\n`)
 
 /**
  * `k3s`, and `kubectl` if it is a link to `k3s`. The mirror's stub binary is one line that passes on its version and
@@ -34,7 +34,7 @@ const k3s: Program = async (call) => {
       )
     if (login.uid !== 0) return err('error: error loading config file "/etc/rancher/k3s/k3s.yaml": permission denied\n')
     if (host.unit('k3s')?.active !== true || host.node === undefined) return err(refused)
-    if (hasEnded(host)) return err('error: You must be logged in to the server (Unauthorized)\n')
+    if (adminCertificateExpired(host)) return err('error: You must be logged in to the server (Unauthorized)\n')
     return host.node.cluster.kubectl(words, Buffer.from(call.stdin, 'latin1').toString())
   }
   if (login.uid !== 0 && verb !== undefined) return fatal(`${verb} must be run as root`)
@@ -45,7 +45,7 @@ const k3s: Program = async (call) => {
 }
 
 /** True if this server's admin certificate has expired, so that authentication fails. */
-function hasEnded(host: SimHost): boolean {
+function adminCertificateExpired(host: SimHost): boolean {
   const data = /client-certificate-data: (\S+)/.exec(host.disk.text('/etc/rancher/k3s/k3s.yaml') ?? '')?.[1] ?? ''
   return Date.parse(new X509Certificate(Buffer.from(data, 'base64')).validTo) < host.clock.now()
 }
@@ -54,8 +54,8 @@ function hasEnded(host: SimHost): boolean {
  * The running server saves the snapshot to its snapshot directory. Requires embedded etcd. @see
  * https://docs.k3s.io/cli/etcd-snapshot
  */
-function etcdSnapshot(host: SimHost, words: readonly string[]): Answer {
-  const { rest, values } = switches(words, ['--name', '--dir', '--etcd-snapshot-dir', '--data-dir'])
+function etcdSnapshot(host: SimHost, words: readonly string[]): CommandResult {
+  const { rest, values } = parseFlags(words, ['--name', '--dir', '--etcd-snapshot-dir', '--data-dir'])
   const [verb, name = ''] = rest
   if (host.unit('k3s')?.active !== true || host.node === undefined)
     return fatal(
@@ -65,7 +65,7 @@ function etcdSnapshot(host: SimHost, words: readonly string[]): Answer {
   const token = host.disk.text('/etc/rancher/k3s/token')?.trim() ?? ''
   const taken = `${values.get('--name')?.[0] ?? 'on-demand'}-${host.hostname}-${Math.floor(host.clock.now() / 1000)}`
   if (verb === 'save') {
-    host.disk.put(`${SNAPSHOTS}/${taken}`, sealed(savedText(host, token)), 0o600)
+    host.disk.put(`${SNAPSHOTS}/${taken}`, appendChecksum(serializeDatastore(host, token)), 0o600)
     host.mutated('k3s etcd-snapshot save')
     return { stdout: '', stderr: `time="1970-01-01T00:00:00Z" level=info msg="Snapshot ${taken} saved."\n`, exit: 0 }
   }
@@ -80,10 +80,10 @@ function etcdSnapshot(host: SimHost, words: readonly string[]): Answer {
  * https://docs.k3s.io/cli/etcd-snapshot#restoring-snapshots @see
  * https://github.com/k3s-io/k3s/blob/master/pkg/cli/server/server.go
  */
-function clusterReset(host: SimHost, words: readonly string[], env: Call['env']): Answer {
+function clusterReset(host: SimHost, words: readonly string[], env: Call['env']): CommandResult {
   const wrong = words.find((word) => !isOption('server', word.replace(/^--/, '').replace(/=.*/, '')))
   if (wrong !== undefined) return fatal(`flag provided but not defined: ${wrong}`)
-  const path = switches(words, ['--cluster-reset-restore-path']).values.get('--cluster-reset-restore-path')?.[0] ?? ''
+  const path = parseFlags(words, ['--cluster-reset-restore-path']).values.get('--cluster-reset-restore-path')?.[0] ?? ''
   if (host.unit('k3s')?.active === true)
     return fatal('cannot perform cluster-reset while server is running - please stop k3s and retry this operation')
   if (host.disk.find(RESET_FLAG) !== undefined)
@@ -103,8 +103,8 @@ function clusterReset(host: SimHost, words: readonly string[], env: Call['env'])
   const file = host.disk.find(path)
   if (file === undefined)
     return fatal(`starting kubernetes: preparing server: etcd: snapshot path does not exist: ${path}`)
-  const text = opened(file.data)
-  const saved = text === undefined ? undefined : readSaved(text)
+  const text = verifyChecksum(file.data)
+  const saved = text === undefined ? undefined : parseDatastore(text)
   if (text === undefined || saved === undefined)
     return fatal('starting kubernetes: preparing server: snapshot restore: expected sha256 does not match')
   const token = host.disk.text(settings['token-file']?.[0] ?? '')?.trim() ?? flag
@@ -134,8 +134,10 @@ const sqlite3: Program = ({ host, argv, login }) => {
   if (login.uid !== 0 || found === undefined)
     return err(`Error: unable to open database "${file}": unable to open database file\n`)
   const live = file === `${SERVER}/db/state.db` && host.node?.controlPlane === true
-  const text = live ? savedText(host, host.disk.text('/etc/rancher/k3s/token')?.trim() ?? '') : host.disk.text(file)!
-  const saved = readSaved(text)
+  const text = live
+    ? serializeDatastore(host, host.disk.text('/etc/rancher/k3s/token')?.trim() ?? '')
+    : host.disk.text(file)!
+  const saved = parseDatastore(text)
   if (saved === undefined) return err('Error: in prepare, file is not a database (26)\n')
   const into = /^VACUUM INTO '([^']+)'$/.exec(statement)?.[1]
   if (into !== undefined) {

@@ -1,8 +1,8 @@
 import type { Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 
 const uname: Program = ({ argv, host }) => {
-  const { flags } = switches(argv)
+  const { flags } = parseFlags(argv)
   const { kernel } = host.spec.os
   const version = '#1 SMP PREEMPT_DYNAMIC'
   if (flags.has('-a')) return out(`Linux ${host.hostname} ${kernel} ${version} x86_64 GNU/Linux\n`)
@@ -18,7 +18,7 @@ const uname: Program = ({ argv, host }) => {
 }
 
 const modprobe: Program = ({ argv, host, login }) => {
-  const { flags, rest } = switches(argv)
+  const { flags, rest } = parseFlags(argv)
   const names = flags.has('-a') ? rest : rest.slice(0, 1)
   for (const name of names) {
     if (flags.has('-r')) {
@@ -44,7 +44,7 @@ const lsmod: Program = ({ host }) =>
   )
 
 const sysctl: Program = ({ argv, host, login, stdin, files, cwd }) => {
-  const { flags, values, rest } = switches(argv, ['--pattern'])
+  const { flags, values, rest } = parseFlags(argv, ['--pattern'])
   const quiet = flags.has('-q') || flags.has('--quiet')
   if (flags.has('--system')) {
     if (login.uid !== 0) return err('sysctl: permission denied on key "kernel.pid_max"\n')
@@ -101,7 +101,7 @@ const swapoff: Program = ({ host, login }) => {
 }
 
 const swapon: Program = ({ argv, host, login }) => {
-  const { flags, rest } = switches(argv)
+  const { flags, rest } = parseFlags(argv)
   const mib = host.spec.swapMiB ?? 0
   if (flags.has('--show') || flags.has('-s') || (flags.size === 0 && rest.length === 0)) {
     if (!host.swapOn) return out()
@@ -115,7 +115,7 @@ const swapon: Program = ({ argv, host, login }) => {
 }
 
 const free: Program = ({ argv, host }) => {
-  const { flags } = switches(argv)
+  const { flags } = parseFlags(argv)
   const unit = flags.has('-b') ? 1 : flags.has('-m') ? 2 ** 20 : flags.has('-g') ? 2 ** 30 : 1024
   const shown = (mib: number): string => String(Math.floor((mib * 2 ** 20) / unit)).padStart(12)
   const { memoryMiB, swapMiB = 0 } = host.spec
@@ -128,7 +128,7 @@ const free: Program = ({ argv, host }) => {
 }
 
 const df: Program = ({ argv, host }) => {
-  const { flags, values, rest } = switches(argv, ['--output', '-t', '-x', '--block-size'])
+  const { flags, values, rest } = parseFlags(argv, ['--output', '-t', '-x', '--block-size'])
   const size = host.spec.diskGiB * 2 ** 30
   const avail = Math.max(0, Math.floor(host.disk.freeBytes))
   const unit = flags.has('-B') || argv.some((word) => word.startsWith('-B1')) ? 1 : flags.has('-h') ? 2 ** 30 : 1024
@@ -154,7 +154,7 @@ const df: Program = ({ argv, host }) => {
 }
 
 const findmnt: Program = ({ argv, host }) => {
-  const { flags, values, rest } = switches(argv, ['-o', '--output', '-T', '--target', '-t', '-S', '--source', '-M'])
+  const { flags, values, rest } = parseFlags(argv, ['-o', '--output', '-T', '--target', '-t', '-S', '--source', '-M'])
   const target = rest[0] ?? values.get('-T')?.[0] ?? values.get('--target')?.[0] ?? values.get('-M')?.[0] ?? '/'
   const known: Readonly<Record<string, string>> = {
     TARGET: '/',

@@ -6,15 +6,15 @@ import {
   renewFiles,
   reset,
   upgrade,
-  VALUED,
+  VALUE_FLAGS,
   versionWarning,
 } from '../kubeadm/cluster-steps.ts'
 import { durationMs } from '../kubeadm/config.ts'
 import { minorOf, SEE_STACK } from '../kubeadm/preflight.ts'
 import { hex } from '../../random.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 import { staticPods, upstreamVersion } from './container.ts'
 import { etcdctl } from './etcdctl.ts'
 import { etcdutl } from './etcdutl.ts'
@@ -53,7 +53,7 @@ const kubeadm: Program = async (call) => {
   const { host, argv, login } = call
   const version = `v${upstreamVersion(host, 'kubeadm')}`
   const [verb, ...words] = argv
-  const { values, rest, flags } = switches(words, VALUED)
+  const { values, rest, flags } = parseFlags(words, VALUE_FLAGS)
   if (verb === 'version') {
     const format = values.get('-o')?.[0] ?? values.get('--output')?.[0]
     if (format === 'short') return out(`${version}\n`)
@@ -93,7 +93,7 @@ async function configCommand(
   rest: readonly string[],
   path: string | undefined,
   asked: string | undefined,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const { host } = call
   const own = `v${upstreamVersion(host, 'kubeadm')}`
   const config = await configOf(call, path)
@@ -140,7 +140,7 @@ function token(
   rest: readonly string[],
   values: ReadonlyMap<string, readonly string[]>,
   flags: ReadonlySet<string>,
-): Answer {
+): CommandResult {
   const { host } = call
   if (rest[0] === 'generate') return out(`${hex(host.world.random, 6)}.${hex(host.world.random, 16)}\n`)
   const given = rest[1]
@@ -170,7 +170,7 @@ function token(
 }
 
 /** The part of `kubeadm kubeconfig user` that issues kubelet credentials. */
-function userKubeconfig({ host }: Call, client = ''): Answer {
+function userKubeconfig({ host }: Call, client = ''): CommandResult {
   const name = /^system:node:(.+)$/.exec(client)?.[1]
   if (name === undefined) throw new Error(`the simulated kubeadm makes no kubeconfig for "${client}"`)
   if (host.node?.controlPlane !== true)
@@ -180,7 +180,7 @@ function userKubeconfig({ host }: Call, client = ''): Answer {
   return out(host.node.cluster.kubeconfig(`node:${name}`, `https://${host.spec.address}:6443`))
 }
 
-async function certs(call: Call, rest: readonly string[], format: string | undefined): Promise<Answer> {
+async function certs(call: Call, rest: readonly string[], format: string | undefined): Promise<CommandResult> {
   const { host } = call
   if (host.node?.controlPlane !== true)
     return err(
@@ -272,7 +272,7 @@ const kubectl: Program = async (call) => {
 }
 
 /** `kubectl exec etcd-cp-1 -c etcd -- etcdctl …`. Supports only this host's etcd pod, with `etcdctl` and `etcdutl`. */
-function execInPod({ host }: Call, words: readonly string[]): Answer {
+function execInPod({ host }: Call, words: readonly string[]): CommandResult {
   const at = words.indexOf('--')
   const [program = '', ...argv] = at < 0 ? [] : words.slice(at + 1)
   const pod = words.find((word) => !word.startsWith('-')) ?? ''

@@ -1,9 +1,9 @@
 import { basename } from 'node:path'
 import type { SimHost } from '../host.ts'
 import { DiskError } from '../disk.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 import { tailnetAddress } from '../tailscaled.ts'
 
 function network({ spec }: SimHost): string {
@@ -11,7 +11,7 @@ function network({ spec }: SimHost): string {
 }
 
 const ip: Program = ({ host, argv, login }) => {
-  const { flags, rest } = switches(
+  const { flags, rest } = parseFlags(
     argv.flatMap((word) => (/^-(json|brief|details|family)$/.test(word) ? [`-${word}`] : [word])),
   )
   const json = flags.has('-j') || flags.has('--json')
@@ -167,7 +167,7 @@ const ip: Program = ({ host, argv, login }) => {
 }
 
 const ss: Program = ({ host, argv }) => {
-  const { flags } = switches(argv)
+  const { flags } = parseFlags(argv)
   const head = flags.has('-H') ? '' : 'State  Recv-Q Send-Q Local Address:Port Peer Address:Port\n'
   const udp = flags.has('-u') && !flags.has('-t')
   return out(
@@ -185,14 +185,19 @@ async function fetchTo(
   call: Call,
   url: string,
   target: string | undefined,
-  missing: (status: number) => Answer,
-  silent: Answer,
-): Promise<Answer> {
+  missing: (status: number) => CommandResult,
+  silent: CommandResult,
+): Promise<CommandResult> {
   const fetched = await call.host.world.fetch(url)
   if (fetched === undefined) return silent
   if (fetched.status >= 400) return missing(fetched.status)
   if (target === undefined || target === '-')
-    return { stdout: Buffer.from(fetched.body).toString('latin1'), stderr: '', exit: 0, stdoutKind: 'bytes' } as Answer
+    return {
+      stdout: Buffer.from(fetched.body).toString('latin1'),
+      stderr: '',
+      exit: 0,
+      stdoutKind: 'bytes',
+    } as CommandResult
   try {
     await call.files.writeFile(call.files.resolvePath(call.cwd, target), fetched.body)
   } catch (cause) {
@@ -203,7 +208,7 @@ async function fetchTo(
 }
 
 const curl: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, [
+  const { flags, values, rest } = parseFlags(call.argv, [
     '-o',
     '--output',
     '-m',
@@ -238,7 +243,7 @@ const curl: Program = async (call) => {
     )
   }
   const quiet = flags.has('-s') && !flags.has('-S')
-  const say = (text: string, exit: number): Answer => err(quiet ? '' : text, exit)
+  const say = (text: string, exit: number): CommandResult => err(quiet ? '' : text, exit)
   const target =
     values.get('-o')?.[0] ??
     values.get('--output')?.[0] ??
@@ -265,7 +270,7 @@ const curl: Program = async (call) => {
 }
 
 const wget: Program = async (call) => {
-  const { flags, values, rest } = switches(call.argv, ['-O', '-T', '-t', '--timeout', '--tries', '-P'])
+  const { flags, values, rest } = parseFlags(call.argv, ['-O', '-T', '-t', '--timeout', '--tries', '-P'])
   const url = rest[0] ?? ''
   const target = values.get('-O')?.[0] ?? basename(URL.parse(url)?.pathname ?? 'index.html')
   const quiet = flags.has('-q')
@@ -280,12 +285,12 @@ const wget: Program = async (call) => {
 
 /** `download-file` with URL and path pairs. Like the real helper, it downloads what it can even if some fail. */
 const aptHelper: Program = async (call) => {
-  const [verb, ...pairs] = switches(call.argv, ['-o', '-c']).rest
+  const [verb, ...pairs] = parseFlags(call.argv, ['-o', '-c']).rest
   if (verb !== 'download-file') return err(`E: Invalid operation ${verb ?? ''}\n`, 100)
   let failures = ''
   for (let at = 0; at + 1 < pairs.length; at += 2) {
     const url = pairs[at]!
-    const failed = (why: string): Answer => err(`E: Failed to fetch ${url}  ${why}\n`, 100)
+    const failed = (why: string): CommandResult => err(`E: Failed to fetch ${url}  ${why}\n`, 100)
     const gone = failed(`Could not connect to ${URL.parse(url)?.host ?? url}`)
     const { stderr } = await fetchTo(call, url, pairs[at + 1], (status) => failed(`${status}  Not Found`), gone)
     failures += stderr
@@ -295,7 +300,7 @@ const aptHelper: Program = async (call) => {
 
 const nft: Program = ({ argv, host, login }) => {
   if (login.uid !== 0) return err('Operation not permitted (you must be root)\n')
-  const { rest } = switches(argv, ['-f'])
+  const { rest } = parseFlags(argv, ['-f'])
   if (rest[0] === 'list' && rest[1] === 'tables')
     return out(
       host.node === undefined
@@ -346,7 +351,7 @@ const iptablesSave: Program = (call) => (call.login.uid === 0 ? out(call.host.ne
 
 const iptablesRestore: Program = (call) => {
   if (call.login.uid !== 0) return quiet(call)
-  const { flags } = switches(call.argv)
+  const { flags } = parseFlags(call.argv)
   const failed = call.host.netfilter.restore(call.stdin, { flush: !flags.has('--noflush') && !flags.has('-n') })
   call.host.mutated('iptables-restore')
   return failed === undefined ? out() : err(`iptables-restore: line ${failed} failed\n`)
@@ -356,7 +361,7 @@ const iptablesRestore: Program = (call) => {
 const quiet: Program = ({ login }) => (login.uid === 0 ? out() : err('Operation not permitted\n', 4))
 
 const ping: Program = async (call) => {
-  const { rest } = switches(call.argv, ['-c', '-W', '-w', '-i', '-I'])
+  const { rest } = parseFlags(call.argv, ['-c', '-W', '-w', '-i', '-I'])
   const target = rest[0] ?? ''
   if (target === call.host.spec.address || target === '127.0.0.1' || call.host.world.hostAt(target) !== undefined)
     return out(`PING ${target} 56(84) bytes of data.\n64 bytes from ${target}: icmp_seq=1 ttl=64 time=0.4 ms\n`)

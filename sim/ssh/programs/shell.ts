@@ -1,9 +1,9 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Login } from '../login.ts'
 import { loginEnv } from '../login.ts'
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, quoteAll, switches } from '../program.ts'
+import { err, out, quoteAll, parseFlags } from '../program.ts'
 
 const SECURE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 const TIMED_OUT = 124
@@ -97,14 +97,14 @@ function mayBecomeRoot({ host, login }: Call): boolean {
     )
 }
 
-const passwordNeeded = (): Answer => err('sudo: a password is required\n')
+const passwordNeeded = (): CommandResult => err('sudo: a password is required\n')
 
 /**
  * Uses simulated time, except with `--kill-after`: the caller wraps its scripts in that form, and the caller runs in
  * real time.
  */
 const timeout: Program = async (call) => {
-  const { rest, flags } = splitOwnSwitches(call.argv, ['-s', '-k', '--signal', '--kill-after'])
+  const { rest, flags } = splitLeadingFlags(call.argv, ['-s', '-k', '--signal', '--kill-after'])
   const [limit, ...command] = rest
   const amount = /^(\d+(?:\.\d+)?)([smhd]?)$/.exec(limit ?? '')
   if (amount === null || command.length === 0) return err(`timeout: invalid time interval '${limit ?? ''}'\n`, 125)
@@ -134,7 +134,7 @@ const timeout: Program = async (call) => {
 }
 
 /** Splits off the flags before the first positional argument; the rest belongs to the wrapped command. */
-export function splitOwnSwitches(
+export function splitLeadingFlags(
   argv: readonly string[],
   valued: readonly string[],
 ): {
@@ -144,7 +144,7 @@ export function splitOwnSwitches(
 } {
   let at = 0
   while (at < argv.length && argv[at]!.startsWith('-') && argv[at] !== '--') at += valued.includes(argv[at]!) ? 2 : 1
-  const own = switches(argv.slice(0, at), valued)
+  const own = parseFlags(argv.slice(0, at), valued)
   return { flags: own.flags, values: own.values, rest: argv.slice(argv[at] === '--' ? at + 1 : at) }
 }
 
@@ -157,13 +157,13 @@ const env: Program = (call) => {
 
 /** `nohup`, `setsid`, `nice`, `ionice`, `stdbuf`: run the rest of the line. */
 const through: Program = (call) => {
-  const { rest } = splitOwnSwitches(call.argv, ['-n', '-c', '-p', '-o', '-e', '-i'])
+  const { rest } = splitLeadingFlags(call.argv, ['-n', '-c', '-p', '-o', '-e', '-i'])
   return rest.length === 0 ? out() : call.run({ script: quoteAll(rest) })
 }
 
 /** Locks are always free: a host's scripts run one at a time here, and a lock ends with its holder. */
 const flock: Program = async (call) => {
-  const { flags, rest } = splitOwnSwitches(call.argv, ['-w', '--timeout', '-E'])
+  const { flags, rest } = splitLeadingFlags(call.argv, ['-w', '--timeout', '-E'])
   const [target, ...command] = rest
   if (target === undefined) return err('flock: requires file descriptor, file or directory\n', 64)
   if (/^\d+$/.test(target) && command.length === 0) return out()
@@ -174,7 +174,7 @@ const flock: Program = async (call) => {
 }
 
 const kill: Program = (call) => {
-  const { rest, flags, values } = splitOwnSwitches(call.argv, ['-s'])
+  const { rest, flags, values } = splitLeadingFlags(call.argv, ['-s'])
   const asked = values.get('-s')?.[0] ?? [...flags].map((flag) => flag.slice(1)).join('')
   const named = { '9': 'KILL', '15': 'TERM', '2': 'INT', '1': 'HUP', '': 'TERM' }[asked] ?? asked.replace(/^SIG/, '')
   const word = call.argv.find((each) => /^-\d+$/.test(each))
@@ -230,7 +230,7 @@ const BUILTINS: ReadonlySet<string> = new Set(
 )
 
 /** False for bash builtins and for the commands that replace them here (see `script-tree.ts`). */
-export const makesProcess = (name: string): boolean =>
+export const startsProcess = (name: string): boolean =>
   !BUILTINS.has(name) && name !== 'disown' && name !== 'locate-command'
 
 /** Replaces `command -v` and `type` (see `script-tree.ts`). It does not know the script's functions. */
@@ -258,7 +258,7 @@ const locateCommand: Program = (call) => {
 }
 
 const xargs: Program = async (call) => {
-  const { flags, values, rest } = splitOwnSwitches(
+  const { flags, values, rest } = splitLeadingFlags(
     call.argv.flatMap((word) => (/^-[nIPLd]./.test(word) ? [word.slice(0, 2), word.slice(2)] : [word])),
     ['-n', '-I', '-P', '-L', '-d'],
   )
@@ -285,7 +285,7 @@ const xargs: Program = async (call) => {
 }
 
 /** Commands that only run their arguments, or a script, in a new shell. */
-export const STARTERS: ReadonlySet<string> = new Set([
+export const WRAPPER_COMMANDS: ReadonlySet<string> = new Set([
   'bash',
   'sh',
   'dash',

@@ -1,8 +1,7 @@
-import type { SimHost } from '../host.ts'
-import { CLOUD_INIT_RESULT } from '../host.ts'
-import type { Answer } from '../script.ts'
+import { CLOUD_INIT_RESULT, type SimHost } from '../host.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 import { hex } from '../../random.ts'
 import type { Unit } from '../unit.ts'
 import { unitName } from '../unit.ts'
@@ -10,9 +9,18 @@ import { unitName } from '../unit.ts'
 const NOT_FOUND = 5
 const INACTIVE = 3
 
-function systemctl(call: Call): Answer | Promise<Answer> {
+function systemctl(call: Call): CommandResult | Promise<CommandResult> {
   const { host, login } = call
-  const { flags, values, rest } = switches(call.argv, ['-p', '--property', '-n', '--type', '-t', '--state', '-M', '-o'])
+  const { flags, values, rest } = parseFlags(call.argv, [
+    '-p',
+    '--property',
+    '-n',
+    '--type',
+    '-t',
+    '--state',
+    '-M',
+    '-o',
+  ])
   const [verb, ...words] = rest
   const changes =
     /^(start|stop|restart|reload|try-restart|reload-or-restart|enable|disable|mask|unmask|daemon-reload|reboot|poweroff|reset-failed|preset|set-default|kill)$/
@@ -110,7 +118,7 @@ function states(
   flags: ReadonlySet<string>,
   good: string,
   exit: number,
-): Answer {
+): CommandResult {
   const found = words.map(stateOf)
   const stdout = flags.has('--quiet') || flags.has('-q') ? '' : found.map((state) => `${state}\n`).join('')
   const every = good === 'failed' ? found.some((state) => state === good) : found.every((state) => state === good)
@@ -124,7 +132,7 @@ function enabledState(at: Unit): string {
   return at.enabled ? 'enabled' : 'disabled'
 }
 
-function enabledStates(host: SimHost, words: readonly string[], flags: ReadonlySet<string>): Answer {
+function enabledStates(host: SimHost, words: readonly string[], flags: ReadonlySet<string>): CommandResult {
   let stdout = ''
   let stderr = ''
   let good = true
@@ -138,7 +146,7 @@ function enabledStates(host: SimHost, words: readonly string[], flags: ReadonlyS
   return { stdout: quiet ? '' : stdout, stderr, exit: good ? 0 : 1 }
 }
 
-async function change(host: SimHost, verb: string, words: readonly string[]): Promise<Answer> {
+async function change(host: SimHost, verb: string, words: readonly string[]): Promise<CommandResult> {
   for (const word of words) {
     const at = host.unit(word)
     if (at === undefined) {
@@ -173,7 +181,7 @@ async function configure(
   verb: string,
   words: readonly string[],
   flags: ReadonlySet<string>,
-): Promise<Answer> {
+): Promise<CommandResult> {
   let stderr = ''
   readUnitFiles(host)
   for (const word of words) {
@@ -229,7 +237,12 @@ function readUnitFiles(host: SimHost): void {
     }
 }
 
-function show(host: SimHost, words: readonly string[], asked: readonly string[], flags: ReadonlySet<string>): Answer {
+function show(
+  host: SimHost,
+  words: readonly string[],
+  asked: readonly string[],
+  flags: ReadonlySet<string>,
+): CommandResult {
   const names = asked.flatMap((word) => word.split(','))
   const blocks = (words.length === 0 ? [''] : words).map((word) => {
     const at = word === '' ? undefined : host.unit(word)
@@ -266,7 +279,7 @@ function show(host: SimHost, words: readonly string[], asked: readonly string[],
   return out(blocks.join('\n'))
 }
 
-function cat(host: SimHost, words: readonly string[]): Answer {
+function cat(host: SimHost, words: readonly string[]): CommandResult {
   let stdout = ''
   for (const word of words) {
     const name = unitName(word)
@@ -283,7 +296,7 @@ function cat(host: SimHost, words: readonly string[]): Answer {
   return out(stdout)
 }
 
-function status(host: SimHost, words: readonly string[]): Answer {
+function status(host: SimHost, words: readonly string[]): CommandResult {
   let stdout = ''
   let exit = 0
   for (const word of words) {
@@ -301,7 +314,7 @@ function list(
   type: string | undefined,
   state: string | undefined,
   words: readonly string[],
-): Answer {
+): CommandResult {
   const lines = [...host.units.values()]
     .filter((at) => type === undefined || at.name.endsWith(`.${type}`))
     .filter(
@@ -328,7 +341,7 @@ function list(
 }
 
 const journalctl: Program = ({ host, argv }) => {
-  const { flags, values } = switches(
+  const { flags, values } = parseFlags(
     argv,
     ['-u', '--unit', '-n', '--lines', '-o', '--output', '-b', '-S', '--since', '-p', '-t', '-g'].filter(
       (word) => word !== '-b',
@@ -351,7 +364,7 @@ const journalctl: Program = ({ host, argv }) => {
 }
 
 const hostnamectl: Program = ({ host, argv, login }) => {
-  const { flags, values, rest } = switches(argv, ['--json'])
+  const { flags, values, rest } = parseFlags(argv, ['--json'])
   const [verb, name] = rest
   if (verb === 'set-hostname' || (verb === 'hostname' && name !== undefined)) {
     if (login.uid !== 0) return err('Could not set static hostname: Access denied\n')
@@ -372,7 +385,7 @@ const hostnamectl: Program = ({ host, argv, login }) => {
 }
 
 const hostname: Program = ({ host, argv, login }) => {
-  const { flags, rest } = switches(argv)
+  const { flags, rest } = parseFlags(argv)
   if (flags.has('-I')) return out(`${host.spec.address} \n`)
   if (flags.has('-i')) return out(`${host.spec.address}\n`)
   if (flags.has('-f'))
@@ -385,7 +398,7 @@ const hostname: Program = ({ host, argv, login }) => {
 }
 
 const timedatectl: Program = ({ host, argv, login }) => {
-  const { flags, values, rest } = switches(argv, ['-p', '--property'])
+  const { flags, values, rest } = parseFlags(argv, ['-p', '--property'])
   const synced =
     host.clockSynchronized && ['systemd-timesyncd', 'chrony'].some((name) => host.unit(name)?.active === true)
   if (rest[0] === 'set-ntp' || rest[0] === 'set-timezone') {
@@ -423,7 +436,7 @@ const timedatectl: Program = ({ host, argv, login }) => {
 
 const chronyc: Program = async ({ host, argv }) => {
   if (host.unit('chrony')?.active !== true) return err('506 Cannot talk to daemon\n')
-  const { rest } = switches(argv)
+  const { rest } = parseFlags(argv)
   const [verb, tries = '30'] = rest
   if (verb === 'tracking')
     return out(
@@ -448,7 +461,7 @@ const CLOUD_INIT_POLL_MS = 250
 
 const cloudInit: Program = async ({ host, argv, stdin }) => {
   void stdin
-  const { flags, values, rest } = switches(argv, ['--format', '--name', '--frequency'])
+  const { flags, values, rest } = parseFlags(argv, ['--format', '--name', '--frequency'])
   if (rest[0] === '--version' || flags.has('--version')) return out('/usr/bin/cloud-init 22.4.2\n')
   if (rest[0] === 'single') {
     host.mutated(`cloud-init ${values.get('--name')?.[0]}`)
@@ -525,13 +538,13 @@ export const systemPrograms: Readonly<Record<string, Program>> = {
   poweroff,
   halt: poweroff,
   shutdown: (call) => {
-    const { flags } = switches(call.argv)
+    const { flags } = parseFlags(call.argv)
     if (flags.has('-c')) return out()
     return flags.has('-r') ? reboot(call) : poweroff(call)
   },
   /** Transient units, which scripts use for a delayed reboot. */
   'systemd-run': async (call) => {
-    const { rest } = switches(call.argv, ['--on-active', '--unit', '-p', '--property', '--description'])
+    const { rest } = parseFlags(call.argv, ['--on-active', '--unit', '-p', '--property', '--description'])
     const [program, ...args] = rest
     if (program === undefined) return err('Command line to execute required.\n')
     const answer = await call.run({ script: [program, ...args].join(' ') })

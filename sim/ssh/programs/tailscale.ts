@@ -1,6 +1,6 @@
-import type { Answer } from '../script.ts'
+import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
-import { err, out, switches } from '../program.ts'
+import { err, out, parseFlags } from '../program.ts'
 import { savedLogin, saveLogin, tailnetAddress, tailnetState } from '../tailscaled.ts'
 import { applyUpFlags, givenSettings, prefsJson, readSettings, writeSettings } from '../tailscale-prefs.ts'
 
@@ -43,7 +43,7 @@ const tailscale: Program = (call) => {
 }
 
 /** The fields that callers use, indented like Go's `json.MarshalIndent`. */
-function status({ host }: Call): Answer {
+function status({ host }: Call): CommandResult {
   const saved = savedLogin(host)
   const address = tailnetAddress(host)
   const addresses = address === undefined ? null : [address]
@@ -71,8 +71,8 @@ function status({ host }: Call): Answer {
   )
 }
 
-async function up({ host, files, cwd }: Call, words: readonly string[]): Promise<Answer> {
-  const { values, rest } = switches(words, ['--auth-key', '--authkey', '--timeout', '--login-server'])
+async function up({ host, files, cwd }: Call, words: readonly string[]): Promise<CommandResult> {
+  const { values, rest } = parseFlags(words, ['--auth-key', '--authkey', '--timeout', '--login-server'])
   if (rest.length > 0) return err(`too many non-flag arguments: ${JSON.stringify(rest)}\n`)
   // A bare `tailscale up` on a machine that is logged in changes no setting.
   const refused = words.length === 0 && tailnetState(host) !== 'NeedsLogin' ? undefined : applyUpFlags(host, words)
@@ -111,7 +111,7 @@ async function up({ host, files, cwd }: Call, words: readonly string[]): Promise
   )
 }
 
-function down({ host }: Call): Answer {
+function down({ host }: Call): CommandResult {
   const saved = savedLogin(host)
   if (saved?.wantRunning !== true) return err('Tailscale was already stopped.\n', 0)
   host.mutated('tailscale down')
@@ -119,7 +119,7 @@ function down({ host }: Call): Answer {
   return out()
 }
 
-function logout({ host }: Call): Answer {
+function logout({ host }: Call): CommandResult {
   const saved = savedLogin(host)
   if (saved === undefined) return out()
   host.mutated('tailscale logout')

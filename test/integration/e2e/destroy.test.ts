@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { SimPull } from '../../../sim/forge.ts'
+import type { SimPullRequest } from '../../../sim/forge.ts'
 import { kindsOf } from '../../e2e/kinds.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
 
@@ -11,7 +11,7 @@ spec:
 
 describe.each(['gitlab', 'github'] as const)('the end of a cluster on %s', (forge) => {
   let site: StorySite
-  let first: SimPull
+  let first: SimPullRequest
   const ending = (): string => site.spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
   const vmids = () => site.world.proxmox.control.vms().map(({ vmid }) => vmid)
 

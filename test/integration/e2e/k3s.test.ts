@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { SimPull } from '../../../sim/forge.ts'
+import type { SimPullRequest } from '../../../sim/forge.ts'
 import { kindsOf } from '../../e2e/kinds.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
 
@@ -33,7 +33,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
       'jsonpath={range .items[*]}{.metadata.name} {.status.nodeInfo.kubeletVersion}{"\\n"}{end}',
     )
   /** Five machines take a while: what is waited for at a time is one part of it. */
-  const ended = async (pull: SimPull, ...parts: readonly string[]) => {
+  const ended = async (pull: SimPullRequest, ...parts: readonly string[]) => {
     const over = (body: string) => /: (done|stopped)/.test(body)
     for (const part of parts) await site.run(pull, (body) => over(body) || body.includes(part))
     return site.run(pull, over)

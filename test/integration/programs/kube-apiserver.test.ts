@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
-import { type ApiAnswer, type LocalApi, openLocalApi } from '../../../lab/controllers/local-api.ts'
+import { type ApiResponse, type LocalApi, openLocalApi } from '../../../lab/controllers/local-api.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { engineOf } from '../../../src/blueprint/engines.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
@@ -99,7 +99,7 @@ function objectsOf(spec: ClusterSpec): readonly KubeObject[] {
 }
 
 /** Applies an object with strict field validation, without storing it. */
-async function dryRun(object: KubeObject): Promise<ApiAnswer> {
+async function dryRun(object: KubeObject): Promise<ApiResponse> {
   const root = `${object.apiVersion.includes('/') ? '/apis' : '/api'}/${object.apiVersion}`
   const discover = async (): Promise<Resource | undefined> => {
     const { resources = [] } = (await api.call('GET', root)).body as { resources?: Resource[] }

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { afterAll, describe, expect, test } from 'vitest'
-import { authority } from '../../../sim/kube/pki.ts'
+import { createCa } from '../../../sim/kube/pki.ts'
 import { readConfig, secretsOf } from '../../../src/entry/config.ts'
 import { jsonLog } from '../../../src/entry/log.ts'
 import { serve } from '../../../src/entry/node.ts'
@@ -161,7 +161,7 @@ test('the app serves on a real port, survives a forge that is away, and stops', 
 })
 
 test('a renewed certificate is served without a new start, once both of its files are whole', async () => {
-  const [old, next] = [await authority('old.test', Date.now()), await authority('new.test', Date.now())]
+  const [old, next] = [await createCa('old.test', Date.now()), await createCa('new.test', Date.now())]
   const files = { certificate: join(folder, 'tls.pem'), key: join(folder, 'tls.key') }
   const server = createServer({ cert: old.pem, key: old.keyPem }).listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ofServers } from '../../../lab/debian-index.ts'
+import { filterServerPackages } from '../../../lab/debian-index.ts'
 
 const entry = (name: string, section: string, ...fields: readonly string[]): string =>
   [`Package: ${name}`, ...fields, `Section: ${section}`].join('\n')
@@ -22,6 +22,6 @@ const INDEX = [
 ]
 
 test("an index keeps what servers run and all that it needs, in Debian's order and words", () => {
-  const kept = ofServers(`${INDEX.join('\n\n')}\n\n`)
+  const kept = filterServerPackages(`${INDEX.join('\n\n')}\n\n`)
   expect(kept).toBe(`${INDEX.slice(0, -2).join('\n\n')}\n\n`)
 })

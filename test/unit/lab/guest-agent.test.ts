@@ -3,8 +3,8 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { askAgent } from '../../../lab/guest-agent.ts'
-import { tellQemu } from '../../../lab/qemu-monitor.ts'
+import { callGuestAgent } from '../../../lab/guest-agent.ts'
+import { qmpCommand } from '../../../lab/qemu-monitor.ts'
 
 type Message = Readonly<Record<string, unknown>>
 
@@ -44,7 +44,7 @@ test('late answers to somebody else are passed over', async () => {
     ...synchronized(message),
     ...(message['execute'] === 'guest-get-host-name' ? [{ return: { 'host-name': 'n-1' } }] : []),
   ])
-  expect(await askAgent(agent.path, 1, 'guest-get-host-name')).toEqual({ answer: { 'host-name': 'n-1' } })
+  expect(await callGuestAgent(agent.path, 1, 'guest-get-host-name')).toEqual({ answer: { 'host-name': 'n-1' } })
 })
 
 test('what the agent refuses is said in its words', async () => {
@@ -52,13 +52,13 @@ test('what the agent refuses is said in its words', async () => {
     ...synchronized(message),
     ...(message['execute'] === 'guest-dance' ? [{ error: { class: 'CommandNotFound', desc: 'not found' } }] : []),
   ])
-  await expect(askAgent(agent.path, 1, 'guest-dance')).rejects.toThrow('guest-dance: not found')
+  await expect(callGuestAgent(agent.path, 1, 'guest-dance')).rejects.toThrow('guest-dance: not found')
 })
 
 test('nobody there, or nobody who speaks, is no answer', async () => {
-  expect(await askAgent('/nonexistent/agent', 1, 'guest-ping')).toBeUndefined()
+  expect(await callGuestAgent('/nonexistent/agent', 1, 'guest-ping')).toBeUndefined()
   await using silent = await listener(() => [])
-  expect(await askAgent(silent.path, 1, 'guest-ping')).toBeUndefined()
+  expect(await callGuestAgent(silent.path, 1, 'guest-ping')).toBeUndefined()
 })
 
 test('events of QEMU between command and answer are passed over', async () => {
@@ -73,7 +73,7 @@ test('events of QEMU between command and answer are passed over', async () => {
     ],
     [{ QMP: { version: {} } }],
   )
-  expect(await tellQemu(monitor.path, 'query-status')).toEqual({ running: true })
-  await expect(tellQemu(monitor.path, 'dance')).rejects.toThrow('dance: The command dance has not been found')
-  expect(await tellQemu('/nonexistent/monitor', 'query-status')).toBeUndefined()
+  expect(await qmpCommand(monitor.path, 'query-status')).toEqual({ running: true })
+  await expect(qmpCommand(monitor.path, 'dance')).rejects.toThrow('dance: The command dance has not been found')
+  expect(await qmpCommand('/nonexistent/monitor', 'query-status')).toBeUndefined()
 })

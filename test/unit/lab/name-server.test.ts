@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { answerTo } from '../../../lab/name-server.ts'
+import { dnsResponse } from '../../../lab/name-server.ts'
 
 const A = 1
 const AAAA = 28
@@ -13,7 +13,7 @@ describe('the name server of the lab', () => {
   const names = new Map([['n-1.lab', '198.18.0.11']])
 
   test('knows a machine, in any case, and gives its address', () => {
-    const answer = answerTo(query('N-1.lab', A), names)!
+    const answer = dnsResponse(query('N-1.lab', A), names)!
     expect(answer.readUInt16BE(0)).toBe(0xabcd)
     expect(answer.readUInt16BE(2) & 0xf).toBe(0)
     expect(answer.readUInt16BE(6)).toBe(1)
@@ -21,16 +21,16 @@ describe('the name server of the lab', () => {
   })
 
   test('knows that there is nothing of another kind, and no other name', () => {
-    const other = answerTo(query('n-1.lab', AAAA), names)!
+    const other = dnsResponse(query('n-1.lab', AAAA), names)!
     expect([other.readUInt16BE(2) & 0xf, other.readUInt16BE(6)]).toEqual([0, 0])
-    const unknown = answerTo(query('deb.debian.org', A), names)!
+    const unknown = dnsResponse(query('deb.debian.org', A), names)!
     expect([unknown.readUInt16BE(2) & 0xf, unknown.readUInt16BE(6)]).toEqual([3, 0])
   })
 
   test('says nothing to what is no question', () => {
-    const answer = answerTo(query('n-1.lab', A), names)!
-    expect(answerTo(answer, names)).toBeUndefined()
+    const answer = dnsResponse(query('n-1.lab', A), names)!
+    expect(dnsResponse(answer, names)).toBeUndefined()
     for (let length = 0; length < 24; length++)
-      expect(answerTo(query('n-1.lab', A).subarray(0, length), names)).toBeUndefined()
+      expect(dnsResponse(query('n-1.lab', A).subarray(0, length), names)).toBeUndefined()
   })
 })

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { packImage, type ImageRecipe } from '../../../lab/oci-image.ts'
-import { inMirror } from '../../../lab/registry.ts'
+import { mirrorName } from '../../../lab/registry.ts'
 
 let folder: string
 let recipe: ImageRecipe
@@ -67,7 +67,10 @@ describe.skipIf(process.platform !== 'linux')('an image that the lab packs', () 
 })
 
 test('a mirror has images under their names without the registry', () => {
-  expect(inMirror('registry.k8s.io/coredns/coredns:v1.14.2')).toEqual({ repository: 'coredns/coredns', tag: 'v1.14.2' })
-  expect(inMirror('localhost:5000/a:1')).toEqual({ repository: 'a', tag: '1' })
-  expect(() => inMirror('busybox')).toThrow('busybox')
+  expect(mirrorName('registry.k8s.io/coredns/coredns:v1.14.2')).toEqual({
+    repository: 'coredns/coredns',
+    tag: 'v1.14.2',
+  })
+  expect(mirrorName('localhost:5000/a:1')).toEqual({ repository: 'a', tag: '1' })
+  expect(() => mirrorName('busybox')).toThrow('busybox')
 })

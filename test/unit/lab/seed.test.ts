@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seedOf, type SeedValues } from '../../../lab/seed.ts'
+import { buildSeed, type SeedValues } from '../../../lab/seed.ts'
 
 const VALUES: SeedValues = {
   hostname: 'cp-1',
@@ -15,7 +15,7 @@ const VALUES: SeedValues = {
 }
 
 test('a seed has the keys and values that Proxmox VE writes', () => {
-  const { userData, networkConfig, metaData } = seedOf(VALUES)
+  const { userData, networkConfig, metaData } = buildSeed(VALUES)
   expect(userData.startsWith('#cloud-config\n')).toBe(true)
   expect(JSON.parse(userData.replace('#cloud-config\n', ''))).toEqual({
     hostname: 'cp-1',
@@ -43,8 +43,8 @@ test('a seed has the keys and values that Proxmox VE writes', () => {
 })
 
 test('other values are another instance, the same ones are not', () => {
-  const { metaData } = seedOf(VALUES)
-  expect(seedOf({ ...VALUES }).metaData).toBe(metaData)
-  expect(seedOf({ ...VALUES, user: 'grace' }).metaData).not.toBe(metaData)
-  expect(seedOf({ ...VALUES, address: '198.18.0.12' }).metaData).not.toBe(metaData)
+  const { metaData } = buildSeed(VALUES)
+  expect(buildSeed({ ...VALUES }).metaData).toBe(metaData)
+  expect(buildSeed({ ...VALUES, user: 'grace' }).metaData).not.toBe(metaData)
+  expect(buildSeed({ ...VALUES, address: '198.18.0.12' }).metaData).not.toBe(metaData)
 })

@@ -1,17 +1,17 @@
 import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { certificate, holder, subjectOf } from '../../../sim/certificate.ts'
+import { issueCertificate, createIdentity, subjectOf } from '../../../sim/certificate.ts'
 
 test('OpenSSL reads in a certificate what was asked for, and knows who signed it', async () => {
   const life = { notBefore: Date.parse('2049-12-31T23:59:59Z'), notAfter: Date.parse('2050-01-01T00:00:01Z') }
-  const ca = await holder([
+  const ca = await createIdentity([
     ['O', 'Ada, Björn + sons'],
     ['CN', 'kubernetes'],
   ])
-  const node = await holder([['CN', 'cp-1']])
+  const node = await createIdentity([['CN', 'cp-1']])
   const subjects = ['cp-1.lan', '10.4.0.11', '::1', 'fd00:a::2b']
-  const root = new X509Certificate(certificate(ca, ca, { ...life, usages: 'authority' }))
-  const leaf = new X509Certificate(certificate(node, ca, { ...life, usages: ['server', 'client'], subjects }))
+  const root = new X509Certificate(issueCertificate(ca, ca, { ...life, usages: 'authority' }))
+  const leaf = new X509Certificate(issueCertificate(node, ca, { ...life, usages: ['server', 'client'], subjects }))
   expect(subjectOf(root.toString())).toEqual(ca.name)
   expect([root.ca, leaf.ca]).toEqual([true, false])
   expect([leaf.checkIssued(root), leaf.verify(root.publicKey), leaf.checkPrivateKey(node.key)]).toEqual([

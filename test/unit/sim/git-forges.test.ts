@@ -8,7 +8,7 @@ import { Octokit } from '@octokit/rest'
 import { Probot } from 'probot'
 import { describe, expect, test } from 'vitest'
 import { scaledClock } from '../../../sim/clock.ts'
-import { controlledForge, serveForgeControl } from '../../../sim/forge-control.ts'
+import { remoteForge, serveForgeControl } from '../../../sim/forge-control.ts'
 import { simGithub } from '../../../sim/github/server.ts'
 import { simGitlab } from '../../../sim/gitlab/server.ts'
 
@@ -24,7 +24,7 @@ describe.each([
   test('open, change, discuss, approve and merge pulls, in this process or through the control port', async () => {
     await using forge = await start({ seed: 5 })
     await using control = await serveForgeControl(forge)
-    const people = await controlledForge(`http://127.0.0.1:${control.port}`)
+    const people = await remoteForge(`http://127.0.0.1:${control.port}`)
     expect(people).toMatchObject({ kind: forge.kind, apiUrl: forge.apiUrl, knownHosts: forge.knownHosts })
     await people.createRepo(LAB, { 'README.md': '# Lab\n' })
     await people.createUser('ada')
@@ -107,7 +107,7 @@ describe.each(['github', 'gitlab'])('sim/%s/main.ts', (kind) => {
       const [line] = (await once(createInterface(child.stdout), 'line')) as [string]
       const ready = JSON.parse(line) as { ready: boolean; apiUrl: string; controlUrl: string }
       expect(ready.ready).toBe(true)
-      const forge = await controlledForge(ready.controlUrl)
+      const forge = await remoteForge(ready.controlUrl)
       expect(forge).toMatchObject({ kind, apiUrl: ready.apiUrl })
       await forge.createRepo(LAB, { a: 'a' })
       expect(await forge.readFile(LAB, 'main', 'a')).toBe('a')

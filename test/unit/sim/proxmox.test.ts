@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { describe, expect, test } from 'vitest'
 import type { Machines, MachineSpec } from '../../../sim/machine.ts'
-import { machinesOver, serveMachines } from '../../../sim/machines-http.ts'
+import { remoteMachines, serveMachines } from '../../../sim/machines-http.ts'
 import { memoryMachines } from '../../../sim/proxmox/memory-machines.ts'
 import { simProxmox } from '../../../sim/proxmox/proxmox.ts'
 import type { SimProxmoxOptions } from '../../../sim/proxmox/proxmox.ts'
@@ -199,7 +199,7 @@ describe('a simulated Proxmox VE', () => {
     const call = caller(pve)
     const created = await call('POST', '/nodes/pve1/qemu', { ...vmParams(401, 'cp-1', '10.4.0.11'), start: 1 })
     expect(await ended(call, created.data)).toBe('OK')
-    await pve.control.settle()
+    await pve.control.waitForTasks()
     const path = '/nodes/pve1/qemu/401/config'
     const { digest } = (await call('GET', path)).data
     expect(await ended(call, (await call('POST', path, { memory: 4_096, tags: 'b;a', digest })).data)).toBe('OK')
@@ -239,7 +239,7 @@ describe('a simulated Proxmox VE', () => {
     const call = caller(pve)
     const created = await call('POST', '/nodes/pve1/qemu', { ...vmParams(401, 'cp-1', '10.4.0.11'), start: 1 })
     expect(await ended(call, created.data)).toBe('OK')
-    await pve.control.settle()
+    await pve.control.waitForTasks()
     const shutdown = async (params: object) =>
       ended(call, (await call('POST', '/nodes/pve1/qemu/401/status/shutdown', { timeout: 0, ...params })).data)
     expect(await shutdown({})).toBe('VM quit/powerdown failed - got timeout')
@@ -438,7 +438,7 @@ describe('a simulated Proxmox VE', () => {
     await expect(call('POST', '/nodes/pve1/qemu', vmParams(401, 'cp-1', '10.4.0.11'))).rejects.toThrow(
       /socket hang up|ECONNRESET/,
     )
-    await pve.control.settle()
+    await pve.control.waitForTasks()
     expect(pve.control.vm(401)?.config['name']).toBe('cp-1')
 
     const stalled = await call('POST', '/nodes/pve1/qemu', vmParams(402, 'w-1', '10.4.0.12'))
@@ -480,11 +480,11 @@ test('machines can be in another process', async () => {
   const machines = recordedMachines()
   const served = await serveMachines({ ...machines, interfaces: async () => [{ name: 'lo', mac: '', addresses: [] }] })
   try {
-    await using pve = await start({ machines: machinesOver(served.url) })
+    await using pve = await start({ machines: remoteMachines(served.url) })
     const call = caller(pve)
     const created = await call('POST', '/nodes/pve1/qemu', { ...vmParams(401, 'cp-1', '10.4.0.11'), start: 1 })
     expect(await ended(call, created.data)).toBe('OK')
-    await pve.control.settle()
+    await pve.control.waitForTasks()
     expect(machines.asked).toMatchObject([['on', { id: 'pve/401', cloudInit: { sshKeys: [KEY] } }]])
     const { data } = await call('GET', '/nodes/pve1/qemu/401/agent/network-get-interfaces')
     expect(data.result).toHaveLength(1)

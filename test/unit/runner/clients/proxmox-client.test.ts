@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest'
 import type { ProxmoxConnection } from '../../../../runner/config.ts'
 import { createDialer } from '../../../../runner/clients/dial.ts'
 import { proxmoxClient } from '../../../../runner/providers/proxmox/client.ts'
-import { makePki } from '../../../../sim/proxmox/pki.ts'
+import { createPki } from '../../../../sim/proxmox/pki.ts'
 import { vmSite, type VmSiteOptions } from '../vm-site.ts'
 
 async function site(options: VmSiteOptions = {}) {
@@ -68,7 +68,7 @@ describe('the URL', () => {
 
   test.each([200, 302, 404])('is rejected if another server responds with HTTP %i', async (status) => {
     await using pve = await site()
-    const { keyPem, certPem, fingerprint } = await makePki(['localhost'], ['127.0.0.1'])
+    const { keyPem, certPem, fingerprint } = await createPki(['localhost'], ['127.0.0.1'])
     await using server = createServer({ key: keyPem, cert: certPem }, (_, response) =>
       response.writeHead(status).end('<html>Sign in</html>'),
     )

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { CERTIFICATES, earliestCertificateExpiry } from '../../../../runner/facts/certificates.ts'
 import { scriptText } from '../../../../runner/clients/shell.ts'
-import { authority, issue } from '../../../../sim/kube/pki.ts'
+import { createCa, issue } from '../../../../sim/kube/pki.ts'
 
 const made = Date.parse('2030-03-01')
-const ca = await authority('kubernetes', made)
+const ca = await createCa('kubernetes', made)
 const { pem, keyPem } = await issue(ca, { commonName: 'kube-apiserver', usages: ['server'] }, made)
 
 /** What the real bash prints on a control plane whose only certificate file has this text. */

@@ -45,7 +45,7 @@ export function fakeKube(): FakeKube {
     staticPods: () => undefined,
     renew: async () => new Map(),
     restarted: () => undefined,
-    keep: () => undefined,
+    setReserved: () => undefined,
     kubeletVersion: (node, version) => kubelets.push(`${node} ${version}`),
     kubectl: async (argv) => ({ exit: 0, stdout: `${argv.join(' ')}\n`, stderr: '' }),
   }

@@ -87,7 +87,7 @@ const machine = (generation: string): MachineSpec => ({
   cores: 2,
   memoryMiB: 4096,
   diskGiB: 32,
-  furtherDisks: [],
+  additionalDisks: [],
   mac: 'BC:24:11:00:00:01',
   image: 'debian-12-generic-amd64.qcow2',
   cloudInit: {

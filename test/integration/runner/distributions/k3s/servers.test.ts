@@ -4,7 +4,7 @@ import { assertServersHealthy } from '../../../../../runner/distributions/k3s/et
 import { K3S_KUBE_VIP } from '../../../../../runner/distributions/k3s/kube-vip-script.ts'
 import type { ActionContext } from '../../../../../runner/executor/action.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
-import { issue, readAuthority } from '../../../../../sim/kube/pki.ts'
+import { issue, readCa } from '../../../../../sim/kube/pki.ts'
 import { kubeVipContainer } from '../../../../../sim/ssh/k3s/kube-vip.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
@@ -145,7 +145,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     const age = async (days: number, machines: readonly string[]) => {
       const { hosts } = site.world
       const { pki } = cluster()
-      const signer = await readAuthority(pki.get('/etc/kubernetes/pki/ca.crt')!, pki.get('/etc/kubernetes/pki/ca.key')!)
+      const signer = await readCa(pki.get('/etc/kubernetes/pki/ca.crt')!, pki.get('/etc/kubernetes/pki/ca.key')!)
       const admin = { commonName: 'system:admin', organizations: ['system:masters'], usages: ['client'] as const }
       const { pem, keyPem } = await issue(signer, admin, Date.now() - (365 - days) * DAY_MS)
       const withAged = (kubeconfig: string) =>

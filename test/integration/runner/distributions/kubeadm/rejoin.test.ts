@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { authority, issue } from '../../../../../sim/kube/pki.ts'
+import { createCa, issue } from '../../../../../sim/kube/pki.ts'
 import { bareSite, CP_1, only, W_1, type Site } from '../../../../unit/runner/bare-site.ts'
 
 const YEARS_MS = 3 * 365 * 24 * 3_600_000
@@ -34,7 +34,7 @@ const joins =
 async function outOfDate(site: Site, name: string): Promise<void> {
   const longAgo = Date.now() - YEARS_MS
   const { pem, keyPem } = await issue(
-    await authority('kubernetes', longAgo),
+    await createCa('kubernetes', longAgo),
     { commonName: `system:node:${name}`, organizations: ['system:nodes'], usages: ['client'] },
     longAgo,
   )

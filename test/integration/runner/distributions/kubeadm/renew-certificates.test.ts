@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
-import { authority, issue, readAuthority } from '../../../../../sim/kube/pki.ts'
+import { createCa, issue, readCa } from '../../../../../sim/kube/pki.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
 import { kindsOf } from '../../../../e2e/kinds.ts'
@@ -88,7 +88,7 @@ describe('certificates of a control plane', () => {
     await age(site, 'cp-1', -1)
     const issuedAt = Date.now() - 400 * DAY_MS
     const { pem, keyPem } = await issue(
-      await authority('kubernetes', issuedAt),
+      await createCa('kubernetes', issuedAt),
       { commonName: 'system:node:cp-1', organizations: ['system:nodes'], usages: ['client'] },
       issuedAt,
     )
@@ -134,7 +134,7 @@ test('those of control planes that were off for too long are renewed one after a
 async function age(site: Site, machine: string, days: number, path = CERTIFICATE): Promise<void> {
   const pki = '/etc/kubernetes/pki/etcd/ca'
   const read = (file: string) => site.world.hosts.readFile(machine, file) ?? ''
-  const etcd = await readAuthority(read(`${pki}.crt`), read(`${pki}.key`))
+  const etcd = await readCa(read(`${pki}.crt`), read(`${pki}.key`))
   const issuedAt = Date.now() - (365 - days) * DAY_MS
   const { pem } = await issue(etcd, { commonName: 'kube-apiserver-etcd-client', usages: ['client'] }, issuedAt)
   site.world.hosts.writeFile(machine, path, pem)

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { issue, readAuthority } from '../../../../../sim/kube/pki.ts'
+import { issue, readCa } from '../../../../../sim/kube/pki.ts'
 import { hastyClock } from '../../../../support/fast-clock.ts'
 import { bareSite, CP_1, impatient, K3S_TOKEN, only, W_1, withoutRepository, type Site } from '../../bare-site.ts'
 
@@ -72,10 +72,7 @@ describe('a server and an agent', () => {
 
   test("the administrator's credentials end after a year, and those that K3s has renewed are taken over", async () => {
     const { pki } = site.world.kube.clusters[0]!
-    const authority = await readAuthority(
-      pki.get('/etc/kubernetes/pki/ca.crt')!,
-      pki.get('/etc/kubernetes/pki/ca.key')!,
-    )
+    const authority = await readCa(pki.get('/etc/kubernetes/pki/ca.crt')!, pki.get('/etc/kubernetes/pki/ca.key')!)
     const admin = { commonName: 'kubernetes-admin', organizations: ['system:masters'], usages: ['client'] as const }
     const { pem, keyPem } = await issue(authority, admin, Date.now() - YEAR_MS)
     const fresh = site.keys.kubeconfig()!
