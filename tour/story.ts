@@ -76,7 +76,7 @@ export async function tellStory(site: Site, screen: Screen, engine: EngineName):
   await site.runner.kill()
   site.runner = await site.startRunner()
   const again = await runComment(site, second.number, screen, ended, begun)
-  screen.quote(`comment by Slipway on #${second.number}`, commentLines(again.body, 'everything so far'))
+  screen.quote(`comment by Slipway on #${second.number}`, commentLines(again.body, 'All steps so far'))
   must(/: done/.test(again.body), 'the job was not finished by the second runner', again.body)
   await showNodes(site, screen)
   const after = await effects(site)
@@ -134,7 +134,7 @@ export async function tellStory(site: Site, screen: Screen, engine: EngineName):
     author: 'ada',
   })
   screen.quote(`comment by Slipway on #${idle.number}`, commentLines((await planComment(site, idle)).body))
-  return /\[output\]\(([^)]+)\)/.exec(again.body)?.[1] ?? site.appUrl
+  return /\[log\]\(([^)]+)\)/.exec(again.body)?.[1] ?? site.appUrl
 }
 
 /** The starter that `slipway init` writes, with the mirrors of this simulated, air-gapped site. */
@@ -188,7 +188,7 @@ async function planComment(site: Site, pull: SimPullRequest): Promise<SimComment
   })
 }
 
-const ended = (body: string): boolean => /### .*: (done|stopped|cancelled|refused)/.test(body)
+const ended = (body: string): boolean => /### .*: (done|failed|cancelled|refused)/.test(body)
 
 /**
  * Follows the comment of a run until it says enough; what was done on the way stays on the screen.

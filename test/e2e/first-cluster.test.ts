@@ -26,7 +26,9 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(plan).toContain('### `home`: a new cluster of 3 machines, nothing is destroyed')
     expect(plan).toContain('| `cp-1` | new on pve1: 2 cores, 4 GiB, 40 GiB disk | join |')
     expect(plan).toContain('| `w-1` `w-2` | new on pve1: 4 cores, 8 GiB, 60 GiB disk | join |')
-    expect(plan).toContain('**Next:** merge to run it.')
+    expect(plan).toContain(
+      `**Next:** merge this ${site.forge.kind === 'gitlab' ? 'merge' : 'pull'} request to apply the plan.`,
+    )
 
     const { headSha } = await site.forge.pull(REPOSITORY, pull.number)
     expect(headSha).not.toBe(pull.headSha)
@@ -80,8 +82,8 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     const spec = labelled(more(site.spec, 3))
     const pull = await site.openPull({ [FILE]: spec })
     const plan = await site.plan(pull)
-    expect(plan).toContain('### `home`: 1 machine joins, 2 change live, nothing is destroyed')
-    expect(plan).toMatch(/\| `cp-1` \| +\| untouched \|/)
+    expect(plan).toContain('### `home`: 1 machine joins, 2 are updated in place, nothing is destroyed')
+    expect(plan).toMatch(/\| `cp-1` \| +\| unchanged \|/)
     expect(plan).not.toMatch(/`(create-vm|start-vm|prepare-host|join-node)` `(cp-1|w-1|w-2)`/)
 
     await runner.stop()

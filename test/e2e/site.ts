@@ -408,7 +408,7 @@ export async function storySite({
         if (comment !== undefined) said.set(pull.number, { comment, lives: livesOf(world) })
         return comment
       }),
-    run: (pull, enough = (body) => /### .*: (done|stopped|cancelled|refused)/.test(body)) =>
+    run: (pull, enough = (body) => /### .*: (done|failed|cancelled|refused)/.test(body)) =>
       until(`the run of #${pull.number}`, async () => {
         const body = (await ours(pull, 'run'))?.body
         if (body === undefined || !enough(body)) return undefined

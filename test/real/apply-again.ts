@@ -13,6 +13,6 @@ export async function applyAgain(
   await say('/slipway plan')
   const plan = await site.run(pull, (body) => body.includes('this is left to do now'))
   await say('/slipway apply')
-  const run = await site.run(pull, (body) => /### .*: (done|stopped|refused)/.test(body))
+  const run = await site.run(pull, (body) => /### .*: (done|failed|refused)/.test(body))
   return { plan, run }
 }

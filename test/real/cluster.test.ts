@@ -93,7 +93,7 @@ describe.skipIf(missing !== undefined)(
           ),
         ),
       )
-    const change = async (spec: string, ended = /: (done|stopped)/): Promise<{ plan: string; run: string }> => {
+    const change = async (spec: string, ended = /: (done|failed)/): Promise<{ plan: string; run: string }> => {
       const pull = await site.openPull({ [FILE]: spec })
       const plan = await site.plan(pull)
       await site.forge.merge(REPOSITORY, pull.number, 'ada')
@@ -108,7 +108,7 @@ describe.skipIf(missing !== undefined)(
       expect(run).toContain('### `home`: done')
       expect(run).toContain('3 nodes on Kubernetes 1.36.3')
       console.log(
-        `From the pull to three Ready nodes and Flux in ${((performance.now() - start) / 1_000).toFixed(0)} s; the plan said: ${/About .*|Less than .*/.exec(plan)?.[0]}\n${measured(site)}\nStand-in: Flannel's CNI plugin. Left out: Flux's notification-controller.\n${run}`,
+        `From the pull to three Ready nodes and Flux in ${((performance.now() - start) / 1_000).toFixed(0)} s; the plan said: ${/Estimated time: .*/.exec(plan)?.[0]}\n${measured(site)}\nStand-in: Flannel's CNI plugin. Left out: Flux's notification-controller.\n${run}`,
       )
       expect(shape(run)).toBe(shape(readFileSync(EXPECTED_COMMENT, 'utf8')))
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1', 'w-2'))
@@ -129,7 +129,7 @@ describe.skipIf(missing !== undefined)(
       const spec = grown(site)
       const before = await lives(spec, 'cp-1', 'w-1', 'w-2')
       const { plan, run } = await change(spec)
-      expect(plan).toContain('1 machine joins, 1 changes live, nothing is destroyed')
+      expect(plan).toContain('1 machine joins, 1 is updated in place, nothing is destroyed')
       expect(run).toContain('### `home`: done')
       expect(await lives(spec, 'cp-1', 'w-1', 'w-2')).toEqual(before)
       expect(await node(spec, 'w-1')).toMatchObject({
@@ -160,7 +160,7 @@ describe.skipIf(missing !== undefined)(
       await site.run(pull, (body) => body.includes('waiting'))
       const before = await lives(spec, 'cp-1', 'w-1', 'w-2')
       for (const person of ['ada', 'grace']) await site.forge.comment(REPOSITORY, pull.number, person, '/slipway apply')
-      const run = await site.run(pull, (body) => /: (done|stopped)/.test(body))
+      const run = await site.run(pull, (body) => /: (done|failed)/.test(body))
       expect(run).toContain('### `home`: done')
       expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'name')).toBe('node/cp-1\nnode/w-1\nnode/w-2')
       expect(
@@ -191,7 +191,7 @@ describe.skipIf(missing !== undefined)(
       await site.forge.merge(REPOSITORY, pull.number, 'ada')
       const stopped = await site.run(pull)
       console.log(stopped)
-      expect(stopped).toContain('### `home`: stopped')
+      expect(stopped).toContain('### `home`: failed')
       expect(stopped).toContain('host key')
       expect(stopped).toContain('**Next:**')
       await machine.run('rm -r /etc/ssh && mv /root/ssh.kept /etc/ssh && systemctl restart ssh')
@@ -264,7 +264,7 @@ describe.skipIf(missing !== undefined)(
       await site.run(pull, (body) => body.includes('waiting'))
       for (const person of ['ada', 'grace'])
         await site.forge.comment(REPOSITORY, pull.number, person, '/slipway destroy home')
-      const run = await site.run(pull, (body) => /: (done|stopped)/.test(body))
+      const run = await site.run(pull, (body) => /: (done|failed)/.test(body))
       expect(run).toContain('### `home`: done')
       expect(site.proxmox.control.vms().map(({ vmid }) => vmid)).toEqual([448])
       expect((await site.forge.deployKeys(REPOSITORY)).filter(({ title }) => title.includes('slipway/home'))).toEqual(

@@ -86,7 +86,7 @@ describe.skipIf(missing !== undefined)(
         let run = await watch.meanwhile(site.run(pull, ended))
         for (let runs = 1; !run.includes('### `home`: done'); runs++) {
           // A run that does not finish has to name the matter and the way on.
-          expect(run).toMatch(/### `home`: stopped/)
+          expect(run).toMatch(/### `home`: failed/)
           expect(run).toContain('**Next:**')
           told.push(
             run
@@ -134,5 +134,5 @@ async function journalOf(site: StorySite, run: string): Promise<readonly string[
 }
 
 function ended(body: string): boolean {
-  return /### `home`: (done|stopped|refused|cancelled)/.test(body)
+  return /### `home`: (done|failed|refused|cancelled)/.test(body)
 }

@@ -31,7 +31,7 @@ describe.skipIf(missing !== undefined)(
     const again = async (): Promise<string> => {
       const before = await site.run(pull, () => true)
       await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
-      return site.run(pull, (body) => body !== before && /### `home`: (done|stopped|refused)/.test(body))
+      return site.run(pull, (body) => body !== before && /### `home`: (done|failed|refused)/.test(body))
     }
 
     test('a cluster that somebody made with kubeadm is not touched, and the comment says what to do', async () => {
@@ -59,7 +59,7 @@ describe.skipIf(missing !== undefined)(
       const start = performance.now()
       const run = await again()
       console.log(`Without a registry it stopped after ${seconds(start)} s:\n${run}`)
-      expect(run).toContain('### `home`: stopped')
+      expect(run).toContain('### `home`: failed')
       expect(run).toContain(new URL(site.lab.registry).host)
       expect(run).toContain('**Next:**')
       // They name our repositories too, with keys of their own.

@@ -367,7 +367,7 @@ ${further}`
           )
           return done ? (await ours(pull, 'plan'))?.body : undefined
         }),
-      run: (pull, enough = (body) => /### .*: (done|stopped|cancelled|refused)/.test(body)) =>
+      run: (pull, enough = (body) => /### .*: (done|failed|cancelled|refused)/.test(body)) =>
         site.until(`the run of #${pull.number}`, async () => {
           const body = (await ours(pull, 'run'))?.body
           return body !== undefined && enough(body) ? body : undefined

@@ -73,7 +73,7 @@ describe.skipIf(missing !== undefined)(
         readdirSync(clusters, { recursive: true, encoding: 'utf8' }).find((name) => /backups\/.*\.json$/.test(name)),
       )
       expect(await site.on(at(FROM), 'cp-1', 'ls /var/lib/etcd')).toBe('member')
-      expect(await checkout.run('slipway status home')).toMatch(/newest backup of \d{4}-\d\d-\d\d/)
+      expect(await checkout.run('slipway status home')).toMatch(/latest backup \d{4}-\d\d-\d\d/)
     })
 
     test(`to ${TO}: a backup, the control plane, the workers one by one, and a pod of the shop stays`, async () => {
@@ -113,7 +113,7 @@ describe.skipIf(missing !== undefined)(
     test('certificates that end soon are shown and renewed, and the control plane serves with new ones', async () => {
       const spec = at(TO)
       const shown = async (): Promise<string> =>
-        /certificates of the control plane: until (\S+)/.exec(await checkout.run('slipway status home'))?.[1] ?? ''
+        /control plane certificates: until (\S+)/.exec(await checkout.run('slipway status home'))?.[1] ?? ''
       const before = await site.on(spec, 'cp-1', SERVED)
       expect(before).toMatch(/^serial=/)
       const far = await shown()

@@ -5,6 +5,7 @@ import { disruptsNodes, describeWindow } from '../../core/policy/maintenance-win
 import type { StepDurations } from '../../core/planner/step-durations.ts'
 import { stricter, whyMergeWaits } from '../../core/policy/policy.ts'
 import { fit } from '../../core/report/fit.ts'
+import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { type Next, reportPlan } from '../../core/report/plan.ts'
 import type { PullRequest } from '../../ports/forge.ts'
 import type { Derived } from '../repository/derive-cluster.ts'
@@ -91,7 +92,14 @@ export function planComment(input: {
     }
   })
   const plan = (limit: number): string =>
-    reportPlan({ clusters, commit: pull.head, now, ...(docsUrl !== undefined && { docsUrl }), limit })
+    reportPlan({
+      clusters,
+      commit: pull.head,
+      prefix: pullRequestPrefix(pull.repo.forge),
+      now,
+      ...(docsUrl !== undefined && { docsUrl }),
+      limit,
+    })
   if (first === '') return plan(input.limit)
   // A leak comes before everything else, and gets up to half of the room.
   const kept = fit(cuttable(first), Math.floor(input.limit / 2))

@@ -3,6 +3,7 @@ import { type FileProblem, Problem, type ProblemFields } from '../../core/model/
 import { orphanedCredentialWarnings, missingCredentialWarnings } from '../../core/encrypted-secret.ts'
 import { storageClassWarnings } from '../../core/storage-class.ts'
 import { reportPolicyChange } from '../../core/report/policy.ts'
+import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { problemList, reportProblems } from '../../core/report/problem.ts'
 import { reportSecrets, type SecretsReview } from '../../core/report/secrets.ts'
 import type { Check, PullRequest, RepoInfo, RepoRef } from '../../ports/forge.ts'
@@ -309,7 +310,9 @@ async function documentOf(
     ...(unplanned === undefined ? [] : [`### Nothing was planned\n\n${problemList([unplanned])}\n`]),
     reportSecrets(secrets),
     uncommitted === undefined ? '' : `### The bundle was not committed\n\n${problemList([uncommitted])}\n`,
-    ...(policy.policy && brought?.policy ? [reportPolicyChange(policy.policy, brought.policy)] : []),
+    ...(policy.policy && brought?.policy
+      ? [reportPolicyChange(policy.policy, brought.policy, pullRequestPrefix(pull.repo.forge))]
+      : []),
   ].filter((part) => part !== '')
   const comment =
     clusters.length > 0 || first.length > 0 || before?.comment !== undefined

@@ -4,24 +4,24 @@ import type { HostRecipe } from './steps/host.ts'
 import type { K3sConfig } from './steps/k3s.ts'
 import type { KubeadmDocument } from './steps/kubeadm.ts'
 
-/** A file that has to be on a node before kubeadm runs there. */
+/** A file that must exist on a node before kubeadm runs. */
 export interface NodeFile {
   readonly path: string
   readonly mode: string
   readonly content: string
 }
 
-/** What kubeadm is given on a machine. */
+/** The kubeadm configuration and files for one machine. */
 export interface NodeDocuments {
   readonly config: readonly KubeadmDocument[]
-  /** What the first control plane joins with, when it comes anew to a cluster that others have kept. */
+  /** The join configuration of the first control plane, used when it is recreated in an existing cluster. */
   readonly join?: readonly KubeadmDocument[]
   readonly files: readonly NodeFile[]
 }
 
-/** What K3s is given on a machine when it comes to the cluster, beside the settings that preparation leaves. */
+/** The K3s settings for entering the cluster, in addition to those that host preparation writes. */
 export interface K3sMembership {
-  /** For the first server alone. */
+  /** Only for the first server. */
   readonly init?: K3sConfig
   readonly join: K3sConfig
 }
@@ -34,8 +34,8 @@ export interface EarlierRecipe {
 }
 
 /**
- * Everything that a spec implies, worked out by templates and the engine's renderer, before any facts are known.
- * Planning compares this with the facts; nothing in it depends on a clock, a network or the machine it is made on.
+ * The desired state that the templates and the engine's renderer derive from a spec. The planner compares it with the
+ * facts. It does not depend on the clock, the network or the machine that computes it.
  */
 export interface Blueprint {
   /** By machine name. */
@@ -44,12 +44,12 @@ export interface Blueprint {
   readonly earlierRecipes: (machine: string) => readonly EarlierRecipe[]
   /** kubeadm documents and files by machine name: the first control plane's are for init, the others' for join. */
   readonly kubeadm: Readonly<Record<string, NodeDocuments>>
-  /** The same for K3s; absent with another distribution. */
+  /** K3s settings by machine name. Absent for other distributions. */
   readonly k3s?: Readonly<Record<string, K3sMembership>>
-  /** Everything on the cluster, in dependency order. */
+  /** All components of the cluster, in dependency order. */
   readonly components: readonly Component[]
   readonly engine: { readonly install: readonly Component[]; readonly point: readonly KubeObject[] }
   readonly bundle: Bundle
-  /** First content of the folder that is the user's own: committed once, when nothing is there, and never again. */
+  /** The initial contents of the user's own directory. They are committed once, and only if it is empty. */
   readonly seed: Bundle
 }

@@ -1,7 +1,7 @@
-/** Path in the repository (no leading `/` or `./`) → exact text. Paths are sorted, texts end in a newline. */
+/** Maps repository paths (no leading `/` or `./`) to file contents. Paths are sorted, and contents end in a newline. */
 export type Bundle = ReadonlyMap<string, string>
 
-/** Builds a bundle with its paths in code-unit order, so that equal content is equal bytes everywhere. */
+/** Builds a bundle with its paths in code-unit order, so the same content gives the same bytes in every locale. */
 export function bundle(files: Readonly<Record<string, string>>): Bundle {
   return new Map(Object.entries(files).sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0)))
 }
@@ -11,27 +11,28 @@ export interface BundleChange {
   readonly change: 'added' | 'changed' | 'removed'
 }
 
-/** What committing `wanted` would do to files that hold `present`. */
-export function bundleChanges(present: Bundle, wanted: Bundle): readonly BundleChange[] {
+/** The changes that turn `current` into `desired`. */
+export function bundleChanges(current: Bundle, desired: Bundle): readonly BundleChange[] {
   const changes: BundleChange[] = []
-  for (const [path, text] of wanted) {
-    const old = present.get(path)
+  for (const [path, text] of desired) {
+    const old = current.get(path)
     if (old === undefined) changes.push({ path, change: 'added' })
     else if (old !== text) changes.push({ path, change: 'changed' })
   }
-  for (const path of present.keys()) if (!wanted.has(path)) changes.push({ path, change: 'removed' })
+  for (const path of current.keys()) if (!desired.has(path)) changes.push({ path, change: 'removed' })
   return changes.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0))
 }
 
 /**
- * Whether a first `apps` folder is written, by which of the two there is. An engine at work that finds the seed in place
- * of the user's manifests removes all that came from them; one that finds no folder says so and removes nothing.
+ * Whether to write the initial `apps` directory, given what already exists. A running engine that found the seed
+ * instead of the user's manifests would prune all their objects. With no directory, it reports an error and prunes
+ * nothing.
  */
-export function isSeeded(there: { readonly apps: boolean; readonly bundle: boolean }): boolean {
-  return !there.apps && !there.bundle
+export function isSeeded(exists: { readonly apps: boolean; readonly bundle: boolean }): boolean {
+  return !exists.apps && !exists.bundle
 }
 
-/** What a reader should know of an `apps` folder that holds nothing and gets no seed, without an end mark. */
-export function emptyAppsWarning(folder: string): string {
-  return `\`${folder}\` holds no files: the GitOps engine will report an error and leave what runs as it is; put your manifests there before you merge`
+/** The warning for an empty `apps` directory that is not seeded, without final punctuation. */
+export function emptyAppsWarning(directory: string): string {
+  return `\`${directory}\` is empty: the GitOps engine will report an error and leave workloads unchanged. Add your manifests before you merge`
 }

@@ -1,4 +1,4 @@
-/** A Kubernetes object as data; written by the one YAML writer (`manifest.ts`). */
+/** A Kubernetes object as plain data. `manifest.ts` serializes it to YAML. */
 export interface KubeObject {
   readonly apiVersion: string
   readonly kind: string
@@ -37,21 +37,21 @@ export interface UrlSource {
   readonly version: string
 }
 
-/** Objects of our own, inside the bundle. */
+/** Objects that Slipway renders into the bundle. */
 export interface ObjectsSource {
   readonly from: 'objects'
   readonly version: string
   readonly objects: readonly KubeObject[]
 }
 
-/** A folder of the repository, e.g. the user's `apps/`. */
+/** A directory in the repository, e.g. the user's `apps/`. */
 export interface PathSource {
   readonly from: 'path'
   /** Relative to the repository's root, without leading `./`. */
   readonly path: string
 }
 
-/** What one Secret has to hold. */
+/** The keys that one Secret must contain. */
 export interface Credential {
   /** Name of the Secret. */
   readonly secret: string
@@ -61,17 +61,17 @@ export interface Credential {
 export type CredentialKey =
   | {
       readonly name: string
-      /** What it is, for the person who is asked: `token of the DNS provider, which may change records`. */
+      /** The description shown in the prompt, e.g. `API token of the DNS provider`. */
       readonly text: string
-      /** `generated`: nobody has to know it, so it is 32 random bytes in base64url. */
+      /** `asked`: supplied by the user. `generated`: 32 random bytes in base64url. */
       readonly from: 'asked' | 'generated'
     }
-  /** No secret, but read from the same Secret, like the name of a user. */
+  /** A value that is not secret but is read from the same Secret, such as a user name. */
   | { readonly name: string; readonly from: 'fixed'; readonly value: string }
 
 /**
- * One thing on the cluster, neutral to the engine: Flux says it as HelmRelease or Kustomization, Argo CD as
- * Application, Fleet as a bundle with a `fleet.yaml`.
+ * An engine-neutral unit of deployment. Flux renders it as a HelmRelease or Kustomization, Argo CD as an Application,
+ * and Fleet as a bundle with a `fleet.yaml`.
  */
 export interface Component {
   /** DNS label, unique in the cluster. */
@@ -81,14 +81,14 @@ export interface Component {
   /** Names of components that must be ready first. */
   readonly waitsFor: readonly string[]
   /**
-   * `runner`: a step installs and updates it for life, the bundle only shows it (CNI, CRDs, the engine itself).
+   * `runner`: steps install and update it, and the bundle only documents it (CNI, CRDs, the engine itself).
    * `engine`: the GitOps engine owns it.
    */
   readonly owner: 'runner' | 'engine'
-  /** Keeps data: carries the engine's no-prune mark. */
+  /** The component stores data, so the engine is told not to prune it. */
   readonly stateful: boolean
   /** Names of Secrets it needs, in its namespace. */
   readonly secrets: readonly string[]
-  /** Those of them that a person gives or that are made by chance, sealed in the repository. */
+  /** The Secrets among them that are supplied by the user or generated, and stored encrypted in the repository. */
   readonly credentials?: readonly Credential[]
 }

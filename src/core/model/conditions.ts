@@ -8,7 +8,7 @@ export interface Condition {
   readonly message: string
 }
 
-/** Longest message of an engine that is kept: enough for a cause, short enough for a comment. */
+/** The length limit for an engine's message: enough for a cause, short enough for a comment. */
 const MESSAGE_CHARACTERS = 600
 
 /** `status` of an object as plain data; empty when the controller has not written one. */
@@ -25,13 +25,13 @@ export function conditionOf(object: KubeObject | undefined, type: string): Condi
   return { type, status: text(found['status']), reason: text(found['reason']), message: text(found['message']) }
 }
 
-/** A controller's message, shortened in the middle of nothing: at the end, with a mark. */
+/** Truncates a controller's message and marks the cut with an ellipsis. */
 export function shortMessage(message: string): string {
   const flat = message.trim()
   return flat.length <= MESSAGE_CHARACTERS ? flat : `${flat.slice(0, MESSAGE_CHARACTERS - 1)}…`
 }
 
-/** A message of an object that is not in order yet; nothing where its controller has said none. */
+/** The `message` field for an object that is not ready. Empty if its controller has reported none. */
 export function messageField(message = ''): { readonly message?: string } {
   return message.trim() === '' ? {} : { message: shortMessage(message) }
 }

@@ -5,26 +5,27 @@ import type { EngineName, Role, OsUpdatePolicy } from '../spec/cluster-spec.ts'
 export type Instant = string
 
 /**
- * What a runner last saw of one cluster: allow-listed fields only, no counters, no usage, nothing secret. Absent
- * members were not looked at or not there; `machines` holds every machine of the spec that was looked at.
+ * The observed state of one cluster, as last reported by a runner. It holds only allow-listed fields: no counters,
+ * usage or secrets. An absent field was either not inspected or not found. `machines` has every machine of the spec
+ * that was inspected.
  */
 export interface Facts {
   readonly cluster: string
   readonly takenAt: Instant
   readonly runner: string
   readonly machines: Readonly<Record<string, MachineFacts>>
-  /** Images per `connection/node/storage`: the file names there. */
+  /** Image file names by `connection/node/storage`. */
   readonly images: Readonly<Record<string, readonly string[]>>
   /**
-   * PCI devices that can be passed through and nobody has, per `connection/node`: their number by resource mapping, 0 where
-   * others have them all. Looked for where the spec passes any through.
+   * The number of free passthrough PCI devices, by `connection/node` and resource mapping; 0 if all are in use.
+   * Collected only if the spec uses passthrough.
    */
   readonly devices?: Readonly<Record<string, Readonly<Record<string, number>>>>
   /** The VM templates that the spec names, by `connection/vmid`. */
   readonly templates?: Readonly<Record<string, TemplateFacts>>
   /** Why a provider could not be read, by connection. */
   readonly providerErrors?: Readonly<Record<string, string>>
-  /** VMs that carry this cluster's mark but are not in the spec. */
+  /** VMs that have this cluster's owner mark but are not in the spec. */
   readonly strays: readonly {
     readonly connection: string
     readonly node: string
@@ -33,14 +34,16 @@ export interface Facts {
     readonly disks: readonly DiskFacts[]
   }[]
   readonly kubernetes?: KubernetesFacts
-  /** There is or was a cluster, and its API did not answer, or nobody here has credentials for it: `kubernetes` is absent. */
+  /**
+   * The cluster exists or existed, but its API is unreachable or the runner has no credentials. `kubernetes` is absent.
+   */
   readonly apiSilent?: true
   /** With `apiSilent`: what the cluster ran when its API last responded. */
   readonly lastVersions?: RunningVersions
   readonly gitops?: GitopsFacts
-  /** Sealed backups on the runner; absent when none is wanted. */
+  /** Encrypted backups on the runner. Absent if the spec has no backup schedule. */
   readonly backup?: BackupFacts
-  /** First seen SHA-256 of fetched manifests and charts, by URL: pinned on first use. */
+  /** The SHA-256 of fetched manifests and charts by URL, pinned on first use. */
   readonly artifacts: Readonly<Record<string, string>>
 }
 
@@ -57,45 +60,45 @@ export interface TemplateFacts {
 
 export interface BackupFacts {
   readonly kept: number
-  /** Of the sealed file. */
+  /** Size and hash are those of the encrypted file. */
   readonly newest?: { readonly takenAt: Instant; readonly bytes: number; readonly sha256: string }
-  /** When the newest one was taken that is in the bucket of the spec as well. */
+  /** When the latest backup that is also in the S3 bucket was taken. */
   readonly copied?: Instant
 }
 
 export interface DiskFacts {
   readonly volume: string
   readonly sizeGiB: number
-  /** Of a further disk that Slipway gave the machine. */
+  /** Set for an additional disk that Slipway attached. */
   readonly purpose?: string
 }
 
-/** A further disk that its machine has mounted. */
+/** An additional disk that is mounted on its machine. */
 export interface MountedDisk {
   readonly path: string
-  /** Of its file system, which may have to grow after its disk. */
+  /** The size of the file system, which may still have to grow after a disk resize. */
   readonly sizeGiB: number
 }
 
 export interface MachineFacts {
   readonly vm?: VmFacts
   readonly host?: HostFacts
-  /** The runner is shown no VM of it, and yet one has its id, or the machine answers with its recorded key. */
+  /** The runner cannot see the VM, although its ID is taken or the machine responds with its recorded host key. */
   readonly hidden?: true
 }
 
 export interface VmFacts {
-  /** Where it was seen; a pull that takes the machine out of the spec is planned with it. */
+  /** The connection on which the VM was found. Needed to plan the machine's removal from the spec. */
   readonly connection?: string
   readonly node: string
   readonly vmid: number
-  /** Whose mark its description carries. */
+  /** The owner according to the mark in the VM's description. */
   readonly owner: 'this-cluster' | 'other-cluster' | 'nobody'
   readonly name: string
   readonly cores: number
   readonly memoryMiB: number
   readonly disks: readonly DiskFacts[]
-  /** Resource mappings whose PCI devices it has; absent when there are none. */
+  /** The resource mappings of its PCI devices. Absent if there are none. */
   readonly passthrough?: readonly string[]
   readonly running: boolean
   readonly locked?: string
@@ -103,60 +106,60 @@ export interface VmFacts {
 
 export interface HostFacts {
   readonly reachable: boolean
-  /** Recorded host key that it answered with. */
+  /** The recorded host key that the host presented. */
   readonly hostKey?: string
-  /** How it was logged in to; a plan that takes the machine out of the spec needs it. */
+  /** The SSH login that was used. Needed to plan the machine's removal from the spec. */
   readonly login?: { readonly address: string; readonly port: number; readonly user: string }
   readonly os?: { readonly id: string; readonly version: string; readonly arch: string }
-  /** Digest of the recipe that preparation left on the host, `undefined` when it was never prepared. */
+  /** The digest of the recipe that the host was prepared with. Absent if it was never prepared. */
   readonly recipeDigest?: string
-  /** Which cluster's files are on it, those of kubeadm or of K3s. */
+  /** The cluster that the host's Kubernetes files belong to, for every distribution. */
   readonly kubeadm: 'none' | 'this-cluster' | 'another'
-  /** Day on which the first certificate ends that kubeadm made for a control plane, or K3s for any node: `2027-11-21`. */
+  /** The earliest certificate expiry date, e.g. `2027-11-21`. Set for kubeadm control planes and all K3s nodes. */
   readonly certificatesUntil?: string
-  /** Day on which the first authority of a control plane ends, where that is less than a year away. */
+  /** The earliest CA expiry date on a control plane, if it is less than a year away. */
   readonly authoritiesUntil?: string
-  /** SHA-256 of the manifest by which kube-vip runs on a control plane that kubeadm made. */
+  /** The SHA-256 of the kube-vip manifest on a kubeadm control plane. */
   readonly kubeVip?: string
-  /** Where K3s on a server keeps the cluster. */
+  /** The datastore of a K3s server. */
   readonly datastore?: 'etcd' | 'sqlite'
-  /** Whether K3s on a server encrypts Secrets there. */
+  /** Whether a K3s server encrypts Secrets at rest. */
   readonly secretsEncryption?: boolean
   /** Set on a K3s server without an agent token: its agents join with the server token. */
   readonly sharedK3sToken?: true
-  /** Its address in the tailnet that the spec has it join; absent while it is not in. */
+  /** The host's address in the spec's tailnet. Absent until it has joined. */
   readonly tailnet?: string
-  /** Day on which its login to its tailnet ends: `2027-05-20`; absent when it does not, or when it is in none. */
+  /** The expiry date of its tailnet login, e.g. `2027-05-20`. Absent if it does not expire or has no tailnet. */
   readonly tailnetUntil?: string
-  /** It was on its way into the cluster and did not get there, though a Node may show already. */
+  /** A join was started and not completed, although a Node may already exist. */
   readonly joining?: true
-  /** Version, without `v`, of an upgrade that was begun on it and not ended. */
+  /** The target version, without `v`, of an upgrade that was started and not completed. */
   readonly upgrading?: string
-  /** Further disks that it has mounted, by purpose; absent when there are none. */
+  /** Mounted additional disks by purpose. Absent if there are none. */
   readonly disks?: Readonly<Record<string, MountedDisk>>
-  /** Updates of its system; looked for where the spec wants them planned. */
+  /** Pending OS updates. Collected only if the spec enables planned updates. */
   readonly updates?: UpdateFacts
 }
 
-/** Updates that wait on a machine. */
+/** The pending OS updates of a machine. */
 export interface UpdateFacts {
-  /** Which were looked for. */
+  /** Which kind of updates was checked. */
   readonly which: OsUpdatePolicy
-  /** Installed packages that have a newer version, as apt orders them; a hundred at most. */
+  /** Up to 100 installed packages that have a newer version, in apt's order. */
   readonly packages: readonly string[]
-  /** What was installed before needs a restart that has not been. */
+  /** An earlier update still needs a reboot. */
   readonly restart?: true
-  /** apt did not tell, or not in time. */
+  /** apt failed or timed out. */
   readonly unknown?: true
 }
 
-/** A volume that no other node reaches: a directory or a disk of this one. */
+/** A volume that only one node can reach: a local directory or disk. */
 export interface LocalVolume {
-  /** Of the PersistentVolume. */
+  /** The name of the PersistentVolume. */
   readonly name: string
-  /** Who keeps something there, `postgresql/data-0`; absent when nobody claims it. */
+  /** The bound claim, e.g. `postgresql/data-0`. Absent if the volume is unclaimed. */
   readonly claim?: string
-  /** As Kubernetes writes it, `20Gi`. */
+  /** A Kubernetes quantity, e.g. `20Gi`. */
   readonly size?: string
 }
 
@@ -164,22 +167,22 @@ export interface NodeFacts {
   readonly ready: boolean
   readonly role: Role
   readonly kubeletVersion: string
-  /** The oldest of API server, scheduler and controllers on a control plane; K3s is all of them. */
+  /** The oldest version among a control plane's API server, scheduler and controller manager. K3s has one for all. */
   readonly controlPlaneVersion?: string
   readonly runtime?: 'containerd' | 'crio'
   readonly address: string
-  /** How Flannel takes packets to other nodes, as it notes on its node: `vxlan`, `host-gw`, `wireguard`. */
+  /** The Flannel backend from the node's annotation: `vxlan`, `host-gw` or `wireguard`. */
   readonly flannel?: string
   readonly labels: Readonly<Record<string, string>>
   readonly taints: readonly { readonly key: string; readonly value?: string; readonly effect: string }[]
   readonly unschedulable: boolean
-  /** Slipway cordoned it for a drain and has not let pods onto it again. */
+  /** Slipway cordoned the node for a drain and has not uncordoned it yet. */
   readonly drained?: boolean
-  /** It carries our mark: Slipway had it join, or a spec has named it since. */
+  /** The node is marked as managed: Slipway joined it, or a spec has named it since. */
   readonly ours?: true
-  /** Its member of etcd was taken out, or is about to be: the removal of a control plane was begun and has not ended. */
+  /** The removal of this control plane was started: its etcd member is removed or about to be. */
   readonly leaving?: true
-  /** Volumes on its own disks, in order of their names; a hundred at most, and absent when there are none. */
+  /** Up to 100 local volumes, sorted by name. Absent if there are none. */
   readonly volumes?: readonly LocalVolume[]
   /** Labels and taint keys that Slipway set, from its annotation on the node. */
   readonly managedLabels: readonly string[]
@@ -189,24 +192,24 @@ export interface NodeFacts {
 export interface KubernetesFacts {
   readonly version: string
   readonly nodes: Readonly<Record<string, NodeFacts>>
-  /** What it was made with and keeps for its life, as far as it tells. */
+  /** The immutable settings that the cluster was created with, as far as they can be observed. */
   readonly made?: {
-    /** The ranges are only the parts of them that are known to be used: K3s writes them nowhere. */
+    /** The ranges cover only the parts known to be in use, because K3s does not record the full ranges. */
     readonly partly?: true
     readonly pods?: string
     readonly services?: string
     readonly dnsDomain?: string
-    /** `10.4.0.10:6443`, as the administrator's credentials have it. */
+    /** The API endpoint from the admin kubeconfig, e.g. `10.4.0.10:6443`. */
     readonly endpoint?: string
-    /** The network that K3s has inside; another one is a component. */
+    /** The CNI embedded in K3s. Any other CNI is a component. */
     readonly cni?: 'flannel'
-    /** These do no harm where the spec says something else. Known of kubeadm only. */
+    /** The remaining fields may safely differ from the spec. They are known only for kubeadm. */
     readonly certSANs?: readonly string[]
     readonly maxPods?: number
     readonly featureGates?: Readonly<Record<string, boolean>>
     readonly proxyMode?: string
   }
-  /** Version of Cilium, `1.19.3`; absent where there is none, or its image does not tell. */
+  /** The Cilium version, e.g. `1.19.3`. Absent if it is not installed or its image has no version tag. */
   readonly cilium?: string
   /** The same for Flannel, unless it is the one embedded in K3s. */
   readonly flannel?: string
@@ -219,28 +222,28 @@ export interface GitopsFacts {
   readonly version?: string
   readonly installedDigest?: string
   readonly pointedDigest?: string
-  /** Public half of the deploy key in use (SHA256 fingerprint), and whether the forge has it. */
+  /** The SHA256 fingerprint of the deploy key in use, and whether it is registered with the forge. */
   readonly deployKey?: { readonly fingerprint: string; readonly registered: boolean }
   /** Public age recipient of the cluster. */
   readonly recipient?: string
   readonly status?: EngineStatus
 }
 
-/** How far the engine has got, read from its own objects. */
+/** The engine's sync status, read from its own objects. */
 export interface EngineStatus {
   readonly state: 'ready' | 'progressing' | 'failed' | 'unknown'
   /** Commit that is applied, 40 hexadecimal digits. */
   readonly commit?: string
-  /** The engine's own words, shortened; shown escaped. */
+  /** The engine's message, truncated. Escape it before display. */
   readonly message?: string
 }
 
-/** Whether a host is in the cluster, or was on its way in. */
+/** True if the host is a member of the cluster or has started to join. */
 export function isOfCluster({ kubeadm, joining }: HostFacts): boolean {
   return kubeadm === 'this-cluster' || joining === true
 }
 
-/** Names of the machines that a cluster has already. */
+/** The names of the machines that already belong to the cluster. */
 export function machinesIn({ machines, kubernetes }: Facts): ReadonlySet<string> {
   const made = Object.entries(machines)
     .filter(([, { vm, host }]) => vm?.owner === 'this-cluster' || host?.kubeadm === 'this-cluster')
@@ -248,7 +251,7 @@ export function machinesIn({ machines, kubernetes }: Facts): ReadonlySet<string>
   return new Set([...made, ...Object.keys(kubernetes?.nodes ?? {})])
 }
 
-/** Facts of a cluster that nobody has seen yet. */
+/** The facts of a cluster that no runner has inspected yet. */
 export function noFacts(cluster: string): Facts {
   return {
     cluster,

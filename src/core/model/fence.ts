@@ -1,7 +1,7 @@
 /**
- * The number of the next lease of a cluster: the seconds since 1970, or one more than before. Hosts refuse a lower one than
- * they have seen and outlive whoever counts, so a count that was lost, or is another one, must not begin below it.
- * @param last - Of the lease before; 0 when nobody knows of one.
+ * The fencing token for a cluster's next lease: the Unix time in seconds, or the last token plus one. Hosts reject a
+ * token lower than one they have seen, so a counter that was lost or replaced must not restart below it.
+ * @param last - The token of the previous lease, or 0 if unknown.
  * @param now - Epoch milliseconds.
  */
 export function nextFence(last: number, now: number): number {

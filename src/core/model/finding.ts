@@ -1,6 +1,6 @@
-/** One thing that was looked at. */
+/** The result of one diagnostic check. */
 export interface Finding {
-  /** What it is about: `git`, `proxmox lab`, `host db-1`. */
+  /** The subject of the check: `git`, `proxmox lab`, `host db-1`. */
   readonly about: string
   readonly state: 'fine' | 'warning' | 'problem' | 'not-looked-at'
   readonly what: string

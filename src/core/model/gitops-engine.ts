@@ -3,15 +3,15 @@ import type { Component, KubeObject } from './component.ts'
 import type { EngineStatus } from './facts.ts'
 import type { ClusterSpec, EngineName } from '../spec/cluster-spec.ts'
 
-/** Key material that the runner made on the LAN; never leaves it. */
+/** Key material that the runner generated. It never leaves the LAN. */
 export interface EngineKeys {
   /** OpenSSH private key file with its final newline, and the matching public line. */
   readonly deployKey: { readonly privateKey: string; readonly publicKey: string }
-  /** `AGE-SECRET-KEY-1…` lines, where the spec wants SOPS: one, and two while it is replaced. */
+  /** `AGE-SECRET-KEY-1…` lines if the spec enables SOPS: one, or two during a rotation. */
   readonly ageIdentity?: string
 }
 
-/** An object to read when asking how far the engine has got. */
+/** A reference to an object that holds part of the engine's sync status. */
 export interface WatchedObject {
   readonly apiVersion: string
   readonly kind: string
@@ -21,73 +21,73 @@ export interface WatchedObject {
 
 export type MergePatch = Readonly<Record<string, unknown>>
 
-/** A change of an object by which its controller is asked to look at the repository now. */
+/** A patch that asks an object's controller to fetch the repository now. */
 export interface FetchRequest {
   readonly target: WatchedObject
-  /** A merge patch, of the object as it is now where that matters. */
+  /** A merge patch, or a function that builds one from the live object. */
   readonly patch: MergePatch | ((live: KubeObject | undefined) => MergePatch)
   /**
-   * Annotation that the controller takes off with its answer, though a request was made anew since it began to look:
-   * that one has to wait until the first is answered.
+   * An annotation that the controller removes when it finishes, even if it was set again in the meantime. A new request
+   * must therefore wait until the annotation is gone.
    */
   readonly takenOff?: string
 }
 
-/** Whether an engine has fetched since it was asked to, in its own words when it could not. */
+/** Whether the engine has fetched since the request, with its message if the fetch failed. */
 export type EngineFetch =
   | { readonly state: 'waiting' }
   | { readonly state: 'fetched' }
   | { readonly state: 'failed'; readonly message: string }
 
-/** Whether an object has opened the sealed files that it stands for, and of which commit where it tells. */
+/** Whether an object has decrypted its SOPS files, and for which commit if it reports one. */
 export interface DecryptionStatus {
   readonly opened: boolean
   readonly commit?: string
   readonly message?: string
 }
 
-/** A kind of object that has a part in opening sealed files; `undefined` from `read` for one that has none. */
+/** A kind of object that takes part in decryption. `read` returns `undefined` for an object that does not. */
 export interface Decryptor {
   readonly apiVersion: string
   readonly kind: string
   readonly read: (object: KubeObject, spec: ClusterSpec) => DecryptionStatus | undefined
 }
 
-/** What Flux, Argo CD and Fleet each say in their own dialect. Pure: spec and components in, data out. */
+/** The contract that Flux, Argo CD and Fleet implement. All methods are pure. */
 export interface GitopsEngine {
   readonly name: EngineName
   /** What the runner installs: the engine's own manifests or charts, in order. */
   install(spec: ClusterSpec): readonly Component[]
-  /** Objects that make the engine follow the repository, without secrets. Applied by the runner after `install`. */
+  /** Objects that point the engine at the repository, without secrets. The runner applies them after `install`. */
   point(spec: ClusterSpec, components: readonly Component[]): readonly KubeObject[]
   /** Secrets and host keys that the engine reads Git with; applied by the runner before `point`. */
   credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[]
   /** The files under `clusters/<name>/gitops/`. */
   render(spec: ClusterSpec, components: readonly Component[]): Bundle
-  /** Objects whose status tells how far it has got. */
+  /** The objects that hold the engine's sync status. */
   readonly watched: (spec: ClusterSpec) => readonly WatchedObject[]
-  /** Objects by which the engine tells how each component of its own fares; one that fails is not seen in `watched`. */
+  /** The objects that hold the status of each engine-owned component. `watched` does not show their failures. */
   watchedComponents(components: readonly Component[]): readonly WatchedObject[]
   /**
-   * Reads the status of those objects as the real controllers write it: what is watched has to be ready, and none of the
-   * components may have failed.
+   * Derives the sync status from those objects. It is ready only if all watched objects are ready and no component has
+   * failed.
    */
   readStatus(objects: readonly KubeObject[], components?: readonly KubeObject[]): EngineStatus
   /**
-   * Whether a failure that the engine tells stands until somebody asks again, or for minutes. The others it tries again by
-   * itself, and a request would only cut short what it is at.
+   * True if the failure persists for minutes, or until a new fetch is requested. The engine retries other failures
+   * itself, and a request would only interrupt that retry.
    */
   keepsFailure(failed: EngineStatus): boolean
-  /** Asks for a fetch now, each watched object by itself. `stamp` is unique. */
+  /** Requests an immediate fetch, with one patch per watched object. `stamp` must be unique. */
   nudge(spec: ClusterSpec, stamp: string): readonly FetchRequest[]
-  /** Of those that do not follow by themselves once what is watched has fetched; the same for each that is there. */
+  /** The same for components that do not refresh when the watched objects fetch. It applies to those that exist. */
   nudgeComponents(components: readonly Component[]): readonly FetchRequest[]
   /**
-   * Whether the engine has fetched from the repository since `nudge(spec, stamp)`, after which alone the watched objects
-   * were read: a fetch that was under way then does not count, and neither does one without an answer of the server.
-   * One that somebody else asked for since counts as well.
+   * Whether the engine has fetched since `nudge(spec, stamp)`. The objects must have been read after that call. A fetch
+   * that was already in progress does not count, nor does one without a response from the server. A later fetch that
+   * another client requested does count.
    */
   readFetch(objects: readonly KubeObject[], stamp: string): EngineFetch
-  /** Kinds of objects that bring the repository's sealed files onto the cluster and open them there. */
+  /** The kinds of objects that apply and decrypt the repository's SOPS files. */
   readonly openers: readonly Decryptor[]
 }

@@ -24,8 +24,8 @@ const JobRequest = z.object({
 export type JobRequest = Infer<typeof JobRequest>
 
 /**
- * Code of a refusal: the API was silent when this was planned, and answers now. Nobody has to ask again, since the app plans
- * anew from what the runner has seen.
+ * The runner rejected a job because it was planned while the API was unreachable, and the API now responds. The app
+ * plans again from the new facts, without user action.
  */
 export const PLANNED_WHILE_UNREACHABLE = 'runner.planned-silent'
 /** The runner refused a job because a bare version resolves differently now. The app plans again. */
@@ -64,10 +64,10 @@ export type Job = Infer<typeof Job>
 
 export const noProgress: Progress = { lastSeq: 0, total: 0, done: [], running: [], failed: [] }
 
-/** How long a claimed job stays with its runner without a sign of life; a runner reports at least every 15 s. */
+/** How long a runner keeps a claimed job without reporting. Runners report at least every 15 s. */
 export const LEASE_MS = 90_000
 
-/** Progress after one more event; an event that was seen before changes nothing. */
+/** Applies an event to the progress. A duplicate event is ignored. */
 export function advance(progress: Progress, event: RunEvent): Progress {
   if (event.seq <= progress.lastSeq) return progress
   const base = { ...progress, lastSeq: event.seq }

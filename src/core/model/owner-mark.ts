@@ -3,16 +3,16 @@ import type { ClusterSpec } from '../spec/cluster-spec.ts'
 type Owner = Pick<ClusterSpec, 'name' | 'repository'>
 
 /**
- * The line that says whose a machine is: `slipway:cluster=home;machine=w-1;repo=git.example/owner/name`. A VM carries
- * it as one line of its description, a host in `/var/lib/slipway/cluster`; what does not carry it is never touched.
- * The repository that the file lies in stands in it: two with a cluster of the same name stay apart, and no file can
- * call machines of another repository its own.
+ * The line that records who owns a machine: `slipway:cluster=home;machine=w-1;repo=git.example/owner/name`. It is
+ * stored in a VM's description and in `/var/lib/slipway/cluster` on a host. Slipway never touches a machine without it.
+ * The mark includes the repository, so clusters with the same name in two repositories stay separate, and a spec cannot
+ * claim another repository's machines.
  */
 export function ownerMark(spec: Owner, machine: string): string {
   return `slipway:cluster=${spec.name};machine=${machine};repo=${repositoryPath(spec.repository.sshUrl)}`
 }
 
-/** What a mark says, whoever wrote it; `undefined` for text of any other kind. */
+/** Parses an owner mark of any cluster. Returns `undefined` for other text. */
 export function readMark(
   line: string,
 ): { readonly cluster: string; readonly machine: string; readonly repository: string } | undefined {
@@ -21,7 +21,7 @@ export function readMark(
   return { cluster, machine, repository }
 }
 
-/** The machine that a mark names, when it is a mark of this cluster; `undefined` for text of any other kind. */
+/** Returns the machine name if the line is an owner mark of this cluster. */
 export function markedMachine(spec: Owner, line: string): string | undefined {
   const machine = readMark(line)?.machine
   return machine !== undefined && line.trim() === ownerMark(spec, machine) ? machine : undefined

@@ -8,38 +8,39 @@ import type { ClusterSpec } from '../spec/cluster-spec.ts'
  */
 export const PLANNER = 2
 
-/** Something that is lost for good when the plan runs, by name. */
+/** Something that the plan destroys permanently. */
 export interface Destruction {
-  /** `machine`, `disk`, `cluster`, `volume` */
   readonly kind: 'machine' | 'disk' | 'volume' | 'cluster'
   readonly name: string
   /** Digest of the values that identify what is lost, such as VM ID, node and disks. Approvals compare this, never `detail`. */
   readonly fingerprint: string
-  /** What a reader must know: its size and what is on it. */
+  /** A description for reviewers: its size and contents. */
   readonly detail: string
-  /** What pods keep there. It is told as long as there is a Node to ask, and comes and goes with pods: the loss is the same one. */
+  /**
+   * The pod volumes on it, known only while its Node exists. They change with the pods, so they are not part of the
+   * fingerprint.
+   */
   readonly volumes?: string
-  /** What is known of copies elsewhere. A backup that comes meanwhile makes the loss no other one. */
+  /** Known copies elsewhere. A new backup does not change the fingerprint. */
   readonly copies?: string
 }
 
 export interface MachineImpact {
   readonly machine: string
   readonly impact: Impact
-  /** `joins`, `changes`, `leaves`, `untouched` */
   readonly change: 'joins' | 'changes' | 'leaves' | 'untouched'
   readonly summary: string
 }
 
-/** What has to be done to a cluster, as a value. Carries no time: the same inputs give the same bytes. */
+/** The changes to make to a cluster. It has no timestamps, so the same inputs give the same bytes. */
 export interface Plan {
   readonly planner: number
   readonly cluster: string
-  /** In an order in which they could run one by one; `after` says what may run side by side. */
+  /** In a valid sequential order. `after` determines which steps can run in parallel. */
   readonly steps: readonly PlannedStep[]
   readonly machines: readonly MachineImpact[]
   readonly destroys: readonly Destruction[]
-  /** What a reader has to know beside the steps, one sentence each, without an end mark; absent when there is nothing. */
+  /** Notes for reviewers: one sentence each, without final punctuation. Absent if there are none. */
   readonly notes?: readonly string[]
   /** SHA-256 over the spec, the steps and what is destroyed. It covers no human-readable text. */
   readonly digest: string
@@ -51,7 +52,7 @@ export function digestSpec(spec: ClusterSpec): string {
   return digest(resolved)
 }
 
-/** Puts the parts of a plan together and seals them with their digest. */
+/** Assembles a plan and computes its digest. */
 export function finalizePlan(parts: Omit<Plan, 'planner' | 'digest'> & { readonly specDigest: string }): Plan {
   const { specDigest, ...plan } = parts
   return {

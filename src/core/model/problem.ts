@@ -1,19 +1,19 @@
-/** Whether doing the same again can help: at once, after a while or a change outside, or not at all. */
+/** Whether a retry can help: immediately, after a delay or an external change, or never. */
 export type Retry = 'now' | 'later' | 'never'
 
 export interface ProblemFields {
   /** Dotted and stable, `<area>.<reason>`: `spec.address-taken`, `proxmox.task-timeout`. */
   readonly code: string
-  /** What was being done or what is wrong, quoting the values concerned; never a secret. */
+  /** What failed, with the values involved. Never contains a secret. */
   readonly what: string
-  /** `file:line:column`, a machine, a URL path: wherever a person has to look. */
+  /** The location: `file:line:column`, a machine or a URL path. */
   readonly where?: string
-  /** What to do about it, as an instruction. */
+  /** How to fix it, as an instruction. */
   readonly remedy?: string
   readonly retry: Retry
 }
 
-/** An error that a reader can act on. Anything else that is thrown is a defect and keeps its stack. */
+/** An error that the user can act on. Any other thrown error is a bug and keeps its stack trace. */
 export class Problem extends Error implements ProblemFields {
   override readonly name = 'Problem'
   readonly code: string
@@ -43,14 +43,14 @@ export class Problem extends Error implements ProblemFields {
   }
 }
 
-/** A problem with a place in a file, as a check annotation or an editor shows it. Lines and columns start at 1. */
+/** A problem at a position in a file, for check annotations and editors. Lines and columns start at 1. */
 export interface FileProblem extends ProblemFields {
   readonly file: string
   readonly line: number
   readonly column: number
 }
 
-/** All mistakes of a file that cannot be used as it is. Read as one problem, it names each with its line. */
+/** All validation errors of a file as one problem, whose message lists each with its position. */
 export class FileProblems extends Problem {
   readonly problems: readonly FileProblem[]
 

@@ -2,17 +2,18 @@ import type { Facts, Instant } from './facts.ts'
 import type { ProblemFields } from './problem.ts'
 import type { StepId } from './step.ts'
 
-/** How a step ended well. `away`: its machine is optional and does not answer, so the step is left for another time. */
+/**
+ * How a step succeeded. `already`: nothing had to change. `away`: skipped because its optional machine is unreachable.
+ */
 export type StepOutcome = 'applied' | 'already' | 'away'
 
 /**
- * What a runner reports of one job, in order. `seq` rises by one from 1 within a job and fence, so that a repeated
- * upload has no second effect.
+ * An event that a runner reports for a job. `seq` counts from 1 within a job and fence, which makes uploads idempotent.
  */
 export type RunEvent = { readonly seq: number; readonly at: Instant } & (
   | { readonly kind: 'started'; readonly runner: string; readonly steps: number }
   | { readonly kind: 'step-started'; readonly step: StepId }
-  /** A line about a step that is going on: `booted, waiting for cloud-init`. */
+  /** A status line for a running step, e.g. `booted, waiting for cloud-init`. */
   | { readonly kind: 'step-progress'; readonly step: StepId; readonly text: string }
   | {
       readonly kind: 'step-done'
@@ -21,7 +22,7 @@ export type RunEvent = { readonly seq: number; readonly at: Instant } & (
       readonly tookMs: number
     }
   | { readonly kind: 'step-failed'; readonly step: StepId; readonly problem: ProblemFields; readonly tookMs: number }
-  /** The plan as recomputed by the runner differs, or its own policy refuses. */
+  /** The runner computed a different plan, or its own policy rejects the job. */
   | { readonly kind: 'refused'; readonly problem: ProblemFields }
   | {
       readonly kind: 'finished'
@@ -31,5 +32,5 @@ export type RunEvent = { readonly seq: number; readonly at: Instant } & (
     }
 )
 
-/** A run event before the reporter has numbered and dated it. */
+/** A run event before the reporter adds its sequence number and timestamp. */
 export type RunEventBody = RunEvent extends infer E ? (E extends RunEvent ? Omit<E, 'seq' | 'at'> : never) : never

@@ -4,13 +4,14 @@ import { IDENTITY_ACTIONS } from '../rotation/age-key.ts'
 import { RUNNER_ACTIONS } from '../rotation/deploy-key.ts'
 
 /**
- * What runner and app say to each other: JSON over HTTPS, always asked by the runner. Every request but the first
- * carries `slipway-runner`, `slipway-time`, `slipway-nonce` and `slipway-signature` headers: Ed25519 by the runner's
- * key over {@link signedText}. Answers carry `slipway-signature` by the app's key over {@link signedResponseText}.
+ * The version of the runner protocol: JSON over HTTPS, always initiated by the runner. Every request except enrollment
+ * has the headers `slipway-runner`, `slipway-time`, `slipway-nonce` and `slipway-signature`, an Ed25519 signature of
+ * {@link signedText} by the runner's key. Responses have a `slipway-signature` of {@link signedResponseText} by the
+ * app's key.
  */
 export const WIRE = 1
 
-/** Requests older or newer than this are refused; also how long nonces are remembered. */
+/** Requests whose timestamp is off by more than this are rejected. Nonces are remembered for as long. */
 export const CLOCK_SKEW_MS = 120_000
 
 export function signedText(request: {
@@ -23,16 +24,16 @@ export function signedText(request: {
   return ['slipway-request-1', request.method, request.path, request.time, request.nonce, request.bodySha256].join('\n')
 }
 
-/** An answer is bound to the nonce of its request, so that none can be replayed for another. */
-export function signedResponseText(answer: {
+/** A response is bound to the nonce of its request, so it cannot be replayed for another request. */
+export function signedResponseText(response: {
   readonly nonce: string
   readonly status: number
   readonly bodySha256: string
 }): string {
-  return ['slipway-answer-1', answer.nonce, String(answer.status), answer.bodySha256].join('\n')
+  return ['slipway-answer-1', response.nonce, String(response.status), response.bodySha256].join('\n')
 }
 
-/** Longest texts, in characters, and most notes; what is longer is cut by whoever sends it. */
+/** Text limits in characters, and the maximum number of notes. The sender truncates anything longer. */
 export const WIRE_LIMITS = { code: 100, text: 4_000, progress: 500, notes: 50 } as const
 
 const Hex64 = z.string().regex(/^[0-9a-f]{64}$/)
@@ -46,7 +47,7 @@ const Base64 = z
   .regex(/^[A-Za-z0-9+/]+={0,2}$/)
   .max(4096)
 const ShortText = z.string().max(WIRE_LIMITS.text)
-/** Shown to people, so nothing in it is unseen, turns text around or begins a line. */
+/** Step IDs are displayed, so they cannot contain whitespace or invisible or bidirectional characters. */
 const StepId = z.string().regex(/^[^\s\p{C}]{1,300}$/u)
 
 export const RepositoryOffer = z.strictObject({
@@ -70,7 +71,7 @@ export const EnrollRequest = z.strictObject({
 export const EnrollResponse = z.strictObject({
   wire: z.literal(WIRE),
   runner: z.string(),
-  /** Ed25519 public key of the app, SPKI DER in base64: pinned by the runner from now on. */
+  /** The app's Ed25519 public key, SPKI DER in base64. The runner pins it. */
   appKey: Base64,
   repositories: z.array(RepositoryOffer).max(100),
 })
@@ -101,35 +102,37 @@ export const SignedJob = z.strictObject({
 })
 export type SignedJob = z.infer<typeof SignedJob>
 
-/** Sealed files in one report, and their characters: a cluster has a few dozen of a few thousand. */
+/**
+ * The most encrypted files in one report, and their total size. A typical cluster has a few dozen of a few kilobytes.
+ */
 export const MAX_ENCRYPTED_FILES = 300
 export const MAX_ENCRYPTED_CHARACTERS = 4_000_000
 
-const Act = z.enum([...RUNNER_ACTIONS, ...IDENTITY_ACTIONS, ...CREDENTIAL_ACTIONS])
+const RotationAction = z.enum([...RUNNER_ACTIONS, ...IDENTITY_ACTIONS, ...CREDENTIAL_ACTIONS])
 const Recipient = z.string().regex(/^age1[a-z0-9]{1,2100}$/)
 
-/** One act of a key's rotation, for the runner that keeps the cluster's keys. */
+/** One action of a key rotation, for the runner that stores the cluster's keys. */
 export const RotationTaskRequest = z.strictObject({
   id: z.string().max(100),
   repository: RepositoryId,
   cluster: ClusterName,
-  act: Act,
-  /** Fingerprint of the new key, once it is made. */
+  act: RotationAction,
+  /** The fingerprint of the new key, once it exists. */
   fingerprint: z.string().max(100).optional(),
-  /** Mark of the fetch to look for. */
+  /** Identifies the fetch request to verify. */
   stamp: z.string().max(100).optional(),
-  /** Recipients of a cluster's identity, before and after. */
+  /** The cluster's age recipients before and after the rotation. */
   old: Recipient.optional(),
   fresh: Recipient.optional(),
-  /** Commit that the engine has to have applied. */
+  /** The commit that the engine must have applied. */
   commit: Commit.optional(),
-  /** Component whose credential it is. */
+  /** The component whose credential is rotated. */
   component: z.string().max(63).optional(),
   expiresAt: InstantText,
 })
 export type RotationTaskRequest = z.infer<typeof RotationTaskRequest>
 
-/** A rotation's act as signed by the app: the signature covers exactly the bytes of `order`. */
+/** A rotation task as signed by the app: the signature covers exactly the bytes of `order`. */
 export const SignedRotation = z.strictObject({
   /** Canonical JSON of the {@link RotationTaskRequest}. */
   order: z.string().max(10_000),
@@ -148,18 +151,18 @@ export const PollRequest = z.strictObject({
   idle: z.boolean(),
   /** Hash of the newest facts document uploaded, per `repository/cluster`. */
   facts: z.record(z.string(), Hex64),
-  /** Clusters that its `runner.yaml` names, or `*`; missing from runners that do not tell. */
+  /** The clusters that its `runner.yaml` lists, or `*`. Older runners omit this. */
   clusters: z.array(z.string()).optional(),
 })
 export const PollResponse = z.strictObject({
   job: SignedJob.optional(),
-  /** Never beside a job. */
+  /** Never sent together with a job. */
   rotation: SignedRotation.optional(),
-  /** Clusters of which fresh facts are wanted: `repository/cluster` with the commit to read the spec at. */
+  /** Clusters that need fresh facts, each with the commit to read its spec from. */
   factsWanted: z.array(z.strictObject({ repository: RepositoryId, cluster: ClusterName, commit: Commit })).max(50),
-  /** Ask again after this long. */
+  /** The delay before the next poll. */
   paceMs: z.int().min(100).max(300_000),
-  /** Why nothing is given although something waits (a version too old, say). */
+  /** Why a queued job is withheld, e.g. because the runner's version is too old. */
   note: ShortText.optional(),
 })
 export type PollRequest = z.infer<typeof PollRequest>
@@ -385,7 +388,7 @@ export const EventsRequest = z.strictObject({
   events: z.array(RunEventJson).max(200),
   log: z.string().max(200_000).optional(),
 })
-/** `lost`: the lease is somebody else's or the job is over; the runner must stop at once, before its next effect. */
+/** `lost`: another runner holds the lease, or the job has ended. The runner must stop before its next side effect. */
 export const EventsResponse = z.strictObject({
   lease: z.enum(['held', 'lost']),
   leaseUntil: InstantText.optional(),
@@ -404,7 +407,7 @@ export const DeployKeyRequest = z.strictObject({
   publicKey: z.string().max(1000),
 })
 export type DeployKeyRequest = z.infer<typeof DeployKeyRequest>
-/** `POST /runner/v1/deploy-keys/remove`: the key of a cluster that ends, by its fingerprint. */
+/** `POST /runner/v1/deploy-keys/remove`: removes the key of a destroyed cluster, by fingerprint. */
 export const DeployKeyRemoval = z.strictObject({
   job: z.string().max(100),
   fence: z.int().positive(),
@@ -418,37 +421,39 @@ export const RotationResult = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('minted'), publicKey: z.string().max(1000) }),
   z.strictObject({ kind: z.literal('delivered'), stamp: z.string().min(1).max(100) }),
   z.strictObject({ kind: z.literal('fetched') }),
-  /** No fetch since the switch yet; `message` is what the engine says of its last try. */
+  /** No fetch since the switch yet. `message` is the engine's report of its last attempt. */
   z.strictObject({ kind: z.literal('waiting'), message: z.string().max(1000).optional() }),
   z.strictObject({ kind: z.literal('forgotten') }),
-  /** The cluster has both identities now; recipients. */
+  /** The cluster now has both age keys. The fields are their recipients. */
   z.strictObject({ kind: z.literal('identity-added'), old: Recipient, fresh: Recipient }),
   z.strictObject({ kind: z.literal('nothing-sealed') }),
-  /** Files of `commit` sealed to the new recipient, with the `.sops.yaml` that says so; ciphertext only. */
+  /**
+   * The files of `commit` encrypted to the new recipient, and the updated `.sops.yaml`. Contains no plaintext secrets.
+   */
   z.strictObject({
     kind: z.literal('sealed'),
     commit: Commit,
     files: z.record(z.string().min(1).max(500), z.string().max(MAX_ENCRYPTED_CHARACTERS)),
   }),
   z.strictObject({ kind: z.literal('applied') }),
-  /** What reads the credential was restarted and is there again. */
+  /** The workloads that read the credential were restarted and are ready. */
   z.strictObject({ kind: z.literal('restarted') }),
-  /** Something is sealed to the old recipient again. */
+  /** A file is encrypted to the old recipient again. */
   z.strictObject({ kind: z.literal('stale') }),
   z.strictObject({ kind: z.literal('trouble'), problem: ProblemJson }),
 ])
 export type RotationResult = z.infer<typeof RotationResult>
 
-/** `POST /runner/v1/rotations`: what became of an act. */
+/** `POST /runner/v1/rotations`: the result of a rotation task. */
 export const RotationReport = z.strictObject({
   id: z.string().max(100),
   repository: RepositoryId,
   cluster: ClusterName,
   fence: z.int().positive(),
-  act: Act,
+  act: RotationAction,
   result: RotationResult,
 })
 export type RotationReport = z.infer<typeof RotationReport>
 
-/** Every refusal: HTTP status 4xx or 5xx with this body. */
+/** The body of every 4xx and 5xx response. */
 export const ErrorResponse = z.strictObject({ problem: ProblemJson })

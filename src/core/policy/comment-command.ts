@@ -1,62 +1,63 @@
-/** What people can say in a comment on a pull. */
+/** Pull request comment commands that take only cluster names. */
 const COMMANDS = ['plan', 'apply', 'status', 'cancel'] as const
 type CommandName = (typeof COMMANDS)[number]
 
 export type Command =
   | { readonly kind: CommandName; readonly clusters: readonly string[] }
-  /** Replace keys, each without a moment in which none works. */
+  /** Rotate keys without downtime. */
   | { readonly kind: 'rotate'; readonly what: 'keys' | 'secrets'; readonly clusters: readonly string[] }
-  /** Replace what a component declares: its name, then clusters. */
+  /** Rotate a component's credentials. */
   | {
       readonly kind: 'rotate'
       readonly what: 'credentials'
       readonly component: string
       readonly clusters: readonly string[]
     }
-  /** Take a key away at once. Without `confirm`, only what that would break is told. */
+  /** Revoke a key immediately. Without `confirm`, Slipway only reports what that would break. */
   | { readonly kind: 'revoke'; readonly what: 'keys'; readonly cluster: string; readonly confirm?: string }
-  /** One more person for the end of a cluster whose merged file says so; it is always named. */
+  /** Approve the destruction of a cluster whose merged spec requests it. */
   | { readonly kind: 'destroy'; readonly cluster: string }
-  /** Meant for us and not understood: it gets an answer, never an effect. */
+  /** A `/slipway` line that is not a valid command. It gets a reply and has no other effect. */
   | { readonly kind: 'unknown'; readonly word: string }
 
-/** Commands in one comment; the rest are left out, as a comment with more is no conversation. */
+/** The most commands read from one comment. The rest are ignored. */
 const MAX_COMMANDS = 10
-/** Clusters named in one command. */
+/** The most clusters that one command can name. */
 const MAX_CLUSTERS = 20
 const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/
-/** The first line of a fenced block, or its last. After backticks another one makes it code within a line. */
+/** The opening or closing line of a code fence. A second backtick run on the line makes it inline code instead. */
 const FENCE = /^ {0,3}(`{3,}(?=[^`]*$)|~{3,})(.*)$/
-/** Code within a line, between as many backticks on either side; nobody needs more than three. */
+/** Inline code between equal runs of up to three backticks. */
 const CODE = /(?<!`)(`{1,3})(?!`).*?(?<!`)\1(?!`)/g
-/** The part of a fingerprint that confirms which key is meant. */
+/** The fingerprint prefix that confirms which key to revoke. */
 const CONFIRM = /^[A-Za-z0-9+/]{8}$/
 
 /**
- * Reads `/slipway plan|apply|status|cancel [cluster …]`, `/slipway destroy CLUSTER`, `/slipway rotate keys|secrets [cluster …]` and
- * `/slipway revoke keys CLUSTER [code]` from a comment. A command stands on a line of its own, from the
- * first column; what is quoted (`>`), indented, or inside a fenced block or an HTML comment is talk about commands.
+ * Parses `/slipway plan|apply|status|cancel [cluster …]`, `/slipway destroy CLUSTER`, `/slipway rotate keys|secrets
+ * [cluster …]`, `/slipway rotate credentials COMPONENT [cluster …]` and `/slipway revoke keys CLUSTER [code]` from a
+ * comment. A command must be on its own line and start in the first column. Quoted or indented lines, code fences and
+ * HTML comments are ignored.
  */
 export function readCommands(comment: string): readonly Command[] {
   const commands: Command[] = []
   let fence: string | undefined
-  let hidden = false
+  let inHtmlComment = false
   for (const line of comment.split(/\r\n|\r|\n/)) {
-    const mark = FENCE.exec(line)
+    const fenceMatch = FENCE.exec(line)
     if (fence !== undefined) {
-      if (mark?.[1]?.startsWith(fence) === true && mark[2]?.trim() === '') fence = undefined
+      if (fenceMatch?.[1]?.startsWith(fence) === true && fenceMatch[2]?.trim() === '') fence = undefined
       continue
     }
-    if (hidden) {
-      hidden = !line.includes('-->')
+    if (inHtmlComment) {
+      inHtmlComment = !line.includes('-->')
       continue
     }
-    if (mark?.[1] !== undefined) {
-      fence = mark[1]
+    if (fenceMatch?.[1] !== undefined) {
+      fence = fenceMatch[1]
       continue
     }
     const text = line.replace(CODE, '')
-    if (text.lastIndexOf('<!--') > text.lastIndexOf('-->')) hidden = true
+    if (text.lastIndexOf('<!--') > text.lastIndexOf('-->')) inHtmlComment = true
     const command = readCommand(line)
     if (command !== undefined && commands.length < MAX_COMMANDS) commands.push(command)
   }
@@ -69,14 +70,14 @@ function readCommand(line: string): Command | undefined {
   const [word = '', ...clusters] = (match[1] ?? '').split(/[ \t]+/)
   if (word === 'rotate' || word === 'revoke') return readKeyCommand(word, clusters)
   if (word === 'destroy') {
-    const [cluster = '', ...more] = clusters
-    // What cannot be taken back names its cluster, never "all of the pull".
-    return NAME.test(cluster) && more.length === 0 ? { kind: 'destroy', cluster } : { kind: 'unknown', word }
+    const [cluster = '', ...extra] = clusters
+    // Destruction is irreversible, so it never defaults to all clusters of the pull request.
+    return NAME.test(cluster) && extra.length === 0 ? { kind: 'destroy', cluster } : { kind: 'unknown', word }
   }
   const kind = COMMANDS.find((name) => name === word)
-  const wrong = clusters.find((name) => !NAME.test(name))
-  if (kind === undefined || wrong !== undefined || clusters.length > MAX_CLUSTERS)
-    return { kind: 'unknown', word: kind === undefined ? word : (wrong ?? kind) }
+  const invalid = clusters.find((name) => !NAME.test(name))
+  if (kind === undefined || invalid !== undefined || clusters.length > MAX_CLUSTERS)
+    return { kind: 'unknown', word: kind === undefined ? word : (invalid ?? kind) }
   return { kind, clusters: [...new Set(clusters)] }
 }
 
@@ -86,20 +87,20 @@ function readKeyCommand(kind: 'rotate' | 'revoke', words: readonly string[]): Co
   if (kind === 'rotate') {
     if (what === 'credentials') {
       const [component = '', ...named] = clusters
-      const odd = clusters.find((name) => !NAME.test(name))
-      if (component === '' || odd !== undefined || named.length > MAX_CLUSTERS) return unknown(odd ?? what)
+      const invalid = clusters.find((name) => !NAME.test(name))
+      if (component === '' || invalid !== undefined || named.length > MAX_CLUSTERS) return unknown(invalid ?? what)
       return { kind, what, component, clusters: [...new Set(named)] }
     }
     if (what !== 'keys' && what !== 'secrets') return unknown(`${kind} ${what}`.trim())
-    const wrong = clusters.find((name) => !NAME.test(name))
-    if (wrong !== undefined || clusters.length > MAX_CLUSTERS) return unknown(wrong ?? kind)
+    const invalid = clusters.find((name) => !NAME.test(name))
+    if (invalid !== undefined || clusters.length > MAX_CLUSTERS) return unknown(invalid ?? kind)
     return { kind, what, clusters: [...new Set(clusters)] }
   }
   if (what !== 'keys') return unknown(`${kind} ${what}`.trim())
-  // What stops a cluster from following its repository names that cluster, never "all of the pull".
-  const [cluster = '', confirm, ...more] = clusters
-  const wrong = more[0] ?? [cluster].find((name) => !NAME.test(name))
-  if (wrong !== undefined) return unknown(wrong === '' ? kind : wrong)
+  // Revoking stops a cluster from syncing, so it never defaults to all clusters of the pull request.
+  const [cluster = '', confirm, ...extra] = clusters
+  const invalid = extra[0] ?? [cluster].find((name) => !NAME.test(name))
+  if (invalid !== undefined) return unknown(invalid === '' ? kind : invalid)
   if (confirm === undefined) return { kind, what, cluster }
   return CONFIRM.test(confirm) ? { kind, what, cluster, confirm } : unknown(confirm)
 }

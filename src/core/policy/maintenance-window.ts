@@ -7,31 +7,31 @@ const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 const WEEK = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'] as const
 
-/** Whether a plan takes away machines that work now, if only for a moment: what a window is for. */
+/** True if the plan disrupts a healthy node, however briefly. Only such plans wait for the maintenance window. */
 export function disruptsNodes({ machines }: Pick<Plan, 'machines'>, facts: Facts): boolean {
-  const least = IMPACTS.indexOf('restart')
-  const works = (machine: string): boolean =>
+  const threshold = IMPACTS.indexOf('restart')
+  const isHealthy = (machine: string): boolean =>
     facts.kubernetes?.nodes[machine]?.ready === true && facts.machines[machine]?.host?.reachable !== false
-  return machines.some(({ machine, impact }) => IMPACTS.indexOf(impact) >= least && works(machine))
+  return machines.some(({ machine, impact }) => IMPACTS.indexOf(impact) >= threshold && isHealthy(machine))
 }
 
 /**
- * Whether a window is open, and until when, or else when it opens next.
- * @param now - Epoch milliseconds; so are all times that are returned.
+ * Returns when the window closes if it is open, or else when it next opens.
+ * @param now - Epoch milliseconds, like the returned times.
  */
 export function windowAt(
   { days, from, to }: MaintenanceWindow,
   now: number,
 ): { readonly open: true; readonly until: number } | { readonly open: false; readonly from: number } {
   const length = (minutes(to) - minutes(from)) * MINUTE_MS
-  const lasts = length > 0 ? length : length + DAY_MS
+  const durationMs = length > 0 ? length : length + DAY_MS
   const midnight = Math.floor(now / DAY_MS) * DAY_MS
-  // One that began yesterday may still be open, and each day of the week comes within the next seven.
+  // Yesterday's window may still be open, and the next seven days cover every weekday.
   const starts = Array.from({ length: 9 }, (_, day) => midnight + (day - 1) * DAY_MS)
     .filter((day) => days.includes(WEEK[new Date(day).getUTCDay()] ?? 'sun'))
     .map((day) => day + minutes(from) * MINUTE_MS)
-  const began = starts.findLast((start) => start <= now && now < start + lasts)
-  if (began !== undefined) return { open: true, until: began + lasts }
+  const current = starts.findLast((start) => start <= now && now < start + durationMs)
+  if (current !== undefined) return { open: true, until: current + durationMs }
   return { open: false, from: starts.find((start) => start > now) ?? now }
 }
 

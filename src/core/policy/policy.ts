@@ -9,13 +9,13 @@ import { IMPACTS, type Impact, moreDisruptive } from '../model/step.ts'
 import type { Infer } from '../model/stored.ts'
 
 /**
- * `slipway.policy.yaml` at the root of a repository: who may do what. It is read from the default branch only, and a pull
- * that changes it is held to the one from before as well: it cannot loosen its own rules. Every field has a default, and
- * the defaults are those of a repository without the file.
+ * The schema of `slipway.policy.yaml` at the repository root. The policy is read only from the default branch. A pull
+ * request that changes it must also satisfy the previous policy, so it cannot loosen its own rules. Every field has a
+ * default, and the defaults also apply to a repository without the file.
  */
 export const policyDocument = z
   .strictObject({
-    apiVersion: z.literal('slipway.dev/v1alpha1').describe('Version of this format.'),
+    apiVersion: z.literal('slipway.dev/v1alpha1').describe('The version of this format.'),
     kind: z.literal('Policy').describe('Always `Policy`.'),
     spec: z
       .strictObject({
@@ -25,82 +25,88 @@ export const policyDocument = z
               .enum(['write', 'admin'])
               .default('write')
               .describe(
-                'Least permission on the forge, at that moment, for `/slipway apply`, `cancel`, `rotate` and `revoke`.',
+                'The minimum repository permission for `/slipway apply`, `cancel`, `rotate` and `revoke`. It is checked when the command is given.',
               ),
             people: z
               .array(z.string().min(1).max(100))
               .max(100)
               .default([])
-              .describe('When not empty: only these logins, and they still need the permission.'),
+              .describe('If not empty, only these logins can give those commands. They still need the permission.'),
             onMerge: z
               .union([z.literal('never'), z.enum(IMPACTS).exclude(['data-loss'])])
               .default('reboot')
               .describe(
-                'The gravest impact on a machine that merging alone may have; worse plans wait for `/slipway apply`. `never`: every plan waits.',
+                'The most disruptive impact that is applied on merge. More disruptive plans wait for `/slipway apply`. With `never`, every plan waits.',
               ),
             protectedClusters: z
               .array(dnsLabel)
               .max(200)
               .default([])
-              .describe('Clusters whose plans always wait for `/slipway apply`, whatever their impact.'),
+              .describe('Clusters whose plans always wait for `/slipway apply`, regardless of impact.'),
           })
           .prefault({})
-          .describe('When and by whom a merged plan runs.'),
+          .describe('When a merged plan is applied, and who can apply it.'),
         destroy: z
           .strictObject({
-            allowed: z.boolean().default(true).describe('Whether anything may be destroyed at all.'),
+            allowed: z.boolean().default(true).describe('Whether destructive plans are allowed.'),
             approvals: z
               .int()
               .min(1)
               .max(5)
               .default(2)
-              .describe('People who must agree to a plan that destroys something; the one who asks counts.'),
-            coolingOff: duration.default('10m').describe('Time between the last approval and the start.'),
+              .describe('The number of users who must approve a destructive plan, including the one who requests it.'),
+            coolingOff: duration
+              .default('10m')
+              .describe('The delay between the last approval and the start of the run.'),
           })
           .prefault({})
-          .describe('Plans that destroy machines, disks or volumes. They never run on merge alone.'),
+          .describe('Rules for plans that destroy machines, disks or volumes. Merging alone never applies them.'),
         bundles: z
           .strictObject({
             commit: z
               .boolean()
               .default(true)
-              .describe("Commit the rendered bundle to a pull's branch. Off: the check is red until you commit it."),
+              .describe(
+                "Commit the rendered bundle to the pull request's branch. If `false`, the check fails until you commit it.",
+              ),
           })
           .prefault({})
-          .describe('The files for the GitOps engine.'),
+          .describe('How the rendered files for the GitOps engine are committed.'),
         rotation: z
           .strictObject({
             deployKeys: days
               .optional()
-              .describe("Age at which a cluster's deploy key is replaced, e.g. `90d`. Left out: only when asked."),
+              .describe(
+                "Rotate each cluster's deploy key at this age, e.g. `90d`. By default it is rotated only on request.",
+              ),
             ageIdentities: days
               .optional()
               .describe(
-                "Age at which a cluster's age identity is replaced, by a pull that seals the repository anew, e.g. `365d`. Left out: only when asked.",
+                "Rotate each cluster's age key after this long, e.g. `365d`. Slipway opens a pull request that re-encrypts the SOPS files. By default it is rotated only on request.",
               ),
             credentials: days
               .optional()
               .describe(
-                "Age at which a component's credential that nobody has to know is replaced, by a pull with the new value, e.g. `90d`. Left out: only when asked.",
+                'Rotate generated component credentials at this age, e.g. `90d`. Slipway opens a pull request with the new value. By default they are rotated only on request.',
               ),
           })
           .prefault({})
-          .describe('Keys that are replaced by the calendar.'),
+          .describe('Scheduled rotation of keys and credentials.'),
       })
       .prefault({})
-      .describe('The rules.'),
+      .describe('The policy settings.'),
   })
-  .describe('Who may do what with the clusters of this repository.')
+  .describe('Permissions, approvals and key rotation for the clusters in this repository.')
 
 export type Policy = Infer<typeof policyDocument>['spec']
 
-/** The policy of a repository that has no file. */
+/** The policy of a repository without a policy file. */
 export const DEFAULT_POLICY: Policy = policyDocument.parse({ apiVersion: 'slipway.dev/v1alpha1', kind: 'Policy' }).spec
 
 /**
- * @param text - Content of the file on the default branch; `undefined` when it is not there: the defaults.
- * @param clusters - Names of all clusters of the repository, for who checks the file: a protected one has to be there.
- * @returns The policy only when there is no problem. Callers must not fall back to the defaults then: they may be looser.
+ * @param text - The file on the default branch, or `undefined` if there is none, which selects the defaults.
+ * @param clusters - All clusters in the repository. If given, each protected cluster must be one of them.
+ * @returns The policy only if it is valid. Callers must not fall back to the defaults, which may be less strict.
  */
 export function parsePolicy(
   text: string | undefined,
@@ -112,20 +118,21 @@ export function parsePolicy(
   if (!('source' in read)) return { problems: read.problems }
   const result = readBySchema(policyDocument, read.source)
   if (!('data' in result)) return result
-  const problems = clusters === undefined ? [] : strangers(result.data.spec, clusters, read.source)
+  const problems = clusters === undefined ? [] : unknownClusters(result.data.spec, clusters, read.source)
   return problems.length === 0 ? { policy: result.data.spec, problems } : { problems }
 }
 
-/** What both policies let happen after a merge; who may ask for it is asked of each. */
+/** Combines two policies into the stricter rules for merges. Callers check command permissions against each policy. */
 export function stricter(one: Policy, other: Policy): Policy {
   const [{ apply, destroy }, { apply: apply2, destroy: destroy2 }] = [one, other]
-  const gravest = ['never', ...IMPACTS]
+  const strictestFirst = ['never', ...IMPACTS]
   const longer = durationSeconds(destroy.coolingOff) > durationSeconds(destroy2.coolingOff)
   return {
     ...other,
     apply: {
       ...apply2,
-      onMerge: gravest.indexOf(apply.onMerge) < gravest.indexOf(apply2.onMerge) ? apply.onMerge : apply2.onMerge,
+      onMerge:
+        strictestFirst.indexOf(apply.onMerge) < strictestFirst.indexOf(apply2.onMerge) ? apply.onMerge : apply2.onMerge,
       protectedClusters: [...apply.protectedClusters, ...apply2.protectedClusters],
     },
     destroy: {
@@ -136,41 +143,45 @@ export function stricter(one: Policy, other: Policy): Policy {
   }
 }
 
-/** With a name that no cluster has, the one that was meant would have no protection. */
-function strangers(policy: Policy, clusters: readonly string[], source: SourceText): readonly FileProblem[] {
+/** A misspelled name would leave the intended cluster unprotected. */
+function unknownClusters(policy: Policy, clusters: readonly string[], source: SourceText): readonly FileProblem[] {
   return policy.apply.protectedClusters.flatMap((name, i): readonly FileProblem[] => {
     if (clusters.includes(name)) return []
-    const meant = didYouMean(name, clusters)
+    const suggestion = didYouMean(name, clusters)
     return [
       source.problemAt(['spec', 'apply', 'protectedClusters', i], {
         code: 'policy.no-cluster',
-        what: `no cluster is named "${name}"${meant === undefined ? '' : `; did you mean "${meant}"?`}`,
-        remedy: meant === undefined ? `Clusters here: ${clusters.join(', ')}.` : `Write "${meant}".`,
+        what: `no cluster is named "${name}"${suggestion === undefined ? '' : `; did you mean "${suggestion}"?`}`,
+        remedy: suggestion === undefined ? `Use one of: ${clusters.join(', ')}.` : `Change it to "${suggestion}".`,
         retry: 'never',
       }),
     ]
   })
 }
 
-/** `undefined` when merging alone may run this plan, else why it waits, as the end of a sentence. */
+/** Returns why merging alone does not apply the plan, as a clause, or `undefined` if it does. */
 export function whyMergeWaits(
   policy: Policy,
   plan: Pick<Plan, 'cluster' | 'machines' | 'steps' | 'destroys'>,
 ): string | undefined {
   const { onMerge, protectedClusters } = policy.apply
-  if (plan.destroys.length > 0) return 'it destroys something'
-  if (onMerge === 'never') return 'the policy lets no plan run on merge alone'
-  if (protectedClusters.includes(plan.cluster)) return `the policy protects ${plan.cluster}`
-  const gravest = [...plan.machines, ...plan.steps].reduce<Impact>(
-    (so, { impact }) => moreDisruptive(so, impact),
+  if (plan.destroys.length > 0) return 'the plan is destructive'
+  if (onMerge === 'never') return 'the policy sets `spec.apply.onMerge` to `never`'
+  if (protectedClusters.includes(plan.cluster))
+    return `the policy lists ${plan.cluster} in \`spec.apply.protectedClusters\``
+  const worst = [...plan.machines, ...plan.steps].reduce<Impact>(
+    (max, { impact }) => moreDisruptive(max, impact),
     'nothing',
   )
-  if (gravest === 'data-loss' || IMPACTS.indexOf(gravest) > IMPACTS.indexOf(onMerge))
-    return `its gravest impact is ${gravest}, and the policy lets merges run up to ${onMerge}`
+  if (worst === 'data-loss' || IMPACTS.indexOf(worst) > IMPACTS.indexOf(onMerge))
+    return `the plan's impact (${worst}) exceeds the policy's \`spec.apply.onMerge\` (${onMerge})`
   return undefined
 }
 
-/** Whether a person may ask for a run. @param level - Their permission on the forge at this moment. */
+/**
+ * Whether a user may start a run.
+ * @param level - The user's current permission on the repository.
+ */
 export function mayApply(policy: Policy, login: string, level: 'none' | 'read' | 'write' | 'admin'): boolean {
   const levels = ['none', 'read', 'write', 'admin']
   const { people, permission } = policy.apply

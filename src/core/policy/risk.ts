@@ -12,39 +12,43 @@ interface ReviewedPlan extends Pick<Plan, 'machines'> {
 const identify = ({ kind, name, fingerprint = '' }: ReviewedDestruction): string => `${kind}/${name}/${fingerprint}`
 
 /**
- * What `now` would do that is worse than what `reviewed` said: further losses, graver impacts, machines that leave.
- * One line each, for people; empty when the later plan asks for nothing worse.
+ * Lists the ways in which `now` is riskier than `reviewed`, one line each: additional destruction, more disruptive
+ * impacts and machines that leave. Empty if there are none.
  */
 export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] {
-  const agreed = new Set(reviewed.destroys.map(identify))
-  const said = new Map(reviewed.machines.map((machine) => [machine.machine, machine]))
+  const approved = new Set(reviewed.destroys.map(identify))
+  const reviewedMachines = new Map(reviewed.machines.map((machine) => [machine.machine, machine]))
   const risks = now.destroys
-    .filter((destruction) => !agreed.has(identify(destruction)))
+    .filter((destruction) => !approved.has(identify(destruction)))
     .map(({ kind, name, detail }) => `${kind} ${name} would be destroyed: ${detail}`)
   for (const machine of now.machines) {
-    const before = said.get(machine.machine)
-    if (IMPACTS.indexOf(machine.impact) > IMPACTS.indexOf(agreedImpact(before)))
-      risks.push(`${machine.machine}: ${before?.impact ?? 'nothing'} was reviewed, ${machine.impact} is needed now`)
+    const before = reviewedMachines.get(machine.machine)
+    if (IMPACTS.indexOf(machine.impact) > IMPACTS.indexOf(approvedImpact(before)))
+      risks.push(
+        `${machine.machine}: the reviewed impact was ${before?.impact ?? 'nothing'}, but it is now ${machine.impact}`,
+      )
     if (machine.change === 'leaves' && before?.change !== 'leaves')
       risks.push(`${machine.machine} would leave the cluster`)
-    // What a plan does to a new machine, a node does not bear: its kubelet would change under its pods.
+    // Steps that are safe on a new machine are not safe on a node: its kubelet would change under running pods.
     if (before?.change === 'joins' && upgrades(now, machine.machine))
-      risks.push(`${machine.machine} was to join as a new machine, and is a node with another Kubernetes`)
+      risks.push(
+        `${machine.machine} was reviewed as a new machine, but is already a node with a different Kubernetes version`,
+      )
   }
   return risks
 }
 
-/** K3s comes anew with preparation, after which its node is let back. */
+/** Some distributions upgrade during host preparation, which is then followed by an uncordon. */
 function upgrades({ steps }: Plan, machine: string): boolean {
   const has = (kind: StepKind) => steps.some((planned) => planned.step.kind === kind && planned.machine === machine)
   return has('upgrade-node') || (has('prepare-host') && has('uncordon-node'))
 }
 
 /**
- * A plan that was cut off between a machine's join and its labels finds a member where it began with a new machine:
- * what is left for it is what was reviewed, although it now happens to a node.
+ * If a run is interrupted between a machine's join and its labels, the next plan sees a node instead of a new machine.
+ * The remaining steps were reviewed, although they now have an impact on a node.
  */
-function agreedImpact(before: Plan['machines'][number] | undefined): Impact {
+function approvedImpact(before: Plan['machines'][number] | undefined): Impact {
   if (before === undefined) return 'nothing'
   return before.change === 'joins' ? moreDisruptive(before.impact, 'drain') : before.impact
 }

@@ -1,18 +1,18 @@
 import type { Facts } from '../model/facts.ts'
 import { getOwn } from '../planner/context.ts'
 
-/** Whose certificates plans renew and until when all of them last: `certificates of the control plane`, `2027-11-21`. */
+/** The earliest certificate expiry date and what it covers, e.g. `control plane certificates` until `2027-11-21`. */
 export function certificateExpiry(facts: Facts): { readonly what: string; readonly until: string } | undefined {
-  const ends = Object.entries(facts.machines).flatMap(([name, { host }]) =>
+  const expiries = Object.entries(facts.machines).flatMap(([name, { host }]) =>
     host?.certificatesUntil === undefined ? [] : [{ name, until: host.certificatesUntil }],
   )
-  const first = ends.map(({ until }) => until).toSorted()[0]
+  const first = expiries.map(({ until }) => until).toSorted()[0]
   if (first === undefined) return undefined
-  const whose = ends.some(({ name }) => isWorker(name, facts)) ? 'all nodes' : 'the control plane'
-  return { what: `certificates of ${whose}`, until: first }
+  const scope = expiries.some(({ name }) => isWorker(name, facts)) ? 'node' : 'control plane'
+  return { what: `${scope} certificates`, until: first }
 }
 
-/** Of workers only K3s' certificates are looked at. */
+/** Workers report a certificate expiry only where Slipway renews their certificates. */
 export function isWorker(machine: string, { kubernetes }: Pick<Facts, 'kubernetes'>): boolean {
   return getOwn(kubernetes?.nodes ?? {}, machine)?.role === 'worker'
 }

@@ -1,55 +1,55 @@
 import { nextAction, type Rotation, shortFingerprint } from '../rotation/deploy-key.ts'
 import { inlineCode, plainText } from './escape.ts'
 
-/** What each state has behind it, in the order of the states. */
-const DONE = [
-  ['minted', 'new pair made by the runner'],
-  ['added', 'public half registered read-only'],
-  ['delivered', 'given to the cluster'],
-  ['verified', 'fetched with'],
-  ['removed', 'old key removed from the forge'],
-  ['done', 'old private half dropped'],
+/** The stages of a rotation in order, each with the state that completes it. */
+const STAGES = [
+  ['minted', 'Generate a key pair on the runner'],
+  ['added', 'Register the public key as read-only'],
+  ['delivered', 'Install the private key in the cluster'],
+  ['verified', 'Verify a fetch with the new key'],
+  ['removed', 'Remove the old key from the repository'],
+  ['done', 'Delete the old private key'],
 ] as const
 
-const STATES = ['asked', ...DONE.map(([state]) => state)] as const
+const STATES = ['asked', ...STAGES.map(([state]) => state)] as const
 
-/** The replacement of a cluster's deploy key as the run comment shows it: what is done, what is next, what is wrong. */
+/** The comment section for a deploy key rotation: its progress, last error and next action. */
 export function rotationSection(rotation: Rotation): string {
   const { cluster, trouble } = rotation
-  const parts = [`### ${inlineCode(cluster)}: ${title(rotation)}`, why(rotation), progress(rotation)]
+  const parts = [`### ${inlineCode(cluster)}: ${title(rotation)}`, describeCause(rotation), progress(rotation)]
   if (trouble !== undefined && rotation.state !== 'done') {
     const { what, remedy } = trouble.problem
     parts.push(
-      `✖ ${plainText(what)}. ${standing(rotation)}`,
+      `✖ ${plainText(what)}. ${syncStatus(rotation)}`,
       remedy === undefined ? '' : `**Next:** ${plainText(remedy)}`,
     )
   }
   return parts.filter((part) => part !== '').join('\n\n')
 }
 
-/** The same in one line, for the answer to a command. */
+/** A one-line status for the reply to a command. */
 export function describeRotation(rotation: Rotation): string {
-  if (rotation.state === 'done') return `its deploy key was replaced by ${inlineCode(rotation.fresh.fingerprint)}.`
-  const move = nextAction(rotation)
-  const who = move.by === 'nobody' ? '' : `; next is the ${move.by}'s part`
-  return `its deploy key is being replaced, ${STATES.indexOf(rotation.state)} of ${DONE.length} states reached${who}.`
+  if (rotation.state === 'done') return `its deploy key was rotated to ${inlineCode(rotation.fresh.fingerprint)}.`
+  const action = nextAction(rotation)
+  const waitingFor = action.by === 'nobody' ? '' : `, waiting for the ${action.by}`
+  return `its deploy key is being rotated (${STATES.indexOf(rotation.state)} of ${STAGES.length} stages done${waitingFor}).`
 }
 
 function title(rotation: Rotation): string {
-  if (rotation.state === 'done') return 'deploy key replaced'
+  if (rotation.state === 'done') return 'deploy key rotated'
   if (rotation.cause.kind === 'compromise')
-    return rotation.oldGone ? 'deploy key taken away, and replaced' : 'deploy key being taken away, and replaced'
-  return 'deploy key being replaced'
+    return rotation.oldGone ? 'deploy key revoked, creating a new one' : 'revoking the deploy key'
+  return 'rotating the deploy key'
 }
 
-function why({ cause, oldGone }: Rotation): string {
+function describeCause({ cause, oldGone }: Rotation): string {
   switch (cause.kind) {
     case 'person':
-      return `${plainText(cause.login)} asked for it.`
+      return `Requested by ${plainText(cause.login)}.`
     case 'compromise':
-      return `${plainText(cause.login)} said that the old key is in wrong hands, so it ${oldGone ? 'went' : 'goes'} first.`
+      return `${plainText(cause.login)} reported the old key as compromised, so it ${oldGone ? 'was' : 'is'} removed first.`
     case 'calendar':
-      return `The policy replaces deploy keys every ${cause.every.replace(/d$/, '')} days.`
+      return `The policy rotates deploy keys every ${cause.every.replace(/d$/, '')} days.`
     default:
       return cause satisfies never
   }
@@ -58,14 +58,14 @@ function why({ cause, oldGone }: Rotation): string {
 function progress(rotation: Rotation): string {
   const reached = STATES.indexOf(rotation.state)
   const key = 'fresh' in rotation ? ` ${inlineCode(shortFingerprint(rotation.fresh.fingerprint))}` : ''
-  return DONE.map(([state, words], at) => {
+  return STAGES.map(([state, label], at) => {
     const done = at < reached || (state === 'removed' && rotation.oldGone)
-    return `${done ? '✔' : at === reached ? '◐' : '○'} ${words}${at === 0 ? key : ''}`
+    return `${done ? '✔' : at === reached ? '◐' : '○'} ${label}${at === 0 ? key : ''}`
   }).join('<br>\n')
 }
 
-/** What still works meanwhile. */
-function standing({ oldGone, state }: Rotation): string {
-  if (!oldGone) return 'The key that the cluster uses stays valid, so nothing has stopped.'
-  return state === 'removed' ? 'The cluster fetches with the new key.' : 'The cluster fetches nothing until then.'
+/** Whether the cluster can still fetch while the rotation is blocked. */
+function syncStatus({ oldGone, state }: Rotation): string {
+  if (!oldGone) return 'The current key is still valid, so the cluster keeps syncing.'
+  return state === 'removed' ? 'The cluster syncs with the new key.' : 'The cluster cannot sync until this is fixed.'
 }

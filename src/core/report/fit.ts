@@ -1,6 +1,6 @@
 /**
- * The fullest of several versions of a text that fits; they come fullest first. When even the shortest is too long, its
- * leading paragraphs that fit are kept and a note says that the rest is missing.
+ * Returns the first version of a text that fits the limit. Pass the versions longest first. If none fits, the shortest
+ * is truncated and ends with a note that says so.
  */
 export function fit(versions: readonly (() => string)[], limit: number): string {
   let shortest = ''
@@ -8,33 +8,33 @@ export function fit(versions: readonly (() => string)[], limit: number): string 
     shortest = version()
     if (shortest.length <= limit) return shortest
   }
-  return wholeParagraphs(shortest, limit)
+  return truncateAtParagraph(shortest, limit)
 }
 
-const REST_IS_MISSING = '\n\n*The rest did not fit into this comment.*\n'
+const TRUNCATION_NOTE = '\n\n*Truncated to fit the comment size limit.*\n'
 
-/** Cuts between paragraphs only, and never inside a fence, so that what is left is still well formed. */
-function wholeParagraphs(text: string, limit: number): string {
-  const budget = limit - REST_IS_MISSING.length
-  let kept = ''
+/** Truncates between paragraphs and never inside a code fence, so the result is still valid Markdown. */
+function truncateAtParagraph(text: string, limit: number): string {
+  const budget = limit - TRUNCATION_NOTE.length
+  let result = ''
   let pending = ''
   let fence: string | undefined
   for (const paragraph of text.split('\n\n')) {
-    pending += pending === '' && kept === '' ? paragraph : `\n\n${paragraph}`
+    pending += pending === '' && result === '' ? paragraph : `\n\n${paragraph}`
     for (const line of paragraph.split('\n')) {
-      const mark = /^(`{3,})/.exec(line)?.[1]
-      if (fence === undefined) fence = mark
+      const marker = /^(`{3,})/.exec(line)?.[1]
+      if (fence === undefined) fence = marker
       else if (line.trim() === fence) fence = undefined
     }
     if (fence !== undefined) continue
-    if (kept.length + pending.length > budget) break
-    kept += pending
+    if (result.length + pending.length > budget) break
+    result += pending
     pending = ''
   }
-  return kept.length === 0 ? REST_IS_MISSING.trim().slice(0, limit) : kept + REST_IS_MISSING
+  return result.length === 0 ? TRUNCATION_NOTE.trim().slice(0, limit) : result + TRUNCATION_NOTE
 }
 
-/** A folded part of a comment. The summary is HTML that we wrote. */
+/** A collapsed section of a comment. `summary` must be trusted HTML. */
 export function folded(summary: string, body: string): string {
   return `<details><summary>${summary}</summary>\n\n${body}\n\n</details>`
 }

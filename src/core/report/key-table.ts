@@ -7,36 +7,36 @@ import { isWorker } from './certificates.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { folded } from './fit.ts'
 
-/** One key on the board: what it is, since when, and when it has to be replaced. Public halves and names only. */
+/** A row of the key table. It holds only public keys and names. */
 export interface KeyRow {
   readonly cluster: string
   readonly what: string
   /** Fingerprint, recipient or name. */
   readonly key: string
   readonly since?: Instant
-  /** By the policy, or because it expires. */
+  /** When the policy rotates the key, or when it expires. */
   readonly due?: Instant
-  /** Why there is no such moment. */
+  /** Why there is no due date. */
   readonly note?: string
   readonly state: 'in use' | 'new' | 'old'
 }
 
-/** Whoever looks at the board has to see what becomes due while there is still time to act. */
+/** Keys are flagged this long before they are due, which leaves time to act. */
 export const DUE_SOON_MS = 14 * 24 * 3_600_000
 
-/** Rows of a cluster's deploy keys: one, and two while it is replaced. */
+/** A cluster's deploy key rows: one, or two during a rotation. */
 export function deployKeyRows(
   cluster: string,
   recorded: readonly RecordedKey[],
   rotation: Rotation | undefined,
   every: string | undefined,
 ): readonly KeyRow[] {
-  const going = rotation !== undefined && !isFinished(rotation) && 'fresh' in rotation ? rotation : undefined
-  const switched = going !== undefined && going.state !== 'added'
+  const active = rotation !== undefined && !isFinished(rotation) && 'fresh' in rotation ? rotation : undefined
+  const switched = active !== undefined && active.state !== 'added'
   return recorded.map(({ fingerprint, publicKey, registeredAt }) => {
     const type = keyTypeOf(publicKey)
-    const fresh = fingerprint === going?.fresh.fingerprint
-    const state = going === undefined ? 'in use' : fresh ? (switched ? 'in use' : 'new') : switched ? 'old' : 'in use'
+    const fresh = fingerprint === active?.fresh.fingerprint
+    const state = active === undefined ? 'in use' : fresh ? (switched ? 'in use' : 'new') : switched ? 'old' : 'in use'
     return {
       cluster,
       what: type === undefined ? 'deploy key' : `deploy key, ${describeKeyType(type)}`,
@@ -48,34 +48,34 @@ export function deployKeyRows(
   })
 }
 
-/** Rows of a cluster's age identity: one, and two while it is replaced. */
+/** A cluster's age key rows: one, or two during a rotation. */
 export function identityRows(
   cluster: string,
-  seen: { readonly recipient: string; readonly since: Instant } | undefined,
+  observed: { readonly recipient: string; readonly since: Instant } | undefined,
   rotation: IdentityRotation | undefined,
   every: string | undefined,
 ): readonly KeyRow[] {
-  const what = 'age identity'
-  const going = rotation !== undefined && 'old' in rotation ? rotation : undefined
+  const what = 'age key'
+  const active = rotation !== undefined && 'old' in rotation ? rotation : undefined
   const rows: KeyRow[] =
-    seen === undefined
+    observed === undefined
       ? []
       : [
           {
             cluster,
             what,
-            key: seen.recipient,
-            since: seen.since,
-            ...(every === undefined ? {} : { due: dueAt(seen.since, every) }),
-            state: going !== undefined && ['merged', 'verified'].includes(going.state) ? 'old' : 'in use',
+            key: observed.recipient,
+            since: observed.since,
+            ...(every === undefined ? {} : { due: dueAt(observed.since, every) }),
+            state: active !== undefined && ['merged', 'verified'].includes(active.state) ? 'old' : 'in use',
           },
         ]
-  if (going === undefined || going.fresh === seen?.recipient) return rows
-  const state = ['merged', 'verified'].includes(going.state) ? 'in use' : 'new'
-  return [...rows, { cluster, what, key: going.fresh, since: going.at, state }]
+  if (active === undefined || active.fresh === observed?.recipient) return rows
+  const state = ['merged', 'verified'].includes(active.state) ? 'in use' : 'new'
+  return [...rows, { cluster, what, key: active.fresh, since: active.at, state }]
 }
 
-/** The first certificate of each machine that ends, of those that a plan renews a month before that. */
+/** The earliest certificate expiry of each machine. Plans renew these certificates a month before they expire. */
 export function certificateRows(cluster: string, facts: Facts | undefined): readonly KeyRow[] {
   if (facts === undefined) return []
   return Object.entries(facts.machines).flatMap(([machine, { host }]) =>
@@ -84,7 +84,7 @@ export function certificateRows(cluster: string, facts: Facts | undefined): read
       : [
           {
             cluster,
-            what: `certificates of its ${isWorker(machine, facts) ? 'K3s agent' : 'control plane'}`,
+            what: `${isWorker(machine, facts) ? 'worker' : 'control plane'} certificates`,
             key: machine,
             due: `${host.certificatesUntil}T00:00:00.000Z`,
             state: 'in use' as const,
@@ -93,42 +93,45 @@ export function certificateRows(cluster: string, facts: Facts | undefined): read
   )
 }
 
-/** What components of a cluster declare and the repository holds, one row each. */
+/** One row for each component credential that is stored in the repository. */
 export function credentialRows(
   cluster: string,
   known: readonly { readonly component: string; readonly givenByPerson: boolean; readonly since: Instant }[],
   rotations: readonly CredentialRotation[],
   every: string | undefined,
 ): readonly KeyRow[] {
-  return known.map(({ component, givenByPerson, since: seen }): KeyRow => {
+  return known.map(({ component, givenByPerson, since: observed }): KeyRow => {
     const row = { cluster, what: 'credential', key: component, state: 'in use' as const }
-    // When somebody changed it last, nobody knows but she.
-    if (givenByPerson) return { ...row, note: 'replaced by a person' }
+    // Slipway cannot know when a user last changed a value that they supplied.
+    if (givenByPerson) return { ...row, note: 'rotated manually' }
     const since = credentialSince(
-      seen,
+      observed,
       rotations.find((rotation) => rotation.component === component),
     )
     return { ...row, since, ...(every === undefined ? {} : { due: dueAt(since, every) }) }
   })
 }
 
-/** Since when a credential has its value: since it was first seen, or since it was last replaced. */
-export function credentialSince(seen: Instant, rotation: CredentialRotation | undefined): Instant {
-  return rotation?.state === 'done' && rotation.at > seen ? rotation.at : seen
+/** When a credential got its current value: at its last rotation, or else when it was first observed. */
+export function credentialSince(observed: Instant, rotation: CredentialRotation | undefined): Instant {
+  return rotation?.state === 'done' && rotation.at > observed ? rotation.at : observed
 }
 
-/** How old a key is and when it is due: `12 days old, due in 78 days`. @param now - Milliseconds since the epoch. */
+/**
+ * For example `12 days old, due in 78 days`.
+ * @param now - Milliseconds since the epoch.
+ */
 export function describeKeyAge({ since, due, note }: KeyRow, now: number): string {
   const parts = [
     ...(since === undefined ? [] : [`${days(now - Date.parse(since))} old`]),
-    ...(due === undefined ? [] : [dueWords(Date.parse(due) - now)]),
+    ...(due === undefined ? [] : [describeDue(Date.parse(due) - now)]),
     ...(note === undefined ? [] : [note]),
   ]
   return parts.join(', ')
 }
 
-function dueWords(leftMs: number): string {
-  return leftMs < 0 ? `due since ${days(-leftMs)}` : `due in ${days(leftMs)}`
+function describeDue(leftMs: number): string {
+  return leftMs < 0 ? `overdue by ${days(-leftMs)}` : `due in ${days(leftMs)}`
 }
 
 function days(ms: number): string {
@@ -136,7 +139,7 @@ function days(ms: number): string {
   return whole === 1 ? '1 day' : `${whole} days`
 }
 
-/** The board folded into a comment; dates instead of ages, so that it does not change by itself every day. */
+/** The key table as a collapsed section. It shows dates instead of ages, so the comment does not change every day. */
 export function keyTable(rows: readonly KeyRow[]): string {
   if (rows.length === 0) return ''
   const date = (instant: Instant | undefined): string => instant?.slice(0, 10) ?? ''
@@ -145,7 +148,7 @@ export function keyTable(rows: readonly KeyRow[]): string {
       `| ${inlineCode(cluster)} | ${plainText(what)} | ${inlineCode(key)} | ${state} | ${date(since)} | ${due === undefined ? plainText(note) : date(due)} |`,
   )
   return folded(
-    'keys: what exists, since when, when due',
-    ['| cluster | what | key | state | since | due |', '|---|---|---|---|---|---|', ...lines].join('\n'),
+    'Keys and certificates',
+    ['| Cluster | Type | Key | State | Since | Due |', '|---|---|---|---|---|---|', ...lines].join('\n'),
   )
 }

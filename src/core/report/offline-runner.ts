@@ -4,8 +4,8 @@ import { type Job, LEASE_MS } from '../model/job.ts'
 type Running = Extract<Job, { state: 'running' }>
 
 /**
- * When a running job's runner was last heard of, once its lease has run out: from then on somebody else may take the
- * job, and a person has to know. `undefined` while the lease lasts.
+ * When the runner of a job last reported, if its lease has expired and another runner may claim the job. Returns
+ * `undefined` while the lease is valid.
  * @param now - Milliseconds since the epoch.
  */
 export function offlineSince({ leaseUntil }: Running, now: number): Instant | undefined {
@@ -13,7 +13,7 @@ export function offlineSince({ leaseUntil }: Running, now: number): Instant | un
   return until > now ? undefined : new Date(until - LEASE_MS).toISOString()
 }
 
-/** `14:02 UTC`, with its date when that is not today. */
+/** `14:02 UTC`, preceded by the date unless it is today. */
 export function formatTime(instant: Instant, now: number): string {
   const today = new Date(now).toISOString().slice(0, 10)
   const date = instant.slice(0, 10)

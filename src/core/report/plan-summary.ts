@@ -1,16 +1,16 @@
 import type { Destruction, Plan } from '../model/plan.ts'
 import { IMPACTS, type Impact, type PlannedStep, moreDisruptive } from '../model/step.ts'
 
-/** A plan as reports read it: the contents of its steps may be left out. */
+/** A plan without the step payloads, which reports do not need. */
 export type PlanView = Omit<Plan, 'steps'> & { readonly steps: readonly Omit<PlannedStep, 'step'>[] }
 
-/** What is lost, and what is left of it elsewhere. */
+/** Describes what is lost and which copies of it exist. */
 export function describeLoss({ detail, volumes, copies }: Destruction): string {
-  const what = volumes === undefined ? detail : `${detail}, and what pods keep there in ${volumes}`
+  const what = volumes === undefined ? detail : `${detail}, and the pod data in ${volumes}`
   return copies === undefined ? what : `${what}; ${copies}`
 }
 
-/** `2 machines join, 1 reboots, nothing is destroyed`: the one line that has to be read. */
+/** The one-line summary of a plan, e.g. `2 machines join, 1 reboots, nothing is destroyed`. */
 export function headline(plan: PlanView): string {
   if (plan.steps.length === 0) return 'nothing to change'
   const joining = plan.machines.filter(({ change }) => change === 'joins').length
@@ -22,36 +22,35 @@ export function headline(plan: PlanView): string {
     if (changed > 0) parts.push(`${changed} ${changed === 1 ? one : many}`)
   }
   const replaced = plan.machines.filter(({ impact }) => impact === 'replace').length
-  if (replaced > 0) parts.push(`${replaced} of them made anew`)
+  if (replaced > 0) parts.push(`${replaced} of them recreated`)
   const leaving = plan.machines.filter(({ change }) => change === 'leaves').length
   if (leaving > 0) parts.push(`${leaving} ${leaving === 1 ? 'leaves' : 'leave'}`)
-  const said = parts.filter((part) => part !== '')
-  if (said.length === 0) said.push('changes on the cluster only')
-  const whole = plan.destroys.some(({ kind }) => kind === 'cluster')
+  const phrases = parts.filter((part) => part !== '')
+  if (phrases.length === 0) phrases.push('cluster-level changes only')
+  const destroysCluster = plan.destroys.some(({ kind }) => kind === 'cluster')
   const lost = plan.destroys.filter(({ kind }) => kind !== 'cluster').length
-  if (whole)
-    said.push(lost === 0 ? 'the cluster is destroyed' : `the cluster is destroyed with ${count(lost, 'machine')}`)
-  else said.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
-  return said.join(', ')
+  if (destroysCluster)
+    phrases.push(lost === 0 ? 'the cluster is destroyed' : `the cluster is destroyed with ${count(lost, 'machine')}`)
+  else phrases.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
+  return phrases.join(', ')
 }
 
 const CHANGES: readonly (readonly [Impact, one: string, many: string])[] = [
   ['nothing', 'is started', 'are started'],
-  ['live', 'changes live', 'change live'],
+  ['live', 'is updated in place', 'are updated in place'],
   ['restart', 'restarts its kubelet', 'restart their kubelets'],
-  ['drain', 'drains', 'drain'],
+  ['drain', 'is drained', 'are drained'],
   ['reboot', 'reboots', 'reboot'],
 ]
 
-/** What a person reads in the impact column. */
+/** The label in the Impact column. It follows the impact names of the policy. */
 export function impactLabel(change: Plan['machines'][number]['change'], impact: Impact): string {
-  if (change === 'untouched') return 'untouched'
+  if (change === 'untouched') return 'unchanged'
   if (impact === 'nothing') return change === 'joins' ? 'join' : 'none'
-  const word = { live: 'live', restart: 'restart', drain: 'drain', reboot: 'reboot', replace: 'replace' }
-  return impact === 'data-loss' ? 'data loss' : word[impact]
+  return impact === 'data-loss' ? 'data loss' : impact
 }
 
-/** Whether pods on the machine notice. */
+/** True if the impact can affect the pods on a machine. */
 export function isDisruptive(impact: Impact): boolean {
   return IMPACTS.indexOf(impact) >= IMPACTS.indexOf('restart')
 }
@@ -60,15 +59,15 @@ export function count(n: number, noun: string): string {
   return `${n} ${noun}${n === 1 ? '' : 's'}`
 }
 
-/** What happens to the cluster as a whole: the summaries of its steps, and the gravest impact. */
+/** Summarizes the cluster-level steps, with the most disruptive impact among them. */
 export function clusterChange(plan: PlanView): { readonly summary: string; readonly impact: Impact } | undefined {
-  const shared = plan.steps.filter(({ id, machine }) => machine === undefined && !PREPARATIONS.test(id))
+  const shared = plan.steps.filter(({ id, machine }) => machine === undefined && !AUXILIARY_STEPS.test(id))
   if (shared.length === 0) return undefined
   return {
     summary: shared.map(({ summary }) => summary).join('; '),
-    impact: shared.reduce<Impact>((gravest, step) => moreDisruptive(gravest, step.impact), 'nothing'),
+    impact: shared.reduce<Impact>((worst, step) => moreDisruptive(worst, step.impact), 'nothing'),
   }
 }
 
-/** Steps without a machine that say nothing about the cluster itself. */
-const PREPARATIONS = /^(?:fetch-image|await-cluster)\//
+/** Steps that have no machine but do not change the cluster either. */
+const AUXILIARY_STEPS = /^(?:fetch-image|await-cluster)\//

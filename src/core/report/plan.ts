@@ -17,16 +17,17 @@ import {
   type PlanView,
 } from './plan-summary.ts'
 import { problemList } from './problem.ts'
+import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 
-/** What a reader has to do for the plan to run, decided by policy and shown as the `Next:` line. */
+/** What the user must do to apply the plan. The policy decides it, and the `Next:` line shows it. */
 export type Next =
-  /** Merging runs it; with `window`, when that is open: `from 22:00 to 04:00 UTC`. */
+  /** Merging applies the plan, within the maintenance window if there is one: `from 22:00 to 04:00 UTC`. */
   | { readonly kind: 'merge'; readonly window?: string }
-  /** After merging, somebody with write permission has to say `/slipway apply`. */
+  /** After the merge, a user with write permission must comment `/slipway apply`. */
   | { readonly kind: 'merge-then-apply'; readonly why: string }
-  /** Merging does not run it. */
+  /** Merging does not apply the plan. */
   | { readonly kind: 'blocked'; readonly why: string }
-  /** From a fork: planned from its text alone. */
+  /** The pull request comes from a fork and was planned without facts. */
   | { readonly kind: 'fork' }
 
 export interface ClusterPlanReport {
@@ -34,44 +35,46 @@ export interface ClusterPlanReport {
   /** Absent when there are problems. */
   readonly plan?: PlanView
   readonly problems: readonly (ProblemFields | FileProblem)[]
-  /** What the plan was made with; absent when no runner has looked yet, and for forks. */
+  /** The facts that the plan used. Absent for forks, and until a runner has inspected the cluster. */
   readonly facts?: { readonly takenAt: Instant; readonly runner: string }
   readonly bundle?: {
     readonly engine: EngineName
     readonly changes: readonly BundleChange[]
     /** Contents of the files that are added or changed. */
     readonly files: Bundle
-    /** Commit that brought the bundle onto the pull's branch, when Slipway made one. */
+    /** The commit in which Slipway pushed the bundle to the pull request's branch, if it did. */
     readonly commit?: string
   }
-  /** What steps took at this cluster before. */
+  /** Step durations measured in earlier runs on this cluster. */
   readonly pace?: StepDurations
-  /** What somebody should see to, besides this pull: one sentence each, without an end mark. */
+  /** Warnings unrelated to this change: one sentence each, without final punctuation. */
   readonly warnings?: readonly string[]
-  /** Branch whose newer changes to the cluster file are planned with those of the pull. */
+  /** The branch whose newer changes to the cluster file were merged in before planning. */
   readonly mergedWith?: string
-  /** The pull takes the cluster's file away. */
+  /** The pull request deletes the cluster file. */
   readonly removed?: boolean
   readonly next: Next
 }
 
 export interface PlanReport {
   readonly clusters: readonly ClusterPlanReport[]
-  /** Head that was planned. */
+  /** The head commit that was planned. */
   readonly commit: string
   /** Milliseconds since the epoch. */
   readonly now: number
-  /** Page that explains the words used; https. */
+  /** The HTTPS URL of the page that explains the plan's terms. */
   readonly docsUrl?: string
-  /** Longest text that the forge takes, in characters. */
+  /** The forge's comment size limit, in characters. */
   readonly limit: number
+  /** Selects "pull request" (the default) or "merge request". */
+  readonly prefix?: PullRequestPrefix
 }
 
-/** How much a section says, fullest first. */
+/** Levels of detail, most detailed first. */
 const DEPTHS = ['everything', 'without contents', 'without steps', 'summary'] as const
 type Depth = (typeof DEPTHS)[number]
 
-/** The plan comment: one section per cluster, what matters first, details folded, within the forge's limit. */
+/** Renders the plan comment within the size limit: one section per cluster, with the details collapsed. */
 export function reportPlan(report: PlanReport): string {
   return fit(
     DEPTHS.map((depth) => () => {
@@ -82,65 +85,67 @@ export function reportPlan(report: PlanReport): string {
   )
 }
 
-/** The title line of a plan without markup, as checks and notifications show it. */
+/** The title of a plan without markup, for checks and notifications. */
 export function planTitle({ cluster, plan, problems, removed }: ClusterPlanReport): string {
-  if (removed === true) return `${cluster}: its file goes, its machines stay`
-  if (plan === undefined) return `${cluster}: ${count(problems.length, 'problem')}, nothing planned`
+  if (removed === true) return `${cluster}: no longer managed, machines keep running`
+  if (plan === undefined) return `${cluster}: ${count(problems.length, 'problem')}, no plan`
   return `${cluster}: ${headline(plan)}`
 }
 
 function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): string {
   const { cluster, plan, problems, bundle, removed } = input
+  const noun = pullRequestNoun(report.prefix ?? '#')
   const title = `### ${inlineCode(cluster)}: ${planTitle(input).slice(cluster.length + 2)}`
   if (removed === true)
     return [
       title,
-      'This pull takes the cluster file away. Slipway then looks after the cluster no longer; **no machine is touched**.',
+      `This ${noun} deletes the cluster file. Slipway stops managing the cluster, and **no machine is changed**.`,
       footer(report, input),
     ].join('\n\n')
   if (plan === undefined)
     return [
       title,
       problemList(problems),
-      '**Next:** push a commit that settles these, and the plan is made again.',
+      '**Next:** push a fix. Slipway plans again on every push.',
       footer(report, input),
     ].join('\n\n')
   return [
     title,
     ...destroys(plan),
-    lead(plan, input.pace ?? {}),
+    openingParagraph(plan, input.pace ?? {}),
     ...(plan.steps.length === 0 ? [] : [table(plan, depth)]),
     ...(depth === 'everything' || depth === 'without contents' ? [steps(plan)] : []),
-    ...(bundle === undefined || depth === 'summary' ? [] : [bundlePart(bundle, depth)]),
-    ...(depth === 'summary' || plan.steps.length === 0 ? [] : [order(plan, input.pace ?? {})]),
-    ...(depth === 'everything' ? [] : [`*Left out to fit: ${LEFT_OUT[depth]}. \`slipway plan\` shows all of it.*`]),
+    ...(bundle === undefined || depth === 'summary' ? [] : [bundleSection(bundle, depth)]),
+    ...(depth === 'summary' || plan.steps.length === 0 ? [] : [explainOrder(plan, input.pace ?? {})]),
+    ...(depth === 'everything'
+      ? []
+      : [`*Omitted to fit the comment size limit: ${OMITTED[depth]}. Run \`slipway plan\` for the full plan.*`]),
     ...[...(plan.notes ?? []), ...(input.warnings ?? [])].map((warning) => `⚠ ${plainText(warning)}.`),
-    `**Next:** ${nextLine(input)}`,
+    `**Next:** ${nextLine(input, noun)}`,
     footer(report, input),
   ]
     .filter((part) => part !== '')
     .join('\n\n')
 }
 
-const LEFT_OUT: Readonly<Record<Exclude<Depth, 'everything'>, string>> = {
-  'without contents': 'contents of the bundle',
-  'without steps': 'the list of steps and contents of the bundle',
-  summary: 'machines that are not touched, the list of steps and the bundle',
+const OMITTED: Readonly<Record<Exclude<Depth, 'everything'>, string>> = {
+  'without contents': 'the bundle contents',
+  'without steps': 'the steps and the bundle contents',
+  summary: 'unchanged machines, the steps and the bundle',
 }
 
-/** What is lost comes before everything else. */
+/** Destructive changes are listed first. */
 function destroys(plan: PlanView): readonly string[] {
   return plan.destroys.map(
-    (loss) =>
-      `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}. What is on it is lost for good.**`,
+    (loss) => `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}. Its data is permanently lost.**`,
   )
 }
 
-/** Most machines whose disruption the lead names, and most kinds of it; the table has all of them. */
+/** The most groups, and machines per group, that the opening paragraph names. The table lists the rest. */
 const MAX_NAMED = 5
 
-/** Those to which the same happens, together. */
-function alike(machines: readonly MachineImpact[]): readonly (readonly [MachineImpact, ...MachineImpact[]])[] {
+/** Groups machines that have the same change. */
+function groupByChange(machines: readonly MachineImpact[]): readonly (readonly [MachineImpact, ...MachineImpact[]])[] {
   const groups = new Map<string, [MachineImpact, ...MachineImpact[]]>()
   for (const machine of machines) {
     const key = JSON.stringify([machine.change, machine.impact, machine.summary])
@@ -151,60 +156,60 @@ function alike(machines: readonly MachineImpact[]): readonly (readonly [MachineI
   return [...groups.values()]
 }
 
-function lead(plan: PlanView, pace: StepDurations): string {
+function openingParagraph(plan: PlanView, pace: StepDurations): string {
   if (plan.steps.length === 0)
-    return `Everything${plan.notes === undefined ? '' : ' that was seen'} is as the spec says.`
+    return `${plan.notes === undefined ? 'The cluster' : 'Everything that could be inspected'} matches the spec.`
   const { seconds } = estimate(plan, pace)
   const duration = formatEstimate(seconds)
-  const disturbed = plan.machines.filter(({ change, impact }) => change === 'changes' && isDisruptive(impact))
-  const groups = alike(disturbed)
+  const disrupted = plan.machines.filter(({ change, impact }) => change === 'changes' && isDisruptive(impact))
+  const groups = groupByChange(disrupted)
   const sentences = groups.slice(0, MAX_NAMED).map((group) => {
     const [{ impact, summary }] = group
-    const [one, several] = DISTURBS[impact as keyof typeof DISTURBS] ?? ['is disturbed', 'are disturbed']
+    const [one, several] = DISRUPTIONS[impact as keyof typeof DISRUPTIONS] ?? ['is disrupted', 'are disrupted']
     const names = group.slice(0, MAX_NAMED).map(({ machine }) => inlineCode(machine))
     const unnamed = group.length - names.length
-    const all = enumerated([...names, ...(unnamed > 0 ? [`${unnamed} more`] : [])])
+    const all = joinWithAnd([...names, ...(unnamed > 0 ? [`${unnamed} more`] : [])])
     return group.length === 1
       ? `**${all} ${one}** (${plainText(summary)}).`
       : `**${all} ${several}** (each: ${plainText(summary)}).`
   })
   const more = groups.slice(MAX_NAMED).flat().length
-  if (more > 0) sentences.push(`${more} more likewise.`)
-  return [`${duration[0]?.toUpperCase()}${duration.slice(1)} once it runs.`, ...sentences].join(' ')
+  if (more > 0) sentences.push(`${count(more, 'more machine')} ${more === 1 ? 'is' : 'are'} disrupted.`)
+  return [`Estimated time: ${duration}.`, ...sentences].join(' ')
 }
 
 /** `a, b and c` */
-function enumerated(names: readonly string[]): string {
+function joinWithAnd(names: readonly string[]): string {
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
 }
 
-const DISTURBS = {
+const DISRUPTIONS = {
   restart: ['restarts services', 'restart services'],
-  drain: ['drains', 'drain'],
+  drain: ['is drained', 'are drained'],
   reboot: ['reboots', 'reboot'],
-  replace: ['is made anew', 'are made anew'],
+  replace: ['is recreated', 'are recreated'],
 } as const
 
-/** Most rows of the table; equal rows are one already. */
+/** The most rows in the table, after identical rows are merged. */
 const MAX_ROWS = 60
 
 function table(plan: PlanView, depth: Depth): string {
   const machines = plan.machines.filter(({ change }) => depth !== 'summary' || change !== 'untouched')
-  // Leaving and disturbed machines first, untouched ones last.
+  // Machines that leave or are disrupted come first, unchanged ones last.
   const rank = ({ change, impact }: MachineImpact) =>
     change === 'untouched' ? 4 : change === 'leaves' ? 0 : isDisruptive(impact) ? 1 : 2
-  const rows = alike(machines).toSorted(([a], [b]) => rank(a) - rank(b))
+  const rows = groupByChange(machines).toSorted(([a], [b]) => rank(a) - rank(b))
   const cluster = clusterRow(plan)
   if (rows.length === 0 && cluster.length === 0) return ''
   const shown = rows.slice(0, MAX_ROWS).map((group) => {
     const [first] = group
     const names = group.map(({ machine }) => inlineCode(machine)).join(' ')
-    const word = impactLabel(first.change, first.impact)
-    return `| ${names} | ${plainText(first.summary)} | ${first.impact === 'data-loss' ? `**${word}**` : word} |`
+    const label = impactLabel(first.change, first.impact)
+    return `| ${names} | ${plainText(first.summary)} | ${first.impact === 'data-loss' ? `**${label}**` : label} |`
   })
   const more = rows.length - shown.length
   return [
-    '| machine | change | impact |',
+    '| Machine | Change | Impact |',
     '|---|---|---|',
     ...shown,
     ...(more > 0 ? [`| … | ${more} more rows | |`] : []),
@@ -215,11 +220,11 @@ function table(plan: PlanView, depth: Depth): string {
 function clusterRow(plan: PlanView): readonly string[] {
   const change = clusterChange(plan)
   if (change === undefined) return []
-  const word = change.impact === 'nothing' ? '' : impactLabel('changes', change.impact)
-  return [`| the cluster | ${plainText(change.summary, MAX_CLUSTER_TEXT)} | ${word} |`]
+  const label = change.impact === 'nothing' ? '' : impactLabel('changes', change.impact)
+  return [`| Cluster | ${plainText(change.summary, MAX_CLUSTER_TEXT)} | ${label} |`]
 }
 
-/** In characters; names of the components of one cluster take about half. */
+/** In characters. The component names of one cluster take about half of it. */
 const MAX_CLUSTER_TEXT = 1000
 
 function steps(plan: PlanView): string {
@@ -230,10 +235,13 @@ function steps(plan: PlanView): string {
     const [kind, target] = [id.slice(0, slash), id.slice(slash + 1)]
     return `1. ${inlineCode(kind)} ${inlineCode(target)}: ${plainText(summary)}${isDisruptive(impact) ? ` (${impactLabel('changes', impact)})` : ''}`
   })
-  return folded(`${count(plan.steps.length, 'step')}${widest > 1 ? `, up to ${widest} at once` : ''}`, lines.join('\n'))
+  return folded(
+    `${count(plan.steps.length, 'step')}${widest > 1 ? `, up to ${widest} in parallel` : ''}`,
+    lines.join('\n'),
+  )
 }
 
-function bundlePart(bundle: NonNullable<ClusterPlanReport['bundle']>, depth: Depth): string {
+function bundleSection(bundle: NonNullable<ClusterPlanReport['bundle']>, depth: Depth): string {
   const name = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' }[bundle.engine]
   const counts = (['added', 'changed', 'removed'] as const)
     .map((change) => [bundle.changes.filter((c) => c.change === change).length, change] as const)
@@ -250,59 +258,57 @@ function bundlePart(bundle: NonNullable<ClusterPlanReport['bundle']>, depth: Dep
         : `- ${heading}`
   })
   const commit =
-    bundle.commit === undefined ? '' : `In this pull since commit ${inlineCode(bundle.commit.slice(0, 7))}.\n\n`
+    bundle.commit === undefined ? '' : `Committed to this branch in ${inlineCode(bundle.commit.slice(0, 7))}.\n\n`
   return folded(`${name} bundle: ${counts.join(', ')}`, commit + list.join(depth === 'everything' ? '\n\n' : '\n'))
 }
 
 const JOINS = /^join-(?:node|k3s)\//
 
-function order(plan: PlanView, pace: StepDurations): string {
+function explainOrder(plan: PlanView, pace: StepDurations): string {
   const { criticalPath } = estimate(plan, pace)
   const chain = criticalPath.map((id) => inlineCode(id)).join(' → ')
   const upgrades = plan.steps.some(({ id }) => id.startsWith('upgrade-node/'))
   const reasons = [
-    ...(plan.steps.some(({ id }) => JOINS.test(id)) ? ['Machines join as soon as the API answers.'] : []),
+    ...(plan.steps.some(({ id }) => JOINS.test(id)) ? ['Machines join as soon as the API server is reachable.'] : []),
     ...(plan.steps.filter(({ id, uses }) => JOINS.test(id) && uses.some((use) => use.startsWith('etcd:'))).length > 0
-      ? ['Control planes join one at a time, because etcd takes one new member at a time.']
+      ? ['Control planes join one at a time, because etcd adds one member at a time.']
       : []),
     ...(upgrades
       ? [
-          'Control planes are upgraded one at a time, each after etcd was asked; workers follow when all of them are done.',
+          'Control planes are upgraded one at a time, each after an etcd health check. Workers follow once all control planes are done.',
         ]
       : []),
     ...(!upgrades && plan.steps.some(({ impact }) => impact === 'reboot' || impact === 'restart')
-      ? ['Machines in the cluster restart in turn, control planes never together.']
+      ? ['Nodes restart in turn, and never two control planes at once.']
       : []),
     ...(plan.steps.some(({ id }) => id.startsWith('remove-node/'))
-      ? ['Machines leave after new ones have joined, one at a time, so that pods have somewhere to go.']
+      ? ['Machines leave one at a time, after new ones have joined, so that their pods can be rescheduled.']
       : []),
   ]
   return folded(
     'Why this order',
-    [`Steps that need nothing from each other run side by side. The longest chain is ${chain}.`, ...reasons].join(
-      '\n\n',
-    ),
+    [`Independent steps run in parallel. The critical path is ${chain}.`, ...reasons].join('\n\n'),
   )
 }
 
-function nextLine({ plan, next, bundle }: ClusterPlanReport): string {
+function nextLine({ plan, next, bundle }: ClusterPlanReport, noun: string): string {
   if (plan?.steps.length === 0)
     return bundle === undefined || bundle.changes.length === 0
-      ? 'nothing. Merging changes no machine.'
-      : 'merge. No machine changes; the engine takes the bundle from the repository.'
+      ? 'nothing to apply. Merging changes no machines.'
+      : `merge this ${noun}. No machine changes, and the GitOps engine applies the bundle.`
   switch (next.kind) {
     case 'merge':
       return next.window === undefined
-        ? 'merge to run it.'
-        : `merge to run it. It restarts or drains machines, so it begins ${next.window}, or at once with \`/slipway apply\`.`
+        ? `merge this ${noun} to apply the plan.`
+        : `merge this ${noun} to apply the plan. It restarts or drains machines, so it starts in the maintenance window (${next.window}). Comment \`/slipway apply\` to start it sooner.`
     case 'merge-then-apply':
       if (plan?.destroys.some(({ kind }) => kind === 'cluster') === true)
-        return `merge, then comment \`/slipway destroy ${plan.cluster}\`, as many people as the policy asks for: ${plainText(next.why)}.`
-      return `merge, then comment \`/slipway apply\` to run it: ${plainText(next.why)}.`
+        return `merge this ${noun}, then each approver that the policy requires must comment \`/slipway destroy ${plan.cluster}\`. Merging is not enough because ${plainText(next.why)}.`
+      return `merge this ${noun}, then comment \`/slipway apply\`. Merging is not enough because ${plainText(next.why)}.`
     case 'blocked':
-      return `${plainText(next.why)}. Merging does not run this plan.`
+      return `${plainText(next.why)}. Merging does not apply this plan.`
     case 'fork':
-      return 'this pull comes from a fork, so it was planned from its text alone: no runner was asked and no machine was looked at. It is planned against the real machines once merged.'
+      return `this ${noun} comes from a fork, so it was planned from its files alone, without contacting a runner. It is planned against the real machines after the merge.`
     default:
       return next satisfies never
   }
@@ -312,15 +318,15 @@ function footer({ commit, now, docsUrl }: PlanReport, { plan, facts, next, merge
   const parts = [
     ...(plan === undefined ? [] : [`plan \`${plan.digest.slice(0, 8)}\``]),
     `commit ${inlineCode(commit.slice(0, 7))}${mergedWith === undefined ? '' : ` merged with ${inlineCode(mergedWith)}`}`,
-    ...(next.kind === 'fork' ? [] : [factsAge(facts, now)]),
-    ...(docsUrl === undefined ? [] : [`[what these words mean](${encodeURI(docsUrl)})`]),
+    ...(next.kind === 'fork' ? [] : [describeFacts(facts, now)]),
+    ...(docsUrl === undefined ? [] : [`[how to read this plan](${encodeURI(docsUrl)})`]),
   ]
   return `<sub>${parts.join(' · ')}</sub>`
 }
 
-function factsAge(facts: ClusterPlanReport['facts'], now: number): string {
-  if (facts === undefined) return 'no runner has looked at it yet'
-  return `facts ${age(now - Date.parse(facts.takenAt))} old from runner ${inlineCode(facts.runner)}`
+function describeFacts(facts: ClusterPlanReport['facts'], now: number): string {
+  if (facts === undefined) return 'not yet inspected by a runner'
+  return `inspected ${age(now - Date.parse(facts.takenAt))} ago by runner ${inlineCode(facts.runner)}`
 }
 
 /** `40 s`, `12 min`, `3 h`, `2 days`. */

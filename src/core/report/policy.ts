@@ -1,9 +1,10 @@
 import { canonical } from '../canonical.ts'
 import type { Policy } from '../policy/policy.ts'
 import { inlineCode } from './escape.ts'
+import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 
-/** The part of the comment about a pull that changes the rules, empty when they stay what they are. */
-export function reportPolicyChange(before: Policy, after: Policy): string {
+/** The comment section that lists changes to the policy. Empty if there are none. */
+export function reportPolicyChange(before: Policy, after: Policy, prefix: PullRequestPrefix = '#'): string {
   const [old, now] = [rulesOf(before), rulesOf(after)]
   const changes = [...new Set([...old.keys(), ...now.keys()])]
     .filter((rule) => old.get(rule) !== now.get(rule))
@@ -13,13 +14,13 @@ export function reportPolicyChange(before: Policy, after: Policy): string {
     )
   if (changes.length === 0) return ''
   return [
-    '### This pull changes the policy',
+    `### This ${pullRequestNoun(prefix)} changes the policy`,
     changes.join('\n'),
-    'Its own plans are held to the rules from before it as well; later pulls to the new ones alone.\n',
+    'Its own plans must satisfy both the old and the new policy. Later changes follow only the new one.\n',
   ].join('\n\n')
 }
 
-/** `destroy.approvals` → `2`. */
+/** Flattens a policy into its settings, e.g. `destroy.approvals` → `2`. */
 function rulesOf(policy: Policy): ReadonlyMap<string, string> {
   return new Map(
     Object.entries(policy).flatMap(([part, rules]) =>

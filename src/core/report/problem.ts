@@ -3,10 +3,10 @@ import { inlineCode, plainText } from './escape.ts'
 import { fit } from './fit.ts'
 import { count } from './plan-summary.ts'
 
-/** Most problems shown with their remedies in one comment; a file with more has one cause or is no cluster file. */
+/** The most problems that one comment lists. A file with more usually has one root cause, or is not a cluster file. */
 const MAX_SHOWN = 50
 
-/** Everything that is wrong, with its place and what to do, as Markdown list items. */
+/** Renders problems as a Markdown list, each with its location and remedy. */
 export function problemList(problems: readonly (ProblemFields | FileProblem)[]): string {
   const shown = problems.slice(0, MAX_SHOWN).map((problem) => {
     const place = problemLocation(problem)
@@ -18,7 +18,7 @@ export function problemList(problems: readonly (ProblemFields | FileProblem)[]):
   return [...shown, ...(more > 0 ? [`- … and ${count(more, 'more problem')}`] : [])].join('\n')
 }
 
-/** Summary of a check, or a comment of its own: all problems of a spec at once. */
+/** Reports all problems of a spec at once, as a check summary or a comment. */
 export function reportProblems(input: {
   readonly problems: readonly (ProblemFields | FileProblem)[]
   readonly limit: number
@@ -35,7 +35,7 @@ export function reportProblems(input: {
   )
 }
 
-/** `clusters/home/cluster.yaml:14:22`, or wherever else a person has to look. */
+/** The location of a problem, e.g. `clusters/home/cluster.yaml:14:22` or a machine name. */
 export function problemLocation(problem: ProblemFields | FileProblem): string | undefined {
   return 'file' in problem ? `${problem.file}:${problem.line}:${problem.column}` : problem.where
 }

@@ -1,41 +1,41 @@
 import type { Job } from '../model/job.ts'
 import { inlineCode } from './escape.ts'
-import type { PullRequestPrefix } from './pull-request-prefix.ts'
+import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 import { formatTime, offlineSince } from './offline-runner.ts'
 
-/** A merged pull whose change has no job of its own, and why. */
+/** A merged change that has no job of its own, and the reason. */
 export type QueuedChange = { readonly cluster: string } & (
   | {
       readonly why: 'runs-first'
       readonly job: Extract<Job, { state: 'running' }>
     }
-  /** Another merge asks for the present state, which holds this one too. */
+  /** The job of another merge includes this change. */
   | { readonly why: 'covered'; readonly by: number }
-  /** The file was changed again without a pull, and what both ask for waits. */
+  /** The file was then changed by a direct push, and the combined change needs approval. */
   | { readonly why: 'pushed-over' }
 )
 
-/** What the comment says of a cluster while another run of it comes first. */
-export function queuedSection(behind: QueuedChange, mark: PullRequestPrefix, now: number): string {
-  const { cluster } = behind
-  if (behind.why === 'covered')
-    return `### ${inlineCode(cluster)}: in the run of ${mark}${behind.by}\n\n${mark}${behind.by} was merged as well and holds this change too; the run is shown there.`
-  if (behind.why === 'pushed-over')
+/** The comment section for a cluster whose change has no run of its own yet. */
+export function queuedSection(queued: QueuedChange, prefix: PullRequestPrefix, now: number): string {
+  const { cluster } = queued
+  if (queued.why === 'covered')
+    return `### ${inlineCode(cluster)}: included in the run of ${prefix}${queued.by}\n\n${prefix}${queued.by} was also merged and includes this change. Follow the run there.`
+  if (queued.why === 'pushed-over')
     return [
       `### ${inlineCode(cluster)}: waiting`,
-      'After this merge its file was changed again on the default branch, without a pull that was planned. Nobody has seen the plan of both.',
-      '**Next:** comment `/slipway apply` to run it as it is now; `/slipway status` says how it goes.',
+      `After this merge, the cluster file changed again on the default branch without a planned ${pullRequestNoun(prefix)}. The combined plan has not been reviewed.`,
+      '**Next:** comment `/slipway apply` to apply the current spec, and `/slipway status` to check its progress.',
     ].join('\n\n')
-  const { job } = behind
+  const { job } = queued
   const { pull } = job.order
-  const other = pull === undefined ? 'An earlier run' : `The run of ${mark}${pull}`
+  const other = pull === undefined ? 'An earlier run' : `The run of ${prefix}${pull}`
   const { done, total } = job.progress
   const since = offlineSince(job, now)
   if (since === undefined)
-    return `### ${inlineCode(cluster)}: waiting\n\n${other} comes first: runner ${inlineCode(job.runner)} is at it, ${done.length} of ${Math.max(total, done.length)} steps done. This one follows by itself.`
+    return `### ${inlineCode(cluster)}: waiting\n\n${other} is in progress on runner ${inlineCode(job.runner)}, with ${done.length} of ${Math.max(total, done.length)} steps done. This run starts automatically afterwards.`
   return [
-    `### ${inlineCode(cluster)}: waiting, and no word from runner ${inlineCode(job.runner)} since ${formatTime(since, now)}`,
-    `${other} comes first, and its runner has fallen silent in the middle of it.`,
-    `**Next:** start runner ${inlineCode(job.runner)} again (\`slipway runner start\`), or comment \`/slipway cancel\` to give the earlier run up: this one then takes its turn and goes on from what is there.`,
+    `### ${inlineCode(cluster)}: waiting, runner ${inlineCode(job.runner)} offline since ${formatTime(since, now)}`,
+    `${other} must finish first, but its runner went offline.`,
+    `**Next:** restart runner ${inlineCode(job.runner)} (\`slipway runner start\`), or comment \`/slipway cancel\` to cancel the earlier run. This run then continues from the current state.`,
   ].join('\n\n')
 }

@@ -13,71 +13,71 @@ import { type KeyRow, keyTable } from './key-table.ts'
 import { age } from './plan.ts'
 import { count } from './plan-summary.ts'
 import { problemLocation } from './problem.ts'
-import type { PullRequestPrefix } from './pull-request-prefix.ts'
+import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 import { formatTime, offlineSince } from './offline-runner.ts'
 import { stepLabels } from './step-labels.ts'
 
-/** One cluster's run as its comment shows it. */
+/** The data that the run comment shows for one cluster. */
 export interface ClusterRunReport {
   readonly cluster: string
   readonly job: Job
-  /** Steps of the plan, when it is still kept: for the time left and what is behind a failure. */
+  /** The plan's steps, if it is still stored. Used for the time remaining and the steps that a failure blocked. */
   readonly steps?: readonly Omit<PlannedStep, 'step'>[]
-  /** What such steps took here before, as the plan comment counted them. */
+  /** Step durations measured in earlier runs, the same that the plan comment used. */
   readonly pace?: StepDurations
-  /** What a runner saw at the end. */
+  /** The facts that the runner reported at the end. */
   readonly facts?: Facts
-  /** When any runner of the repository was last heard of; absent when none is enrolled or none has called yet. */
+  /** When any runner of the repository last polled. Absent if none is enrolled or none has polled yet. */
   readonly runnerSeen?: Instant
-  /** Runners that may take this job. */
+  /** The number of runners that may claim this job. */
   readonly runners: number
   /** One explanation for each of those runners whose planner version is not the app's. */
   readonly plannerMismatches?: readonly string[]
-  /** The runner that holds it was revoked and can never go on. */
+  /** The runner that holds the lease was revoked and cannot resume. */
   readonly holderRevoked?: boolean
-  /** Page with the kept output; https. */
+  /** The HTTPS URL of the stored log. */
   readonly logUrl?: string
 }
 
-/** It tells how things were then, and stands below sections that tell how they are. */
+/** The reply to a command. It describes a past moment, so it is shown below the sections with the current state. */
 export interface CommandReply {
-  /** Markdown of ours. */
+  /** Trusted Markdown. */
   readonly text: string
   readonly at: Instant
-  /** Login of who gave the command. */
+  /** The login of the user who gave the command. */
   readonly to: string
 }
 
 export interface RunReport {
   readonly runs: readonly ClusterRunReport[]
-  /** Clusters that the pull changes and that have no run for it yet. */
+  /** Clusters that the pull request changes and that have no run for it yet. */
   readonly behind?: readonly QueuedChange[]
-  /** Replacements of keys that the pull is about, Markdown of ours. */
+  /** Sections for the key rotations that belong to the pull request, as trusted Markdown. */
   readonly rotations?: readonly string[]
-  /** Keys of the clusters that it is about. */
+  /** The keys of the affected clusters. */
   readonly keys?: readonly KeyRow[]
-  /** What was said to the last command. */
+  /** The reply to the last command. */
   readonly answer?: CommandReply
   readonly mark: PullRequestPrefix
   /** Milliseconds since the epoch. */
   readonly now: number
-  /** Longest text that the forge takes, in characters. */
+  /** The forge's comment size limit, in characters. */
   readonly limit: number
 }
 
-/** A runner polls every few seconds; after this it is named as the reason why nothing moves. */
-const RUNNER_GONE_MS = 60_000
-/** Machines and things shown with what they have behind them, the newest last. */
-const RECENT = 6
+/** Runners poll every few seconds. After this long without a poll, the comment says that no runner is online. */
+const RUNNER_OFFLINE_MS = 60_000
+/** The most targets whose completed steps are shown above the collapsed list. */
+const MAX_RECENT_TARGETS = 6
 
-/** The run comment, edited in place: where each cluster's run stands, and what to do next when it does not move. */
+/** Renders the run comment, which is edited in place: the state of each run, and what to do if it is blocked. */
 export function reportRun(report: RunReport): string {
   const text = (full: boolean) => () =>
     [
-      ...report.runs.map((run) => section(run, report.now, full)),
+      ...report.runs.map((run) => section(run, report.now, full, report.mark)),
       ...(report.behind ?? []).map((behind) => queuedSection(behind, report.mark, report.now)),
       ...(report.rotations ?? []),
-      ...(report.answer === undefined ? [] : [answered(report.answer, report.now)]),
+      ...(report.answer === undefined ? [] : [replySection(report.answer, report.now)]),
       ...(full && report.keys !== undefined && report.keys.length > 0 ? [keyTable(report.keys)] : []),
     ]
       .join('\n\n---\n\n')
@@ -85,11 +85,11 @@ export function reportRun(report: RunReport): string {
   return fit([text(true), text(false)], report.limit)
 }
 
-function answered({ text, at, to }: CommandReply, now: number): string {
-  return `To ${inlineCode(to)} at ${formatTime(at, now)}:\n\n${text}`
+function replySection({ text, at, to }: CommandReply, now: number): string {
+  return `Reply to ${inlineCode(to)} at ${formatTime(at, now)}:\n\n${text}`
 }
 
-/** `running, 9 of 23 steps, about 8 minutes left`: the state of a run in one line. */
+/** The state of a run in one line, e.g. `running, 9 of 23 steps, about 8 minutes left`. */
 function runTitle(
   run: Pick<ClusterRunReport, 'job' | 'steps' | 'pace' | 'runnerSeen' | 'runners'>,
   now: number,
@@ -99,63 +99,63 @@ function runTitle(
     case 'waiting':
       return 'waiting'
     case 'queued':
-      return `queued${silence(run, now)}`
+      return `queued${runnerAbsence(run, now)}`
     case 'running':
-      if (offlineSince(job, now) !== undefined) return `running, but ${noWord(job, now)}`
-      // What it has to do is not known before it says so.
+      if (offlineSince(job, now) !== undefined) return `running, but ${describeOffline(job, now)}`
+      // The number of steps is unknown until the runner reports it.
       if (job.progress.total === 0) return job.cancelAsked ? 'stopping' : 'running'
       return job.cancelAsked
         ? `stopping, ${done(job.progress)}`
         : `running, ${done(job.progress)}${timeLeft(run, job.progress)}`
     case 'stopped':
-      return `stopped after ${done(job.progress)}`
+      return `failed after ${done(job.progress)}`
     case 'succeeded':
-      return `done, ${count(job.progress.total, 'step')}${tookAll(job.progress)}`
+      return `done, ${count(job.progress.total, 'step')}${totalDuration(job.progress)}`
     case 'cancelled':
       return `cancelled after ${done(job.progress)}`
     case 'superseded':
-      return 'replaced by a newer plan'
+      return 'superseded by a newer plan'
     default:
       return job satisfies never
   }
 }
 
-function section(run: ClusterRunReport, now: number, full: boolean): string {
+function section(run: ClusterRunReport, now: number, full: boolean, prefix: PullRequestPrefix): string {
   const { cluster, job } = run
   const parts = [`### ${inlineCode(cluster)}: ${runTitle(run, now)}`]
   switch (job.state) {
     case 'waiting':
-      parts.push(sentence(job.why), next(job.why, 'Comment `/slipway apply` to run it as it is now.'))
+      parts.push(sentence(job.why), next(job.why, 'Comment `/slipway apply` to apply the current spec.'))
       break
     case 'queued':
       parts.push(queuedText(run, now))
       break
     case 'running':
       if (offlineSince(job, now) !== undefined) {
-        parts.push(...silent(run, job), everything(job.progress, full))
+        parts.push(...offlineParagraphs(run, job), allSteps(job.progress, full))
         break
       }
-      parts.push(progressLines(job.progress, now), everything(job.progress, full))
-      if (job.progress.lastSeq === 0) parts.push('The runner has taken it and is working out the plan for itself.')
+      parts.push(progressLines(job.progress, now), allSteps(job.progress, full))
+      if (job.progress.lastSeq === 0) parts.push('The runner has claimed the job and is verifying the plan.')
       break
     case 'stopped':
-      parts.push(...stopped(run, job.problem, job.progress), everything(job.progress, full))
+      parts.push(...failureParagraphs(run, job.problem, job.progress, prefix), allSteps(job.progress, full))
       break
     case 'succeeded':
       parts.push(
-        [...result(run), ...job.notes.map((note) => `- ${plainText(note)}`)].join('\n'),
-        everything(job.progress, full),
+        [...resultRows(run), ...job.notes.map((note) => `- ${plainText(note)}`)].join('\n'),
+        allSteps(job.progress, full),
       )
       break
     case 'cancelled':
       parts.push(
-        `${plainText(job.by)} asked for it. What was done stands.`,
-        '**Next:** comment `/slipway apply` to go on from there.',
-        everything(job.progress, full),
+        `Cancelled by ${plainText(job.by)}. Completed steps are kept.`,
+        '**Next:** comment `/slipway apply` to resume.',
+        allSteps(job.progress, full),
       )
       break
     case 'superseded':
-      parts.push('The newer plan covers what this one had left.')
+      parts.push('The newer plan includes the remaining steps of this one.')
       break
     default:
       job satisfies never
@@ -166,149 +166,160 @@ function section(run: ClusterRunReport, now: number, full: boolean): string {
 
 function queuedText(run: ClusterRunReport, now: number): string {
   if (run.runners === 0)
-    return 'No runner is enrolled for this repository.\n\n**Next:** `slipway token create`, then `slipway runner enroll` on a machine in that network.'
+    return 'No runner is enrolled for this repository.\n\n**Next:** run `slipway token create`, then run `slipway runner enroll` on a machine that can reach the nodes.'
   const { plannerMismatches = [] } = run
   if (plannerMismatches.length > 0) {
     const others =
       plannerMismatches.length < run.runners
         ? 'Another runner can take the job.'
-        : 'The job starts by itself afterwards.'
+        : 'The job starts automatically afterwards.'
     return [...plannerMismatches.map((text) => plainText(text)), others].join(' ')
   }
-  return silence(run, now) === ''
-    ? 'The next free runner takes it.'
-    : '**Next:** start the runner (`slipway runner start`); it takes the job by itself.'
+  return runnerAbsence(run, now) === ''
+    ? 'Waiting for the next available runner.'
+    : '**Next:** start the runner (`slipway runner start`). It picks up the job automatically.'
 }
 
-/** A runner names its steps itself: what is not of a known kind is foreign text. */
-function words(step: StepId): ReturnType<typeof stepLabels> {
-  const { target, doing, done: word } = stepLabels(step)
-  return { target, doing: plainText(doing), done: plainText(word) }
+/** Step IDs come from the runner, so the label of an unknown step kind is untrusted text. */
+function escapedLabels(step: StepId): ReturnType<typeof stepLabels> {
+  const { target, doing, done: label } = stepLabels(step)
+  return { target, doing: plainText(doing), done: plainText(label) }
 }
 
 type Running = Extract<Job, { state: 'running' }>
 
-function noWord(job: Running, now: number): string {
-  return `no word from runner ${inlineCode(job.runner)} since ${formatTime(offlineSince(job, now) ?? job.leaseUntil, now)}`
+function describeOffline(job: Running, now: number): string {
+  return `runner ${inlineCode(job.runner)} has been offline since ${formatTime(offlineSince(job, now) ?? job.leaseUntil, now)}`
 }
 
-/** A run whose runner died: where it stands, and each of the ways out of it. Says no ages, which would never stop. */
-function silent({ runners, holderRevoked = false }: ClusterRunReport, job: Running): readonly string[] {
+/**
+ * The progress of a run whose runner is offline, and how to recover. It shows no ages, which would need endless edits.
+ */
+function offlineParagraphs({ runners, holderRevoked = false }: ClusterRunReport, job: Running): readonly string[] {
   const { progress } = job
-  const begun = progress.running.map(({ step }) => `${inlineCode(words(step).target)} ${words(step).doing}`)
+  const interrupted = progress.running.map(
+    ({ step }) => `${inlineCode(escapedLabels(step).target)} ${escapedLabels(step).doing}`,
+  )
   const others = runners - (holderRevoked ? 0 : 1)
-  const again = `start runner ${inlineCode(job.runner)} again (\`slipway runner start\`); it goes on by itself.`
+  const restart = `restart runner ${inlineCode(job.runner)} (\`slipway runner start\`) to resume the run.`
   const theOthers =
     others === 1 ? 'the other runner of this repository' : `one of the ${others} other runners of this repository`
-  const takesOver = 'takes the run over by itself with its next call'
-  const ways = holderRevoked
+  const takesOver = 'takes over the run at its next poll'
+  const recovery = holderRevoked
     ? others > 0
-      ? `that runner was revoked; ${theOthers} ${takesOver}, once it is running.`
-      : `that runner was revoked; enrol another one (\`slipway token create\`, \`slipway runner enroll\`), which ${takesOver}.`
+      ? `that runner was revoked. Once it is online, ${theOthers} ${takesOver}.`
+      : `that runner was revoked. Enroll another one (\`slipway token create\`, \`slipway runner enroll\`), which ${takesOver}.`
     : others > 0
-      ? `${again} Or ${theOthers} ${takesOver}.`
-      : `${again} No other runner is enrolled that could take it over.`
+      ? `${restart} Otherwise ${theOthers} ${takesOver}.`
+      : `${restart} No other runner is enrolled.`
   return [
-    `${done(progress)} are done${begun.length === 0 ? '' : `; it had begun: ${begun.join(', ')}`}. What was begun is looked at before anything goes on.`,
-    `**Next:** ${ways} \`/slipway cancel\` gives the run up; what was done stands.`,
+    `${done(progress)} are done${interrupted.length === 0 ? '' : `. In progress: ${interrupted.join(', ')}`}. Interrupted steps are checked before the run resumes.`,
+    `**Next:** ${recovery} To abandon the run, comment \`/slipway cancel\`. Completed steps are kept.`,
   ]
 }
 
-function silence({ runners, runnerSeen }: Pick<ClusterRunReport, 'runners' | 'runnerSeen'>, now: number): string {
+function runnerAbsence({ runners, runnerSeen }: Pick<ClusterRunReport, 'runners' | 'runnerSeen'>, now: number): string {
   if (runners === 0) return ': no runner is enrolled'
-  if (runnerSeen === undefined) return ': no runner has been seen yet'
-  return now - Date.parse(runnerSeen) > RUNNER_GONE_MS ? `: no runner seen since ${formatTime(runnerSeen, now)}` : ''
+  if (runnerSeen === undefined) return ': no runner has connected yet'
+  return now - Date.parse(runnerSeen) > RUNNER_OFFLINE_MS
+    ? `: no runner online since ${formatTime(runnerSeen, now)}`
+    : ''
 }
 
 function progressLines(progress: Progress, now: number): string {
   return [
-    ...doneByTarget(progress).slice(-RECENT),
+    ...doneByTarget(progress).slice(-MAX_RECENT_TARGETS),
     ...progress.running.map(({ step, since, text }) => {
-      const { target, doing } = words(step)
-      const said = text === undefined ? '' : `: ${plainText(text)}`
-      return `◐ ${inlineCode(target)} ${doing}${said} (${age(now - Date.parse(since))})`
+      const { target, doing } = escapedLabels(step)
+      const detail = text === undefined ? '' : `: ${plainText(text)}`
+      return `◐ ${inlineCode(target)} ${doing}${detail} (${age(now - Date.parse(since))})`
     }),
   ].join('<br>\n')
 }
 
-/** `✔ w-2 created, switched on, booted in 41 s`: one line per machine or thing, the one that moved last at the end. */
+/** One line per target, the most recently changed last: `✔ w-2 created, started, booted in 41 s`. */
 function doneByTarget({ done: finished }: Progress): readonly string[] {
-  const targets = new Map<string, { readonly words: string[]; tookMs: number }>()
+  const targets = new Map<string, { readonly labels: string[]; tookMs: number }>()
   for (const { step, outcome, tookMs } of finished) {
-    const { target, done: word } = words(step)
-    const line = targets.get(target) ?? { words: [], tookMs: 0 }
+    const { target, done: label } = escapedLabels(step)
+    const line = targets.get(target) ?? { labels: [], tookMs: 0 }
     targets.delete(target)
-    const said = outcome === 'away' ? LEFT : word
-    if (!line.words.includes(said)) line.words.push(said)
+    const detail = outcome === 'away' ? SKIPPED : label
+    if (!line.labels.includes(detail)) line.labels.push(detail)
     if (outcome === 'applied') line.tookMs += tookMs
     targets.set(target, line)
   }
-  return [...targets].map(([target, { words, tookMs }]) => {
-    const left = words.at(-1) === LEFT
-    const how = tookMs > 0 ? took(tookMs) : left ? '' : ', was so already'
-    return `${left ? '○' : '✔'} ${inlineCode(target)} ${words.join(', ')}${how}`
+  return [...targets].map(([target, { labels, tookMs }]) => {
+    const skipped = labels.at(-1) === SKIPPED
+    const suffix = tookMs > 0 ? took(tookMs) : skipped ? '' : ' (unchanged)'
+    return `${skipped ? '○' : '✔'} ${inlineCode(target)} ${labels.join(', ')}${suffix}`
   })
 }
 
-/** Of an optional machine that does not answer. */
-const LEFT = 'is away and left for another time'
+/** The label for an optional machine that is unreachable. */
+const SKIPPED = 'skipped (unreachable)'
 
 function doneLine({ step, outcome, tookMs }: Progress['done'][number]): string {
-  const { target, done: word } = words(step)
-  if (outcome === 'away') return `○ ${inlineCode(target)} ${LEFT}: not ${word}`
-  const how = outcome === 'already' ? ', was so already' : took(tookMs)
-  return `✔ ${inlineCode(target)} ${word}${how}`
+  const { target, done: label } = escapedLabels(step)
+  if (outcome === 'away') return `○ ${inlineCode(target)} ${SKIPPED}: not ${label}`
+  const suffix = outcome === 'already' ? ' (unchanged)' : took(tookMs)
+  return `✔ ${inlineCode(target)} ${label}${suffix}`
 }
 
-/** All steps so far, folded; without them when the comment would grow too long. */
-function everything({ done: finished, failed }: Progress, full: boolean): string {
+/** A collapsed list of all finished steps. Omitted if the comment would be too long. */
+function allSteps({ done: finished, failed }: Progress, full: boolean): string {
   if (!full || finished.length === 0) return ''
   const lines = [
     ...finished.map(doneLine),
     ...failed.map(({ step, problem }) => `✖ ${inlineCode(step)}: ${plainText(problem.what)}`),
   ]
-  return folded('everything so far', lines.map((line) => `- ${line}`).join('\n'))
+  return folded('All steps so far', lines.map((line) => `- ${line}`).join('\n'))
 }
 
-function stopped({ steps }: ClusterRunReport, problem: ProblemFields, progress: Progress): readonly string[] {
+function failureParagraphs(
+  { steps }: ClusterRunReport,
+  problem: ProblemFields,
+  progress: Progress,
+  prefix: PullRequestPrefix,
+): readonly string[] {
   const failures = progress.failed.length === 0 ? [{ step: undefined, problem }] : progress.failed
   const lines = failures.map(({ step, problem: failure }) => {
-    const { target, doing } = step === undefined ? { target: '', doing: '' } : words(step)
+    const { target, doing } = step === undefined ? { target: '', doing: '' } : escapedLabels(step)
     const subject = step === undefined ? '' : `✖ **${inlineCode(target)} (${doing}):** `
     const place = problemLocation(failure)
     return `${subject}${sentence(failure)}${place === undefined || place === target ? '' : ` At ${inlineCode(place)}.`}`
   })
-  const standing = progress.done.length
-  const remaining = behind(steps, progress)
+  const completed = progress.done.length
+  const remaining = describeNotStarted(steps, progress)
   const first = failures.find(({ problem: { remedy } }) => remedy !== undefined)?.problem.remedy
   return [
     ...lines,
-    `${standing === 0 ? 'Nothing was done before it' : `The other ${count(standing, 'step')} ${standing === 1 ? 'stands' : 'stand'}`}.${remaining}`,
-    `**Next:** ${first === undefined ? '' : `${plainText(first)} Then comment `}${first === undefined ? 'comment ' : ''}\`/slipway apply\` to go on where it stopped, or merge a pull that takes the change back.`,
+    `${completed === 0 ? 'No step was completed' : `The ${count(completed, 'completed step')} ${completed === 1 ? 'is' : 'are'} kept`}.${remaining}`,
+    `**Next:** ${first === undefined ? '' : `${plainText(first)} Then comment `}${first === undefined ? 'comment ' : ''}\`/slipway apply\` to resume, or merge a ${pullRequestNoun(prefix)} that reverts the change.`,
   ]
 }
 
-function behind(steps: ClusterRunReport['steps'], progress: Progress): string {
+function describeNotStarted(steps: ClusterRunReport['steps'], progress: Progress): string {
   if (steps === undefined) return ''
-  const over = new Set([...progress.done, ...progress.failed].map(({ step }) => step))
-  const left = steps.filter(({ id }) => !over.has(id)).length
+  const ended = new Set([...progress.done, ...progress.failed].map(({ step }) => step))
+  const left = steps.filter(({ id }) => !ended.has(id)).length
   return left === 0 ? '' : ` ${count(left, 'step')} did not start.`
 }
 
-/** How far back a loss would go, and how long certificates last. */
+/** The latest backup and the earliest certificate expiry. */
 function recoveryRows(facts: Facts): readonly string[] {
   const newest = facts.backup?.newest?.takenAt
   const certificates = certificateExpiry(facts)
   return [
     ...(newest === undefined
       ? []
-      : [`- newest backup: ${newest.slice(0, 10)} ${newest.slice(11, 16)} UTC, sealed, on the runner`]),
-    ...(certificates === undefined ? [] : [`- ${certificates.what} until ${certificates.until}`]),
+      : [`- Latest backup: ${newest.slice(0, 10)} ${newest.slice(11, 16)} UTC, encrypted, on the runner`]),
+    ...(certificates === undefined ? [] : [`- The ${certificates.what} expire on ${certificates.until}`]),
   ]
 }
 
-/** What exists now: what a person would look up first. */
-function result({ cluster, facts }: ClusterRunReport): readonly string[] {
+/** The state of the cluster after a successful run. */
+function resultRows({ cluster, facts }: ClusterRunReport): readonly string[] {
   if (facts === undefined) return []
   const nodes = Object.entries(facts.kubernetes?.nodes ?? {}).sort(([a], [b]) => (a < b ? -1 : 1))
   return [
@@ -325,7 +336,7 @@ function result({ cluster, facts }: ClusterRunReport): readonly string[] {
   ]
 }
 
-/** Node names in the result; a cluster with more is looked at elsewhere. */
+/** The most node names that the result lists. */
 const MAX_NODES = 30
 
 function gitopsRows(gitops: Facts['gitops'], cluster: string): readonly string[] {
@@ -333,19 +344,19 @@ function gitopsRows(gitops: Facts['gitops'], cluster: string): readonly string[]
   const name = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' }[gitops.engine]
   const { status, deployKey, recipient, version } = gitops
   const at = status?.commit === undefined ? '' : ` at commit ${inlineCode(status.commit.slice(0, 7))}`
-  const said =
+  const detail =
     status === undefined || status.state === 'ready'
       ? ''
       : `, ${status.state}${status.message === undefined ? '' : `: ${plainText(status.message)}`}`
   const remedy = engineProblem(gitops.engine, status, cluster)?.remedy
   return [
-    `- ${name}${version === undefined ? '' : ` ${plainText(version)}`} follows the repository${at}${said}${remedy === undefined ? '' : ` **Next:** ${remedy}`}`,
+    `- ${name}${version === undefined ? '' : ` ${plainText(version)}`} syncs the repository${at}${detail}${remedy === undefined ? '' : ` **Next:** ${remedy}`}`,
     ...(deployKey === undefined || deployKey.fingerprint === ''
       ? []
       : [
-          `- deploy key ${inlineCode(deployKey.fingerprint)}, ${deployKey.registered ? 'registered read-only' : 'not registered'}`,
+          `- Deploy key ${inlineCode(deployKey.fingerprint)}, ${deployKey.registered ? 'registered read-only' : 'not registered'}`,
         ]),
-    ...(recipient === undefined ? [] : [`- secrets are sealed to ${inlineCode(recipient)}`]),
+    ...(recipient === undefined ? [] : [`- Secrets are encrypted to ${inlineCode(recipient)}`]),
   ]
 }
 
@@ -354,18 +365,18 @@ function footer({ job, logUrl }: ClusterRunReport): string {
     `plan \`${job.order.planDigest.slice(0, 8)}\``,
     `commit ${inlineCode(job.order.commit.slice(0, 7))}`,
     ...(job.state === 'running' ? [`runner ${inlineCode(job.runner)}`] : []),
-    ...(logUrl === undefined ? [] : [`[output](${encodeURI(logUrl)})`]),
+    ...(logUrl === undefined ? [] : [`[log](${encodeURI(logUrl)})`]),
   ]
   return `<sub>${parts.join(' · ')}</sub>`
 }
 
 function sentence({ what }: ProblemFields): string {
-  const text = plainText(what, MAX_WHAT)
+  const text = plainText(what, MAX_PROBLEM_TEXT)
   return /[.!?…]$/.test(text) ? text : `${text}.`
 }
 
-/** A failure may quote what a host said; in characters. */
-const MAX_WHAT = 1500
+/** In characters. A failure may quote the output of a host. */
+const MAX_PROBLEM_TEXT = 1500
 
 function next({ remedy }: ProblemFields, otherwise: string): string {
   return `**Next:** ${remedy === undefined ? otherwise : plainText(remedy)}`
@@ -381,11 +392,11 @@ function timeLeft({ steps, pace }: Pick<ClusterRunReport, 'steps' | 'pace'>, pro
   return `, ${formatEstimate(estimateRemaining(steps, finished, pace))} left`
 }
 
-function tookAll({ startedAt, endedAt }: Progress): string {
+function totalDuration({ startedAt, endedAt }: Progress): string {
   return startedAt === undefined || endedAt === undefined ? '' : took(Date.parse(endedAt) - Date.parse(startedAt))
 }
 
-/** Nothing where it would read `in 0 s`. */
+/** Empty if it would read `in 0 s`. */
 function took(ms: number): string {
   return ms < 500 ? '' : ` in ${age(ms)}`
 }

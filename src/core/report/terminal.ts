@@ -3,7 +3,7 @@ import type { FileProblem, ProblemFields } from '../model/problem.ts'
 import { visible } from './escape.ts'
 import { clusterChange, count, headline, impactLabel, describeLoss, type PlanView } from './plan-summary.ts'
 
-/** A plan as plain text, one line per machine, columns aligned; with every step when `steps` is asked for. */
+/** Renders a plan as aligned plain text, one line per machine. With `steps`, it also lists every step. */
 export function terminalPlan(plan: PlanView, options: { readonly steps: boolean }): string {
   const lines = [`${plan.cluster}: ${headline(plan)}`]
   for (const loss of plan.destroys) lines.push('', `  ! destroys ${loss.name}: ${visible(describeLoss(loss))}`)
@@ -21,7 +21,7 @@ export function terminalPlan(plan: PlanView, options: { readonly steps: boolean 
     ),
   )
   const shared = clusterChange(plan)
-  if (shared !== undefined) lines.push(`     the cluster: ${visible(shared.summary)}`)
+  if (shared !== undefined) lines.push(`     Cluster: ${visible(shared.summary)}`)
   const { seconds, widest } = estimate(plan)
   if (options.steps) {
     lines.push('')
@@ -41,14 +41,14 @@ export function terminalPlan(plan: PlanView, options: { readonly steps: boolean 
   }
   lines.push(
     '',
-    `${count(plan.steps.length, 'step')}, up to ${widest} at once, ${formatEstimate(seconds)}. Plan ${plan.digest.slice(0, 8)}.`,
+    `${count(plan.steps.length, 'step')}, up to ${widest} in parallel, ${formatEstimate(seconds)}. Plan ${plan.digest.slice(0, 8)}.`,
   )
   return `${lines.join('\n')}\n`
 }
 
 const SIGNS = { joins: '+', changes: '~', leaves: '-', untouched: ' ' } as const
 
-/** All problems, by file, each with its place, code and remedy. */
+/** Renders problems grouped by file, each with its location, code and remedy. */
 export function terminalProblems(problems: readonly (ProblemFields | FileProblem)[]): string {
   if (problems.length === 0) return 'No problems.\n'
   const byFile = new Map<string, (ProblemFields | FileProblem)[]>()
@@ -77,7 +77,7 @@ export function terminalProblems(problems: readonly (ProblemFields | FileProblem
   return `${lines.join('\n')}\n`
 }
 
-/** Codes stand in a column of their own as long as the texts before them are no longer than this. */
+/** Problem codes are aligned in a column as long as the messages are at most this wide. */
 const WHAT_WIDTH = 80
 
 function columns(rows: readonly (readonly string[])[]): readonly string[] {

@@ -21,9 +21,9 @@ const IdentityState = z.discriminatedUnion('state', [
 export type IdentityState = Infer<typeof IdentityState>
 
 /**
- * Replacing the age identity with which a cluster opens the repository's secrets: the new one is made beside the old
- * one and the cluster gets both, a pull seals the repository to the new one, and once the engine has applied that, the
- * old one is dropped. At every instant the cluster opens what the default branch holds.
+ * The rotation of the age key with which a cluster decrypts its secrets. The cluster first gets the new key in addition
+ * to the old one. A pull request then re-encrypts the SOPS files, and the old key is removed once the engine has
+ * applied it. The cluster can decrypt the default branch at all times.
  */
 export const IdentityRotation = RotationBase.and(IdentityState)
 export type IdentityRotation = Infer<typeof IdentityRotation>
@@ -31,10 +31,10 @@ export type IdentityRotation = Infer<typeof IdentityRotation>
 export type IdentityEvent =
   | { readonly kind: 'delivered'; readonly old: string; readonly fresh: string; readonly at: Instant }
   | { readonly kind: 'offered'; readonly pull: number; readonly at: Instant }
-  /** Nothing in the repository is sealed to the old recipient. */
+  /** No file in the repository is encrypted to the old recipient. */
   | { readonly kind: 'nothing-sealed'; readonly at: Instant }
   | { readonly kind: 'merged'; readonly commit: string; readonly at: Instant }
-  /** The pull was closed, or something was sealed to the old recipient meanwhile: it is offered again. */
+  /** The pull request was closed, or a file was encrypted to the old recipient since. A new one is opened. */
   | { readonly kind: 'stale'; readonly at: Instant }
   | { readonly kind: 'applied'; readonly at: Instant }
   | { readonly kind: 'forgotten'; readonly at: Instant }
@@ -67,7 +67,7 @@ export function nextIdentityAction({ state }: IdentityRotation): NextIdentityAct
   }
 }
 
-/** The rotation after an event; what does not fit its state changes nothing. */
+/** Applies an event to a rotation. An event that does not match the current state is ignored. */
 export function advanceIdentity(rotation: IdentityRotation, event: IdentityEvent): IdentityRotation {
   const { id, cluster, cause, askedAt } = rotation
   const base = { id, cluster, cause, askedAt }
@@ -106,7 +106,7 @@ export function advanceIdentity(rotation: IdentityRotation, event: IdentityEvent
   }
 }
 
-/** A sealed file's recipients after the change, in their order. */
+/** The recipients of an encrypted file after the rotation, in their original order. */
 export function replaceRecipient(
   recipients: readonly string[],
   { old, fresh }: { readonly old: string; readonly fresh: string },

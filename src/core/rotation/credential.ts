@@ -15,9 +15,9 @@ const CredentialState = z.discriminatedUnion('state', [
 export type CredentialState = Infer<typeof CredentialState>
 
 /**
- * Replacing a credential that a component declares: the runner makes a new value and seals it, a pull brings it into the
- * repository, and once the engine has applied that, whatever reads it is restarted. With that the old value is worth
- * nothing, as nobody but the component knows it.
+ * The rotation of a component's credential. The runner generates and encrypts a new value, and a pull request adds it
+ * to the repository. Once the engine has applied it, the workloads that read it are restarted. That invalidates the old
+ * value, because only the component uses it.
  */
 export const CredentialRotation = RotationBase.extend({ component: z.string() }).and(CredentialState)
 export type CredentialRotation = Infer<typeof CredentialRotation>
@@ -25,7 +25,7 @@ export type CredentialRotation = Infer<typeof CredentialRotation>
 export type CredentialEvent =
   | { readonly kind: 'offered'; readonly pull: number; readonly at: Instant }
   | { readonly kind: 'merged'; readonly commit: string; readonly at: Instant }
-  /** The pull was closed: another one is offered. */
+  /** The pull request was closed. A new one is opened. */
   | { readonly kind: 'stale'; readonly at: Instant }
   | { readonly kind: 'restarted'; readonly at: Instant }
   | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
@@ -33,7 +33,7 @@ export type CredentialEvent =
 export const CREDENTIAL_ACTIONS = ['seal-credential', 'restart-readers'] as const
 export type CredentialAction = (typeof CREDENTIAL_ACTIONS)[number]
 
-/** What the runner has to do next; the app watches the pull in between. */
+/** The runner's next action, if any. Between actions, the app watches the pull request. */
 export function nextCredentialAction({ state }: CredentialRotation): CredentialAction | undefined {
   switch (state) {
     case 'asked':
@@ -48,7 +48,7 @@ export function nextCredentialAction({ state }: CredentialRotation): CredentialA
   }
 }
 
-/** The rotation after an event; what does not fit its state changes nothing. */
+/** Applies an event to a rotation. An event that does not match the current state is ignored. */
 export function advanceCredential(rotation: CredentialRotation, event: CredentialEvent): CredentialRotation {
   const { id, cluster, component, cause, askedAt, state } = rotation
   const base = { id, cluster, component, cause, askedAt }

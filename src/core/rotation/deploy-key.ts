@@ -4,12 +4,12 @@ import type { ProblemFields } from '../model/problem.ts'
 import { type Infer, StoredProblem, Timestamp } from '../model/stored.ts'
 
 /**
- * Replacing a key that a cluster uses, without a moment in which none works: the new one is added beside the old one,
- * delivered to the cluster, proved by a fetch that began after the switch, and only then the old one is removed. A
- * rotation is stored, and each run of the app or a runner takes it one state further.
+ * Deploy key rotation without downtime. The new key is registered alongside the old one and delivered to the cluster.
+ * The old key is removed only after a fetch that started after the switch has succeeded. The state is stored, and the
+ * app or a runner advances it one transition at a time.
  */
 
-/** A deploy key at the forge that Slipway registered: only such a key is ever removed. */
+/** A deploy key that Slipway registered with the forge. Slipway never removes any other key. */
 export const RecordedKey = z.object({
   /** The forge's ID of the key. */
   id: z.string(),
@@ -22,7 +22,7 @@ export const RecordedKey = z.object({
 })
 export type RecordedKey = Infer<typeof RecordedKey>
 
-/** Why a key is replaced. */
+/** Why a key is rotated. */
 const Cause = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('person'), login: z.string(), pull: z.int().exactOptional() }),
   z.object({ kind: z.literal('calendar'), every: z.string() }),
@@ -70,7 +70,7 @@ export const Rotation = RotationBase.extend({
 }).and(RotationState)
 export type Rotation = Infer<typeof Rotation>
 
-/** What brought a rotation further, or kept it from going. */
+/** An event that advances a rotation or reports a failure. */
 export type RotationEvent =
   | { readonly kind: 'minted'; readonly publicKey: string; readonly fingerprint: string }
   | { readonly kind: 'registered'; readonly key: RecordedKey }
@@ -81,18 +81,21 @@ export type RotationEvent =
   | { readonly kind: 'compromised'; readonly cause: Cause }
   | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
 
-/** Who has to do what next. */
+/** The next action and who performs it. */
 export type NextAction =
   | { readonly by: 'app'; readonly act: 'register' | 'remove-old' }
   | { readonly by: 'runner'; readonly act: RunnerAction }
   | { readonly by: 'nobody' }
 
-/** `mint` makes the pair, `deliver` gives it to the cluster, `verify` looks for a fetch, `forget` drops the old half. */
+/**
+ * `mint` generates the pair, `deliver` installs it in the cluster, `verify` checks for a fetch, and `forget` deletes
+ * the old private key.
+ */
 export const RUNNER_ACTIONS = ['mint', 'deliver', 'verify', 'forget'] as const
 export type RunnerAction = (typeof RUNNER_ACTIONS)[number]
 
 export function nextAction(rotation: Rotation): NextAction {
-  // A key in wrong hands goes first, whatever stops working by that.
+  // A compromised key is removed first, even though that stops the cluster from syncing.
   if (rotation.cause.kind === 'compromise' && !rotation.oldGone) return { by: 'app', act: 'remove-old' }
   switch (rotation.state) {
     case 'asked':
@@ -114,7 +117,10 @@ export function nextAction(rotation: Rotation): NextAction {
   }
 }
 
-/** The rotation after an event. What does not fit its state was said before or too late, and changes nothing. */
+/**
+ * Applies an event to a rotation. An event that does not match the current state is a duplicate or late, and is
+ * ignored.
+ */
 export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotation {
   const { id, cluster, cause, askedAt, old, oldGone } = rotation
   const base = { id, cluster, cause, askedAt, old, oldGone }
@@ -122,9 +128,9 @@ export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotat
     case 'minted': {
       const { publicKey, fingerprint } = event
       const others = old.filter((key) => key.fingerprint !== fingerprint)
-      // One that an earlier rotation registered and did not deliver may be offered again, if nobody mistrusts it.
-      const offered = others.length < old.length
-      if (rotation.state !== 'asked' || (offered && (others.length === 0 || cause.kind === 'compromise')))
+      // A key that an earlier rotation registered but did not deliver can be reused, unless it may be compromised.
+      const reused = others.length < old.length
+      if (rotation.state !== 'asked' || (reused && (others.length === 0 || cause.kind === 'compromise')))
         return rotation
       return { ...base, old: others, state: 'minted', publicKey, fingerprint }
     }
@@ -144,7 +150,7 @@ export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotat
     case 'old-removed':
       if (rotation.state === 'verified')
         return { ...base, oldGone: true, state: 'removed', fresh: rotation.fresh, at: event.at }
-      return cause.kind === 'compromise' && !oldGone ? { ...withoutTrouble(rotation), oldGone: true } : rotation
+      return cause.kind === 'compromise' && !oldGone ? { ...withoutFailure(rotation), oldGone: true } : rotation
     case 'forgotten':
       return rotation.state === 'removed' && rotation.fresh.fingerprint === event.fingerprint
         ? { ...base, state: 'done', fresh: rotation.fresh, at: event.at }
@@ -166,31 +172,34 @@ export function isFinished(rotation: Rotation): boolean {
   return rotation.state === 'done'
 }
 
-function withoutTrouble(rotation: Rotation): Rotation {
+function withoutFailure(rotation: Rotation): Rotation {
   const { trouble: _, ...rest } = rotation
   return rest
 }
 
-/** The part of a fingerprint that titles carry and that confirms which key is meant. */
+/** The fingerprint prefix used in key titles and to confirm a revocation. */
 export const shortFingerprint = (fingerprint: string): string => fingerprint.replace(/^SHA256:/, '').slice(0, 8)
 
-/** Title of a cluster's deploy key at the forge: a later run finds its own by it, a person tells two apart. */
+/** The title of a cluster's deploy key. Slipway finds its own keys by it, and users can tell two keys apart. */
 export function deployKeyTitle(cluster: string, fingerprint: string): string {
   return `slipway/${cluster} ${shortFingerprint(fingerprint)}`
 }
 
 const DAY_MS = 24 * 3_600_000
 
-/** When a key of this age limit has to be replaced. @param every - `90d` */
+/**
+ * When a key is due for rotation.
+ * @param every - The rotation interval, e.g. `90d`.
+ */
 export function dueAt(since: Instant, every: string): Instant {
   return new Date(Date.parse(since) + Number.parseInt(every, 10) * DAY_MS).toISOString()
 }
 
-/** What stops working when the old key is removed before the cluster has another one. */
+/** The consequences of removing the old key before the cluster has a new one. */
 export function revocationImpact(cluster: string): readonly string[] {
   return [
-    `${cluster} fetches nothing from its repository until the new key is delivered: usually a minute, as long as the runner is up.`,
-    'What runs goes on running; merges reach it only after that.',
-    'Whoever holds the old key cannot read the repository with it any more.',
+    `${cluster} cannot sync from its repository until the new key is delivered. That usually takes a minute if the runner is online.`,
+    'Workloads keep running, but merged changes reach the cluster only after that.',
+    'The old key can no longer read the repository.',
   ]
 }

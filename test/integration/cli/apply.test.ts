@@ -379,7 +379,7 @@ describe('slipway apply on one’s own machine', () => {
     renameSync(local!, enrolled!)
     const status = await run(['status'])
     expect(status.out).toMatch(/w-1 +worker +Ready/)
-    expect(status.out).toMatch(/certificates of the control plane: until \d{4}-\d\d-\d\d/)
+    expect(status.out).toMatch(/control plane certificates: until \d{4}-\d\d-\d\d/)
     expect([status.status, status.out]).toEqual([0, expect.any(String)])
     for (const command of [['plan'], ['apply', 'home', '--dry-run']])
       expect((await run(command)).out).toContain('home: nothing to change')

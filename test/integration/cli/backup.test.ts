@@ -124,7 +124,7 @@ describe.each(CLUSTERS)('a cluster of %s whose only control plane and runner are
     writeFileSync(spec, text.replace('backup: { etcd: { ', `backup: { etcd: { ${bucket}, `))
     expect((await run(['backup', 'list'])).out).toContain('1 of 1 are not in https://s3.example.org/home-etcd')
     writeFileSync(spec, text)
-    expect((await run(['status'])).out).toMatch(/newest backup of \d{4}-\d\d-\d\d \d\d:\d\d UTC/)
+    expect((await run(['status'])).out).toMatch(/latest backup \d{4}-\d\d-\d\d \d\d:\d\d UTC/)
     const shown = await run(['backup', 'show', 'kept.tar.age', '--identity', 'recovery.agekey'])
     expect(shown.out).toMatch(/home, .*, by hand\n.*cp-1 \(10\.4\.0\.11\), Kubernetes 1\.36/)
     expect(shown.out).toContain('✔ whole')

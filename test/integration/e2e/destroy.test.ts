@@ -51,7 +51,7 @@ describe.each(['gitlab', 'github'] as const)('the end of a cluster on %s', (forg
     expect(vmids()).toEqual([401, 402, 403, 448])
 
     await site.forge.comment(REPOSITORY, pull.number, 'grace', '/slipway destroy home')
-    const run = await site.run(pull, (body) => /### .*: (done|stopped)/.test(body))
+    const run = await site.run(pull, (body) => /### .*: (done|failed)/.test(body))
     expect(run).toContain('### `home`: done')
     expect(vmids()).toEqual([448])
     expect(before.map((title) => title.replace(/ [^ ]*$/, ''))).toEqual(['slipway runner', 'slipway/home'])

@@ -34,7 +34,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
     )
   /** Five machines take a while: what is waited for at a time is one part of it. */
   const ended = async (pull: SimPullRequest, ...parts: readonly string[]) => {
-    const over = (body: string) => /: (done|stopped)/.test(body)
+    const over = (body: string) => /: (done|failed)/.test(body)
     for (const part of parts) await site.run(pull, (body) => over(body) || body.includes(part))
     return site.run(pull, over)
   }

@@ -62,7 +62,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
       '      disk: 40GiB\n      labels: { homelab/shelf: top }\n',
     )
     const pull = await site.openPull({ [FILE]: labelled })
-    expect(await site.plan(pull)).toContain('3 change live, nothing is destroyed')
+    expect(await site.plan(pull)).toContain('3 are updated in place, nothing is destroyed')
     await runner.stop()
     site.world.proxmox.control.setConfig(401, { memory: '2048' })
     runner = site.startRunner()
@@ -72,7 +72,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
     expect(stopped).toContain('cp-1')
     await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
     expect(await site.run(pull, (body) => body.includes('waiting'))).toContain(
-      'cp-1: live was reviewed, reboot is needed now',
+      'cp-1: the reviewed impact was live, but it is now reboot',
     )
     await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
     await site.run(pull, (body) => body.includes(': done'))
@@ -97,7 +97,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
     await site.run(pull, (body) => body.includes('ada did'))
     expect(site.world.proxmox.control.vm(403)).toBeDefined()
     await site.forge.comment(REPOSITORY, pull.number, 'grace', '/slipway apply')
-    const run = await site.run(pull, (body) => /: (done|stopped)/.test(body))
+    const run = await site.run(pull, (body) => /: (done|failed)/.test(body))
     expect(run).toContain('### `home`: done')
     expect(await site.kubectl('get', 'nodes', '-o', 'name')).toBe('node/cp-1\nnode/w-1')
     expect(site.world.proxmox.control.vms().map(({ vmid }) => vmid)).toEqual([401, 402, 448])

@@ -33,7 +33,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     const text = withMistakes(site.spec)
     const pull = await site.openPull({ [ATTIC]: text })
     const plan = await site.plan(pull)
-    expect(plan).toContain('### `attic`: 3 problems, nothing planned')
+    expect(plan).toContain('### `attic`: 3 problems, no plan')
     const annotations = await site.until('annotations', async () => {
       const found = await site.forge.annotations(REPOSITORY, pull.headSha)
       return found.length >= 3 ? found : undefined
@@ -59,7 +59,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     const fork = await site.forge.fork(REPOSITORY, 'mallory')
     const pull = await site.openPull({ [FILE]: site.spec }, { author: 'mallory', from: fork.fullName })
     const plan = await site.plan(pull)
-    expect(plan).toContain('planned from its text alone')
+    expect(plan).toContain('planned from its files alone')
     expect(plan).toContain('a new cluster of 3 machines')
     await settled()
     expect((await site.forge.pull(REPOSITORY, pull.number)).headSha).toBe(pull.headSha)
@@ -84,7 +84,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     expect(await site.run(pull, () => true)).toContain('waiting')
     await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
     expect(await site.run(pull, (body) => body.includes('queued'))).toContain(
-      '### `home`: queued: no runner has been seen yet',
+      '### `home`: queued: no runner has connected yet',
     )
     await site.forge.merge(REPOSITORY, offered.number, 'ada')
   })
@@ -96,7 +96,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     const answer = (part: string) => site.run(pull!, (body) => body.includes(part))
 
     await say('ada', 'Let us see.\n/slipway status')
-    expect(await answer('`home`: is queued.')).toContain('queued: no runner has been seen yet')
+    expect(await answer('`home`: is queued.')).toContain('queued: no runner has connected yet')
 
     await site.forge.grant(REPOSITORY, 'mallory', 'read')
     const before = (await comments(number)).length
@@ -138,8 +138,8 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     await store.put(key, { ...value, lastSeen: new Date(Date.now() - 3_600_000).toISOString() }, version)
     const [pull] = (await site.forge.pulls(REPOSITORY)).filter(({ headRepo }) => headRepo !== REPOSITORY)
     await sweep(site.serving.app)
-    const run = await site.run(pull!, (body) => body.includes('no runner seen since'))
-    expect(run).toMatch(/### `home`: queued: no runner seen since .*\d\d:\d\d/)
+    const run = await site.run(pull!, (body) => body.includes('no runner online since'))
+    expect(run).toMatch(/### `home`: queued: no runner online since .*\d\d:\d\d/)
     expect(run).toContain('start the runner')
   })
 

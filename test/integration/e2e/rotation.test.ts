@@ -24,9 +24,9 @@ describe.each(SITES)('the deploy key of a cluster that follows its repository wi
 
     await site.forge.comment(REPOSITORY, pull.number, 'mallory', '/slipway rotate keys home')
     await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway rotate keys home')
-    const run = await site.run(pull, (body) => body.includes('deploy key replaced'))
-    expect(run).toContain('ada asked for it.')
-    expect(run).toContain('✔ old private half dropped')
+    const run = await site.run(pull, (body) => body.includes('deploy key rotated'))
+    expect(run).toContain('Requested by ada.')
+    expect(run).toContain('✔ Delete the old private key')
     const [after, ...more] = await clusterKeys(site)
     expect(more).toEqual([])
     expect(after).toMatchObject({ readOnly: true })
@@ -59,7 +59,7 @@ test('a deploy key in wrong hands goes when its own letters are named, and what 
 
   await say('/slipway revoke keys home')
   const warned = await site.run(pull, (body) => body.includes('/slipway revoke keys home '))
-  expect(warned).toContain('home fetches nothing from its repository until the new key is delivered')
+  expect(warned).toContain('home cannot sync from its repository until the new key is delivered')
   expect((await clusterKeys(site)).map(({ key }) => key)).toEqual([before?.key])
   await say('/slipway revoke keys home AAAAAAAA')
   await site.run(pull, (body) => body.includes('nothing was done'))
@@ -67,8 +67,8 @@ test('a deploy key in wrong hands goes when its own letters are named, and what 
 
   const [, code] = /`\/slipway revoke keys home (\S{8})`/.exec(warned) ?? []
   await say(`/slipway revoke keys home ${code}`)
-  const done = await site.run(pull, (body) => body.includes('deploy key replaced'))
-  expect(done).toContain('ada said that the old key is in wrong hands, so it went first.')
+  const done = await site.run(pull, (body) => body.includes('deploy key rotated'))
+  expect(done).toContain('ada reported the old key as compromised, so it was removed first.')
   const [after, ...more] = await clusterKeys(site)
   expect(more).toEqual([])
   expect(after?.key).not.toBe(before?.key)

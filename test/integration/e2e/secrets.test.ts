@@ -40,7 +40,7 @@ describe.each(SITES)('a secret in the repository of a cluster with %s on %s', (e
     const pull = await site.mergedPull({ [FILE]: site.spec })
     const run = await site.run(pull)
     expect(run).toContain('### `home`: done')
-    const recipient = /secrets are sealed to `(age1[0-9a-z]+)`/.exec(run)?.[1]
+    const recipient = /Secrets are encrypted to `(age1[0-9a-z]+)`/.exec(run)?.[1]
     expect(recipient).toBeDefined()
     expect(await site.stepsLeft()).toEqual([])
 

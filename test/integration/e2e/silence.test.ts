@@ -39,11 +39,11 @@ describe.each(['gitlab', 'github'] as const)('a runner that dies in the middle, 
 
     await leaseRunsOut(site)
     await sweep(site.serving.app)
-    const silent = await site.run(pull, (body) => body.includes('no word from runner `closet`'))
+    const silent = await site.run(pull, (body) => body.includes('runner `closet` has been offline'))
     expect(silent).toContain('start runner `closet` again')
     expect(silent).toContain('`/slipway cancel`')
-    expect(await site.run(later, (body) => body.includes('no word from runner'))).toContain(
-      'its runner has fallen silent in the middle of it',
+    expect(await site.run(later, (body) => body.includes('runner `closet` offline since'))).toContain(
+      'its runner went offline',
     )
 
     site.startRunner()

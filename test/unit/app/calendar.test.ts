@@ -142,9 +142,9 @@ test('the board has everything with its age and its end, in the comment as well'
     status?.keys.map(({ what, key, since: from, due }) => [what, key, from?.slice(0, 10), due?.slice(0, 10)]),
   ).toEqual([
     ['deploy key, Ed25519', fingerprint, day, '2027-02-19'],
-    ['age identity', recipient, day, '2027-11-21'],
+    ['age key', recipient, day, '2027-11-21'],
     ['credential', 'valkey', day, '2026-12-21'],
-    ['certificates of its control plane', 'cp-1', undefined, '2027-02-21'],
+    ['control plane certificates', 'cp-1', undefined, '2027-02-21'],
   ])
 
   await h.store.put(
@@ -159,7 +159,7 @@ test('the board has everything with its age and its end, in the comment as well'
   const comment = h.forge.comments.get(`${number}/run`)
   expect(comment).toContain('| `the app itself` | token for gitlab | `slipway` | in use | 2026-11-21 | 2027-01-01 |')
   expect(comment).toContain('| `home` | credential | `valkey` | in use | 2026-11-21 | 2026-12-21 |')
-  expect(comment).toContain('| `home` | certificates of its control plane | `cp-1` | in use |  | 2027-02-21 |')
+  expect(comment).toContain('| `home` | control plane certificates | `cp-1` | in use |  | 2027-02-21 |')
   expect(comment).not.toContain('GitHub')
 })
 

@@ -89,7 +89,7 @@ describe.each([
       })
       const said = (text: string) =>
         until(async () => (await sim.comments(FULL, number)).find(({ body }) => body.includes(text)))
-      await said('merge to run it')
+      await said('request to apply the plan.')
       const { headSha: head } = await until(async () => {
         const pull = await sim.pull(FULL, number)
         const checks = await sim.checks(FULL, pull.headSha)
@@ -151,8 +151,8 @@ describe.each([
       for (const from of [{ author: 'ada' }, { author: 'rob', from: fullName }]) {
         const { number } = await sim.openPull(FULL, { branch: `leak-${from.author}`, files, title: 'A leak', ...from })
         const comment = await until(async () => (await sim.comments(FULL, number)).find(({ byApp }) => byApp))
-        expect(comment.body).toContain('secret file in clear')
-        expect(comment.body).toContain('Change the credential')
+        expect(comment.body).toContain('unencrypted secret file')
+        expect(comment.body).toContain('Rotate the credential')
         const { headSha } = await sim.pull(FULL, number)
         const check = await until(async () =>
           (await sim.checks(FULL, headSha)).find(({ state }) => state === 'failure'),

@@ -30,7 +30,7 @@ test('a pull that brings a looser policy says so, and is held to the one from be
   h.forge.push('loose', { [POLICY]: LOOSE })
   const number = await pulled(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'loose' })
   const comment = h.forge.comments.get(`${number}/plan`)
-  expect(comment).toContain('### This pull changes the policy')
+  expect(comment).toContain('### This pull request changes the policy')
   expect(comment).toContain('- `destroy.approvals`: `2` → `1`')
   expect(comment).toContain('- `apply.people`: `["ada","grace"]` → `[]`')
 
@@ -53,7 +53,7 @@ test('a policy that was merged by itself counts for what waits and for what come
   h.forge.push('loose', { [POLICY]: LOOSE })
   const number = h.forge.open('loose')
   await h.hint({ kind: 'pull-changed', number })
-  expect(h.forge.comments.get(`${number}/plan`)).toContain('### This pull changes the policy')
+  expect(h.forge.comments.get(`${number}/plan`)).toContain('### This pull request changes the policy')
   h.forge.merge(number)
   await h.hint({ kind: 'pull-changed', number })
   await say(h, 1, 'mallory')

@@ -101,7 +101,7 @@ test('a branch that the app may not push to has its plan, and what is missing is
   const comment = h.forge.comments.get(`${number}/plan`)
   expect(comment).toContain('The bundle was not committed')
   expect(comment).toContain('not allowed to push into this branch')
-  expect(comment).toContain('merge to run it')
+  expect(comment).toContain('request to apply the plan.')
   expect(h.forge.checks.get(h.forge.head('add-home'))).toMatchObject({
     state: 'failure',
     title: expect.stringContaining('bundle of home'),

@@ -238,7 +238,7 @@ describe('the answer to `/slipway revoke keys`', () => {
     expect(answer).toContain('**its key still works**')
     expect(answer).toContain('the forge lets nobody remove keys')
     expect(answer).toContain('Give the app Administration.')
-    expect(answer).toContain('deploy key being taken away')
+    expect(answer).toContain('revoking the deploy key')
     expect(answer).not.toContain('taken away, and replaced.')
     expect(atForge()).toEqual([first.publicKey])
     h.advance(31_000)

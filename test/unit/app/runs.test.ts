@@ -62,7 +62,7 @@ describe('a job', () => {
     const next = await runner.take()
     await runner.events(next.order.id, next.fence, numbered([STARTED]))
     await h.drain()
-    expect(h.forge.comments.get(`${number}/plan`)).toContain('About 3 hours')
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('Estimated time: about 3 hours')
     expect(h.forge.comments.get(`${number}/run`)).toContain('about 3 hours left')
   })
 

@@ -65,8 +65,8 @@ describe('a pull with a secret in clear', () => {
     const h = await withRules(['ada', ada.recipient])
     const { comment, check } = await reviewed(h, { [DB]: SECRET })
     expect(check).toMatchObject({ state: 'failure', annotations: [{ file: DB, line: 3, code: 'sops.not-sealed' }] })
-    expect(comment).toContain('1 secret file in clear')
-    expect(comment).toContain('Change the credential')
+    expect(comment).toContain('1 unencrypted secret file')
+    expect(comment).toContain('Rotate the credential')
     expect(comment).toContain(`slipway secrets encrypt -i '${DB}'`)
     expect(comment).toContain('git push --force-with-lease')
   })
@@ -75,8 +75,8 @@ describe('a pull with a secret in clear', () => {
     const h = await withRules(['ada', ada.recipient])
     const sealed = (await seal(DB, [ada.recipient])).replace('stringData:\n', `$&    token: ${CANARY}\n`)
     const alone = await reviewed(h, { [DB]: sealed })
-    expect(alone.comment).toContain('1 secret file in clear')
-    expect(alone.comment).toContain(`# '${DB}' is sealed in part`)
+    expect(alone.comment).toContain('1 unencrypted secret file')
+    expect(alone.comment).toContain(`# '${DB}' is partially encrypted`)
     expect(alone.comment).toContain('slipway secrets set')
     expect(alone.comment).not.toContain('slipway secrets encrypt')
     const both = await reviewed(h, { [DB]: sealed, 'apps/b.sops.yaml': SECRET })
@@ -110,7 +110,7 @@ describe('a pull with a secret in clear', () => {
     const file = 'clusters/home/apps/db.yaml'
     const { comment, check } = await reviewed(h, { [file]: SECRET })
     expect(check).toMatchObject({ state: 'failure', annotations: [{ file, line: 3, code: 'sops.not-sealed' }] })
-    expect(comment).toContain('1 secret file in clear')
+    expect(comment).toContain('1 unencrypted secret file')
     const sealed = file.replace('.yaml', '.sops.yaml')
     expect(comment).toContain(`git mv '${file}' '${sealed}'`)
     expect(comment).toContain(`slipway secrets encrypt -i '${sealed}'`)
@@ -122,7 +122,7 @@ describe('a pull with a secret in clear', () => {
     const many = Array.from({ length: 102 }, (_, i) => [`clusters/home/apps/${i}.yaml`, `kind: ConfigMap # ${i}\n`])
     const { comment, check } = await reviewed(h, Object.fromEntries(many))
     expect(check?.state).toBe('success')
-    expect(comment).toContain('2 manifests not looked at for secrets in clear')
+    expect(comment).toContain('2 manifests not scanned for unencrypted secrets')
   })
 
   test('hidden behind rules of the file itself is found', async () => {
@@ -171,8 +171,8 @@ describe('who can open it', () => {
     const rules = { '.sops.yaml': config(['ada', ada.recipient]) }
     const { comment, check } = await reviewed(h, rules)
     expect(check?.annotations).toMatchObject([{ file: DB, code: 'sops.recipient-extra' }])
-    expect(comment).toMatch(/`bob \(age1\S+\)` is taken out/)
-    expect(comment).toContain('from history too')
+    expect(comment).toMatch(/`bob \(age1\S+\)` is removed from/)
+    expect(comment).toContain('and their Git history')
     const done = await reviewed(h, { ...rules, [DB]: await seal(DB, [ada.recipient]) })
     expect(done.check?.state).toBe('success')
   })
@@ -183,7 +183,7 @@ describe('who can open it', () => {
       '.sops.yaml': config(['ada', ada.recipient], ['bob', bob.recipient]),
     })
     expect(check?.state).toBe('success')
-    expect(comment).toMatch(/`bob \(age1\S+\)` may open sealed files once this is merged/)
+    expect(comment).toMatch(/`bob \(age1\S+\)` can decrypt secrets after the merge/)
   })
 
   test.each([
@@ -207,7 +207,7 @@ describe('who can open it', () => {
   ])('a pull that lets in a key of %s says so', async (_, change, named) => {
     const h = await withRules(['ada', ada.recipient])
     const { comment } = await reviewed(h, { '.sops.yaml': change(config(['ada', ada.recipient])) })
-    expect(comment).toContain(`\`${named}\` may open sealed files once this is merged`)
+    expect(comment).toContain(`\`${named}\` can decrypt secrets after the merge`)
   })
 
   test('a file sealed to a key that is not age, and that no rule names, is refused', async () => {
@@ -290,11 +290,11 @@ test('the way to undo a leak and who comes are told before the room ends, howeve
   )
   expect(comment.length).toBeLessThanOrEqual(12_000)
   for (const said of [
-    'How to undo it',
+    'Treat these values as leaked',
     'slipway secrets check --install-hook',
     'bob',
     'sops.not-sealed',
-    'did not fit',
+    'Truncated to fit',
   ])
     expect(comment).toContain(said)
 })

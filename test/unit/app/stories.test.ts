@@ -39,7 +39,7 @@ describe('a pull that adds a cluster', () => {
     expect(h.logged).toEqual([])
     const head = h.forge.head('add-home')
     expect(h.forge.writes).toEqual(['commit add-home', `comment ${number}/plan`, `check ${head.slice(0, 7)}`])
-    expect(h.forge.comments.get(`${number}/plan`)).toContain('merge to run it')
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('request to apply the plan.')
     expect(h.forge.checks.get(head)).toMatchObject({ state: 'success', annotations: [] })
     expect(h.forge.text(head, 'clusters/home/gitops/flux-system/gotk-sync.yaml')).toContain('forge.test/ada/homelab')
     expect((await pullOf(h, number))?.reviews['home']?.digest).toMatch(/^[0-9a-f]{64}$/)
@@ -96,7 +96,7 @@ describe('a pull that adds a cluster', () => {
       const h = await harness()
       await merged(h)
       const spec = homeSpec().replace('gitops: {', `gitops: { apps: ${folder},`)
-      const warning = `⚠ \`${folder}\` holds no files`
+      const warning = `⚠ \`${folder}\` is empty`
       const number = await pulled(h, { spec, branch: 'move' })
       expect(h.forge.text(h.forge.head('move'), 'clusters/home/gitops/components/apps.yaml')).toContain(folder)
       expect(h.forge.text(h.forge.head('move'), `${folder}/kustomization.yaml`)).toBeUndefined()
@@ -452,7 +452,7 @@ describe('after the merge', () => {
     h.forge.push('bye', { [SPEC]: null })
     const number = h.forge.open('bye')
     await h.hint({ kind: 'pull-changed', number })
-    expect(h.forge.comments.get(`${number}/plan`)).toContain('no machine is touched')
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('no machine is changed')
     h.forge.merge(number)
     await h.hint({ kind: 'pull-changed', number })
     expect(await jobOf(h)).toMatchObject({ state: 'cancelled' })

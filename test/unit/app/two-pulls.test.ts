@@ -53,7 +53,7 @@ test('of two merges that are first looked at together, one has the run and the o
   await h.hint({ kind: 'pull-changed', number: worker })
   await h.hint({ kind: 'pull-changed', number: label })
   expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: label } })
-  const held = `### \`home\`: in the run of #${label}`
+  const held = `### \`home\`: included in the run of #${label}`
   expect(h.forge.comments.get(`${worker}/run`)).toContain(held)
   // It stays what it was when others follow.
   await merged(h, { spec: homeSpec(['w-1', 'w-2', 'w-3']), branch: 'later' })
@@ -69,7 +69,7 @@ test('a push after a merge is not taken for a part of it', async () => {
   h.forge.push('main', BOTH)
   await h.hint({ kind: 'pull-changed', number: label })
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.not-reviewed' } })
-  expect(h.forge.comments.get(`${label}/run`)).toContain('its file was changed again on the default branch')
+  expect(h.forge.comments.get(`${label}/run`)).toContain('the cluster file changed again on the default branch')
 })
 
 /** What a runner sees once everything that the file asks for is there. */
@@ -97,7 +97,7 @@ describe('an open pull whose file has changed on the default branch', () => {
     const plan = h.forge.comments.get(`${label}/plan`)
     expect(plan).not.toBe(before)
     expect(plan).toContain('nothing is destroyed')
-    expect(plan).not.toContain('lost for good')
+    expect(plan).not.toContain('permanently lost')
     expect(plan).toContain('merged with `main`')
     h.forge.merge(label, BOTH)
     await h.hint({ kind: 'pull-changed', number: label })

@@ -60,7 +60,9 @@ test('what has begun goes on past the end, with another runner too', async () =>
 
 test('a merge before it says so in the plan and begins by itself, and then a runner has its whole time', async () => {
   const { h, runner, comment, after } = await restarting(ON_FRIDAY)
-  expect(comment('plan')).toContain('so it begins from 22:00 to 02:00 UTC on fri, or at once with `/slipway apply`')
+  expect(comment('plan')).toContain(
+    'so it starts in the maintenance window (from 22:00 to 02:00 UTC on fri). Comment `/slipway apply` to start it sooner',
+  )
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.window' } })
   expect(comment('run')).toContain('which opens at 2026-11-27 22:00 UTC')
   expect(await after(6 * 24 * HOUR_MS)).toMatchObject({ state: 'waiting' })

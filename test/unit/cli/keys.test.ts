@@ -90,9 +90,9 @@ describe('keys of clusters from the command line', () => {
     const shown = await run('keys', 'status')
     expect(shown.status).toBe(2)
     expect(shown.out).toMatch(
-      new RegExp(`home +deploy key +${FINGERPRINT} +in use +\\d+ days old, due since \\d+ days`),
+      new RegExp(`home +deploy key +${FINGERPRINT} +in use +\\d+ days old, overdue by \\d+ days`),
     )
-    expect(shown.out).toMatch(/the app itself +token for gitlab +slipway +in use +\d+ days old, due since \d+ days/)
+    expect(shown.out).toMatch(/the app itself +token for gitlab +slipway +in use +\d+ days old, overdue by \d+ days/)
     expect(shown.out).toMatch(/runner closet +Git key +SHA256:\S+ +in use +\d+ days old, replaced by enrolling again/)
     const json = JSON.parse((await run('--json', 'keys', 'status', 'home')).out) as { clusters: object[] }
     expect(json.clusters).toMatchObject([
@@ -104,7 +104,7 @@ describe('keys of clusters from the command line', () => {
   test('taking a key away says what breaks, and does nothing without the right letters', async () => {
     const warned = await run('keys', 'revoke', 'home')
     expect(warned.status).toBe(2)
-    expect(warned.out).toContain('home fetches nothing from its repository until the new key is delivered')
+    expect(warned.out).toContain('home cannot sync from its repository until the new key is delivered')
     expect(warned.out).toContain('slipway keys revoke home --confirm abcdefgh')
     const wrong = await run('keys', 'revoke', 'home', '--confirm', 'zzzzzzzz')
     expect(wrong).toMatchObject({ status: 2 })

@@ -472,10 +472,10 @@ describe('render', () => {
     const { folder } = repository
     const apps = join(folder, 'clusters/home/apps')
     rmSync(apps, { recursive: true })
-    expect((await slipway(folder, ['render'])).out).not.toContain('holds no files')
+    expect((await slipway(folder, ['render'])).out).not.toContain('is empty')
     expect(readdirSync(apps)).toEqual(['kustomization.yaml', 'welcome.yaml'])
     rmSync(apps, { recursive: true })
-    expect((await slipway(folder, ['render'])).out).toContain('! `clusters/home/apps` holds no files')
+    expect((await slipway(folder, ['render'])).out).toContain('! `clusters/home/apps` is empty')
     await slipway(folder, ['init'])
     expect(existsSync(apps)).toBe(false)
   })

@@ -22,20 +22,17 @@ const words = (takenAt: string, newest?: string) => {
 test('a backup is late an hour after its time, and who reads it learns since when', () => {
   expect(words('2026-11-21T12:30:00.000Z', '2026-11-21T00:00:10.000Z')).toEqual([
     false,
-    'newest backup of 2026-11-21 00:00 UTC',
+    'latest backup 2026-11-21 00:00 UTC',
   ])
   expect(words('2026-11-21T13:30:00.000Z', '2026-11-21T00:00:10.000Z')).toEqual([
     true,
-    'newest backup of 2026-11-21 00:00 UTC, one has been due since 2026-11-21 12:00 UTC',
+    'latest backup 2026-11-21 00:00 UTC, overdue since 2026-11-21 12:00 UTC',
   ])
   expect(words('2026-11-21T13:30:00.000Z', '2026-11-21T12:00:10.000Z')).toEqual([
     false,
-    'newest backup of 2026-11-21 12:00 UTC',
+    'latest backup 2026-11-21 12:00 UTC',
   ])
-  expect(words('2026-11-21T13:30:00.000Z')).toEqual([
-    true,
-    'no backup yet, one has been due since 2026-11-21 12:00 UTC',
-  ])
+  expect(words('2026-11-21T13:30:00.000Z')).toEqual([true, 'no backup yet, overdue since 2026-11-21 12:00 UTC'])
 })
 
 test('a bucket that has none since the last time is told, as long as there is a backup that could be in it', () => {
@@ -47,13 +44,13 @@ test('a bucket that has none since the last time is told, as long as there is a 
     return [state.overdue, state.uncopied, describeBackup(state)]
   }
   const taken = '2026-11-21T12:00:10.000Z'
-  const last = 'newest backup of 2026-11-21 12:00 UTC'
+  const last = 'latest backup 2026-11-21 12:00 UTC'
   expect(told(taken, taken)).toEqual([false, false, last])
-  expect(told(taken)).toEqual([false, true, `${last}, which is not in the bucket: none is`])
+  expect(told(taken)).toEqual([false, true, `${last}, not uploaded: the bucket has no backup`])
   expect(told(taken, '2026-11-02T12:00:10.000Z')).toEqual([
     false,
     true,
-    `${last}, which is not in the bucket: the newest there is of 2026-11-02 12:00 UTC`,
+    `${last}, not uploaded: the latest in the bucket is from 2026-11-02 12:00 UTC`,
   ])
   expect(told('2026-11-21T00:00:10.000Z').slice(0, 2)).toEqual([true, false])
 })
@@ -78,7 +75,7 @@ test('a plan comment names a backup that is late, before what to do next', () =>
         cluster: 'home',
         plan: planOf(homeSpec()),
         problems: [],
-        warnings: ['no backup yet, one has been due since 2026-11-21 12:00 UTC'],
+        warnings: ['no backup yet, overdue since 2026-11-21 12:00 UTC'],
         next: { kind: 'merge' },
       },
     ],
@@ -86,5 +83,5 @@ test('a plan comment names a backup that is late, before what to do next', () =>
     now: Date.parse('2026-11-21T13:30:00.000Z'),
     limit: 60_000,
   })
-  expect(text).toContain('⚠ no backup yet, one has been due since 2026-11-21 12:00 UTC.\n\n**Next:**')
+  expect(text).toContain('⚠ no backup yet, overdue since 2026-11-21 12:00 UTC.\n\n**Next:**')
 })

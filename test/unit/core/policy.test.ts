@@ -69,13 +69,15 @@ describe('what merging alone may run', () => {
   test('never a plan that destroys', () => {
     const all = parsed('  apply: { onMerge: replace }')
     expect(whyMergeWaits(all, plan('live', [{ kind: 'machine', name: 'w-9', fingerprint: '', detail: '' }]))).toBe(
-      'it destroys something',
+      'the plan is destructive',
     )
   })
 
   test('nothing where the policy says so, and nothing on protected clusters', () => {
     expect(whyMergeWaits(parsed('  apply: { onMerge: never }'), plan('nothing'))).toBeDefined()
-    expect(whyMergeWaits(parsed('  apply: { protectedClusters: [home] }'), plan('nothing'))).toContain('protects home')
+    expect(whyMergeWaits(parsed('  apply: { protectedClusters: [home] }'), plan('nothing'))).toContain(
+      'lists home in `spec.apply.protectedClusters`',
+    )
     expect(whyMergeWaits(parsed('  apply: { protectedClusters: [prod] }'), plan('nothing'))).toBeUndefined()
   })
 

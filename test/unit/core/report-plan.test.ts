@@ -52,7 +52,7 @@ describe('the plan comment', () => {
     const { 'w-1': silent, ...machines } = running.machines
     const unseen = { ...running, machines: { ...machines, 'w-1': { host: silent!.host! } } }
     const text = report([section(spec, unseen, spec)])
-    expect(text).toContain('Everything that was seen is as the spec says.')
+    expect(text).toContain('Everything that could be inspected matches the spec.')
     expect(text).toContain('⚠ Proxmox did not tell the size of w-1: ')
   })
 
@@ -112,11 +112,11 @@ describe('the plan comment', () => {
     const text = report([
       {
         ...section(spec, facts, grown),
-        next: { kind: 'merge-then-apply', why: 'the policy asks for a word before data is lost' },
+        next: { kind: 'merge-then-apply', why: 'the plan is destructive' },
       },
     ])
     await expect(text).toMatchFileSnapshot('../../golden/plan/leave.md')
-    expect(text.indexOf('Destroys')).toBeLessThan(text.indexOf('About'))
+    expect(text.indexOf('Destroys')).toBeLessThan(text.indexOf('Estimated time'))
   })
 
   test('of another Kubernetes version: every machine, and what of it is one at a time', async () => {
@@ -137,7 +137,7 @@ describe('the plan comment', () => {
 
   test('of the end of a cluster: what is lost, and which word it takes', async () => {
     const end = homeSpec({ lifecycle: 'destroy' })
-    const why = 'it destroys something'
+    const why = 'the plan is destructive'
     const text = report([{ ...section(end, running, spec), next: { kind: 'merge-then-apply', why } }])
     await expect(text).toMatchFileSnapshot('../../golden/plan/destroy.md')
     expect(text).toContain('`/slipway destroy home`')
@@ -149,7 +149,7 @@ describe('the plan comment', () => {
 
   test('from a fork tells nothing of the machines', async () => {
     const text = report([{ ...section(spec, noFacts('home')), next: { kind: 'fork' } }])
-    expect(text).toContain('planned from its text alone')
+    expect(text).toContain('planned from its files alone')
     expect(text).not.toContain('runner `')
   })
 
@@ -191,7 +191,7 @@ describe('the plan comment', () => {
     expect(reportProblems({ problems: many, limit: 60_000 })).toContain('… and 150 more problems')
     const short = reportProblems({ problems: many, limit: 500 })
     expect(short.length).toBeLessThanOrEqual(500)
-    expect(short).toMatch(/^200 problems.*did not fit/s)
+    expect(short).toMatch(/^200 problems.*Truncated to fit/s)
     expect(reportProblems({ problems: [], limit: 500 })).toBe('No problems.')
   })
 
@@ -201,7 +201,7 @@ describe('the plan comment', () => {
       { cluster: 'old', problems: [], removed: true, next: { kind: 'merge' } },
     ])
     expect(text).toContain('### `home`: nothing to change')
-    expect(text).toContain('### `old`: its file goes, its machines stay')
+    expect(text).toContain('### `old`: no longer managed, machines keep running')
   })
 
   test('has a title without markup for checks', () => {
@@ -226,6 +226,6 @@ describe('the limit of the forge', () => {
     expect(text).toMatch(/^### `home`: a new cluster of 123 machines, nothing is destroyed/)
     expect(text.match(/<details>/g)?.length ?? 0).toBe(text.match(/<\/details>/g)?.length ?? 0)
     expect((text.match(/^`{3,}/gm)?.length ?? 0) % 2).toBe(0)
-    expect(text).toMatch(/Left out to fit|did not fit/)
+    expect(text).toMatch(/Omitted to fit|Truncated to fit/)
   })
 })

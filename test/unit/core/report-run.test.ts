@@ -126,8 +126,8 @@ describe('the run comment', () => {
 
   test('says why nothing moves', () => {
     const queued: Job = { order, state: 'queued' }
-    expect(comment(queued, { runnerSeen: at(120) })).toContain('### `home`: queued: no runner seen since 14:02 UTC')
-    expect(comment(queued, { runnerSeen: at(195) })).toContain('The next free runner takes it.')
+    expect(comment(queued, { runnerSeen: at(120) })).toContain('### `home`: queued: no runner online since 14:02 UTC')
+    expect(comment(queued, { runnerSeen: at(195) })).toContain('Waiting for the next available runner.')
     expect(comment(queued, { runners: 0 })).toContain('slipway runner enroll')
     const why = { code: 'plan.moved', what: 'the plan moved: w-1 reboots', retry: 'later' as const }
     expect(comment({ order, state: 'waiting', why })).toMatch(/the plan moved: w-1 reboots\.[^]*\/slipway apply/)
@@ -137,7 +137,7 @@ describe('the run comment', () => {
     expect(comment({ order, state: 'cancelled', by: 'ann', progress: progress(3) })).toContain(
       'cancelled after 3 of 22 steps',
     )
-    expect(comment({ order, state: 'superseded', byJob: 'job-2' })).toContain('replaced by a newer plan')
+    expect(comment({ order, state: 'superseded', byJob: 'job-2' })).toContain('superseded by a newer plan')
   })
 
   test('keeps the limit with a thousand steps', () => {
@@ -161,7 +161,7 @@ describe('the run comment', () => {
 test('an answer says when it was given, and to whom: sections above it tell how things are now', () => {
   const answer = { text: '`home`: has begun on `closet`.', at: at(0), to: 'ada' }
   const text = reportRun({ runs: [], answer, mark: '#', now: START + 60_000, limit: 4000 })
-  expect(text).toBe('To `ada` at 14:00 UTC:\n\n`home`: has begun on `closet`.\n')
+  expect(text).toBe('Reply to `ada` at 14:00 UTC:\n\n`home`: has begun on `closet`.\n')
 })
 
 test('a step of a kind that nobody knows is named without being markup', () => {

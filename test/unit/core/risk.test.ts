@@ -25,9 +25,9 @@ test('a plan for new machines is no plan for a cluster with an older Kubernetes'
   const older = homeSpec({ kubernetes: { ...spec.kubernetes, version: '1.35.4' } as typeof spec.kubernetes })
   const living = applied(planOf(older), noFacts('home'))
   expect(addedRisk(planOf(spec), planOf(spec, living))).toEqual([
-    'cp-1 was to join as a new machine, and is a node with another Kubernetes',
-    'w-1 was to join as a new machine, and is a node with another Kubernetes',
-    'w-2 was to join as a new machine, and is a node with another Kubernetes',
+    'cp-1 was reviewed as a new machine, but is already a node with a different Kubernetes version',
+    'w-1 was reviewed as a new machine, but is already a node with a different Kubernetes version',
+    'w-2 was reviewed as a new machine, but is already a node with a different Kubernetes version',
   ])
 })
 
@@ -56,7 +56,7 @@ test('a machine that goes is the same loss whatever pods keep on it, and when it
 
 test('a machine that reboots, leaves or is destroyed where nobody reviewed that is named', () => {
   expect(addedRisk(planOf(grown, running), planOf(larger, running))).toEqual([
-    'w-1: nothing was reviewed, reboot is needed now',
+    'w-1: the reviewed impact was nothing, but it is now reboot',
   ])
   const member = applied(planOf(grown, running), running)
   const { 'w-3': _, ...machines } = member.machines
@@ -64,7 +64,7 @@ test('a machine that reboots, leaves or is destroyed where nobody reviewed that 
   const leaving = planOf(spec, { ...member, machines, strays: [stray] })
   expect(addedRisk(planOf(spec, running), leaving)).toEqual([
     'machine w-3 would be destroyed: VM 413 on pve1',
-    'w-3: nothing was reviewed, data-loss is needed now',
+    'w-3: the reviewed impact was nothing, but it is now data-loss',
     'w-3 would leave the cluster',
   ])
 })

@@ -109,7 +109,7 @@ describe('the states of a rotation', () => {
     const first = advanceRotation(after(EVENTS.slice(0, 3)), { kind: 'trouble', problem, at: AT })
     const again = advanceRotation(first, { kind: 'trouble', problem, at: '2026-11-21T12:05:00.000Z' })
     expect(again).toBe(first)
-    expect(rotationSection(first)).toContain('✖ the forge is silent. The key that the cluster uses stays valid')
+    expect(rotationSection(first)).toContain('✖ the forge is silent. The current key is still valid')
     expect(rotationSection(first)).toContain('**Next:** Wait.')
     expect(advanceRotation(first, EVENTS[3]!)).not.toHaveProperty('trouble')
   })
@@ -117,16 +117,16 @@ describe('the states of a rotation', () => {
 
 test('the comment shows what is done and what is next', () => {
   expect(rotationSection(after(EVENTS.slice(0, 3)))).toMatchInlineSnapshot(`
-    "### \`home\`: deploy key being replaced
+    "### \`home\`: rotating the deploy key
 
-    ada asked for it.
+    Requested by ada.
 
-    ✔ new pair made by the runner \`key-2\`<br>
-    ✔ public half registered read-only<br>
-    ✔ given to the cluster<br>
-    ◐ fetched with<br>
-    ○ old key removed from the forge<br>
-    ○ old private half dropped"
+    ✔ Generate a key pair on the runner \`key-2\`<br>
+    ✔ Register the public key as read-only<br>
+    ✔ Install the private key in the cluster<br>
+    ◐ Verify a fetch with the new key<br>
+    ○ Remove the old key from the repository<br>
+    ○ Delete the old private key"
   `)
 })
 
@@ -139,7 +139,7 @@ test('the board names both keys while one is replaced, and when the one in use i
   ])
   expect(describeKeyAge(rows[1]!, Date.parse('2026-12-01T12:00:00.000Z'))).toBe('10 days old, due in 80 days')
   const [old] = deployKeyRows('home', [key('1')], undefined, '90d')
-  expect(describeKeyAge(old!, Date.parse(AT))).toBe('112 days old, due since 22 days')
+  expect(describeKeyAge(old!, Date.parse(AT))).toBe('112 days old, overdue by 22 days')
   expect(dueAt(AT, '1d')).toBe('2026-11-22T12:00:00.000Z')
 })
 

@@ -31,7 +31,7 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
       const bare = host('cp-1', { role: 'control-plane', address: '10.4.0.11' })
       const machines = 'host' in found ? [bare, ...labelled.machines.slice(1)] : labelled.machines
       const plan = planOf({ ...labelled, machines }, silent(spec, { 'cp-1': found }))
-      expect(addedRisk(reviewed, plan)).toEqual(['cp-1: nothing was reviewed, data-loss is needed now'])
+      expect(addedRisk(reviewed, plan)).toEqual(['cp-1: the reviewed impact was nothing, but it is now data-loss'])
       expect(whyMergeWaits(DEFAULT_POLICY, plan)).toContain('data-loss')
       expect(plan.notes?.[0]).toContain('`slipway backup restore home`')
       expect(plan.steps.find(({ id }) => id.startsWith('init-'))?.step).toMatchObject({ anew: true })
@@ -56,7 +56,7 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
       expect(plan.steps.find(({ id }) => id === 'prepare-host/w-1')?.step).toMatchObject({ onlyNew: true })
       expect(plan.notes?.[0]).toContain('keep their settings and their Kubernetes')
       expect(addedRisk(plan, planOf(later, applied(planOf(spec), noFacts('home'))))).toContain(
-        'w-1 was to join as a new machine, and is a node with another Kubernetes',
+        'w-1 was reviewed as a new machine, but is already a node with a different Kubernetes version',
       )
     })
   })
