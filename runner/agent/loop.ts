@@ -33,7 +33,7 @@ import { gitMirror, type GitMirror } from './git-mirror.ts'
 import { gitKeyFile, repositoryOf, type RunnerIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { eventLine, reporter, type Reporter } from './reporter.ts'
-import { acceptRotation, verifyRotationRequest } from '../workflows/rotate/accept-rotation.ts'
+import { acceptRotation, verifyRotationRequest } from './verification/accept-rotation.ts'
 import type { RotationContext } from '../workflows/rotate/rotate.ts'
 import { wireProblem } from './wire-event.ts'
 

@@ -3,7 +3,7 @@ import { readIdentity } from '../../../runner/state/identity.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 import { repositoryPath } from '../../core/model/owner-mark.ts'
 import { Problem } from '../../core/model/problem.ts'
-import { repositoryOfBuilt } from '../backup/kept-clusters.ts'
+import { repositoryOfBuilt } from '../../../runner/state/stored-clusters.ts'
 import { openWorkspace, readCluster } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { needRunnerConfig } from '../workspace/runner-file.ts'
@@ -26,7 +26,7 @@ export const adopt: CommandSpec<Options> = {
     const spec = await readCluster(workspace, names[0] ?? '')
     const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
     const keys = fileKeystore(config.state)
-    const { withLan } = await import('../session/lan-session.ts')
+    const { withLan } = await import('../../../runner/workflows/lan-session.ts')
     return withLan(config, spec, { fence: 0, repository: repositoryOfBuilt(keys, spec) }, async (lan) => {
       const machines = await claims(lan, terminal.interrupted)
       const here = repositoryPath(spec.repository.sshUrl)

@@ -12,14 +12,14 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
 import { openWorkspace, readBuildable, takenFromOthers, type Workspace, workspaceAt } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
-import { awaitDeployKey, deployKeyPage } from '../session/deploy-key.ts'
+import { awaitDeployKey, deployKeyPage } from '../../../runner/workflows/manual-deploy-key.ts'
 import { followNotes, needHostKeys } from '../workspace/followed-address.ts'
-import { limitedPlan } from '../limited-plan.ts'
+import { limitedPlan } from '../../../runner/workflows/apply/limited-plan.ts'
 import { clusterState } from '../output/cluster-state.ts'
 import { type Progress, progress } from '../output/progress.ts'
 import { needRunnerConfig } from '../workspace/runner-file.ts'
 import { INTERRUPTED } from '../output/terminal.ts'
-import { lockWriter } from '../session/writer-lock.ts'
+import { lockWriter } from '../../../runner/state/writer-lock.ts'
 
 interface ApplyOptions {
   readonly yes?: boolean
@@ -60,8 +60,8 @@ export const apply: CommandSpec<ApplyOptions> = {
     needRepository(workspace, spec)
     call.note(followNotes(workspace.copy, [spec]))
     const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
-    const { withLan } = await import('../session/lan-session.ts')
-    const { runLocally, runId } = await import('../local-run.ts')
+    const { withLan } = await import('../../../runner/workflows/lan-session.ts')
+    const { runLocally, runId } = await import('../../../runner/workflows/apply/local-run.ts')
     const keys = fileKeystore(config.state)
     using lock = options.dryRun === true ? undefined : lockWriter(keys, spec.name, systemClock.now())
 

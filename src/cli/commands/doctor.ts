@@ -105,9 +105,9 @@ async function lookAround(
   config: RunnerConfig,
   show: (found: readonly Finding[]) => void,
 ): Promise<void> {
-  const { withLan } = await import('../session/lan-session.ts')
+  const { withLan } = await import('../../../runner/workflows/lan-session.ts')
   const { proxmoxFindings } = await import('../../../runner/providers/proxmox/doctor.ts')
-  const { hostFindings } = await import('../doctor/hosts.ts')
+  const { hostFindings } = await import('../../../runner/workflows/check-hosts.ts')
   // The state folder may be another user's.
   const state = await looking('state', async () => {
     await withLan(config, spec, { fence: 0 }, async (lan) => {

@@ -11,7 +11,7 @@ import type { Store } from '../../ports/store.ts'
 import { openDatabase } from '../session/app-database.ts'
 import { workFolder } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
-import { jobsOf, readRun } from '../kept-run.ts'
+import { jobsOf, readRun } from '../../../runner/state/run-log.ts'
 import { needRunnerConfig } from '../workspace/runner-file.ts'
 import { table } from '../output/table.ts'
 

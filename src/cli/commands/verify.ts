@@ -1,6 +1,6 @@
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 import type { Finding } from '../../core/model/finding.ts'
-import { repositoryOfBuilt } from '../backup/kept-clusters.ts'
+import { repositoryOfBuilt } from '../../../runner/state/stored-clusters.ts'
 import { openWorkspace, readCluster } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { findingText, looking } from '../doctor/finding.ts'
@@ -24,7 +24,7 @@ export const verify: CommandSpec<unknown> = {
       findings.push(finding)
       say(findingText(finding))
     }
-    const { withLan } = await import('../session/lan-session.ts')
+    const { withLan } = await import('../../../runner/workflows/lan-session.ts')
     const { verifyCluster } = await import('../../../runner/workflows/verify/verify-cluster.ts')
     const repository = repositoryOfBuilt(fileKeystore(config.state), spec)
     const failed = await looking(`cluster ${spec.name}`, () =>

@@ -47,7 +47,7 @@ export async function readFacts(source: FactsSource, spec: ClusterSpec): Promise
     case 'file':
       return factsFile(source.file, spec.name)
     case 'live': {
-      const { withLan } = await import('../session/lan-session.ts')
+      const { withLan } = await import('../../../runner/workflows/lan-session.ts')
       return withLan(source.config, spec, { fence: 0 }, (lan, access) => access.gather(spec, lan))
     }
     default:

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Facts } from '../../../src/core/model/facts.ts'
-import { limitedPlan } from '../../../src/cli/limited-plan.ts'
+import { limitedPlan } from '../../../runner/workflows/apply/limited-plan.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import { applied, homeSpec, k3sOf, planOf, vm } from './plan-spec.ts'
 

@@ -7,7 +7,7 @@ import {
 } from '../../../../runner/backup/backup-directory.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
 import type { BackupBucket } from '../../../core/spec/cluster-spec.ts'
-import { repositoriesOf } from '../../backup/kept-clusters.ts'
+import { repositoriesOf } from '../../../../runner/state/stored-clusters.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { needRunnerConfig } from '../../workspace/runner-file.ts'

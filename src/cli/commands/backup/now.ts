@@ -3,7 +3,7 @@ import { backupCluster } from '../../../../runner/backup/backup-cluster.ts'
 import { mebibytes } from '../../../../runner/backup/backup-directory.ts'
 import { LONG_COPY_TIMEOUT_MS, tryCopyBackups } from '../../../../runner/backup/copy-backups.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
-import { repositoryOfBuilt } from '../../backup/kept-clusters.ts'
+import { repositoryOfBuilt } from '../../../../runner/state/stored-clusters.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { needRunnerConfig } from '../../workspace/runner-file.ts'
@@ -21,7 +21,7 @@ export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
     const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
     const [refused] = recipientProblems(spec, config)
     if (refused !== undefined) throw refused
-    const { withLan } = await import('../../session/lan-session.ts')
+    const { withLan } = await import('../../../../runner/workflows/lan-session.ts')
     const repository = repositoryOfBuilt(fileKeystore(config.state), spec)
     return withLan(config, spec, { fence: 0, repository }, async (lan) => {
       const record = await backupCluster(lan, 'by hand', terminal.interrupted)

@@ -21,8 +21,8 @@ import { encryptedSecretFile } from '../../../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../../../core/spec/cluster-spec.ts'
 import { LOCAL } from '../../../forge/local/index.ts'
 import { ageRecipient } from '../../../secrets/age.ts'
-import { readIdentityFile } from '../../backup/identity-file.ts'
-import { restorePlan } from '../../backup/restore-plan.ts'
+import { readIdentityFile } from './identity-file.ts'
+import { restorePlan } from '../../../../runner/workflows/restore/restore-plan.ts'
 import { clusterState } from '../../output/cluster-state.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../../command.ts'
@@ -30,7 +30,7 @@ import { progress } from '../../output/progress.ts'
 import { needRunnerConfig } from '../../workspace/runner-file.ts'
 import { INTERRUPTED } from '../../output/terminal.ts'
 import { SopsConfigs } from '../../secrets/sops-config.ts'
-import { lockWriter } from '../../session/writer-lock.ts'
+import { lockWriter } from '../../../../runner/state/writer-lock.ts'
 
 interface RestoreOptions {
   readonly from?: string
@@ -78,8 +78,8 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
     const keys = fileKeystore(config.state)
     using lock = lockWriter(keys, spec.name, systemClock.now())
     const repository = repositoryFor(keys, contents)
-    const { withLan } = await import('../../session/lan-session.ts')
-    const { runLocally, runId } = await import('../../local-run.ts')
+    const { withLan } = await import('../../../../runner/workflows/lan-session.ts')
+    const { runLocally, runId } = await import('../../../../runner/workflows/apply/local-run.ts')
     const restored = restoreKeys(keys, repository, contents)
     return withLan(config, spec, { fence: lock.fence, repository }, async (lan, access) => {
       const seen = await access.gather(spec, lan)

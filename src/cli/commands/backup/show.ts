@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { openBackup } from '../../../../runner/backup/archive.ts'
 import { fileStream, mebibytes } from '../../../../runner/backup/backup-directory.ts'
 import { visible } from '../../../core/report/escape.ts'
-import { readIdentityFile } from '../../backup/identity-file.ts'
+import { readIdentityFile } from './identity-file.ts'
 import type { CommandSpec } from '../../command.ts'
 
 export const backupShow: CommandSpec<{ readonly identity?: string }> = {

@@ -1,5 +1,5 @@
 import { gitMirror } from '../../../../runner/agent/git-mirror.ts'
-import { assertStepsAllowed } from '../../../../runner/workflows/rotate/accept-rotation.ts'
+import { assertStepsAllowed } from '../../../../runner/agent/verification/accept-rotation.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
 import { deployKeyFile } from '../../../../runner/state/file-keys.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
@@ -14,13 +14,13 @@ import { DATABASE_OPTION, isAppNamed } from '../../session/app-database.ts'
 import { clusterInApp, withApp } from '../../session/app-session.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../../command.ts'
-import { deployKeyPage } from '../../session/deploy-key.ts'
-import { type IdentityRotated, rotateIdentityFromHere } from '../../local-identity-rotation.ts'
-import { needOwnKeys, rotateFromHere } from '../../local-rotation.ts'
+import { deployKeyPage } from '../../../../runner/workflows/manual-deploy-key.ts'
+import { type IdentityRotated, rotateIdentityFromHere } from '../../../../runner/workflows/rotate/local-identity.ts'
+import { needOwnKeys, rotateFromHere } from '../../../../runner/workflows/rotate/local-deploy-key.ts'
 import { findRunnerConfig } from '../../workspace/runner-file.ts'
 import { INTERRUPTED } from '../../output/terminal.ts'
 import { needHostKeys } from '../../workspace/followed-address.ts'
-import { lockWriter } from '../../session/writer-lock.ts'
+import { lockWriter } from '../../../../runner/state/writer-lock.ts'
 
 interface RotateOptions {
   readonly database?: string
@@ -93,7 +93,7 @@ async function rotateHere(cluster: string, { options, globals, terminal, say, js
   assertStepsAllowed(config)
   const spec = await readCluster(workspace, cluster)
   const keys = fileKeystore(config.state)
-  const { withLan } = await import('../../session/lan-session.ts')
+  const { withLan } = await import('../../../../runner/workflows/lan-session.ts')
   using lock = lockWriter(keys, spec.name, systemClock.now())
   const signal = terminal.interrupted
   return withLan(config, spec, { fence: lock.fence, repository: LOCAL.id }, async (lan) => {

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs'
-import { readIdentity } from '../../../runner/state/identity.ts'
-import type { Keystore } from '../../../runner/state/keystore.ts'
-import { clusterDirectory } from '../../../runner/state/file-keys.ts'
-import { repositoryPath } from '../../core/model/owner-mark.ts'
-import { Problem } from '../../core/model/problem.ts'
-import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
-import { LOCAL } from '../../forge/local/index.ts'
+import { readIdentity } from './identity.ts'
+import type { Keystore } from './keystore.ts'
+import { clusterDirectory } from './file-keys.ts'
+import { repositoryPath } from '../../src/core/model/owner-mark.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { LOCAL } from '../../src/forge/local/index.ts'
 
 type Owner = Pick<ClusterSpec, 'name' | 'repository'>
 

@@ -4,10 +4,10 @@ import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
 import { RotationTaskRequest, type SignedRotation } from '../../../src/core/model/wire.ts'
 import { rotationText, verifySignature } from '../../../src/secrets/signing.ts'
-import { appliedCommit, type Acceptance } from '../../agent/verification/accept-job.ts'
-import { siteProblems } from '../../agent/verification/policy.ts'
+import { appliedCommit, type Acceptance } from './accept-job.ts'
+import { siteProblems } from './policy.ts'
 import type { RunnerConfig } from '../../config.ts'
-import type { GitMirror } from '../../agent/git-mirror.ts'
+import type { GitMirror } from '../git-mirror.ts'
 import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 
 /** Kinds of steps that do what a rotation does: who may do those may do it. */

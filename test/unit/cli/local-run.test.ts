@@ -9,12 +9,12 @@ import { IDENTITY_FILE } from '../../../runner/state/identity.ts'
 import { journalOf } from '../../../runner/agent/start.ts'
 import { coloured } from '../../../src/cli/output/color.ts'
 import { asProblem, problemText, stackText } from '../../../src/cli/output/failure.ts'
-import { jobsOf, keepRun, readRun } from '../../../src/cli/kept-run.ts'
-import { limitedPlan } from '../../../src/cli/limited-plan.ts'
-import { runLocally } from '../../../src/cli/local-run.ts'
+import { jobsOf, keepRun, readRun } from '../../../runner/state/run-log.ts'
+import { limitedPlan } from '../../../runner/workflows/apply/limited-plan.ts'
+import { runLocally } from '../../../runner/workflows/apply/local-run.ts'
 import { progress } from '../../../src/cli/output/progress.ts'
 import { serviceLog } from '../../../src/cli/output/service-log.ts'
-import { lockWriter } from '../../../src/cli/session/writer-lock.ts'
+import { lockWriter } from '../../../runner/state/writer-lock.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
@@ -174,7 +174,7 @@ describe('one writer', () => {
   test('a process that dies leaves no lock behind', async () => {
     const script = `
       import { fileKeystore } from ${JSON.stringify(join(ROOT, 'runner/state/keystore.ts'))}
-      import { lockWriter } from ${JSON.stringify(join(ROOT, 'src/cli/session/writer-lock.ts'))}
+      import { lockWriter } from ${JSON.stringify(join(ROOT, 'runner/state/writer-lock.ts'))}
       lockWriter(fileKeystore(process.argv[1]), 'home', ${noon})
       process.stdout.write('locked')
       setInterval(() => undefined, 1000)

@@ -1,7 +1,7 @@
-import { digest } from '../core/canonical.ts'
-import { type Plan, finalizePlan } from '../core/model/plan.ts'
-import { Problem } from '../core/model/problem.ts'
-import type { StepId } from '../core/model/step.ts'
+import { digest } from '../../../src/core/canonical.ts'
+import { type Plan, finalizePlan } from '../../../src/core/model/plan.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { StepId } from '../../../src/core/model/step.ts'
 
 /**
  * The part of a plan that concerns some machines: their steps, and all that these wait for.

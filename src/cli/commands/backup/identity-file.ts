@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { Problem } from '../../core/model/problem.ts'
-import type { Terminal } from '../output/terminal.ts'
+import { Problem } from '../../../core/model/problem.ts'
+import type { Terminal } from '../../output/terminal.ts'
 
 /** A key file of age has a few lines. */
 const MAX_BYTES = 64 * 1024

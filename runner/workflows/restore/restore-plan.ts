@@ -1,7 +1,7 @@
-import { digest } from '../../core/canonical.ts'
-import { type Plan, finalizePlan } from '../../core/model/plan.ts'
-import { Problem } from '../../core/model/problem.ts'
-import type { PlannedStep, Step, StepId } from '../../core/model/step.ts'
+import { digest } from '../../../src/core/canonical.ts'
+import { type Plan, finalizePlan } from '../../../src/core/model/plan.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { PlannedStep, Step, StepId } from '../../../src/core/model/step.ts'
 
 /** A restore: what is done to the machine before, and the step whose place the backup takes. */
 export interface RestorePlan {

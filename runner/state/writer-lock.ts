@@ -1,9 +1,9 @@
-import type { Keystore } from '../../../runner/state/keystore.ts'
-import { clusterDirectory } from '../../../runner/state/file-keys.ts'
-import { holderText, lockFile } from '../../../runner/state/process-lock.ts'
-import { nextFence } from '../../core/model/fence.ts'
-import { Problem } from '../../core/model/problem.ts'
-import { LOCAL } from '../../forge/local/index.ts'
+import type { Keystore } from './keystore.ts'
+import { clusterDirectory } from './file-keys.ts'
+import { holderText, lockFile } from './process-lock.ts'
+import { nextFence } from '../../src/core/model/fence.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import { LOCAL } from '../../src/forge/local/index.ts'
 
 /** The right to be the only one on this machine who changes a cluster. */
 export interface WriterLock extends Disposable {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { Lan } from '../../../runner/clients/lan.ts'
-import { awaitRemoval } from '../../../src/cli/session/deploy-key.ts'
-import { Problem } from '../../../src/core/model/problem.ts'
+import type { Lan } from '../../../../runner/clients/lan.ts'
+import { awaitRemoval } from '../../../../runner/workflows/manual-deploy-key.ts'
+import { Problem } from '../../../../src/core/model/problem.ts'
 
 test('an old deploy key is gone once it is refused, and not when a connection is lost', async () => {
   const answers = ['let in', 'git.unreachable', 'let in', 'git.unreachable', 'git.refused']

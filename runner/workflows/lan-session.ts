@@ -1,11 +1,11 @@
-import type { RunnerConfig } from '../../../runner/config.ts'
-import { fileKeystore } from '../../../runner/state/keystore.ts'
-import type { Lan } from '../../../runner/clients/lan.ts'
-import type { LanAccess } from '../../../runner/agent/loop.ts'
-import { lanAccess } from '../../../runner/agent/start.ts'
-import { Problem } from '../../core/model/problem.ts'
-import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
-import { repositoryOfCluster } from '../backup/kept-clusters.ts'
+import type { RunnerConfig } from '../config.ts'
+import { fileKeystore } from '../state/keystore.ts'
+import type { Lan } from '../clients/lan.ts'
+import type { LanAccess } from '../agent/loop.ts'
+import { lanAccess } from '../agent/start.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { repositoryOfCluster } from '../state/stored-clusters.ts'
 
 /** What work on the network from this machine is given beside the cluster. */
 export interface LanSession {

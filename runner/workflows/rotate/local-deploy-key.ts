@@ -1,12 +1,12 @@
-import type { Keystore } from '../../runner/state/keystore.ts'
-import { clusterDirectory } from '../../runner/state/file-keys.ts'
-import type { Lan } from '../../runner/clients/lan.ts'
-import { rotateDeployKey } from '../../runner/workflows/rotate/rotate-deploy-key.ts'
-import { readStateDocument } from '../../runner/state/state-document.ts'
-import { after } from '../app/app.ts'
-import { eventOf, VERIFY_WITHIN_MS } from '../app/rotation/record-rotation.ts'
-import type { Instant } from '../core/model/facts.ts'
-import { Problem } from '../core/model/problem.ts'
+import type { Keystore } from '../../state/keystore.ts'
+import { clusterDirectory } from '../../state/file-keys.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { rotateDeployKey } from './rotate-deploy-key.ts'
+import { readStateDocument } from '../../state/state-document.ts'
+import { after } from '../../../src/app/app.ts'
+import { eventOf, VERIFY_WITHIN_MS } from '../../../src/app/rotation/record-rotation.ts'
+import type { Instant } from '../../../src/core/model/facts.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
 import {
   advanceRotation,
   deployKeyTitle,
@@ -15,9 +15,9 @@ import {
   type RecordedKey,
   Rotation,
   type RotationEvent,
-} from '../core/rotation/deploy-key.ts'
-import { sshFingerprint } from '../secrets/ssh-key.ts'
-import { type AtForge, awaitDeployKey, awaitRemoval } from './session/deploy-key.ts'
+} from '../../../src/core/rotation/deploy-key.ts'
+import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
+import { type AtForge, awaitDeployKey, awaitRemoval } from '../manual-deploy-key.ts'
 
 /** What a key is replaced with from a person's machine. */
 export interface LocalRotation extends AtForge {

@@ -1,7 +1,7 @@
-import { ACCESS_DENIED_CODES } from '../../../runner/cluster/gitops/await-access.ts'
-import type { Lan } from '../../../runner/clients/lan.ts'
-import { Problem } from '../../core/model/problem.ts'
-import type { RemoteAddress } from '../../forge/local/remote-address.ts'
+import { ACCESS_DENIED_CODES } from '../cluster/gitops/await-access.ts'
+import type { Lan } from '../clients/lan.ts'
+import { Problem } from '../../src/core/model/problem.ts'
+import type { RemoteAddress } from '../../src/forge/local/remote-address.ts'
 
 /** A person has to find a page and paste a line; whoever needs longer starts the command again. */
 const WAIT_MS = 30 * 60_000

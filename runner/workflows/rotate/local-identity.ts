@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { GitMirror } from '../../runner/agent/git-mirror.ts'
-import type { Lan } from '../../runner/clients/lan.ts'
-import { rotateIdentity } from '../../runner/workflows/rotate/rotate-identity.ts'
-import { VERIFY_WITHIN_MS } from '../app/rotation/record-rotation.ts'
-import { Problem } from '../core/model/problem.ts'
-import { writeFileAtomic } from './secrets/file-io.ts'
+import type { GitMirror } from '../../agent/git-mirror.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { rotateIdentity } from './rotate-identity.ts'
+import { VERIFY_WITHIN_MS } from '../../../src/app/rotation/record-rotation.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { writeFileAtomic } from '../../../src/cli/secrets/file-io.ts'
 
 /** What an age identity is replaced with from a person's machine. */
 export interface LocalIdentityRotation {

@@ -1,9 +1,9 @@
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
-import type { Keystore } from '../../runner/state/keystore.ts'
-import type { RunEvent } from '../core/model/run-event.ts'
-import { RunEventJson } from '../core/model/wire.ts'
+import type { Keystore } from './keystore.ts'
+import type { RunEvent } from '../../src/core/model/run-event.ts'
+import { RunEventJson } from '../../src/core/model/wire.ts'
 
 /** Runs that are kept; older ones are removed when a new one starts. */
 const KEPT_RUNS = 50
