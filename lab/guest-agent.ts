@@ -39,9 +39,9 @@ export async function callGuestAgent(
 
 /** Discards responses until the agent echoes the number. */
 function synchronize(number: number) {
-  return async ({ send: say, receive: heard }: JsonSocket): Promise<true> => {
-    say({ execute: 'guest-sync-delimited', arguments: { id: number } }, SENTINEL)
-    while ((await heard())['return'] !== number);
+  return async ({ send, receive }: JsonSocket): Promise<true> => {
+    send({ execute: 'guest-sync-delimited', arguments: { id: number } }, SENTINEL)
+    while ((await receive())['return'] !== number);
     return true
   }
 }

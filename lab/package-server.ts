@@ -32,14 +32,14 @@ export async function openPackageServer(
   ...site: readonly string[]
 ): Promise<PackageServer> {
   const index = await debianIndex(cacheDir, mirror)
-  const asked: string[] = []
+  const requested: string[] = []
   const server = createServer((request, response) => {
     const path = new URL(request.url ?? '/', 'http://lab').pathname
     const answer =
       /(^|\/)\.\.?(\/|$)/.test(decodeURIComponent(path)) || !['GET', 'HEAD'].includes(request.method ?? '')
         ? Promise.resolve(refuse(response, 403))
         : path.startsWith('/site/')
-          ? (asked.push(path.slice('/site'.length)),
+          ? (requested.push(path.slice('/site'.length)),
             sendFile(siteFile(decodeURIComponent(path.slice('/site'.length))), response))
           : path.startsWith(LISTS)
             ? sendFile(join(index, decodeURIComponent(path.slice(LISTS.length))), response)
@@ -66,7 +66,7 @@ export async function openPackageServer(
       return refuse(response, from.statusCode ?? 502)
     }
     mkdirSync(dirname(file), { recursive: true })
-    const making = `${file}.${process.pid}.${asked.length}.${Math.random()}`
+    const making = `${file}.${process.pid}.${requested.length}.${Math.random()}`
     try {
       await pipeline(from, createWriteStream(making))
       renameSync(making, file)
@@ -88,7 +88,7 @@ export async function openPackageServer(
     await new Promise((resolve) => server.close(resolve))
   }
   await start()
-  return { url: `http://${address}:${port}`, requested: asked, start, stop, [Symbol.asyncDispose]: stop }
+  return { url: `http://${address}:${port}`, requested, start, stop, [Symbol.asyncDispose]: stop }
 }
 
 async function sendFile(file: string, response: ServerResponse): Promise<void> {

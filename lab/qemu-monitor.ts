@@ -18,17 +18,17 @@ export async function qmpCommand(
   command: string,
   parameters: Readonly<Record<string, unknown>> = {},
 ): Promise<unknown> {
-  return withJsonSocket(socket, RESPONSE_TIMEOUT_MS, async ({ send: say, receive: heard }) => {
+  return withJsonSocket(socket, RESPONSE_TIMEOUT_MS, async ({ send, receive }) => {
     const answer = async (): Promise<unknown> => {
       for (;;) {
-        const line = await heard()
+        const line = await receive()
         if ('error' in line) throw new Error(`${command}: ${(line['error'] as { desc: string }).desc}`)
         if ('return' in line) return line['return']
       }
     }
-    say({ execute: 'qmp_capabilities' })
+    send({ execute: 'qmp_capabilities' })
     await answer()
-    say({ execute: command, arguments: parameters })
+    send({ execute: command, arguments: parameters })
     return answer()
   })
 }

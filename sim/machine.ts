@@ -52,7 +52,7 @@ export interface Machines {
   /** Deletes the machine and its disk. Idempotent. */
   destroy(id: string): Promise<void>
   /** Hot-plugs, unplugs or resizes additional disks. If a back end omits it, changes appear at the next start. */
-  plug?(id: string, furtherDisks: readonly MachineDisk[]): Promise<void>
+  plug?(id: string, additionalDisks: readonly MachineDisk[]): Promise<void>
   /** As reported by the guest agent; `undefined` while the agent is not responding. */
   interfaces(id: string): Promise<readonly GuestInterface[] | undefined>
   /**

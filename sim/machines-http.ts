@@ -12,7 +12,7 @@ type MachineCall =
   | { readonly call: 'powerOn'; readonly machine: MachineSpec }
   | { readonly call: 'powerOff'; readonly id: string; readonly how: 'shutdown' | 'stop' }
   | { readonly call: 'destroy'; readonly id: string }
-  | { readonly call: 'plug'; readonly id: string; readonly furtherDisks: readonly MachineDisk[] }
+  | { readonly call: 'plug'; readonly id: string; readonly additionalDisks: readonly MachineDisk[] }
   | { readonly call: 'interfaces'; readonly id: string }
 
 /** Exposes machines to a hypervisor in another process, as JSON on loopback. Port 0, the default, picks a free one. */
@@ -57,7 +57,7 @@ export function remoteMachines(url: string): Machines {
     powerOn: async (machine) => void (await send({ call: 'powerOn', machine })),
     powerOff: async (id, how) => void (await send({ call: 'powerOff', id, how })),
     destroy: async (id) => void (await send({ call: 'destroy', id })),
-    plug: async (id, furtherDisks) => void (await send({ call: 'plug', id, furtherDisks })),
+    plug: async (id, additionalDisks) => void (await send({ call: 'plug', id, additionalDisks })),
     interfaces: async (id) => {
       const found = await send({ call: 'interfaces', id })
       return found === null ? undefined : (found as readonly GuestInterface[])
@@ -83,7 +83,7 @@ function perform(machines: Machines, call: MachineCall): Promise<unknown> {
     case 'destroy':
       return machines.destroy(call.id)
     case 'plug':
-      return machines.plug?.(call.id, call.furtherDisks) ?? Promise.resolve()
+      return machines.plug?.(call.id, call.additionalDisks) ?? Promise.resolve()
     case 'interfaces':
       return machines.interfaces(call.id)
     default:

@@ -18,7 +18,7 @@ if (!Number.isSafeInteger(rounds) || rounds < 1) throw new Error('--rounds must 
 const missing = missingForLab() ?? missingForArtifacts()
 if (missing !== undefined) throw new Error(missing)
 
-await using place = await openBenchSite()
-if (values.cluster) await benchCluster(place, rounds, values.together)
-if (values.ten) await benchScaling(place, rounds)
-if (!values.cluster && !values.ten) await benchPreparation(place, rounds, values.together)
+await using bench = await openBenchSite()
+if (values.cluster) await benchCluster(bench, rounds, values.together)
+if (values.ten) await benchScaling(bench, rounds)
+if (!values.cluster && !values.ten) await benchPreparation(bench, rounds, values.together)

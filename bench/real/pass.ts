@@ -29,7 +29,7 @@ using lock = lockWriter(keys, spec.name, Date.now())
 const times = new Map<string, { readonly from: number; tookMs?: number; outcome?: string }>()
 const report = await withLan(config, spec, { fence: lock.fence }, async (lan, access): Promise<PassReport> => {
   const facts = await access.gather(spec, lan)
-  const lookedMs = performance.now()
+  const factsMs = performance.now()
   // Plan without facts, so that every host is checked even if it reports being prepared.
   const plan =
     until === 'ready'
@@ -57,7 +57,7 @@ const report = await withLan(config, spec, { fence: lock.fence }, async (lan, ac
     }
   }
   return {
-    factsMs: lookedMs,
+    factsMs,
     tookMs: performance.now(),
     cpuMs: (process.cpuUsage().user + process.cpuUsage().system) / 1_000,
     peakMiB: Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]) / 1_024,

@@ -24,44 +24,42 @@ interface Figures {
   readonly first: number[]
   readonly second: number[]
   /** CPU seconds of all hosts in the first pass. */
-  readonly processor: number[]
+  readonly cpu: number[]
 }
 
 /** Times preparing three fresh hosts for kubeadm with Slipway, `prepare.sh` and, if it is on the PATH, Ansible. */
-export async function benchPreparation(place: BenchSite, rounds: number, together: boolean): Promise<void> {
+export async function benchPreparation(bench: BenchSite, rounds: number, together: boolean): Promise<void> {
   const ansible = (process.env['PATH'] ?? '')
     .split(delimiter)
     .map((folder) => join(folder, 'ansible-playbook'))
     .find((file) => existsSync(file))
   if (ansible === undefined)
     console.log('Skipping Ansible, which is not on the PATH. To include it: pip install ansible-core')
-  const script: Pass = async (hosts) => void (await Promise.all(hosts.map((host) => prepareByScript(place, host))))
+  const script: Pass = async (hosts) => void (await Promise.all(hosts.map((host) => prepareByScript(bench, host))))
   const ways: Readonly<Record<string, Pass>> = {
-    slipway: (hosts) => slipway(place, hosts),
+    slipway: (hosts) => slipway(bench, hosts),
     script,
-    ...(ansible === undefined ? {} : { ansible: (hosts: readonly Machine[]) => playbook(place, ansible, hosts) }),
+    ...(ansible === undefined ? {} : { ansible: (hosts: readonly Machine[]) => playbook(bench, ansible, hosts) }),
   }
-  const measured = new Map<string, Figures>(
-    Object.keys(ways).map((name) => [name, { first: [], second: [], processor: [] }]),
-  )
+  const measured = new Map<string, Figures>(Object.keys(ways).map((name) => [name, { first: [], second: [], cpu: [] }]))
   const measure = async (round: number, name: string, pass: Pass, hosts: readonly Machine[]): Promise<void> => {
     const before = load()
-    const used = await place.cpuSeconds(hosts)
+    const used = await bench.cpuSeconds(hosts)
     const first = await seconds(() => pass(hosts))
-    const processor = (await place.cpuSeconds(hosts)) - used
+    const cpu = (await bench.cpuSeconds(hosts)) - used
     const second = await seconds(() => pass(hosts))
     const figures = measured.get(name)
     figures?.first.push(first)
     figures?.second.push(second)
-    figures?.processor.push(processor)
+    figures?.cpu.push(cpu)
     console.log(
-      `round ${round}, ${name}: first pass ${first.toFixed(1)} s, ${processor.toFixed(1)} s CPU time; second ${second.toFixed(2)} s; load ${before} to ${load()}`,
+      `round ${round}, ${name}: first pass ${first.toFixed(1)} s, ${cpu.toFixed(1)} s CPU time; second ${second.toFixed(2)} s; load ${before} to ${load()}`,
     )
   }
 
   {
     // Warm the package cache, so that the first method does not pay for the downloads.
-    await using one = await place.fresh(1, 'warm')
+    await using one = await bench.fresh(1, 'warm')
     await script(one.hosts)
   }
   for (let round = 1; round <= rounds; round++) {
@@ -71,7 +69,7 @@ export async function benchPreparation(place: BenchSite, rounds: number, togethe
       await using sets = new AsyncDisposableStack()
       const ready: (() => Promise<void>)[] = []
       for (const [at, [name, pass]] of group.entries()) {
-        const { hosts } = sets.use(await place.fresh(HOSTS, `${round}-${name}`, at * HOSTS))
+        const { hosts } = sets.use(await bench.fresh(HOSTS, `${round}-${name}`, at * HOSTS))
         ready.push(() => measure(round, name, pass, hosts))
       }
       await Promise.all(ready.map((start) => start()))
@@ -84,11 +82,11 @@ export async function benchPreparation(place: BenchSite, rounds: number, togethe
   const of = (name: string, what: keyof Figures): number => median(measured.get(name)?.[what] ?? [])
   for (const name of Object.keys(ways))
     console.log(
-      `  ${name.padEnd(8)} first ${of(name, 'first').toFixed(1)} s, ${of(name, 'processor').toFixed(1)} s CPU time; second ${of(name, 'second').toFixed(2)} s`,
+      `  ${name.padEnd(8)} first ${of(name, 'first').toFixed(1)} s, ${of(name, 'cpu').toFixed(1)} s CPU time; second ${of(name, 'second').toFixed(2)} s`,
     )
   const first = of('slipway', 'first') / of('script', 'first')
   console.log(
-    `  first pass: ${first.toFixed(2)} × the script (${first <= FIRST_GOAL ? 'within' : 'over'} the goal of ${FIRST_GOAL} ×); CPU time ${(of('slipway', 'processor') / of('script', 'processor')).toFixed(2)} ×`,
+    `  first pass: ${first.toFixed(2)} × the script (${first <= FIRST_GOAL ? 'within' : 'over'} the goal of ${FIRST_GOAL} ×); CPU time ${(of('slipway', 'cpu') / of('script', 'cpu')).toFixed(2)} ×`,
   )
   if (ansible === undefined) return
   const second = of('ansible', 'second') / of('slipway', 'second')
@@ -98,9 +96,9 @@ export async function benchPreparation(place: BenchSite, rounds: number, togethe
 }
 
 /** Check, apply, check on all hosts in parallel, as the runner does. */
-async function slipway(place: BenchSite, hosts: readonly Machine[]): Promise<void> {
-  const spec = readBenchSpec('bench', benchSpec('bench', hosts, place.site))
-  const config = readRunnerConfig(place.runnerYaml)
+async function slipway(bench: BenchSite, hosts: readonly Machine[]): Promise<void> {
+  const spec = readBenchSpec('bench', benchSpec('bench', hosts, bench.site))
+  const config = readRunnerConfig(bench.runnerYaml)
   await using lan = await openLan(config, fileKeystore(config.state), {
     repository: 'local',
     spec,
@@ -136,8 +134,8 @@ async function prepareByScript({ site, ssh }: BenchSite, host: Machine): Promise
   await run('ssh', [...ssh, `${host.user}@${host.address}`, 'sudo bash -s'], input)
 }
 
-async function playbook(place: BenchSite, program: string, hosts: readonly Machine[]): Promise<void> {
-  const { folder, site, keyFile } = place
+async function playbook(bench: BenchSite, program: string, hosts: readonly Machine[]): Promise<void> {
+  const { folder, site, keyFile } = bench
   const inventory = join(folder, 'inventory')
   const line = ({ name, address, user }: Machine): string =>
     `${address} name=${name} ansible_user=${user} mirror=${site.files} registry=${site.registry}\n`

@@ -29,13 +29,13 @@ export interface PassReport {
  * @param cluster - The cluster name; use one name per set of hosts.
  */
 export async function slipwayPass(
-  place: BenchSite,
+  bench: BenchSite,
   cluster: string,
   hosts: readonly Machine[],
   until: 'prepared' | 'ready',
 ): Promise<PassReport> {
-  const file = join(place.folder, `${cluster}.yaml`)
-  writeFileSync(file, benchSpec(cluster, hosts, place.site))
-  const said = await run(process.execPath, [PROGRAM, place.runnerYaml, cluster, file, until])
+  const file = join(bench.folder, `${cluster}.yaml`)
+  writeFileSync(file, benchSpec(cluster, hosts, bench.site))
+  const said = await run(process.execPath, [PROGRAM, bench.runnerYaml, cluster, file, until])
   return JSON.parse(said.trim().split('\n').at(-1) ?? '') as PassReport
 }

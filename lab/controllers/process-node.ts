@@ -55,7 +55,7 @@ interface Running extends AsyncDisposable {
 
 export async function openProcessNode(options: ProcessNodeOptions): Promise<ProcessNode> {
   const { api, name, network } = options
-  const pretended = new Set<string>()
+  const skippedContainers = new Set<string>()
   const pods = new Map<string, Running>()
   let number = FIRST_POD
   const closing = new AbortController()
@@ -85,7 +85,7 @@ export async function openProcessNode(options: ProcessNodeOptions): Promise<Proc
       const { deletionTimestamp } = pod.metadata
       if (deletionTimestamp !== undefined) await api.call('DELETE', `${urlOf(pod)}?gracePeriodSeconds=0`)
       else if (!['Succeeded', 'Failed'].includes(pod.status?.phase ?? ''))
-        pods.set(uid, await runPod(pod, number++, options, pretended))
+        pods.set(uid, await runPod(pod, number++, options, skippedContainers))
     }
     await Promise.all([...pods.values()].map((running) => running.tick()))
   }
@@ -101,7 +101,7 @@ export async function openProcessNode(options: ProcessNodeOptions): Promise<Proc
     }
   })()
   return {
-    skippedContainers: pretended,
+    skippedContainers,
     logs: (start) =>
       [...pods.values()]
         .filter(({ pod }) => pod.metadata.name.startsWith(start))
@@ -151,7 +151,7 @@ async function runPod(
   pod: Pod,
   number: number,
   { api, name, network, folder, images }: ProcessNodeOptions,
-  pretended: Set<string>,
+  skippedContainers: Set<string>,
 ): Promise<Running> {
   const { namespace } = pod.metadata
   const parts = new AsyncDisposableStack()
@@ -232,7 +232,7 @@ async function runPod(
   async function stateOf(container: Container, again: boolean): Promise<'running' | 'ready' | number> {
     const image = images[imageName(container.image)]
     if (image === undefined) {
-      pretended.add(`${namespace}/${pod.metadata.name} ${container.name}`)
+      skippedContainers.add(`${namespace}/${pod.metadata.name} ${container.name}`)
       return 'ready'
     }
     const known = started.get(container.name)

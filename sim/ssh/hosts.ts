@@ -286,8 +286,8 @@ export async function simHosts(options: SimHostsOptions): Promise<SimHosts> {
       await cut(made)
       machines.delete(id)
     },
-    async plug(id, furtherDisks) {
-      machines.get(id)?.host.plug(furtherDisks)
+    async plug(id, additionalDisks) {
+      machines.get(id)?.host.plug(additionalDisks)
     },
     async interfaces(id): Promise<readonly GuestInterface[] | undefined> {
       const made = machines.get(id)

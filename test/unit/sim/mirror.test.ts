@@ -214,7 +214,7 @@ describe('a stand-in for helm', () => {
     ]) {
       expect(await rendered(`kind: X\na: ${action}`)).toMatchObject({
         code: 1,
-        error: expect.stringContaining('stand-in') as string,
+        error: expect.stringContaining('is not supported by the Helm simulator') as string,
       })
     }
     expect((await rendered('a: {{ .Values.a.b }}')).error).toMatch(/nil pointer/)

@@ -67,7 +67,7 @@ describe('a simulated Proxmox VE', () => {
           cores: 4,
           memoryMiB: 8_192,
           diskGiB: 40,
-          furtherDisks: [],
+          additionalDisks: [],
           mac: /=(.*),/.exec(config.net0)?.[1],
           image: IMAGE,
           cloudInit: {
