@@ -2,20 +2,20 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** A simulator is up within a second or two; a cold disk, or a machine that does ten things at once, may need minutes. */
+/** A simulator starts within seconds, but a cold disk or a busy machine can take minutes. */
 const READY_MS = 180_000
 const STOP_MS = 5_000
 
-/** A program of the tour as its own process; what it prints goes to a file beside the others'. */
+/** A child process of the tour. Its output goes to a log file. */
 export interface Child {
   readonly name: string
   readonly pid: number
-  /** What its first line of JSON said, for programs that print one when they are ready. */
+  /** The JSON line that the process printed when it became ready, if it prints one. */
   readonly ready: Readonly<Record<string, string>>
   /** The exit status, or null if a signal ended the process. */
   readonly exited: Promise<number | null>
   running(): boolean
-  /** At once and without warning, as a power loss would. */
+  /** Sends SIGKILL, which simulates a power loss. */
   kill(): Promise<void>
   stop(): Promise<void>
 }
@@ -28,24 +28,21 @@ export interface ChildOptions {
   readonly command?: Command
 }
 
-/** An executable with the working directory and the whole environment that it runs in. */
+/** An executable with its working directory and complete environment. */
 export interface Command {
   readonly file: string
-  /** Come before the caller's arguments. */
+  /** Passed before the caller's arguments. */
   readonly args: readonly string[]
   readonly cwd?: string
   readonly env: NodeJS.ProcessEnv
 }
 
-/** The `slipway` of the checkout at `root`. */
+/** The `slipway` command of the checkout at `root`. */
 export function checkoutCommand(root: string): Command {
   return { file: process.execPath, args: [join(root, 'bin/slipway.js')], env: process.env }
 }
 
-/**
- * Starts `node` with a script and waits until it says that it is ready: by its first line of JSON, or by a line that
- * `until` recognises.
- */
+/** Starts a Node script and waits until it prints a JSON line with a `ready` field, or a line that matches `until`. */
 export async function startChild(name: string, script: readonly string[], options: ChildOptions): Promise<Child> {
   const { file, args, cwd, env }: Command = options.command ?? {
     file: process.execPath,
@@ -58,7 +55,7 @@ export async function startChild(name: string, script: readonly string[], option
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
-  const ready = await readiness(name, child, options)
+  const ready = await waitUntilReady(name, child, options)
   return {
     name,
     pid: child.pid ?? 0,
@@ -79,7 +76,7 @@ export async function startChild(name: string, script: readonly string[], option
   }
 }
 
-function readiness(
+function waitUntilReady(
   name: string,
   child: ChildProcess,
   { log, until }: { readonly log: string; readonly until?: RegExp },
@@ -96,10 +93,10 @@ function readiness(
       if (text.length > 100_000) return
       text += part.toString()
       for (const line of text.split('\n').slice(0, -1)) {
-        const said = until === undefined ? readyLine(line) : until.test(line) ? {} : undefined
-        if (said === undefined) continue
+        const fields = until === undefined ? readyLine(line) : until.test(line) ? {} : undefined
+        if (fields === undefined) continue
         clearTimeout(timer)
-        resolve(said)
+        resolve(fields)
       }
     }
     child.stdout?.on('data', read)
@@ -107,7 +104,7 @@ function readiness(
     child.once('error', (error) => fail(`could not be started: ${error.message}`))
     child.once('exit', (code) => {
       clearTimeout(timer)
-      fail(`ended with ${code ?? 'a signal'}`)
+      fail(`exited with ${code ?? 'a signal'}`)
     })
   })
 }
@@ -115,8 +112,8 @@ function readiness(
 function readyLine(line: string): Readonly<Record<string, string>> | undefined {
   if (!line.startsWith('{')) return undefined
   try {
-    const said = JSON.parse(line) as Readonly<Record<string, string>>
-    return 'ready' in said ? said : undefined
+    const fields = JSON.parse(line) as Readonly<Record<string, string>>
+    return 'ready' in fields ? fields : undefined
   } catch {
     return undefined
   }

@@ -1,31 +1,32 @@
 import { parseArgs } from 'node:util'
 import type { EngineName } from './story.ts'
 
-export const USAGE = `npm run tour -- [options]
+export const USAGE = `Usage: npm run tour -- [options]
 
-  --forge github|gitlab        where the repository is (github)
-  --engine flux|argocd|fleet   the GitOps engine (flux)
-  --port N                     port of the app (a free one)
-  --keep                       leave everything running at the end, until Ctrl-C
-  --plain                      no colours, no moving lines
+Run the Slipway app and a runner against simulated infrastructure on this machine.
+
+  --forge github|gitlab        The Git host to simulate (default: github)
+  --engine flux|argocd|fleet   The GitOps engine (default: flux)
+  --port N                     The app's port (default: any free port)
+  --keep                       Keep everything running after the tour, until Ctrl-C
+  --plain                      Disable colors and live updates
 `
 
-export interface Choices {
+export interface TourOptions {
   readonly forge: 'github' | 'gitlab'
   readonly engine: EngineName
-  /** 0 for any free one. */
+  /** 0 selects any free port. */
   readonly port: number
   readonly keep: boolean
   readonly plain: boolean
-  /** Only what can be chosen is asked for. */
   readonly help: boolean
 }
 
 /**
- * Reads the command line.
- * @throws Error in words for the person who typed it.
+ * Parses the command line.
+ * @throws Error with a message for the user.
  */
-export function choose(args: readonly string[]): Choices {
+export function parseOptions(args: readonly string[]): TourOptions {
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -39,10 +40,10 @@ export function choose(args: readonly string[]): Choices {
   })
   const { forge, engine, ...flags } = values
   const port = Number(values.port)
-  if (forge !== 'github' && forge !== 'gitlab') throw new Error(`--forge ${forge}: it is github or gitlab`)
+  if (forge !== 'github' && forge !== 'gitlab') throw new Error(`--forge ${forge}: must be github or gitlab`)
   if (engine !== 'flux' && engine !== 'argocd' && engine !== 'fleet')
-    throw new Error(`--engine ${engine}: it is flux, argocd or fleet`)
+    throw new Error(`--engine ${engine}: must be flux, argocd or fleet`)
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
-    throw new Error(`--port ${values.port}: it is a number up to 65535`)
+    throw new Error(`--port ${values.port}: must be a number from 0 to 65535`)
   return { ...flags, forge, engine, port }
 }

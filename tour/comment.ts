@@ -1,6 +1,7 @@
 /**
- * A comment as lines that a terminal can show: folded parts as one line each, tables in columns, no HTML, no rules.
- * @param unfolded - Title of a folded part that is shown open.
+ * Converts a Markdown comment to terminal lines. Collapsed sections become one line each, tables become aligned
+ * columns, and HTML and horizontal rules are dropped.
+ * @param unfolded - The title of a collapsed section to expand.
  */
 export function commentLines(markdown: string, unfolded?: string): readonly string[] {
   const open = markdown
@@ -32,7 +33,7 @@ export function commentLines(markdown: string, unfolded?: string): readonly stri
     }
     flush()
     if (/^-{3,}$/.test(line) || (line.trim() === '' && (lines.length === 0 || lines.at(-1) === ''))) continue
-    // Folded parts stand below each other.
+    // No blank line between collapsed sections.
     if (line.startsWith('▸') && lines.at(-1) === '' && lines.at(-2)?.startsWith('▸') === true) lines.pop()
     lines.push(line)
   }
@@ -41,16 +42,18 @@ export function commentLines(markdown: string, unfolded?: string): readonly stri
   return lines
 }
 
-/** A table without its heading: the columns that name things as wide as they are, the longest one last. */
+/** Aligns the rows of a table without its header. The change column is the longest, so it comes last. */
 function columns([, ...rows]: readonly (readonly string[])[]): readonly string[] {
-  const [names = 0, impacts = 0] = [0, 2].map((i) => Math.max(0, ...rows.map((row) => shown(row[i] ?? '').length)))
-  const padded = (cell: string, width: number): string => cell + ' '.repeat(width - shown(cell).length)
+  const [names = 0, impacts = 0] = [0, 2].map((i) =>
+    Math.max(0, ...rows.map((row) => displayText(row[i] ?? '').length)),
+  )
+  const padded = (cell: string, width: number): string => cell + ' '.repeat(width - displayText(cell).length)
   return rows.map(([name = '', change = '', impact = '']) =>
     `${padded(name, names)}  ${padded(impact, impacts)}  ${change}`.trimEnd(),
   )
 }
 
-/** A cell as the screen shows it, without the marks that become colours. */
-function shown(cell: string): string {
+/** A cell without the Markdown markers that are rendered as colors. */
+function displayText(cell: string): string {
   return cell.replaceAll(/[`]|\*\*/g, '')
 }

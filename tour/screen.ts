@@ -1,24 +1,25 @@
-import { stripVTControlCharacters as shown } from 'node:util'
+import { stripVTControlCharacters as stripStyles } from 'node:util'
 
-/** Where the story is told: a terminal with colours and a live last line, or plain lines. */
+/** The tour's output: a terminal with colors and live updates, or plain lines. */
 export interface Screen {
-  /** Without a letter, the title of it all. */
+  /** Prints a chapter heading. An empty `letter` prints the title of the tour. */
   chapter(letter: string, title: string): void
-  /** What somebody does, in the story. */
+  /** Prints an action of a user in the scenario. */
   act(text: string): void
-  /** What is seen, e.g. a comment; each line behind a bar. */
+  /** Prints a comment or command output in a box. */
   quote(title: string, lines: readonly string[]): void
   say(text: string): void
   done(text: string): void
-  /** Replaces the last lines where that is possible; plain terminals get only what is new. */
+  /** Replaces the previous live lines. In plain mode, it prints only the new ones. */
   live(lines: readonly string[]): void
+  /** Keeps the current live lines on the screen. */
   settle(): void
 }
 
-/** Longer lines are hard to read; in characters. */
+/** The maximum line width, in characters. */
 const WIDTH_LIMIT = 110
 
-/** What a screen needs of a stream such as standard output. */
+/** The part of a writable stream that the screen uses. */
 export interface Output {
   readonly isTTY?: boolean
   readonly columns?: number
@@ -26,24 +27,24 @@ export interface Output {
 }
 
 export function openScreen(out: Output, plain: boolean): Screen {
-  const fancy = out.isTTY && !plain && process.env['NO_COLOR'] === undefined && process.env['TERM'] !== 'dumb'
-  const paint = (code: string, text: string): string => (fancy ? `\u001b[${code}m${text}\u001b[0m` : text)
+  const interactive = out.isTTY && !plain && process.env['NO_COLOR'] === undefined && process.env['TERM'] !== 'dumb'
+  const paint = (code: string, text: string): string => (interactive ? `\u001b[${code}m${text}\u001b[0m` : text)
   const width = Math.min(out.columns ?? WIDTH_LIMIT, WIDTH_LIMIT)
   let liveLines: readonly string[] = []
-  let told = new Set<string>()
+  let printed = new Set<string>()
   const write = (line = ''): void => void out.write(`${line.trimEnd()}\n`)
   const writeAll = (text: string, before: string, sign = before): void => {
-    for (const [i, line] of wrap(style(text, paint), width - shown(before).length).entries())
+    for (const [i, line] of wrap(style(text, paint), width - stripStyles(before).length).entries())
       write(`${i === 0 ? sign : before}${line}`)
   }
   const clear = (): void => {
-    if (fancy && liveLines.length > 0) out.write(`\u001b[${liveLines.length}A\u001b[0J`)
+    if (interactive && liveLines.length > 0) out.write(`\u001b[${liveLines.length}A\u001b[0J`)
     liveLines = []
   }
   return {
     chapter(letter, title) {
       clear()
-      told = new Set()
+      printed = new Set()
       const heading = letter === '' ? title : `${letter}  ${title}`
       if (letter !== '') write()
       write(paint('1;36', heading))
@@ -68,16 +69,16 @@ export function openScreen(out: Output, plain: boolean): Screen {
       writeAll(text, '  ', `${paint('32', '✔')} `)
     },
     live(lines) {
-      if (!fancy) {
+      if (!interactive) {
         for (const line of lines) {
           const key = line.replace(/\d+ of \d+ steps.*/, '')
-          if (!told.has(key)) writeAll(line, '  ')
-          told.add(key)
+          if (!printed.has(key)) writeAll(line, '  ')
+          printed.add(key)
         }
         return
       }
       clear()
-      // One row for each, so that they can be found again and replaced.
+      // Truncate each line to one row, so the next update knows how many rows to erase.
       liveLines = lines
       for (const line of lines) {
         const bare = style(line, (_, text) => text)
@@ -99,19 +100,19 @@ function style(line: string, paint: (code: string, text: string) => string): str
     .replace(/^(◐)/, paint('36', '◐'))
 }
 
-/** Up to the last column of a line, or behind the sign that it begins with. */
+/** Matches the text before a line's last column, or its leading bullet. */
 const HANGING = /^(?:.*\S {2,}| *(?:[-▸✔✖◐→] )?)/
 
-/** Lines of at most `width`; those that continue one stand below the last column of it. */
+/** Wraps text to `width`, with continuation lines indented to its last column. */
 export function wrap(text: string, width: number): readonly string[] {
-  if (shown(text).length <= width) return [text]
-  const column = HANGING.exec(shown(text))?.[0].length ?? 0
+  if (stripStyles(text).length <= width) return [text]
+  const column = HANGING.exec(stripStyles(text))?.[0].length ?? 0
   const indent = ' '.repeat(column <= width / 2 ? column : 2)
   const lines: string[] = []
   let line: string | undefined
   for (const word of text.split(' ')) {
     if (line === undefined) line = word
-    else if (shown(line).trim() !== '' && shown(line).length + 1 + shown(word).length > width) {
+    else if (stripStyles(line).trim() !== '' && stripStyles(line).length + 1 + stripStyles(word).length > width) {
       lines.push(line)
       line = `${indent}${word}`
     } else line = `${line} ${word}`

@@ -9,7 +9,7 @@ import { newSigningKey } from '../src/secrets/signing.ts'
 import { yamlDocument } from '../src/core/manifest.ts'
 import { checkoutCommand, startChild, type Child, type ChildOptions, type Command } from './child.ts'
 
-/** How much faster the simulated machines are than real ones; the tour's own programs run at their own pace. */
+/** How much faster the simulated machines are than real ones. The app and the runner run at normal speed. */
 export const SPEED = 60
 export const REPOSITORY = 'house/homelab'
 const run = promisify(execFile)
@@ -17,13 +17,13 @@ const run = promisify(execFile)
 export interface SiteOptions {
   readonly forge: 'github' | 'gitlab'
   readonly folder: string
-  /** Port of the app; 0 takes a free one. */
+  /** The app's port. 0 selects any free port. */
   readonly port: number
-  /** The `slipway` that runs as app and runner. Default: that of the checkout. */
+  /** The `slipway` command for the app and the runner. Defaults to the checkout's. */
   readonly command?: Command
 }
 
-/** Everything that runs during the tour, each as a process of its own on loopback. */
+/** The tour's environment: the simulators, the app and the runner, each in its own process on loopback. */
 export interface Site {
   readonly forge: SimForge
   readonly folder: string
@@ -33,7 +33,7 @@ export interface Site {
   runner: Child
   readonly children: readonly Child[]
   startRunner(): Promise<Child>
-  /** Asks the simulated LAN something. */
+  /** Calls the control API of the simulated LAN. */
   lan<T>(call: Readonly<Record<string, unknown>>): Promise<T>
   environment: Readonly<Record<string, string>>
   close(): Promise<void>
@@ -146,12 +146,12 @@ export async function openSite(
       startRunner,
       environment,
       async lan<T>(call: Readonly<Record<string, unknown>>) {
-        const answer = (await (await fetch(lanControl, { method: 'POST', body: JSON.stringify(call) })).json()) as {
+        const response = (await (await fetch(lanControl, { method: 'POST', body: JSON.stringify(call) })).json()) as {
           readonly result?: T
           readonly error?: string
         }
-        if (answer.error !== undefined) throw new Error(answer.error)
-        return answer.result as T
+        if (response.error !== undefined) throw new Error(response.error)
+        return response.result as T
       },
       close,
     }
@@ -161,7 +161,7 @@ export async function openSite(
   }
 }
 
-/** The app's settings; secrets go by files, as they should at home. */
+/** The app's environment variables. Secrets are passed as files, as recommended for production. */
 async function appEnvironment(forge: SimForge, folder: string): Promise<Readonly<Record<string, string>>> {
   const secret = (name: string, text: string): string => {
     const path = join(folder, name)
@@ -223,17 +223,17 @@ function runnerConfig(
 }
 
 /**
- * The wanted port when nobody listens there, or any free one for 0.
- * @throws Error in words for the person who asked for a taken port.
+ * Returns the requested port if it is free, or any free port for 0.
+ * @throws Error with a message for the user if the port is unavailable.
  */
-export async function freePort(wanted: number): Promise<number> {
+export async function freePort(requested: number): Promise<number> {
   const server = createServer()
   await new Promise<void>((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
-      const why = error.code === 'EADDRINUSE' ? 'another program listens there' : error.message
-      reject(new Error(`port ${wanted} cannot be used: ${why}. Give another with --port, or leave it out.`))
+      const why = error.code === 'EADDRINUSE' ? 'it is already in use' : error.message
+      reject(new Error(`port ${requested} cannot be used: ${why}. Choose another with --port, or omit the option.`))
     })
-    server.listen(wanted, '127.0.0.1', resolve)
+    server.listen(requested, '127.0.0.1', resolve)
   })
   const address = server.address()
   await new Promise((resolve) => server.close(resolve))

@@ -8,26 +8,24 @@ import { REPOSITORY, type Site } from './site.ts'
 
 export type EngineName = 'flux' | 'argocd' | 'fleet'
 
-/** No chapter takes this long unless something is wrong. */
-const PATIENCE_MS = 120_000
-const LOOK_MS = 200
+/** The timeout for each wait. Only a failure takes this long. */
+const TIMEOUT_MS = 120_000
+const POLL_MS = 200
 const FILE = 'clusters/home/cluster.yaml'
 const ENGINES = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' } as const
 
-export const firstFiles: Readonly<Record<string, string>> = {
+export const initialFiles: Readonly<Record<string, string>> = {
   'README.md': '# My homelab\n',
   'slipway.policy.yaml': starterPolicy(),
 }
 
-/** @returns the address of the page that the app has of the last run */
-export async function tellStory(site: Site, screen: Screen, engine: EngineName): Promise<string> {
-  const pullWord = site.forge.kind === 'github' ? 'pull request' : 'merge request'
+/** Runs all chapters of the tour and returns the URL of the last run's page. */
+export async function runChapters(site: Site, screen: Screen, engine: EngineName): Promise<string> {
+  const noun = site.forge.kind === 'github' ? 'pull request' : 'merge request'
   const spec = clusterText(engine, site.mirror)
 
-  screen.chapter('a', `A ${pullWord} adds a cluster`)
-  screen.act(
-    `ada opens a ${pullWord} with ${FILE}: one control plane, two workers, kubeadm, Flannel, ${ENGINES[engine]}.`,
-  )
+  screen.chapter('1', `A ${noun} adds a cluster`)
+  screen.act(`ada opens a ${noun} with ${FILE}: one control plane, two workers, kubeadm, Flannel, ${ENGINES[engine]}.`)
   const first = await site.forge.openPull(REPOSITORY, {
     branch: 'home-cluster',
     files: { [FILE]: spec },
@@ -37,24 +35,25 @@ export async function tellStory(site: Site, screen: Screen, engine: EngineName):
   const plan = await planComment(site, first)
   screen.quote(`comment by Slipway on #${first.number}`, commentLines(plan.body))
   const bundle = (await changedFiles(site, first)).filter((path) => path.includes('/gitops/'))
+  check(bundle.length > 0, 'the bundle was not committed', plan.body)
   screen.done(
-    `The ${ENGINES[engine]} files are committed to the branch for review: ${bundle.length} of them under clusters/home/gitops/.`,
+    `Slipway committed the ${ENGINES[engine]} manifests to the branch for review, under clusters/home/gitops/.`,
   )
 
-  screen.chapter('b', 'Merge it, and the cluster appears')
+  screen.chapter('2', 'Merging builds the cluster')
   screen.act(
-    'ada merges. The runner on the LAN, which only dials out, fetches the commit, plans it again itself, and begins.',
+    'ada merges. The runner, which makes only outbound connections from the LAN, fetches the commit, verifies the plan and applies it.',
   )
   await site.forge.merge(REPOSITORY, first.number, 'ada')
-  const ran = await runComment(site, first.number, screen, ended)
-  screen.quote(`comment by Slipway on #${first.number}`, commentLines(ran.body))
-  must(/: done/.test(ran.body), 'the cluster was not finished', ran.body)
+  const firstRun = await runComment(site, first.number, screen, ended)
+  screen.quote(`comment by Slipway on #${first.number}`, commentLines(firstRun.body))
+  check(/: done/.test(firstRun.body), 'the run did not succeed', firstRun.body)
   await showNodes(site, screen)
   await showKeys(site, screen)
   await showEngine(site, screen, engine)
 
-  screen.chapter('c', 'One more worker, one label — and the runner dies in the middle')
-  screen.act('ada asks for a third worker and gives the workers a label.')
+  screen.chapter('3', 'A run resumes after the runner crashes')
+  screen.act('ada adds a third worker and a label for all workers.')
   const second = await site.forge.openPull(REPOSITORY, {
     branch: 'more',
     files: { [FILE]: withThirdWorker(spec) },
@@ -62,35 +61,37 @@ export async function tellStory(site: Site, screen: Screen, engine: EngineName):
     author: 'ada',
   })
   screen.quote(`comment by Slipway on #${second.number}`, commentLines((await planComment(site, second)).body))
-  const before = await effects(site)
+  const before = await countKubeadmRuns(site)
   await site.forge.merge(REPOSITORY, second.number, 'ada')
-  const begun = await runComment(
+  const inProgress = await runComment(
     site,
     second.number,
     screen,
     (body) => /, [2-9] of \d+ steps/.test(body) || ended(body),
   )
   screen.act(
-    `Power loss: the runner (process ${site.runner.pid}) is killed in the middle of its work. Another start takes over.`,
+    `ada merges. Mid-run, the runner (process ${site.runner.pid}) is killed to simulate a power loss, and then restarted.`,
   )
   await site.runner.kill()
   site.runner = await site.startRunner()
-  const again = await runComment(site, second.number, screen, ended, begun)
-  screen.quote(`comment by Slipway on #${second.number}`, commentLines(again.body, 'All steps so far'))
-  must(/: done/.test(again.body), 'the job was not finished by the second runner', again.body)
+  const resumed = await runComment(site, second.number, screen, ended, inProgress)
+  screen.quote(`comment by Slipway on #${second.number}`, commentLines(resumed.body, 'All steps so far'))
+  check(/: done/.test(resumed.body), 'the restarted runner did not finish the job', resumed.body)
   await showNodes(site, screen)
-  const after = await effects(site)
-  must(
+  const after = await countKubeadmRuns(site)
+  check(
     after.joins === before.joins + 1 && after.inits === 1,
-    'something was done twice',
+    'kubeadm init or join ran more than once on a machine',
     JSON.stringify({ before, after }),
   )
   screen.done(
-    `Nothing doubled: kubeadm init ran ${after.inits} time, kubeadm join ran ${after.joins} times for ${after.joins} workers.`,
+    `No step was repeated: kubeadm init ran once, and kubeadm join ran once for each of the ${after.joins} workers.`,
   )
 
-  screen.chapter('d', `A ${pullWord} with mistakes`)
-  screen.act('ada mistypes a field, puts the pods into her own LAN, and asks for a version that does not exist.')
+  screen.chapter('4', 'Validation catches mistakes')
+  screen.act(
+    'ada misspells a field, picks a pod CIDR that overlaps her LAN, and requests a version that does not exist.',
+  )
   const broken = await site.forge.openPull(REPOSITORY, {
     branch: 'mistakes',
     files: { [FILE]: withMistakes(spec) },
@@ -103,41 +104,45 @@ export async function tellStory(site: Site, screen: Screen, engine: EngineName):
     return found.length > 0 ? found : undefined
   })
   screen.quote(
-    `${site.forge.kind === 'github' ? 'annotations of the check' : 'discussions in the diff'}, each on its line of ${FILE}`,
+    `${site.forge.kind === 'github' ? 'check annotations' : 'diff discussions'} on ${FILE}`,
     annotations.flatMap(annotationLines),
   )
-  screen.done(`${annotations.length} problems at once; the check is red and nothing can run.`)
+  screen.done(`${annotations.length} problems are reported together. The check fails, and nothing is applied.`)
 
-  screen.chapter('e', 'A stranger sends one from a fork')
-  const polls = await connections(site)
+  screen.chapter('5', `A ${noun} from a fork`)
+  const commandsBefore = await countHostCommands(site)
   const fork = await site.forge.fork(REPOSITORY, 'mallory')
-  screen.act(`mallory, who has no rights here, asks for a fourth worker from ${fork.fullName}.`)
-  const strange = await site.forge.openPull(REPOSITORY, {
+  screen.act(`mallory, who has no write access, proposes a fourth worker from ${fork.fullName}.`)
+  const fromFork = await site.forge.openPull(REPOSITORY, {
     branch: 'free-machine',
     files: { [FILE]: spec.replace('w-{1..2}', 'w-{1..4}') },
     title: 'More machines please',
     author: 'mallory',
     from: fork.fullName,
   })
-  screen.quote(`comment by Slipway on #${strange.number}`, commentLines((await planComment(site, strange)).body))
-  must((await connections(site)) === polls, 'the machines were contacted for a pull from a fork', '')
+  screen.quote(`comment by Slipway on #${fromFork.number}`, commentLines((await planComment(site, fromFork)).body))
+  check(
+    (await countHostCommands(site)) === commandsBefore,
+    'the machines were contacted for a pull request from a fork',
+    '',
+  )
   screen.done(
-    'Planned from its text alone: no machine was contacted, nothing that was seen of the machines is shown, nothing committed.',
+    'Slipway planned from the files alone. It contacted no machine, revealed nothing about the cluster and committed nothing.',
   )
 
-  screen.chapter('f', 'Nothing to change')
+  screen.chapter('6', 'A change with no effect')
   screen.act('ada adds a comment line to the spec.')
   const idle = await site.forge.openPull(REPOSITORY, {
-    branch: 'words',
+    branch: 'comment',
     files: { [FILE]: `# The cluster in the closet.\n${withThirdWorker(spec)}` },
-    title: 'Words only',
+    title: 'Add a comment',
     author: 'ada',
   })
   screen.quote(`comment by Slipway on #${idle.number}`, commentLines((await planComment(site, idle)).body))
-  return /\[log\]\(([^)]+)\)/.exec(again.body)?.[1] ?? site.appUrl
+  return /\[log\]\(([^)]+)\)/.exec(resumed.body)?.[1] ?? site.appUrl
 }
 
-/** The starter that `slipway init` writes, with the mirrors of this simulated, air-gapped site. */
+/** The starter spec that `slipway init` writes, plus the mirrors of the simulated air-gapped LAN. */
 function clusterText(engine: EngineName, mirror: string): string {
   return `${starterCluster({ ...STARTER, engine })}  mirrors:
     manifests:
@@ -151,7 +156,6 @@ function clusterText(engine: EngineName, mirror: string): string {
 function withThirdWorker(spec: string): string {
   return spec
     .replace('w-{1..2} # two machines', 'w-{1..3} # three machines')
-    .replace('    - name: w-{1..3}', '    - name: w-{1..3}')
     .replace(
       /( {4}- name: w-\{1\.\.3\}[\s\S]*?disk: 60GiB\n)/,
       (group) => `${group}      labels: { homelab/shelf: upper }\n`,
@@ -165,17 +169,17 @@ function withMistakes(spec: string): string {
     .replace('pods: 10.244.0.0/16', 'pods: 10.4.0.0/16')
 }
 
-async function until<T>(what: string, look: () => Promise<T | undefined>): Promise<T> {
-  const end = Date.now() + PATIENCE_MS
+async function until<T>(what: string, probe: () => Promise<T | undefined>): Promise<T> {
+  const end = Date.now() + TIMEOUT_MS
   for (;;) {
-    const found = await look()
+    const found = await probe()
     if (found !== undefined) return found
-    if (Date.now() > end) throw new Error(`waited ${PATIENCE_MS / 1_000} s for ${what}`)
-    await sleep(LOOK_MS)
+    if (Date.now() > end) throw new Error(`waited ${TIMEOUT_MS / 1_000} s for ${what}`)
+    await sleep(POLL_MS)
   }
 }
 
-/** The plan comment once the check of the pull's newest commit has come to an end. */
+/** Waits for the check on the pull request's head commit to finish, and returns the plan comment. */
 async function planComment(site: Site, pull: SimPullRequest): Promise<SimComment> {
   return until(`the plan comment on #${pull.number}`, async () => {
     const now = await site.forge.pull(REPOSITORY, pull.number)
@@ -191,14 +195,14 @@ async function planComment(site: Site, pull: SimPullRequest): Promise<SimComment
 const ended = (body: string): boolean => /### .*: (done|failed|cancelled|refused)/.test(body)
 
 /**
- * Follows the comment of a run until it says enough; what was done on the way stays on the screen.
- * @param before - As it was shown last, when it is followed again.
+ * Shows the progress of a run until `isDone` accepts its comment. Completed steps stay on the screen.
+ * @param before - The comment as last shown, when following the same run again.
  */
 async function runComment(
   site: Site,
   number: number,
   screen: Screen,
-  enough: (body: string) => boolean,
+  isDone: (body: string) => boolean,
   before?: SimComment,
 ): Promise<SimComment> {
   let shown = before
@@ -213,9 +217,9 @@ async function runComment(
       screen.live(lines)
     }
     shown = comment
-    return enough(comment.body) ? comment : undefined
+    return isDone(comment.body) ? comment : undefined
   })
-  // A run that went on tells in its comment what was done before and what after.
+  // The final comment of a resumed run already lists the steps from before and after the restart.
   if (ended(found.body)) screen.live(before === undefined ? lines.filter((line) => line.startsWith('✔')) : [])
   screen.settle()
   return found
@@ -255,37 +259,41 @@ async function showNodes(site: Site, screen: Screen): Promise<void> {
 async function showKeys(site: Site, screen: Screen): Promise<void> {
   const keys = await site.forge.deployKeys(REPOSITORY)
   screen.quote(
-    'deploy keys of the repository',
-    keys.map(({ title, readOnly }) => `${readOnly ? 'read-only ' : 'may write '} ${title}`),
+    'repository deploy keys',
+    keys.map(({ title, readOnly }) => `${readOnly ? 'read-only ' : 'read-write'} ${title}`),
   )
-  must(keys.length >= 2 && keys.every(({ readOnly }) => readOnly), 'a deploy key may write', JSON.stringify(keys))
+  check(
+    keys.length >= 2 && keys.every(({ readOnly }) => readOnly),
+    'a deploy key has write access',
+    JSON.stringify(keys),
+  )
 }
 
-/** What each engine's objects say of themselves, as `kubectl get -o jsonpath` prints it. */
+/** Where each engine reports its status, as a JSONPath for `kubectl get`. */
 const ENGINE_STATUS = {
   flux: {
     namespace: 'flux-system',
     kinds: ['gitrepositories.source.toolkit.fluxcd.io', 'kustomizations.kustomize.toolkit.fluxcd.io'],
-    says: '{.status.conditions[?(@.type=="Ready")].message}',
+    statusPath: '{.status.conditions[?(@.type=="Ready")].message}',
   },
   argocd: {
     namespace: 'argocd',
     kinds: ['applications.argoproj.io'],
-    says: '{.status.sync.status}, {.status.health.status}, at {.status.sync.revision}',
+    statusPath: '{.status.sync.status}, {.status.health.status}, at {.status.sync.revision}',
   },
   fleet: {
     namespace: 'fleet-local',
     kinds: ['gitrepos.fleet.cattle.io'],
-    says: '{.status.display.readyBundleDeployments} bundles ready, at {.status.commit}',
+    statusPath: '{.status.display.readyBundleDeployments} bundles ready, at {.status.commit}',
   },
 } as const
 
 async function showEngine(site: Site, screen: Screen, engine: EngineName): Promise<void> {
-  const { namespace, kinds, says } = ENGINE_STATUS[engine]
-  const format = `jsonpath={range .items[*]}{.kind} {.metadata.name}  ${says}{"\\n"}{end}`
+  const { namespace, kinds, statusPath } = ENGINE_STATUS[engine]
+  const format = `jsonpath={range .items[*]}{.kind} {.metadata.name}  ${statusPath}{"\\n"}{end}`
   const objects = await Promise.all(kinds.map((kind) => kubectl(site, 'get', kind, '-n', namespace, '-o', format)))
   screen.quote(
-    `what ${ENGINES[engine]} says in the cluster`,
+    `${ENGINES[engine]} status`,
     objects.flatMap((text) => text.replaceAll(/\b([0-9a-f]{7})[0-9a-f]{33}\b/g, '$1').split('\n')),
   )
   const welcome = await until('the repository to reach the cluster', async () =>
@@ -293,10 +301,11 @@ async function showEngine(site: Site, screen: Screen, engine: EngineName): Promi
       ? undefined
       : true,
   )
-  if (welcome) screen.done(`clusters/home/apps of the repository is on the cluster: ConfigMap default/slipway-welcome.`)
+  if (welcome)
+    screen.done(`${ENGINES[engine]} synced clusters/home/apps and created the ConfigMap default/slipway-welcome.`)
 }
 
-/** `8:14  what is wrong`, and the remedy below it. */
+/** Formats an annotation as `8:14  message`, with the remedy below it. */
 function annotationLines({ line, column, message }: SimAnnotation): readonly string[] {
   const place = (column === undefined ? `${line}` : `${line}:${column}`).padEnd(6)
   const [what = '', remedy] = message
@@ -309,8 +318,8 @@ function annotationLines({ line, column, message }: SimAnnotation): readonly str
   ]
 }
 
-/** How often the commands that must happen once have happened, as the simulated hosts counted them. */
-async function effects(site: Site): Promise<{ readonly inits: number; readonly joins: number }> {
+/** Counts the `kubeadm init` and `kubeadm join` commands that the simulated hosts have run. */
+async function countKubeadmRuns(site: Site): Promise<{ readonly inits: number; readonly joins: number }> {
   const { hosts } = await site.lan<{ readonly hosts: readonly { readonly name: string }[] }>({ call: 'overview' })
   const done = (
     await Promise.all(hosts.map(({ name }) => site.lan<readonly unknown[]>({ call: 'mutations', host: name })))
@@ -323,13 +332,13 @@ async function effects(site: Site): Promise<{ readonly inits: number; readonly j
   }
 }
 
-async function connections(site: Site): Promise<number> {
+async function countHostCommands(site: Site): Promise<number> {
   const { hosts } = await site.lan<{ readonly hosts: readonly { readonly name: string }[] }>({ call: 'overview' })
   return (
     await Promise.all(hosts.map(({ name }) => site.lan<readonly unknown[]>({ call: 'commands', host: name })))
   ).reduce((sum, list) => sum + list.length, 0)
 }
 
-function must(held: boolean, what: string, seen: string): void {
-  if (!held) throw new Error(`${what}\n${seen}`)
+function check(condition: boolean, what: string, details: string): void {
+  if (!condition) throw new Error(`${what}\n${details}`)
 }

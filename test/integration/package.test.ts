@@ -20,7 +20,7 @@ import { commands } from '../../src/cli/commands/index.ts'
 import type { Command } from '../../tour/child.ts'
 import { openScreen } from '../../tour/screen.ts'
 import { openSite } from '../../tour/site.ts'
-import { firstFiles, tellStory } from '../../tour/story.ts'
+import { initialFiles, runChapters } from '../../tour/story.ts'
 import { appEnvironment } from '../support/app-environment.ts'
 import { slipway, temporaryRepository } from '../unit/cli/console.ts'
 import { installFromTarball, run, snapshotRepository, userEnvironment } from '../support/installed-package.ts'
@@ -150,11 +150,11 @@ describe('the installed tarball', () => {
   // The tour also kills the runner with SIGKILL, so its successor starts only if no orphan holds the lock.
   test.each(['github', 'gitlab'] as const)('runs the tour as app and runner on %s', async (forge) => {
     const folder = subdirectory(forge)
-    const site = await openSite({ forge, folder, port: 0, command }, ROOT, firstFiles)
+    const site = await openSite({ forge, folder, port: 0, command }, ROOT, initialFiles)
     let transcript = ''
     try {
       const screen = openScreen({ isTTY: false, columns: 120, write: (text: string) => (transcript += text) }, true)
-      await tellStory(site, screen, 'flux')
+      await runChapters(site, screen, 'flux')
       process.kill(site.runner.pid, 'SIGTERM')
       expect(await site.runner.exited).toBe(0)
     } finally {

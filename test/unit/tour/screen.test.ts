@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util'
 import { afterEach, expect, test, vi } from 'vitest'
-import { choose } from '../../../tour/choices.ts'
+import { parseOptions } from '../../../tour/choices.ts'
 import { commentLines } from '../../../tour/comment.ts'
 import { openScreen } from '../../../tour/screen.ts'
 
@@ -68,10 +68,10 @@ test('one folded part can be shown open', () => {
 })
 
 test('a wrong option is named', () => {
-  expect(() => choose(['--forge', 'bitbucket'])).toThrow('--forge bitbucket: it is github or gitlab')
-  expect(() => choose(['--port', '70000'])).toThrow('--port 70000')
-  expect(() => choose(['--kepe'])).toThrow('--kepe')
-  expect(choose(['--engine', 'fleet', '--keep'])).toMatchObject({
+  expect(() => parseOptions(['--forge', 'bitbucket'])).toThrow('--forge bitbucket: must be github or gitlab')
+  expect(() => parseOptions(['--port', '70000'])).toThrow('--port 70000')
+  expect(() => parseOptions(['--kepe'])).toThrow('--kepe')
+  expect(parseOptions(['--engine', 'fleet', '--keep'])).toMatchObject({
     forge: 'github',
     engine: 'fleet',
     keep: true,
