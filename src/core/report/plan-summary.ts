@@ -17,14 +17,16 @@ export function headline(plan: PlanView): string {
   const parts = plan.steps.some(({ id }) => /^init-(?:control-plane|k3s)\//.test(id))
     ? [`a new cluster of ${count(joining, 'machine')}`]
     : [joining === 0 ? '' : `${count(joining, 'machine')} ${joining === 1 ? 'joins' : 'join'}`]
+  // Only the first count names its noun.
+  const subject = (n: number): string => (parts.some((part) => part !== '') ? String(n) : count(n, 'machine'))
   for (const [impact, one, many] of CHANGES) {
     const changed = plan.machines.filter((m) => m.change === 'changes' && m.impact === impact).length
-    if (changed > 0) parts.push(`${changed} ${changed === 1 ? one : many}`)
+    if (changed > 0) parts.push(`${subject(changed)} ${changed === 1 ? one : many}`)
   }
   const replaced = plan.machines.filter(({ impact }) => impact === 'replace').length
   if (replaced > 0) parts.push(`${replaced} of them recreated`)
   const leaving = plan.machines.filter(({ change }) => change === 'leaves').length
-  if (leaving > 0) parts.push(`${leaving} ${leaving === 1 ? 'leaves' : 'leave'}`)
+  if (leaving > 0) parts.push(`${subject(leaving)} ${leaving === 1 ? 'leaves' : 'leave'}`)
   const phrases = parts.filter((part) => part !== '')
   if (phrases.length === 0) phrases.push('cluster-level changes only')
   const destroysCluster = plan.destroys.some(({ kind }) => kind === 'cluster')

@@ -62,7 +62,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
       '      disk: 40GiB\n      labels: { homelab/shelf: top }\n',
     )
     const pull = await site.openPull({ [FILE]: labelled })
-    expect(await site.plan(pull)).toContain('3 are updated in place, nothing is destroyed')
+    expect(await site.plan(pull)).toContain('3 machines are updated in place, nothing is destroyed')
     await runner.stop()
     site.world.proxmox.control.setConfig(401, { memory: '2048' })
     runner = site.startRunner()
@@ -86,7 +86,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
       .replace('      disk: 40GiB\n', '      disk: 40GiB\n      labels: { homelab/shelf: top }\n')
     const pull = await site.openPull({ [FILE]: spec })
     const plan = await site.plan(pull)
-    expect(plan).toContain('1 leaves, 1 is destroyed')
+    expect(plan).toContain('1 machine leaves, 1 is destroyed')
     expect(plan).toContain('(100 GiB for scratch)')
     await runner.stop()
     site.allow({ destroys: 1, impact: 'data-loss' })

@@ -148,7 +148,7 @@ describe('who can open it', () => {
     expect(check?.annotations.map(({ code }) => code)).toEqual(['sops.recipient-missing', 'sops.recipient-extra'])
     expect(comment).toMatch(/bob \(age1/)
     expect(comment).toContain('updatekeys')
-    expect(comment).not.toContain('in clear')
+    expect(comment).not.toContain('unencrypted secret')
   })
 
   test('the cluster that has to open it is named, and not for a fork', async () => {

@@ -67,7 +67,7 @@ describe('a runner that died in the middle', () => {
     await swept(h)
     expect(commentOf(h, 1)).toContain('### `home`: running, but runner `closet` has been offline since 12:00 UTC')
     expect(commentOf(h, 1)).toContain('In progress: `cp-1`')
-    expect(commentOf(h, 1)).toContain('start runner `closet` again')
+    expect(commentOf(h, 1)).toContain('restart runner `closet`')
     expect(commentOf(h, 1)).toContain('No other runner is enrolled.')
     expect(commentOf(h, 1)).toContain('`/slipway cancel`')
     expect(h.forge.deployments.at(-1)?.description).toBe('running, but runner closet has fallen silent')
@@ -121,7 +121,7 @@ describe('a runner that died in the middle', () => {
     h.forge.merge(third)
     await h.hint({ kind: 'pull-changed', number: third })
     expect(commentOf(h, second)).toContain(`#${third} was also merged and includes this change`)
-    expect(commentOf(h, third)).toContain('The run of #1 comes first')
+    expect(commentOf(h, third)).toContain('The run of #1 is in progress')
   })
 
   test('another runner takes over, although the plan was made with facts of the first', async () => {
