@@ -6,9 +6,9 @@ import { reportPlan } from '../src/core/report/plan.ts'
 import { parseClusterSpec } from '../src/core/spec/parse.ts'
 import { clusterText } from './cluster-text.ts'
 
-/** Each size is measured for about this long, and at least {@link LEAST_ROUNDS} times. */
+/** Each size is measured for about this long, and at least {@link MIN_ROUNDS} times. */
 const SIZE_MS = 2_000
-const LEAST_ROUNDS = 5
+const MIN_ROUNDS = 5
 const REPOSITORY = { sshUrl: 'ssh://git@git.example/you/home.git', branch: 'main', knownHosts: [] }
 
 export interface PlanFigures {
@@ -24,7 +24,7 @@ export function measurePlan(nodes: number): PlanFigures {
   const took: number[] = []
   const started = performance.now()
   let steps = 0
-  while (took.length < LEAST_ROUNDS || performance.now() - started < SIZE_MS) {
+  while (took.length < MIN_ROUNDS || performance.now() - started < SIZE_MS) {
     const start = performance.now()
     // Vary the text to bypass the parse cache.
     steps = planOnce(`${text}# ${took.length}\n`)

@@ -11,7 +11,7 @@ const PACKAGES =
   'linux-image-cloud-amd64 initramfs-tools lz4 systemd-sysv dbus udev kmod procps iproute2 iputils-ping netbase nftables openssh-server sudo cloud-init cloud-guest-utils e2fsprogs systemd-resolved python3-minimal ca-certificates unattended-upgrades qemu-guest-agent'.split(
     ' ',
   )
-const LEFT_OUT = ['/usr/share/man/*', '/usr/share/locale/*', '/usr/share/doc/*']
+const EXCLUDED_PATHS = ['/usr/share/man/*', '/usr/share/locale/*', '/usr/share/doc/*']
 /** Enough for the packages. A machine's disk is larger, and cloud-init grows the file system. */
 const SIZE = '2G'
 /**
@@ -39,7 +39,7 @@ export interface DiskImage {
  */
 export async function diskImage(folder: string): Promise<DiskImage> {
   const name = createHash('sha256')
-    .update([SUITE, SIZE, ...PACKAGES, ...LEFT_OUT, ...EARLY_MODULES, MASKED, MIRROR].join(' '))
+    .update([SUITE, SIZE, ...PACKAGES, ...EXCLUDED_PATHS, ...EARLY_MODULES, MASKED, MIRROR].join(' '))
     .digest('hex')
     .slice(0, 12)
   const image = await madeOnce(join(folder, `${SUITE}-disk-${name}`), make)
@@ -76,7 +76,7 @@ async function make(folder: string): Promise<void> {
     `--include=${PACKAGES.join(',')}`,
     '--aptopt=Acquire::Languages "none"',
     '--dpkgopt=force-unsafe-io',
-    ...LEFT_OUT.map((path) => `--dpkgopt=path-exclude=${path}`),
+    ...EXCLUDED_PATHS.map((path) => `--dpkgopt=path-exclude=${path}`),
     `--customize-hook=copy-in "${files}/etc" /`,
     ...hooks.map((script) => `--customize-hook=${script}`),
     SUITE,

@@ -1,6 +1,6 @@
 import { connect } from 'node:net'
 
-const LOOK_AGAIN_MS = 200
+const POLL_INTERVAL_MS = 200
 const GREETING_MS = 2_000
 
 /** The interface that containers and virtual machines share. */
@@ -44,7 +44,7 @@ export async function waitForSsh(computer: Guest, withinMs: number, isWanted: ()
       throw new Error(
         `${computer.name} is not responding at ${computer.address}:22. Console output:\n${computer.console()}`,
       )
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
   }
 }
 

@@ -4,7 +4,7 @@ import { withJsonSocket } from './json-socket.ts'
 const RESPONSE_TIMEOUT_MS = 20_000
 /** Long enough to save or load a gigabyte of memory on a busy disk. */
 const JOB_MS = 120_000
-const LOOK_AGAIN_MS = 50
+const POLL_INTERVAL_MS = 50
 
 /**
  * Sends one QMP command.
@@ -52,7 +52,7 @@ export async function qmpJob(
       return
     }
     if (Date.now() > until) throw new Error(`${command} did not finish within ${JOB_MS / 1_000} s`)
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
   }
 }
 

@@ -8,7 +8,7 @@ import { GOGC } from './go-environment.ts'
 import { MANIFEST_TYPE, type OciImage } from './oci-image.ts'
 
 const START_MS = 20_000
-const LOOK_AGAIN_MS = 50
+const POLL_INTERVAL_MS = 50
 /** Timeout for uploading one layer over a bridge or loopback. */
 const SEND_MS = 60_000
 
@@ -68,7 +68,7 @@ export async function openRegistry({ program, folder, address, writable }: Regis
         ))
       ) {
         if (running === undefined || Date.now() > until) throw new Error(`the registry is not responding: ${said}`)
-        await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+        await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
       }
     },
     async stop() {

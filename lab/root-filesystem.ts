@@ -10,7 +10,7 @@ const PACKAGES =
   'systemd-sysv dbus udev kmod procps iproute2 iputils-ping netbase nftables openssh-server sudo cloud-init systemd-resolved python3-minimal ca-certificates unattended-upgrades'.split(
     ' ',
   )
-const LEFT_OUT = ['/usr/share/man/*', '/usr/share/locale/*', '/usr/share/doc/*']
+const EXCLUDED_PATHS = ['/usr/share/man/*', '/usr/share/locale/*', '/usr/share/doc/*']
 
 /** The Debian mirror that the host uses. */
 export function debianMirror(): string {
@@ -36,7 +36,7 @@ export function debianMirror(): string {
  */
 export async function rootFilesystem(folder: string): Promise<string> {
   const name = createHash('sha256')
-    .update([SUITE, ...PACKAGES, ...LEFT_OUT].join(' '))
+    .update([SUITE, ...PACKAGES, ...EXCLUDED_PATHS].join(' '))
     .digest('hex')
     .slice(0, 12)
   return madeOnce(join(folder, `${SUITE}-${name}`), async (making) => {
@@ -51,7 +51,7 @@ export async function rootFilesystem(folder: string): Promise<string> {
       `--include=${PACKAGES.join(',')}`,
       '--aptopt=Acquire::Languages "none"',
       '--dpkgopt=force-unsafe-io',
-      ...LEFT_OUT.map((path) => `--dpkgopt=path-exclude=${path}`),
+      ...EXCLUDED_PATHS.map((path) => `--dpkgopt=path-exclude=${path}`),
       SUITE,
       making,
       debianMirror(),

@@ -19,7 +19,7 @@ const START_MS = 20_000
 const SHUTDOWN_MS = 180_000
 /** Long enough to wait for cloud-init on a busy host. */
 const SCRIPT_MS = 300_000
-const LOOK_AGAIN_MS = 100
+const POLL_INTERVAL_MS = 100
 const CONSOLE_LINES = 20
 const SAVED = 'saved'
 
@@ -142,7 +142,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
     const until = Date.now() + START_MS
     while ((await qmpCommand(monitor, 'query-status')) === undefined) {
       if (process === undefined || Date.now() > until) throw new Error(`${name} failed to start: ${said()}`)
-      await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
     }
   }
   const said = (): string => readFileSync(consoleFile, 'utf8').split('\n').slice(-CONSOLE_LINES).join('\n')
@@ -197,7 +197,7 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
         if (status.exited && status.exitcode === 0) return output ?? ''
         if (status.exited) throw new Error(`${name}: ${script}: ${status.exitcode} ${problem?.trim()}`)
         if (Date.now() > until) throw new Error(`${name}: ${script}: timed out after ${SCRIPT_MS / 1_000} s`)
-        await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+        await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
       }
     },
     async interfaces() {

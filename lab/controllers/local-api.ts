@@ -8,8 +8,8 @@ import { startProcess, type LocalProcess } from './local-process.ts'
 
 /** Startup takes eight seconds on a busy host, and ten times as long during builds. */
 const START_MS = 90_000
-const LOOK_AGAIN_MS = 200
-const ANSWER_MS = 30_000
+const POLL_INTERVAL_MS = 200
+const RESPONSE_TIMEOUT_MS = 30_000
 /** Validity of the certificates, which serve one run of the lab. */
 const DAYS = '2'
 
@@ -109,7 +109,7 @@ async function until(process: LocalProcess, true_: () => Promise<boolean>): Prom
   while (!(await true_().catch(() => false))) {
     if (process.exit() !== undefined || Date.now() > end)
       throw new Error(`${process.name} did not start. Last output:\n${process.logs()}`)
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
   }
 }
 
@@ -159,7 +159,7 @@ function caller(folder: string, host: string, port: number): LocalApi['call'] {
   return (method, path, body, type = 'application/json') =>
     new Promise((resolve, reject) => {
       const headers = { accept: 'application/json', 'x-request-id': randomUUID(), 'content-type': type }
-      const sent = request({ host, port, method, path, agent, headers, timeout: ANSWER_MS }, (response) => {
+      const sent = request({ host, port, method, path, agent, headers, timeout: RESPONSE_TIMEOUT_MS }, (response) => {
         const chunks: Buffer[] = []
         response.on('data', (chunk: Buffer) => chunks.push(chunk))
         response.on('error', reject)

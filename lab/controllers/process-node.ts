@@ -8,7 +8,7 @@ import { startProcess, type LocalProcess } from './local-process.ts'
 import { containerEnvironment, expandVariables, imageName, type Container, type Pod } from './pod.ts'
 import { podVolumes, type PodVolumes } from './pod-volumes.ts'
 
-const LOOK_AGAIN_MS = 300
+const POLL_INTERVAL_MS = 300
 /** A real kubelet takes up to a minute to update a mounted Secret. */
 const REFRESH_MS = 2_000
 const PROBE_MS = 2_000
@@ -97,7 +97,7 @@ export async function openProcessNode(options: ProcessNodeOptions): Promise<Proc
         if (!closing.signal.aborted)
           writeFileSync(join(options.folder, 'node.log'), `${String(error)}\n`, { flag: 'a' })
       })
-      await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
     }
   })()
   return {

@@ -3,7 +3,7 @@ import type { FaultPlan } from '../faults.ts'
 import type { ForgeFault } from '../forge.ts'
 
 /** GitHub and GitLab both time out a delivery after 10 s. */
-const ANSWER_WITHIN_MS = 10_000
+const DELIVERY_TIMEOUT_MS = 10_000
 /** Delay of the `delayWebhook` fault, in simulated time. */
 const WEBHOOK_DELAY_MS = 5_000
 /** A webhook held back for reordering is sent after this long if no other follows. */
@@ -146,7 +146,7 @@ async function post({
       headers: { 'content-type': 'application/json', ...headers },
       body,
       redirect: 'manual',
-      signal: AbortSignal.timeout(ANSWER_WITHIN_MS),
+      signal: AbortSignal.timeout(DELIVERY_TIMEOUT_MS),
     })
     const responseHeaders = Object.fromEntries(response.headers)
     return { status: response.status, responseHeaders, responseBody: await response.text() }

@@ -30,7 +30,7 @@ import type { Download, Durations, NodeSpec, PciMapping, ProxmoxFault } from './
 
 const BASE = '/api2/json'
 /** Simulated time after which a withheld response's connection is closed, as a proxy would do. */
-const HELD_ANSWER_MS = 120_000
+const HELD_RESPONSE_MS = 120_000
 /** Errors of the server and of the proxy between cluster nodes. The `serverError` fault cycles through them. */
 const SERVER_ERRORS = [
   [596, 'Connection timed out'],
@@ -174,7 +174,7 @@ export async function simProxmox(options: SimProxmoxOptions = {}): Promise<SimPr
         (await found.route.run({ world, access, user, ...checked, ...(file !== undefined && { file }) })) ?? null
       observe(200, data)
       if (faults.strikes('timeoutAfterEffect', call)) {
-        await clock.sleep(HELD_ANSWER_MS)
+        await clock.sleep(HELD_RESPONSE_MS)
         return void request.socket.destroy()
       }
       answer(response, 200, 'OK', { data })
