@@ -5,7 +5,7 @@ import type { BackupDirectory } from '../backup/backup-directory.ts'
 import type { Buckets } from './buckets.ts'
 import type { KubeApi } from './kube-api.ts'
 import type { LanKeys } from '../state/keys.ts'
-import type { ProxmoxApi } from '../providers/proxmox/api.ts'
+import type { Connector } from '../providers/connector.ts'
 import type { Remote } from './remote.ts'
 import type { Sources } from './sources.ts'
 import type { TailnetKey } from './tailnet-key.ts'
@@ -20,8 +20,11 @@ export interface Lan {
   /** Name that this runner enrolled with; absent when it only works locally. */
   readonly runner?: string
   readonly remote: Remote
-  /** @throws Problem `runner.no-connection` */
-  proxmox(connection: string): ProxmoxApi
+  /**
+   * The API client for a provider's connection in `runner.yaml`. It is opened on first use and closed with the LAN.
+   * @throws Problem `runner.no-connection`
+   */
+  providerClient<Client>(connector: Connector<Client>, connection: string): Client
   /**
    * The key with which machines join a tailnet, read anew each time.
    * @throws Problem `runner.no-connection`, `tailnet.key-file`

@@ -13,7 +13,7 @@ import { createDialer } from './dial.ts'
 import { clusterDirectory, deployKeyFile, fileLanKeys } from '../state/file-keys.ts'
 import type { KubeApi } from './kube-api.ts'
 import type { Lan } from './lan.ts'
-import { proxmoxClient } from '../providers/proxmox/client.ts'
+import type { Closable, Connector } from '../providers/connector.ts'
 import { fetchedSources } from './source-fetch.ts'
 import { sshRemote } from './ssh-remote.ts'
 import { readTailnetKey } from './tailnet-key.ts'
@@ -42,7 +42,7 @@ export async function openLan(
   const dial = createDialer(config.proxy)
   const lanKeys = fileLanKeys(keys, repository, spec.name, clock, spec.gitops.keyType)
   const remote = sshRemote(dial, lanKeys)
-  const hypervisors = new Map<string, ReturnType<typeof proxmoxClient>>()
+  const providerClients = new Map<string, Closable<unknown>>()
   let cluster: { readonly kubeconfig: string; readonly api: KubeApi } | undefined
   const runner = readIdentity(keys)?.name
 
@@ -52,14 +52,14 @@ export async function openLan(
     fence,
     ...(runner === undefined ? {} : { runner }),
     remote,
-    proxmox(name) {
-      const present = hypervisors.get(name)
-      if (present !== undefined) return present
+    providerClient<Client>(connector: Connector<Client>, name: string) {
+      const key = `${connector.kind}/${name}`
       const connection = config.connections[name]
-      if (connection?.kind !== 'proxmox') throw noConnection(name, 'proxmox', config)
-      const made = proxmoxClient(name, connection, dial, clock)
-      hypervisors.set(name, made)
-      return made
+      const client = providerClients.get(key) ?? (connection && connector.open(name, connection, dial, clock))
+      if (client === undefined) throw noConnection(name, connector.kind, config)
+      providerClients.set(key, client)
+      // Each kind has one connector, so the cached client has that connector's type.
+      return client as Client
     },
     tailnetKey(name) {
       const connection = config.connections[name]
@@ -105,7 +105,7 @@ export async function openLan(
     async [Symbol.asyncDispose]() {
       await remote.close()
       await cluster?.api.close()
-      await Promise.all([...hypervisors.values()].map((api) => api.close()))
+      await Promise.all([...providerClients.values()].map((api) => api.close()))
     },
   }
 }

@@ -19,21 +19,11 @@ import { drainNode } from '../cluster/drain-node.ts'
 import { labelNode } from '../cluster/label-node.ts'
 import { removeNode } from '../cluster/remove-node.ts'
 import { uncordonNode } from '../cluster/uncordon-node.ts'
-import { attachDisks } from '../providers/proxmox/attach-disks.ts'
-import { createVm } from '../providers/proxmox/create-vm.ts'
-import { destroyVm } from '../providers/proxmox/destroy-vm.ts'
-import { fetchImage } from '../providers/proxmox/fetch-image.ts'
-import { resizeVm } from '../providers/proxmox/resize-vm.ts'
-import { startVm } from '../providers/proxmox/start-vm.ts'
+import { providerActions } from '../providers/index.ts'
 
 /** A new step kind does not compile until it has an action. */
 export const actions: Actions<Lan> = {
-  'fetch-image': fetchImage,
-  'create-vm': createVm,
-  'resize-vm': resizeVm,
-  'attach-disks': attachDisks,
-  'start-vm': startVm,
-  'destroy-vm': destroyVm,
+  ...providerActions,
   'await-host': awaitHost,
   'prepare-host': prepareHost,
   'mount-disks': mountDisks,

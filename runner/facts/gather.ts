@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import type { Facts, HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
+import type { Facts, HostFacts } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { runningVersions } from '../../src/core/catalog/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
@@ -10,7 +10,8 @@ import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import { kubeFacts } from './kube-facts.ts'
-import { proxmoxFacts } from '../providers/proxmox/facts.ts'
+import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
+import { providerOf } from '../providers/index.ts'
 
 /** Hosts looked at side by side; as many as steps that run at once. */
 const PARALLEL_HOSTS = 16
@@ -24,34 +25,21 @@ export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): 
   const takenAt = new Date(lan.clock.now()).toISOString()
   await distributionOf(lan.spec).facts.refreshCredentials(lan)
   const looked = allHosts(spec, [...spec.machines, ...formerHosts(spec, before)], lan)
-  const [proxmox, hosts, kubernetes] = await Promise.all([proxmoxFacts(spec, lan), looked, clusterFacts(lan, looked)])
-  const machines: Record<string, MachineFacts> = {}
-  for (const { name, kind } of spec.machines) {
-    const vm = proxmox.vms.get(name)
-    const host = hosts.get(name)
-    const answers = host?.reachable === true
-    // A machine that is there without its VM says "not there": only when the hypervisor was asked, or the host answers.
-    if (kind === 'vm' && !proxmox.vms.has(name) && !answers) continue
-    // A recorded key outlives its machine; what has no VM and does not answer has no host.
-    const missing = kind === 'vm' && vm === undefined && proxmox.vms.has(name)
-    machines[name] = {
-      ...(vm === undefined ? {} : { vm }),
-      ...(host === undefined || (missing && !answers) ? {} : { host }),
-      ...(missing && (answers || proxmox.hidden.has(name)) ? { hidden: true } : {}),
-    }
-  }
-  const ended = 'apiSilent' in kubernetes && isDestroyed(spec, machines, proxmox.strays)
+  const [inventories, hosts, kubernetes] = await Promise.all([
+    readInventories(spec, lan),
+    looked,
+    clusterFacts(lan, looked),
+  ])
+  const machines = machineFacts(spec, inventories, hosts)
+  const infrastructure = providerFacts(inventories)
+  const ended = 'apiSilent' in kubernetes && isDestroyed(spec, machines, infrastructure.strays)
   if (ended) lan.keys.forgetKubeconfig()
   const now: Facts = {
     cluster: spec.name,
     takenAt,
     runner: lan.runner ?? hostname(),
     machines,
-    images: proxmox.images,
-    ...(proxmox.devices === undefined ? {} : { devices: proxmox.devices }),
-    ...(proxmox.templates === undefined ? {} : { templates: proxmox.templates }),
-    ...(proxmox.providerErrors === undefined ? {} : { providerErrors: proxmox.providerErrors }),
-    strays: proxmox.strays,
+    ...infrastructure,
     ...(ended ? {} : kubernetes),
     ...(!ended && kubernetes.apiSilent === true ? lastVersions(before) : {}),
     ...backupFacts(spec, lan),
@@ -89,11 +77,7 @@ async function clusterFacts(
  */
 function isDestroyed(spec: ClusterSpec, machines: Facts['machines'], strays: Facts['strays']): boolean {
   if (spec.lifecycle !== 'destroy' || strays.length > 0) return false
-  return spec.machines.every(({ name, kind, optional }) => {
-    const { vm, host, hidden } = machines[name] ?? { hidden: true }
-    if (kind === 'vm') return vm === undefined && hidden !== true
-    return host?.reachable === true ? host.kubeadm !== 'this-cluster' : optional
-  })
+  return spec.machines.every((machine) => providerOf(machine).isDestroyed(machine, machines[machine.name]))
 }
 
 function backupFacts(spec: ClusterSpec, { backups, clock }: Lan): Pick<Facts, 'backup'> {

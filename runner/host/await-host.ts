@@ -4,6 +4,7 @@ import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
 import type { RemoteResult } from '../clients/remote.ts'
+import { awaitedProvider } from '../providers/index.ts'
 
 /** Five minutes for a boot, more for large machines; cloud-init takes its time after that. */
 const TIMEOUT_MS = 15 * 60_000
@@ -62,10 +63,7 @@ export const awaitHost: Action<'await-host', Lan> = {
           code: 'host.unreachable',
           what: `${target.machine} (${target.address}) does not answer SSH, or cloud-init does not end`,
           where: target.machine,
-          remedy:
-            step.vm === undefined
-              ? 'See whether the machine is on, has this address, and lets the runner reach its SSH port.'
-              : 'See its console in Proxmox: address, gateway and bridge are the usual reasons.',
+          remedy: awaitedProvider(step).unreachableRemedy,
           retry: 'later',
         })
       }
@@ -108,28 +106,14 @@ async function look(
  * address, so an address conflict cannot leave another machine's key in the keystore.
  */
 async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: ActionContext): Promise<void> {
-  const { target, vm } = step
-  if (vm === undefined)
-    throw new Problem({
-      code: 'ssh.no-host-key',
-      what: `the host key of ${target.machine} is not known`,
-      remedy: `Write its \`hostKey\` into the spec: ssh-keyscan -t ed25519 ${target.address}, checked on its console.`,
-      retry: 'never',
-    })
-  const proxmox = lan.proxmox(vm.connection)
+  const { target } = step
+  const provider = awaitedProvider(step)
   for (;;) {
-    const machine = await proxmox.findVm(vm.vmid)
-    if (machine === undefined || !machine.description.split('\n').some((line) => line.trim() === vm.mark))
-      throw new Problem({
-        code: 'proxmox.vm-not-ours',
-        what: `VM ${vm.vmid} is not the machine ${target.machine} of this cluster`,
-        remedy: 'Comment `/slipway plan` to see how things are now.',
-        retry: 'later',
-      })
+    const mac = await provider.expectedMacAddress(step, lan)
     const offered = await lan.remote.offeredHostKey(target.address, target.port, context.signal)
     const login = offered === undefined ? undefined : await firstLogin(step, offered, lan, context)
     if (offered !== undefined && login !== undefined && !(login instanceof Problem)) {
-      assertMac(target, machine.config['net0'], login.stdout)
+      assertMac(target, mac, login.stdout)
       lan.keys.recordHostKey(target.machine, offered)
       return
     }
@@ -141,7 +125,7 @@ async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: Action
         code: 'host.unreachable',
         what: `${target.machine} (${target.address}) does not answer SSH`,
         where: target.machine,
-        remedy: `See its console in Proxmox: address, gateway and bridge are the usual reasons. ${CORRECTED}`,
+        remedy: `${provider.unreachableRemedy} ${CORRECTED}`,
         retry: 'later',
       })
     await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
@@ -169,8 +153,7 @@ async function firstLogin(
   }
 }
 
-function assertMac({ machine, address }: SshTarget, net0: unknown, guestMacs: string): void {
-  const mac = /[0-9a-f]{2}(?::[0-9a-f]{2}){5}/.exec(String(net0).toLowerCase())?.[0]
+function assertMac({ machine, address }: SshTarget, mac: string | undefined, guestMacs: string): void {
   if (mac !== undefined && guestMacs.toLowerCase().split(/\s+/).includes(mac)) return
   throw new Problem({
     code: 'host.wrong-address',

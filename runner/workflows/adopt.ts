@@ -2,14 +2,13 @@ import { ownerMark, readMark } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { vmPath } from '../providers/proxmox/owned-vm.ts'
 import { scriptProblem } from '../host/script-problem.ts'
 import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
-import type { ProxmoxApi, ProxmoxVm } from '../providers/proxmox/api.ts'
+import { providerOf } from '../providers/index.ts'
+import type { OwnerMarkers } from '../providers/provider.ts'
 
 const LOOK_MS = 30_000
-const CHANGE_MS = 60_000
 
 /** Whole or not at all, and only while the mark is the one that was looked at. */
 const WRITE = `
@@ -43,15 +42,7 @@ export async function adoptMachines(lan: Lan, signal: AbortSignal): Promise<void
     const mark = ownerMark(lan.spec, machine.name)
     if (found.host !== '' && found.host !== mark) await markHost(machine, found.host ?? '', lan, signal)
     const { vm } = found
-    if (vm === undefined || linesOf(vm).includes(mark)) continue
-    const others = vm.description.split('\n').filter((line) => !line.trim().startsWith('slipway:'))
-    const description = [...others, mark].join('\n').trim()
-    await proxmoxOf(machine, lan)?.change(
-      'POST',
-      `${vmPath(vm)}/config`,
-      { description },
-      { timeoutMs: CHANGE_MS, signal },
-    )
+    if (vm !== undefined && !vm.markers.includes(mark)) await vm.replace(mark, signal)
   }
 }
 
@@ -71,7 +62,7 @@ interface Seen {
   readonly host: string | undefined
   /** It is a node of another cluster by now, whatever its mark says. */
   readonly isTheirs: boolean
-  readonly vm: ProxmoxVm | undefined
+  readonly vm: OwnerMarkers | undefined
 }
 
 async function seen(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Seen> {
@@ -86,31 +77,19 @@ async function seen(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Se
   return {
     host: said === undefined ? undefined : markIn(said),
     isTheirs: said !== undefined && trustsAnotherCa(said, lan),
-    vm: machine.kind === 'vm' ? await proxmoxOf(machine, lan)?.findVm(machine.vmid) : undefined,
+    vm: await providerOf(machine).ownerMarkers(machine, lan),
   }
-}
-
-function proxmoxOf(machine: Machine, lan: Lan): ProxmoxApi | undefined {
-  const provider = machine.kind === 'vm' ? lan.spec.providers[machine.provider] : undefined
-  return provider && lan.proxmox(provider.connection)
 }
 
 function claimOf({ name }: Machine, { host, isTheirs, vm }: Seen, spec: ClusterSpec): Claim {
   if (host === undefined) return { machine: name, state: 'away', repositories: [] }
-  const marks = [host, ...(vm === undefined ? [] : linesOf(vm))].filter((mark) => mark !== '')
+  const marks = [host, ...(vm === undefined ? [] : vm.markers)].filter((mark) => mark !== '')
   const read = marks.map(readMark)
   const repositories = [...new Set(read.flatMap((mark) => mark?.repository ?? []))]
   const claim = (state: Claim['state']): Claim => ({ machine: name, state, repositories })
   if (isTheirs || read.some((mark) => mark?.cluster !== spec.name || mark.machine !== name)) return claim('other')
   // An existing machine that has not joined yet is nobody's; a VM that nobody marked is somebody's.
   if (marks.length === 0) return claim(vm === undefined ? 'ours' : 'other')
-  const whole = vm === undefined || linesOf(vm).length > 0
+  const whole = vm === undefined || vm.markers.length > 0
   return claim(whole && marks.every((mark) => mark === ownerMark(spec, name)) ? 'ours' : 'lost')
-}
-
-function linesOf({ description }: ProxmoxVm): readonly string[] {
-  return description
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line.startsWith('slipway:'))
 }

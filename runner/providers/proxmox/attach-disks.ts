@@ -8,6 +8,7 @@ import type { Lan } from '../../clients/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { bootDisk, disksOf, type VmDisk } from './disk.ts'
 import { missingVm, ownedVm, existingVm, vmPath } from './owned-vm.ts'
+import { proxmoxApi } from './connect.ts'
 
 /** Storages that write every byte of a new disk take minutes for a large one. */
 const TIMEOUT_MS = 20 * 60_000
@@ -15,14 +16,14 @@ const TIMEOUT_MS = 20 * 60_000
 export const attachDisks: Action<'attach-disks', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    const api = lan.proxmox(step.connection)
+    const api = proxmoxApi(lan, step.connection)
     const vm = await ownedVm(api, step)
     if (vm === undefined) throw missingVm(step)
     const present = await inUse(api, vm)
     return step.disks.every((disk) => (find(present, disk)?.sizeGiB ?? 0) >= disk.sizeGiB) ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
-    const api = lan.proxmox(step.connection)
+    const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
     const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
     const missing = step.disks.filter((disk) => find(disksOf(vm), disk) === undefined)

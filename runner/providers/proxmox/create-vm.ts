@@ -8,6 +8,7 @@ import { snippetRemoval, sshKeysValue } from './cloud-init.ts'
 import { bootDisk } from './disk.ts'
 import { isCreatingVm } from './running-tasks.ts'
 import { isBeingCreated, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
+import { proxmoxApi } from './connect.ts'
 
 /** A full copy of a template onto a slow disk; from an image it takes a minute. */
 const TIMEOUT_MS = 20 * 60_000
@@ -16,11 +17,11 @@ const MAKING_POLL_MS = 2_000
 export const createVm: Action<'create-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    const vm = await ownedVm(lan.proxmox(step.connection), step)
+    const vm = await ownedVm(proxmoxApi(lan, step.connection), step)
     return vm !== undefined && isComplete(vm, step) ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
-    const api = lan.proxmox(step.connection)
+    const api = proxmoxApi(lan, step.connection)
     await untilShown(api, step, lan, context)
     let vm = await unlockedVm(api, step, lan.clock, context)
     if (vm === undefined) {

@@ -4,6 +4,7 @@ import type { Lan } from '../../clients/lan.ts'
 import { assertEtcdSurvivesRemoval } from '../../cluster/etcd-gate.ts'
 import { hasOwnerMark, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
 import { shutDown } from './power.ts'
+import { proxmoxApi } from './connect.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 /**
@@ -16,10 +17,10 @@ const SHUTDOWN_S = 30
 export const destroyVm: Action<'destroy-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    return (await ownedVm(lan.proxmox(step.connection), step)) === undefined ? 'done' : 'needed'
+    return (await ownedVm(proxmoxApi(lan, step.connection), step)) === undefined ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
-    const api = lan.proxmox(step.connection)
+    const api = proxmoxApi(lan, step.connection)
     const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
     const found = await unlockedVm(api, step, lan.clock, context)
     if (found === undefined) return

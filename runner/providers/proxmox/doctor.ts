@@ -6,6 +6,7 @@ import type { ClusterSpec, ProxmoxProvider, VirtualMachine } from '../../../src/
 import type { Finding } from '../../../src/core/model/finding.ts'
 import { networkFindings } from './doctor-network.ts'
 import { missingPrivileges, neededPrivileges } from './doctor-privileges.ts'
+import { proxmoxApi } from './connect.ts'
 
 /** Clocks further apart break certificates and signatures sooner or later. */
 const MAX_CLOCK_DIFFERENCE_S = 30
@@ -27,7 +28,7 @@ async function providerFindings(
   config: RunnerConfig,
 ): Promise<readonly Finding[]> {
   const about = `proxmox ${provider.connection}`
-  const api = lan.proxmox(provider.connection)
+  const api = proxmoxApi(lan, provider.connection)
   const version = await api.version()
   const findings: Finding[] = [
     { about, state: 'fine', what: `Proxmox VE ${version} answers, and its certificate is the one expected` },

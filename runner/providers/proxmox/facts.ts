@@ -9,8 +9,10 @@ import { bootDisk, coresOf, memoryMiB, ownedDisks } from './disk.ts'
 import { isCreatingVm } from './running-tasks.ts'
 import { isBeingCreated } from './owned-vm.ts'
 import type { Lan } from '../../clients/lan.ts'
+import type { Inventory } from '../provider.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { templateFacts } from './template-facts.ts'
+import { proxmoxApi } from './connect.ts'
 
 /** Strays that are told; more than these are a mistake that a person has to look at anyway. */
 const MAX_STRAYS = 200
@@ -19,21 +21,15 @@ const MAX_DEVICES = 1_000
 const MAX_MAPPING = 128
 const MAX_ERROR_CHARACTERS = 500
 
-/** What the hypervisors of a cluster tell. */
-export interface ProxmoxFacts extends Pick<Facts, 'images' | 'devices' | 'templates' | 'providerErrors' | 'strays'> {
-  /** By machine; of a machine whose hypervisor was looked at, `undefined` means that it is not there. */
-  readonly vms: ReadonlyMap<string, VmFacts | undefined>
-  /** Machines without a VM that we are shown, though one has their id. */
-  readonly hidden: ReadonlySet<string>
-}
-
 /**
  * Looks at the machines, strays and images of every connection in the spec. A temporary failure is recorded in
  * `providerErrors`; a permanent one (wrong token, untrusted certificate) is thrown.
  */
-export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<ProxmoxFacts> {
+export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inventory> {
   const machines = spec.machines.filter((machine) => machine.kind === 'vm')
+  /** By machine. A value of `undefined` means that Proxmox was reached and has no such VM. */
   const vms = new Map<string, VmFacts | undefined>()
+  /** Machines whose VM ID is taken by a VM that the token cannot see. */
   const hidden = new Set<string>()
   const images: Record<string, readonly string[]> = {}
   const devices: Record<string, Readonly<Record<string, number>>> = {}
@@ -44,7 +40,7 @@ export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<Proxmox
   for (const connection of connections) {
     const here = machines.filter(({ provider }) => spec.providers[provider]?.connection === connection)
     const error = await temporaryFailure(async () => {
-      const api = lan.proxmox(connection)
+      const api = proxmoxApi(lan, connection)
       const { read: present, unread } = await api.vms()
       for (const machine of here) {
         if (unread.has(machine.vmid)) continue
@@ -70,13 +66,20 @@ export async function proxmoxFacts(spec: ClusterSpec, lan: Lan): Promise<Proxmox
     if (error !== undefined) providerErrors[connection] = error.what.slice(0, MAX_ERROR_CHARACTERS)
   }
   return {
-    vms,
-    hidden,
-    images,
-    ...(Object.keys(devices).length === 0 ? {} : { devices }),
-    ...(Object.keys(templates).length === 0 ? {} : { templates }),
-    ...(Object.keys(providerErrors).length === 0 ? {} : { providerErrors }),
-    strays: strays.slice(0, MAX_STRAYS),
+    facts: { images, devices, templates, providerErrors, strays: strays.slice(0, MAX_STRAYS) },
+    machineFacts(name, host) {
+      const vm = vms.get(name)
+      const reachable = host?.reachable === true
+      // Facts without a VM mean "does not exist", so report them only if Proxmox or the host responded.
+      if (!vms.has(name) && !reachable) return undefined
+      const missing = vm === undefined && vms.has(name)
+      return {
+        ...(vm === undefined ? {} : { vm }),
+        // A recorded host key outlives its VM, so an unreachable machine without a VM has no host.
+        ...(host === undefined || (missing && !reachable) ? {} : { host }),
+        ...(missing && (reachable || hidden.has(name)) ? { hidden: true } : {}),
+      }
+    },
   }
 }
 
@@ -147,7 +150,7 @@ async function imagesOf(
   }
   const images: Record<string, readonly string[]> = {}
   for (const [key, { node, storage }] of places)
-    images[key] = (await lan.proxmox(connection).images(node, storage)).slice(0, MAX_IMAGES)
+    images[key] = (await proxmoxApi(lan, connection).images(node, storage)).slice(0, MAX_IMAGES)
   return images
 }
 

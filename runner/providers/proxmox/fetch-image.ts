@@ -2,6 +2,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { isTaskRunning } from './running-tasks.ts'
+import { proxmoxApi } from './connect.ts'
 
 /** 700 MB over a slow line, with a wait for another download of the same node. */
 const TIMEOUT_MS = 45 * 60_000
@@ -10,10 +11,10 @@ const RUNNING_POLL_MS = 3_000
 export const fetchImage: Action<'fetch-image', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check({ connection, node, storage, file }, lan) {
-    return (await lan.proxmox(connection).images(node, storage)).includes(file) ? 'done' : 'needed'
+    return (await proxmoxApi(lan, connection).images(node, storage)).includes(file) ? 'done' : 'needed'
   },
   async apply({ connection, node, storage, url, file, checksum }, lan, context) {
-    const api = lan.proxmox(connection)
+    const api = proxmoxApi(lan, connection)
     const content = await api.storageContent(storage)
     if (content.length > 0 && !content.includes('import'))
       throw new Problem({

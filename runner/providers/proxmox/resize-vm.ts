@@ -11,6 +11,7 @@ import { scriptProblem } from '../../host/script-problem.ts'
 import { bootDisk, coresOf, memoryMiB } from './disk.ts'
 import { missingVm, ownedVm, existingVm, vmPath } from './owned-vm.ts'
 import { powerOn, shutDown } from './power.ts'
+import { proxmoxApi } from './connect.ts'
 
 /** A clean shutdown of a node with many Pods, and a start; then etcd has to be whole again. */
 const TIMEOUT_MS = 10 * 60_000 + REBOOTED_WITHIN_MS
@@ -29,14 +30,14 @@ for module in growpart resizefs; do cloud-init single --name "$module" --frequen
 export const resizeVm: Action<'resize-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    const api = lan.proxmox(step.connection)
+    const api = proxmoxApi(lan, step.connection)
     const vm = await ownedVm(api, step)
     if (vm === undefined) throw missingVm(step)
     if (!hasSize(vm, step) || (bootDisk(vm)?.sizeGiB ?? 0) < step.diskGiB) return 'needed'
     return step.restart && (!vm.running || (await awaitsRestart(api, vm, step))) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
-    const api = lan.proxmox(step.connection)
+    const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
     const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
     // Asked before anything is written: a refusal leaves no size behind that waits for the next start.

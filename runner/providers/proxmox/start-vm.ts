@@ -3,6 +3,7 @@ import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { missingVm, ownedVm, existingVm } from './owned-vm.ts'
 import { powerOn } from './power.ts'
+import { proxmoxApi } from './connect.ts'
 
 /** Proxmox allows a second per GiB of memory, and four where devices are passed through: all of it is pinned then. */
 const TIMEOUT_MS = 15 * 60_000
@@ -10,12 +11,12 @@ const TIMEOUT_MS = 15 * 60_000
 export const startVm: Action<'start-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    const vm = await ownedVm(lan.proxmox(step.connection), step)
+    const vm = await ownedVm(proxmoxApi(lan, step.connection), step)
     if (vm === undefined) throw missingVm(step)
     return vm.running ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
-    const api = lan.proxmox(step.connection)
+    const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
     if (vm.running) return
     if (lan.keys.hostKey(step.machine) === undefined) await assertAddressFree(step.machine, lan)

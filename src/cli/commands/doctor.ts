@@ -106,14 +106,11 @@ async function lookAround(
   show: (found: readonly Finding[]) => void,
 ): Promise<void> {
   const { withLan } = await import('../../../runner/workflows/lan-session.ts')
-  const { proxmoxFindings } = await import('../../../runner/providers/proxmox/doctor.ts')
-  const { hostFindings } = await import('../../../runner/workflows/check-hosts.ts')
+  const { providers } = await import('../../../runner/providers/index.ts')
   // The state folder may be another user's.
   const state = await looking('state', async () => {
     await withLan(config, spec, { fence: 0 }, async (lan) => {
-      if (Object.keys(spec.providers).length > 0)
-        show(await looking('proxmox', () => proxmoxFindings(spec, lan, config)))
-      show(await looking('hosts', () => hostFindings(spec, lan)))
+      for (const provider of providers) show(await looking(provider.name, () => provider.doctor(spec, lan, config)))
     })
     return []
   })

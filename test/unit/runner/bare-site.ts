@@ -193,7 +193,7 @@ export async function bareSite(options: SiteOptions = {}) {
     spec,
     fence: 1,
     remote,
-    proxmox: (name) => {
+    providerClient: (_connector, name) => {
       throw new Error(`there is no Proxmox "${name}" here`)
     },
     tailnetKey: (name) => {

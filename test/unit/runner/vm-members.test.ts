@@ -3,6 +3,7 @@ import { gatherFacts } from '../../../runner/facts/gather.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
 import { clusterText, parsed, STEP_KINDS_WITHOUT_REPOSITORY, vmSite } from './vm-site.ts'
+import { proxmoxApi } from '../../../runner/providers/proxmox/connect.ts'
 
 const KINDS: readonly StepKind[] = [
   ...STEP_KINDS_WITHOUT_REPOSITORY.filter((kind) => kind !== 'install-engine'),
@@ -39,7 +40,7 @@ test('etcd lets go of a control plane before its VM goes, and before another one
   const node = (name: string) => ({ apiVersion: 'v1', kind: 'Node', name })
 
   // Somebody has destroyed cp-3 and deleted its Node; etcd still counts it.
-  const proxmox = lan.proxmox('lab')
+  const proxmox = proxmoxApi(lan, 'lab')
   await proxmox.change('POST', '/nodes/pve1/qemu/403/status/stop', {}, { timeoutMs: 60_000 })
   await proxmox.change('DELETE', '/nodes/pve1/qemu/403', { purge: 1 }, { timeoutMs: 60_000 })
   await kube.delete(node('cp-3'))

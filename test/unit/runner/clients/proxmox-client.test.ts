@@ -9,6 +9,7 @@ import { createDialer } from '../../../../runner/clients/dial.ts'
 import { proxmoxClient } from '../../../../runner/providers/proxmox/client.ts'
 import { createPki } from '../../../../sim/proxmox/pki.ts'
 import { vmSite, type VmSiteOptions } from '../vm-site.ts'
+import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
 
 async function site(options: VmSiteOptions = {}) {
   const seen: string[] = []
@@ -29,7 +30,7 @@ async function site(options: VmSiteOptions = {}) {
 describe('who answers', () => {
   test('is known by its certificate’s fingerprint', async () => {
     await using pve = await site({ trust: 'fingerprint' })
-    expect(await pve.lan.proxmox('lab').version()).toMatch(/^9\./)
+    expect(await proxmoxApi(pve.lan, 'lab').version()).toMatch(/^9\./)
   })
 
   test('is known by its authority, which also vouches for the name', async () => {
@@ -39,7 +40,7 @@ describe('who answers', () => {
     const client = pve.clientOf({ url: pve.world.proxmox.url })
     expect(await client.version()).toMatch(/^9\./)
     await client.close()
-    await expect(pve.lan.proxmox('lab').version()).rejects.toMatchObject({ code: 'tls.untrusted' })
+    await expect(proxmoxApi(pve.lan, 'lab').version()).rejects.toMatchObject({ code: 'tls.untrusted' })
   })
 
   test.each([
@@ -117,14 +118,14 @@ describe('questions and changes', () => {
         },
       },
     })
-    expect(await pve.lan.proxmox('lab').version()).toMatch(/^9\./)
+    expect(await proxmoxApi(pve.lan, 'lab').version()).toMatch(/^9\./)
   })
 
   test('a change is sent once, and its error says when to try again', async () => {
     await using pve = await site({
       world: { faults: { proxmox: { serverError: { calls: [1], match: 'POST /nodes/pve1/qemu' } } } },
     })
-    const api = pve.lan.proxmox('lab')
+    const api = proxmoxApi(pve.lan, 'lab')
     await expect(api.change('POST', '/nodes/pve1/qemu', { vmid: 500 }, { timeoutMs: 10_000 })).rejects.toMatchObject({
       retry: 'now',
     })
@@ -137,13 +138,13 @@ describe('questions and changes', () => {
 
   test('a task that never ends is given up with its name', async () => {
     await using pve = await site({ world: { faults: { proxmox: { stalledTask: { calls: [1], match: 'qmcreate' } } } } })
-    const change = pve.lan.proxmox('lab').change('POST', '/nodes/pve1/qemu', { vmid: 500 }, { timeoutMs: 300 })
+    const change = proxmoxApi(pve.lan, 'lab').change('POST', '/nodes/pve1/qemu', { vmid: 500 }, { timeoutMs: 300 })
     await expect(change).rejects.toMatchObject({ code: 'proxmox.task-slow', what: expect.stringContaining('qmcreate') })
   })
 
   test('a task that fails gives its words', async () => {
     await using pve = await site({ world: { faults: { proxmox: { taskFails: { calls: [1], match: 'qmcreate' } } } } })
-    const change = pve.lan.proxmox('lab').change('POST', '/nodes/pve1/qemu', { vmid: 500 }, { timeoutMs: 9_000 })
+    const change = proxmoxApi(pve.lan, 'lab').change('POST', '/nodes/pve1/qemu', { vmid: 500 }, { timeoutMs: 9_000 })
     await expect(change).rejects.toMatchObject({
       code: 'proxmox.task-failed',
       what: expect.stringContaining('signal 9'),
@@ -152,6 +153,6 @@ describe('questions and changes', () => {
 
   test('an unknown connection is told with the file to mend', async () => {
     await using pve = await site()
-    expect(() => pve.lan.proxmox('other')).toThrow(expect.objectContaining({ code: 'runner.no-connection' }))
+    expect(() => proxmoxApi(pve.lan, 'other')).toThrow(expect.objectContaining({ code: 'runner.no-connection' }))
   })
 })

@@ -12,6 +12,8 @@ import { Problem } from '../../../../src/core/model/problem.ts'
 import { FactsJson } from '../../../../src/core/model/wire.ts'
 import { homeSpec, host } from '../../core/plan-spec.ts'
 import { clusterText, MAKING, parsed, vmSite } from '../vm-site.ts'
+import { stubClient } from '../providers/proxmox/stub-client.ts'
+import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
 
 test('before anything is made there is nothing but the images', async () => {
   await using site = await vmSite()
@@ -153,8 +155,11 @@ test('a machine that answers is not gone because its VM is not shown', async () 
   await site.world.hosts.crash(host)
   expect((await gatherFacts(site.spec, await site.lanOf(site.spec))).machines['cp-1']).toEqual({})
   // One that was restored from a backup, and is off.
-  const api = site.lan.proxmox('lab')
-  const blind = { ...site.lan, proxmox: () => ({ ...api, vms: async () => ({ read: [], unread: new Map() }) }) }
+  const api = proxmoxApi(site.lan, 'lab')
+  const blind = {
+    ...site.lan,
+    providerClient: stubClient({ ...api, vms: async () => ({ read: [], unread: new Map() }) }),
+  }
   expect((await gatherFacts(site.spec, blind)).machines['cp-1']).toEqual({})
   site.world.proxmox.control.addVm({ vmid: 401, node: 'pve1' })
   expect((await gatherFacts(site.spec, blind)).machines['cp-1']).toEqual({ hidden: true })

@@ -8,6 +8,7 @@ import type { Step, StepKind } from '../../../../src/core/model/step.ts'
 import { newSshKey } from '../../../../src/secrets/ssh-key.ts'
 import { MAKING, vmSite } from '../vm-site.ts'
 import { bareSite, CP_1, impatient, only } from '../bare-site.ts'
+import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
 
 const PREPARED = [...MAKING, 'prepare-host'] as const satisfies readonly StepKind[]
 const context = (): Parameters<typeof prepareHost.check>[2] => ({
@@ -297,7 +298,7 @@ describe('the first login on a machine of ours', () => {
   test('a machine that is prepared keeps its host key, whatever Proxmox writes onto its drive later', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), PREPARED)
-    const api = site.lan.proxmox('lab')
+    const api = proxmoxApi(site.lan, 'lab')
     site.world.proxmox.control.setConfig(401, { name: 'other', searchdomain: 'home.arpa' })
     for (const power of ['stop', 'start'])
       await api.change('POST', `/nodes/pve1/qemu/401/status/${power}`, {}, { timeoutMs: 60_000 })

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
 import { FactsJson } from '../../../../../src/core/model/wire.ts'
 import { clusterText, MAKING, parsed, vmSite } from '../../vm-site.ts'
+import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
 
 const KINDS = [...MAKING, 'attach-disks', 'mount-disks'] as const
 const PATH = '/var/lib/scratch'
@@ -97,7 +98,7 @@ test('files where a disk is to be mounted are not hidden, and a disk that waits 
     expect((await site.run(lan, plan, ['attach-disks'])).outcome, `attempt ${attempt}`).toMatchObject({
       failed: [{ problem: { code: 'proxmox.no-hotplug' } }],
     })
-  const api = lan.proxmox('lab')
+  const api = proxmoxApi(lan, 'lab')
   await api.change('POST', '/nodes/pve1/qemu/401/status/reboot', {}, { timeoutMs: 60_000 })
   const [machine = ''] = site.world.hosts.names()
   await site.world.hosts.ready(machine)

@@ -8,6 +8,7 @@ import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
 import { FactsJson } from '../../../../../src/core/model/wire.ts'
 import { newSshKey } from '../../../../../src/secrets/ssh-key.ts'
 import { clusterText, MAKING, parsed, vmSite } from '../../vm-site.ts'
+import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
 
 type Site = Awaited<ReturnType<typeof vmSite>>
 
@@ -17,7 +18,7 @@ const SUCCEEDED = { outcome: 'succeeded' }
 /** Creates template 9000 on pve1 through the API. */
 async function createTemplate(site: Site, storage = 'local-lvm'): Promise<void> {
   site.world.proxmox.control.addImage('pve1', 'local', 'debian-13.qcow2')
-  const api = site.lan.proxmox('lab')
+  const api = proxmoxApi(site.lan, 'lab')
   const options = { timeoutMs: 600_000 }
   const scsi0 = `${storage}:0,import-from=local:import/debian-13.qcow2`
   await api.change('POST', '/nodes/pve1/qemu', { vmid: 9000, scsi0, boot: 'order=scsi0' }, options)
@@ -153,7 +154,7 @@ test('the guest agent responds once a new VM is prepared', async () => {
   await site.run(site.lan, site.plan(), MAKING)
   expect(await site.world.hosts.interfaces('pve/401')).toBeUndefined()
   expect((await site.run(site.lan, site.plan(), ['prepare-host'])).outcome).toEqual(SUCCEEDED)
-  expect(await site.lan.proxmox('lab').get('/nodes/pve1/qemu/401/agent/network-get-interfaces')).toMatchObject({
+  expect(await proxmoxApi(site.lan, 'lab').get('/nodes/pve1/qemu/401/agent/network-get-interfaces')).toMatchObject({
     result: [{ name: 'lo' }, { name: 'eth0' }],
   })
 })

@@ -6,6 +6,8 @@ import { ownerMark } from '../../../../../src/core/model/owner-mark.ts'
 import type { Step, StepKind } from '../../../../../src/core/model/step.ts'
 import { FactsJson } from '../../../../../src/core/model/wire.ts'
 import { clusterText, MAKING, parsed, vmSite } from '../../vm-site.ts'
+import { stubClient } from './stub-client.ts'
+import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
 
 const stepOf = <K extends StepKind>(plan: { steps: readonly { step: Step }[] }, kind: K): Step<K> => {
   const found = plan.steps.find(({ step }) => step.kind === kind)
@@ -34,7 +36,7 @@ async function makeTemplate(site: Awaited<ReturnType<typeof vmSite>>): Promise<v
     address: '10.4.0.99/24',
   }
   expect((await site.run(site.lan, alone(site, template), ['create-vm'])).outcome).toEqual({ outcome: 'succeeded' })
-  await site.lan.proxmox('lab').change('POST', '/nodes/pve1/qemu/9000/template', {}, { timeoutMs: 30_000 })
+  await proxmoxApi(site.lan, 'lab').change('POST', '/nodes/pve1/qemu/9000/template', {}, { timeoutMs: 30_000 })
 }
 
 describe('a machine from an image', () => {
@@ -45,7 +47,7 @@ describe('a machine from an image', () => {
     expect(first.outcome).toEqual({ outcome: 'succeeded' })
     expect(first.done.filter((line) => line.endsWith(' applied'))).toHaveLength(4)
 
-    const vm = await site.lan.proxmox('lab').findVm(401)
+    const vm = await proxmoxApi(site.lan, 'lab').findVm(401)
     expect(vm).toMatchObject({
       node: 'pve1',
       name: 'cp-1',
@@ -86,10 +88,10 @@ describe('a machine from an image', () => {
   ])('is waited for when an earlier run began to make it, by a token that sees %s', async (_, proxmox, source) => {
     const slow = { ...proxmox, durations: { importDisk: 20 * 60_000 } }
     await using site = await vmSite({ source, world: { proxmox: slow } })
-    const api = site.lan.proxmox('lab')
+    const api = proxmoxApi(site.lan, 'lab')
     const impatient: Lan = {
       ...site.lan,
-      proxmox: () => ({
+      providerClient: stubClient({
         ...api,
         change: (method, path, body, options) =>
           api.change(method, path, body, path.endsWith('/qemu') ? { ...options, timeoutMs: 0 } : options),
@@ -138,7 +140,7 @@ describe('a machine that has a GPU passed through', () => {
     expect(before.devices).toEqual({ 'lab/pve1': { gpu: 1, nic: 1 } })
     expect(FactsJson.parse(JSON.parse(JSON.stringify(before)))).toEqual(before)
     expect((await site.run(lan, site.plan(spec, before), MAKING)).outcome).toEqual({ outcome: 'succeeded' })
-    const config = (await lan.proxmox('lab').findVm(401))?.config
+    const config = (await proxmoxApi(lan, 'lab').findVm(401))?.config
     expect(config).toMatchObject({ machine: 'q35', bios: 'ovmf', hostpci0: 'mapping=gpu,pcie=1' })
     expect(String(config?.['scsi1'])).toContain('cloudinit')
     expect(config).not.toHaveProperty('ide2')
@@ -155,7 +157,7 @@ describe('a machine that has a GPU passed through', () => {
     const spec = withGpu('template: 9000')
     const lan = await site.lanOf(spec)
     expect((await site.run(lan, site.plan(spec), ['create-vm'])).outcome).toEqual({ outcome: 'succeeded' })
-    expect((await lan.proxmox('lab').findVm(401))?.config).toMatchObject({
+    expect((await proxmoxApi(lan, 'lab').findVm(401))?.config).toMatchObject({
       machine: 'q35',
       hostpci0: 'mapping=gpu,pcie=1',
     })
@@ -182,11 +184,11 @@ describe('a hypervisor whose list of VMs does not say what runs', () => {
     await using site = await vmSite()
     const plan = site.plan()
     await site.run(site.lan, plan, ['fetch-image', 'create-vm'])
-    const api = site.lan.proxmox('lab')
+    const api = proxmoxApi(site.lan, 'lab')
     let looks = 0
     const lan: Lan = {
       ...site.lan,
-      proxmox: () => ({
+      providerClient: stubClient({
         ...api,
         async findVm(vmid) {
           const vm = await api.findVm(vmid)
@@ -239,7 +241,7 @@ test('more memory and a bigger disk reach a running machine by a restart', async
   const plan = site.plan(grown, await gatherFacts(grown, lan))
   expect(stepOf(plan, 'resize-vm')).toMatchObject({ memoryMiB: 8192, diskGiB: 60, restart: true })
   expect((await site.run(lan, plan, ['resize-vm'])).outcome).toEqual({ outcome: 'succeeded' })
-  const current = await lan.proxmox('lab').get('/nodes/pve1/qemu/401/config?current=1')
+  const current = await proxmoxApi(lan, 'lab').get('/nodes/pve1/qemu/401/config?current=1')
   expect(current).toMatchObject({ memory: '8192' })
   expect((await gatherFacts(grown, lan)).machines['cp-1']?.vm).toMatchObject({
     memoryMiB: 8192,
@@ -264,7 +266,7 @@ test('a resize that stopped before its restart is planned again, and needs nothi
   await site.run(site.lan, site.plan(), MAKING)
   const grown = parsed(clusterText({ memory: '8GiB' }))
   const lan = await site.lanOf(grown)
-  const api = lan.proxmox('lab')
+  const api = proxmoxApi(lan, 'lab')
   await api.change('POST', '/nodes/pve1/qemu/401/config', { memory: 8192 }, { timeoutMs: 60_000 })
   const plan = site.plan(grown, await gatherFacts(grown, lan))
   expect(stepOf(plan, 'resize-vm')).toMatchObject({ memoryMiB: 8192, restart: true })
@@ -289,11 +291,11 @@ test('a machine that is highly available goes when its manager has switched it o
   await using site = await vmSite()
   const plan = site.plan()
   await site.run(site.lan, plan, MAKING)
-  const api = site.lan.proxmox('lab')
+  const api = proxmoxApi(site.lan, 'lab')
   const manager = (vmid: number) => setTimeout(() => site.world.proxmox.control.setRunning(vmid, false), 100)
   const lan: Lan = {
     ...site.lan,
-    proxmox: () => ({
+    providerClient: stubClient({
       ...api,
       change: async (method, path, body, options) =>
         path.endsWith('/401/status/shutdown') ? manager(401) : await api.change(method, path, body, options),
@@ -344,7 +346,7 @@ test('a machine is copied from a template and becomes the one of the step', asyn
   expect(stepOf(site.plan(), 'create-vm').source).toEqual({ kind: 'template', vmid: 9000 })
   await makeTemplate(site)
   expect((await site.run(site.lan, site.plan(), MAKING)).outcome).toEqual({ outcome: 'succeeded' })
-  const vm = await site.lan.proxmox('lab').findVm(401)
+  const vm = await proxmoxApi(site.lan, 'lab').findVm(401)
   expect(vm).toMatchObject({ running: true, template: false, config: { ipconfig0: 'ip=10.4.0.11/24,gw=10.4.0.1' } })
   expect(String(vm?.config['scsi0'])).toContain('size=40G')
 })
@@ -357,13 +359,13 @@ test('a corrected address reaches a machine that was made with a wrong one, once
   const next = async () => site.plan(site.spec, await gatherFacts(site.spec, site.lan))
   // While it runs it would keep what it was started with.
   expect((await next()).steps.map(({ id }) => id)).not.toContain('create-vm/cp-1')
-  await site.lan.proxmox('lab').change('POST', '/nodes/pve1/qemu/401/status/stop', {}, { timeoutMs: 30_000 })
+  await proxmoxApi(site.lan, 'lab').change('POST', '/nodes/pve1/qemu/401/status/stop', {}, { timeoutMs: 30_000 })
   // The list of all machines is ten seconds old at most.
   await site.lan.clock.sleep(11_000)
   // A simulated guest reads its cloud-init drive at its first start only.
   const { outcome } = await site.run(site.lan, await next(), ['create-vm', 'start-vm'])
   expect(outcome).toEqual({ outcome: 'succeeded' })
-  const vm = await site.lan.proxmox('lab').findVm(401)
+  const vm = await proxmoxApi(site.lan, 'lab').findVm(401)
   expect(vm).toMatchObject({ running: true, config: { ipconfig0: 'ip=10.4.0.11/24,gw=10.4.0.1' } })
 })
 
@@ -383,7 +385,7 @@ test('a copy of a template that was cut off before its settings gets them by the
   control.setConfig(401, { ipconfig0: 'ip=dhcp', ciuser: 'debian', net0: 'virtio,bridge=vmbr9' })
   const plan = site.plan(site.spec, await gatherFacts(site.spec, site.lan))
   expect((await site.run(site.lan, plan, MAKING)).outcome).toEqual({ outcome: 'succeeded' })
-  expect((await site.lan.proxmox('lab').findVm(401))?.config['net0']).toContain('bridge=vmbr0')
+  expect((await proxmoxApi(site.lan, 'lab').findVm(401))?.config['net0']).toContain('bridge=vmbr0')
 })
 
 test('a storage without images for import is told with its remedy', async () => {

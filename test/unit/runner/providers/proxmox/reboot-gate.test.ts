@@ -1,3 +1,4 @@
+import { stubClient } from './stub-client.ts'
 import { expect, test } from 'vitest'
 import type { ProxmoxApi } from '../../../../../runner/providers/proxmox/api.ts'
 import type { Lan } from '../../../../../runner/clients/lan.ts'
@@ -66,7 +67,7 @@ function hypervisor({ lan, world }: Site) {
       await lan.clock.sleep(ms, signal)
     },
   }
-  const hands: Lan = { ...lan, clock, proxmox: () => api }
+  const hands: Lan = { ...lan, clock, providerClient: stubClient(api) }
   return { hands, changes }
 }
 

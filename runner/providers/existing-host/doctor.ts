@@ -1,9 +1,9 @@
-import { targetOf } from '../host/ssh-target.ts'
-import type { Lan } from '../clients/lan.ts'
-import { Problem } from '../../src/core/model/problem.ts'
-import type { ClusterSpec, ExistingHost } from '../../src/core/spec/cluster-spec.ts'
-import { sameSshKey } from '../../src/secrets/ssh-key.ts'
-import type { Finding } from '../../src/core/model/finding.ts'
+import { targetOf } from '../../host/ssh-target.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { ClusterSpec, ExistingHost } from '../../../src/core/spec/cluster-spec.ts'
+import { sameSshKey } from '../../../src/secrets/ssh-key.ts'
+import type { Finding } from '../../../src/core/model/finding.ts'
 
 /** Hosts that are tried; a person reads no more. */
 const MAX_HOSTS = 100

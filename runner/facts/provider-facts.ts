@@ -1,0 +1,48 @@
+import type { HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { Lan } from '../clients/lan.ts'
+import { providerOf, providers } from '../providers/index.ts'
+import type { Inventory, Provider, ProviderFacts } from '../providers/provider.ts'
+
+type Inventories = ReadonlyMap<Provider, Inventory>
+
+export async function readInventories(spec: ClusterSpec, lan: Lan): Promise<Inventories> {
+  return new Map(
+    await Promise.all(providers.map(async (provider) => [provider, await provider.inventory(spec, lan)] as const)),
+  )
+}
+
+/** The facts of each machine in the spec. A machine whose state is unknown is left out. */
+export function machineFacts(
+  spec: ClusterSpec,
+  inventories: Inventories,
+  hosts: ReadonlyMap<string, HostFacts>,
+): Record<string, MachineFacts> {
+  return Object.fromEntries(
+    spec.machines.flatMap((machine) => {
+      const facts = inventories.get(providerOf(machine))?.machineFacts(machine.name, hosts.get(machine.name))
+      return facts === undefined ? [] : [[machine.name, facts]]
+    }),
+  )
+}
+
+/** Merges the facts that belong to no machine. Keys contain the connection's name, so providers cannot collide. */
+export function providerFacts(inventories: Inventories): ProviderFacts {
+  const all = [...inventories.values()].map(({ facts }) => facts)
+  const devices = merge(all.map((facts) => facts.devices))
+  const templates = merge(all.map((facts) => facts.templates))
+  const providerErrors = merge(all.map((facts) => facts.providerErrors))
+  return {
+    images: merge(all.map((facts) => facts.images)) ?? {},
+    ...(devices === undefined ? {} : { devices }),
+    ...(templates === undefined ? {} : { templates }),
+    ...(providerErrors === undefined ? {} : { providerErrors }),
+    strays: all.flatMap((facts) => facts.strays),
+  }
+}
+
+/** Returns `undefined` if there are no entries. */
+function merge<T>(records: readonly (Readonly<Record<string, T>> | undefined)[]): Record<string, T> | undefined {
+  const entries = records.flatMap((record) => Object.entries(record ?? {}))
+  return entries.length === 0 ? undefined : Object.fromEntries(entries)
+}

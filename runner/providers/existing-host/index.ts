@@ -1,0 +1,28 @@
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { Provider } from '../provider.ts'
+import { hostFindings } from './doctor.ts'
+
+/** Machines that the user runs. Slipway reaches them only over SSH, and never creates or deletes them. */
+export const existingHost = {
+  name: 'hosts',
+  actions: {},
+  inventory: async () => ({
+    facts: { images: {}, strays: [] },
+    machineFacts: (_name, host) => (host === undefined ? {} : { host }),
+  }),
+  // Destroying a cluster skips an optional host that is offline, so such a host counts as done.
+  isDestroyed: ({ optional }, facts) =>
+    facts?.host?.reachable === true ? facts.host.kubeadm !== 'this-cluster' : optional,
+  allowListViolations: () => [],
+  doctor: hostFindings,
+  ownerMarkers: async () => undefined,
+  async expectedMacAddress({ target }) {
+    throw new Problem({
+      code: 'ssh.no-host-key',
+      what: `the host key of ${target.machine} is not known`,
+      remedy: `Set its \`hostKey\` in the spec. Get it with \`ssh-keyscan -t ed25519 ${target.address}\` and verify it on the machine's console.`,
+      retry: 'never',
+    })
+  },
+  unreachableRemedy: 'Check that the machine is running, has this address, and lets the runner reach its SSH port.',
+} satisfies Provider

@@ -1,0 +1,47 @@
+import type { Facts, HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
+import type { Finding } from '../../src/core/model/finding.ts'
+import type { Step } from '../../src/core/model/step.ts'
+import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
+import type { Lan } from '../clients/lan.ts'
+import type { RunnerConfig } from '../config.ts'
+import type { Actions } from '../executor/action.ts'
+
+/** Everything the runner does differently depending on where a machine comes from. */
+export interface Provider {
+  /** Labels the provider in `slipway doctor`. If it has connections in `runner.yaml`, this is their `kind`. */
+  readonly name: string
+  /** Actions for the step kinds that only this provider plans. */
+  readonly actions: Partial<Actions<Lan>>
+  /** Reads the current state of the provider's part of a cluster. */
+  inventory(spec: ClusterSpec, lan: Lan): Promise<Inventory>
+  /** True if nothing of the cluster remains on a machine. `facts` is `undefined` if its state is unknown. */
+  isDestroyed(machine: Machine, facts: MachineFacts | undefined): boolean
+  /** Why `runner.yaml` forbids the step to use the provider's resources. Empty if it is allowed or uses none. */
+  allowListViolations(step: Step, facts: Facts, allow: RunnerConfig['allow']): readonly string[]
+  /** Checks connectivity and permissions. Empty if the spec does not use the provider. */
+  doctor(spec: ClusterSpec, lan: Lan, config: RunnerConfig): Promise<readonly Finding[]>
+  /** The ownership markers that the provider stores for a machine, or `undefined` if it has no record of the machine. */
+  ownerMarkers(machine: Machine, lan: Lan): Promise<OwnerMarkers | undefined>
+  /**
+   * The MAC address that a machine must show before its host key is trusted on first use, or `undefined` if it has none.
+   * @throws Problem if the provider cannot vouch for the machine.
+   */
+  expectedMacAddress(step: Step<'await-host'>, lan: Lan): Promise<string | undefined>
+  /** What the user should check when a machine does not accept SSH connections. */
+  readonly unreachableRemedy: string
+}
+
+export type ProviderFacts = Pick<Facts, 'images' | 'devices' | 'templates' | 'providerErrors' | 'strays'>
+
+export interface Inventory {
+  /** Facts that belong to no machine of the spec. */
+  readonly facts: ProviderFacts
+  /** Combines the provider's view of a machine with its host facts. `undefined` means that its state is unknown. */
+  machineFacts(name: string, host: HostFacts | undefined): MachineFacts | undefined
+}
+
+export interface OwnerMarkers {
+  readonly markers: readonly string[]
+  /** Replaces all markers with this one. */
+  replace(marker: string, signal: AbortSignal): Promise<void>
+}

@@ -1,0 +1,31 @@
+import type { Provider } from '../provider.ts'
+import { allowListViolations } from './allow-list.ts'
+import { attachDisks } from './attach-disks.ts'
+import { createVm } from './create-vm.ts'
+import { destroyVm } from './destroy-vm.ts'
+import { proxmoxFindings } from './doctor.ts'
+import { proxmoxInventory } from './facts.ts'
+import { fetchImage } from './fetch-image.ts'
+import { expectedMacAddress, ownerMarkers } from './identity.ts'
+import { resizeVm } from './resize-vm.ts'
+import { startVm } from './start-vm.ts'
+
+/** VMs that Slipway creates on Proxmox VE. */
+export const proxmox = {
+  name: 'proxmox',
+  actions: {
+    'fetch-image': fetchImage,
+    'create-vm': createVm,
+    'resize-vm': resizeVm,
+    'attach-disks': attachDisks,
+    'start-vm': startVm,
+    'destroy-vm': destroyVm,
+  },
+  inventory: proxmoxInventory,
+  isDestroyed: (_machine, facts) => facts !== undefined && facts.vm === undefined && facts.hidden !== true,
+  allowListViolations,
+  doctor: proxmoxFindings,
+  ownerMarkers,
+  expectedMacAddress,
+  unreachableRemedy: "Check the VM's console in Proxmox. The usual causes are a wrong address, gateway or bridge.",
+} satisfies Provider
