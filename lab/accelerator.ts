@@ -1,6 +1,6 @@
 import { accessSync, constants } from 'node:fs'
 import type { DiskImage } from './disk-image.ts'
-import { programWith } from './program.ts'
+import { programWith } from './command.ts'
 
 /** With working KVM, a kernel that has no disk panics within two seconds. */
 const PROBE_MS = 10_000

@@ -2,7 +2,7 @@ import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { program } from './program.ts'
+import { program } from './command.ts'
 
 /** A Debian package of a few files. */
 export interface SmallPackage {

@@ -7,7 +7,7 @@ import { waitForSsh, type Guest, type GuestNetworkInterface } from './guest.ts'
 import { controlGroups } from './cgroups.ts'
 import { containerWorkarounds, tuneHostKernel } from './container-workarounds.ts'
 import type { LabNetwork } from './network.ts'
-import { program } from './program.ts'
+import { program } from './command.ts'
 import type { Seed } from './seed.ts'
 
 /** A boot takes two seconds on an idle host and ten times as long on a busy one. */

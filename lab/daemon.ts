@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { diskImage } from './disk-image.ts'
 import { isVirtual, openMachine, type Machine } from './machine.ts'
 import { openNetwork } from './network.ts'
-import { program } from './program.ts'
+import { program } from './command.ts'
 import { rootFilesystem } from './root-filesystem.ts'
 import { openSite } from './site.ts'
-import type { KubernetesVersion } from './supplies/kubernetes.ts'
+import type { KubernetesVersion } from './artifacts/kubernetes.ts'
 import type { VirtualMachine } from './virtual-machine.ts'
 
 /** Host number of the first machine. Lower numbers are reserved for manual use. */

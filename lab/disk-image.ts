@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { madeOnce } from './made-once.ts'
-import { program } from './program.ts'
+import { madeOnce } from './build-once.ts'
+import { program } from './command.ts'
 import { debianMirror } from './root-filesystem.ts'
 
 const SUITE = 'bookworm'

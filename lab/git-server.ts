@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http'
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { program } from './program.ts'
+import { program } from './command.ts'
 
 /** OpenSSH only runs an AuthorizedKeysCommand whose whole path is writable by root alone. */
 const PLACE = '/run'

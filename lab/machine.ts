@@ -4,7 +4,7 @@ import type { Guest } from './guest.ts'
 import { openContainer } from './container.ts'
 import type { DiskImage } from './disk-image.ts'
 import type { LabNetwork } from './network.ts'
-import { program } from './program.ts'
+import { program } from './command.ts'
 import { buildSeed } from './seed.ts'
 import { openVirtualMachine, type VirtualMachine } from './virtual-machine.ts'
 

@@ -6,9 +6,9 @@ import { diskImage } from './disk-image.ts'
 import { callDaemon, runDaemon, labPaths, MACHINE_KINDS, type LabStatus } from './daemon.ts'
 import { missingForLab, missingForArtifacts, missingForVirtualMachines, missingPackages } from './requirements.ts'
 import { rootFilesystem } from './root-filesystem.ts'
-import { ALL_SUPPLIES, DEPARTURES, LEAST_SUPPLIES } from './supplies/catalogue.ts'
-import { KUBERNETES_VERSIONS, type KubernetesVersion } from './supplies/kubernetes.ts'
-import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates } from './supplies/supply.ts'
+import { ALL_SUPPLIES, DEPARTURES, LEAST_SUPPLIES } from './artifacts/catalog.ts'
+import { KUBERNETES_VERSIONS, type KubernetesVersion } from './artifacts/kubernetes.ts'
+import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates } from './artifacts/artifact.ts'
 
 /** Cache of root file systems, packages and artifacts, shared with the tests. */
 const CACHE_DIR = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'

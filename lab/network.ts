@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { lockIfFree } from './lock.ts'
 import { openNameServer } from './name-server.ts'
-import { program } from './program.ts'
+import { program } from './command.ts'
 
 /** Maximum number of concurrent labs. */
 const NETWORKS = 16

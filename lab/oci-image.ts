@@ -15,7 +15,7 @@ import {
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { GOGC } from './go-environment.ts'
-import { program } from './program.ts'
+import { program } from './command.ts'
 
 /** What lies at a path of an image. */
 export type ImageFile =

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { madeOnce } from './made-once.ts'
-import { program } from './program.ts'
+import { madeOnce } from './build-once.ts'
+import { program } from './command.ts'
 
 const SUITE = 'bookworm'
 /** The packages of a cloud image, without kernel and boot loader. They do not include curl or gnupg. */

@@ -1,5 +1,5 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { program } from './program.ts'
+import { program } from './command.ts'
 import type { Seed } from './seed.ts'
 
 /**

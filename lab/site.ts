@@ -3,10 +3,10 @@ import type { LabNetwork } from './network.ts'
 import { openPackageServer } from './package-server.ts'
 import { openRegistry } from './registry.ts'
 import { debianMirror } from './root-filesystem.ts'
-import { siteFolder, type ControllerImage } from './site-folder.ts'
-import type { KubernetesVersion } from './supplies/kubernetes.ts'
-import { registryProgram } from './supplies/registry.ts'
-import { supplyFolder } from './supplies/supply.ts'
+import { siteFolder, type ControllerImage } from './site-content.ts'
+import type { KubernetesVersion } from './artifacts/kubernetes.ts'
+import { registryProgram } from './artifacts/registry.ts'
+import { supplyFolder } from './artifacts/artifact.ts'
 
 /** The package and image mirrors of an air-gapped site. */
 export interface Site extends AsyncDisposable {

@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { program } from '../program.ts'
+import { program } from '../command.ts'
 import { moduleDirectory } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:https'
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { programWith } from '../program.ts'
+import { programWith } from '../command.ts'
 import { startProcess, type LocalProcess } from './local-process.ts'
 
 /** Startup takes eight seconds on a busy host, and ten times as long during builds. */

@@ -1,4 +1,4 @@
-import { program } from '../program.ts'
+import { program } from '../command.ts'
 
 /** The directory of a Go module from the module proxy, including its manifests and charts. */
 export async function moduleDirectory(path: string, version: string): Promise<string> {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
-import { localPath } from '../../lab/supplies/local-path.ts'
+import { localPath } from '../../lab/artifacts/local-path.ts'
 import { openCheckout } from './checkout.ts'
 import { missingForCi } from './kept.ts'
 import { measured } from './measured.ts'

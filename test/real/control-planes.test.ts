@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
-import { kubernetes } from '../../lab/supplies/kubernetes.ts'
+import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import { applyAgain } from './apply-again.ts'
 import { openCheckout, type Checkout } from './checkout.ts'

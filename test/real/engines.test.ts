@@ -11,7 +11,7 @@ import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { encryptFile, KUBERNETES_SELECTION } from '../../src/secrets/sops/index.ts'
 import { CLUSTER, engineSite, missingForEngines, type EngineSite } from './engine-site.ts'
-import { engineSupplies } from './engine-supplies.ts'
+import { engineSupplies } from './engine-artifacts.ts'
 import { replaceDeployKey } from './replace-deploy-key.ts'
 import { replaceIdentity } from './replace-identity.ts'
 

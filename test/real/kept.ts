@@ -1,4 +1,4 @@
-import { supplyId, supplyStates, type Supply, type SupplyState } from '../../lab/supplies/supply.ts'
+import { supplyId, supplyStates, type Supply, type SupplyState } from '../../lab/artifacts/artifact.ts'
 
 /** Where the lab keeps what it has built. */
 export const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { program } from '../program.ts'
+import { program } from '../command.ts'
 import { debianMirror } from '../root-filesystem.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 /**
  * Programs of Debian 12 with the libraries that they need, unpacked and not installed: iptables and nft for images that

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { ALL_SUPPLIES, LEAST_SUPPLIES } from '../../../lab/supplies/catalogue.ts'
-import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates, type Supply } from '../../../lab/supplies/supply.ts'
+import { ALL_SUPPLIES, LEAST_SUPPLIES } from '../../../lab/artifacts/catalog.ts'
+import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates, type Supply } from '../../../lab/artifacts/artifact.ts'
 
 let kept: string
 beforeEach(() => {

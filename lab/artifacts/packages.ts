@@ -4,7 +4,7 @@ import type { SmallPackage } from '../apt-repository.ts'
 import { cniPlugins } from './cni-plugins.ts'
 import { criTools } from './cri-tools.ts'
 import { debianPrograms } from './debian-programs.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 /**
  * The repository of one Kubernetes minor as upstream keeps it at `pkgs.k8s.io`.

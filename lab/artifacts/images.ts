@@ -1,11 +1,11 @@
 import { basename, join } from 'node:path'
 import type { ImageFile, ImageLayer, ImageRecipe } from '../oci-image.ts'
-import { program } from '../program.ts'
-import type { Release } from './catalogue.ts'
+import { program } from '../command.ts'
+import type { Release } from './catalog.ts'
 import { debianPrograms } from './debian-programs.ts'
 import { flannel } from './flannel.ts'
 import { flannelCni } from './flannel-cni.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 type FolderOf = (supply: Supply) => string
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { programWith } from '../program.ts'
-import type { Supply } from './supply.ts'
+import { programWith } from '../command.ts'
+import type { Supply } from './artifact.ts'
 
 const SOURCE = join(import.meta.dirname, 'flannel-cni/main.go')
 

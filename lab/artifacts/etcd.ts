@@ -1,5 +1,5 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 /** The server and its two tools, of three modules with one version. */
 export function etcd(version: string): Supply {

@@ -1,5 +1,5 @@
 import { goBuild, type GoModule } from './go-build.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 /**
  * Controllers of the three GitOps engines, and the tools that go with them. Versions are the newest that the module

@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { programWith } from '../program.ts'
+import { programWith } from '../command.ts'
 
 /** All of Kubernetes with an empty cache, where others use the same two processors. */
 const BUILD_MS = 40 * 60_000

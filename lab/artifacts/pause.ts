@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { program } from '../program.ts'
+import { program } from '../command.ts'
 import { moduleFolder } from './go-build.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 /** What holds a pod's namespaces: one file of C in Kubernetes' source. */
 export function pause(version: string, kubernetes: string): Supply {

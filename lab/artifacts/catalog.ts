@@ -11,7 +11,7 @@ import { kubernetes, type KubernetesVersion } from './kubernetes.ts'
 import { localPath } from './local-path.ts'
 import { pause } from './pause.ts'
 import { registryProgram } from './registry.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 /** What kubeadm of a release names (its `constants.go`), each in the version that it names, and a containerd of its time. */
 const COMPANIONS: Readonly<

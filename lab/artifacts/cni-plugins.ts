@@ -1,5 +1,5 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './supply.ts'
+import type { Supply } from './artifact.ts'
 
 const MODULE = 'github.com/containernetworking/plugins'
 const PLUGINS = {
