@@ -1,6 +1,6 @@
 import { accessSync, constants } from 'node:fs'
 import type { DiskImage } from './disk-image.ts'
-import { programWith } from './command.ts'
+import { runCommandWith } from './command.ts'
 
 /** With working KVM, a kernel that has no disk panics within two seconds. */
 const PROBE_MS = 10_000
@@ -28,7 +28,7 @@ export const acceleratorArgs = (kind: Accelerator): readonly string[] => ACCELER
 async function probe({ kernel }: DiskImage): Promise<Accelerator> {
   try {
     accessSync('/dev/kvm', constants.R_OK | constants.W_OK)
-    const said = await programWith(
+    const said = await runCommandWith(
       { timeoutMs: PROBE_MS },
       'qemu-system-x86_64',
       ...ACCELERATORS.kvm,

@@ -2,39 +2,39 @@ import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 
-/** A Debian package of a few files. */
+/** A Debian package built from a few files. */
 export interface SmallPackage {
   readonly name: string
   readonly version: string
   readonly depends?: readonly string[]
-  /** Further lines of its control file, e.g. `Conflicts: containerd`. */
+  /** Extra lines for the control file, e.g. `Conflicts: containerd`. */
   readonly fields?: readonly string[]
-  /** Said by `apt-cache show`: what it is, and what it stands in for. */
+  /** Shown by `apt-cache show`: what the package contains and what it replaces. */
   readonly description: string
-  /** Path without the first slash → text; what lies in a `bin` folder may be run. */
+  /** Contents by relative path. Files in a `bin` directory are executable. */
   readonly files: Readonly<Record<string, string>>
-  /** Path without the first slash → program on this machine; the package is then for machines of its kind only. */
+  /** Host binaries by relative path in the package. They make the package architecture-specific. */
   readonly programs?: Readonly<Record<string, string>>
-  /** Files that dpkg leaves as an administrator changed them. */
+  /** Configuration files, whose local changes dpkg preserves. */
   readonly conffiles?: readonly string[]
-  /** Run by dpkg after it is unpacked. */
+  /** Script that dpkg runs after unpacking. */
   readonly postinst?: string
 }
 
-/** A key to sign packages with; gone for ever once it is disposed of. */
+/** A temporary package signing key, deleted on disposal. */
 export interface SigningKey extends AsyncDisposable {
   /** The public key in ASCII armor. */
   readonly publicKey: string
   sign(parameters: readonly string[]): Promise<void>
 }
 
-/** @param expires - In the words of gpg: `1d`, or `0` for never. */
+/** @param expires - In gpg's syntax: `1d`, or `0` for never. */
 export async function newSigningKey(expires = '1d'): Promise<SigningKey> {
   const home = mkdtempSync(join(tmpdir(), 'lab-gpg-'))
   const gpg = (...parameters: readonly string[]): Promise<string> =>
-    program(
+    runCommand(
       'gpg',
       '--homedir',
       home,
@@ -51,17 +51,17 @@ export async function newSigningKey(expires = '1d'): Promise<SigningKey> {
     publicKey: await gpg('--armor', '--export'),
     sign: async (parameters) => void (await gpg(...parameters)),
     async [Symbol.asyncDispose]() {
-      await program('gpgconf', '--homedir', home, '--kill', 'all')
+      await runCommand('gpgconf', '--homedir', home, '--kill', 'all')
       rmSync(home, { recursive: true, force: true })
     },
   }
 }
 
 /**
- * Writes a signed apt repository.
- * @param folder - The repository's root, as it is served.
- * @param suite - Empty for a flat one (`deb … /`, with `Release.key` beside it); else `<codename> <component>`, with the
- *   key at `gpg`: the two ways of upstream projects.
+ * Writes a signed apt repository in one of the two layouts that upstream projects use.
+ * @param folder - The repository's root, as served.
+ * @param suite - Empty for a flat repository (`deb … /`, with `Release.key` beside it). Otherwise `<codename>
+ * <component>`, with the key at `gpg`.
  */
 export async function writeRepository(
   folder: string,
@@ -72,7 +72,7 @@ export async function writeRepository(
   const pool = join(folder, suite === undefined ? 'all' : 'pool')
   mkdirSync(pool, { recursive: true })
   for (const one of packages) await build(one, pool)
-  const list = await program('env', '-C', folder, 'apt-ftparchive', 'packages', suite === undefined ? 'all' : 'pool')
+  const list = await runCommand('env', '-C', folder, 'apt-ftparchive', 'packages', suite === undefined ? 'all' : 'pool')
   const lists = suite === undefined ? folder : join(folder, 'dists', suite.codename)
   const index = suite === undefined ? lists : join(lists, suite.component, `binary-${await architecture()}`)
   mkdirSync(index, { recursive: true })
@@ -86,18 +86,18 @@ export async function writeRepository(
   writeFileSync(join(folder, suite === undefined ? 'Release.key' : 'gpg'), key.publicKey)
 }
 
-/** Writes `Release`, which has the sums of all lists of a folder. */
+/** Writes the `Release` file, with the checksums of all package lists in a directory. */
 export async function writeRelease(lists: string, fields: Readonly<Record<string, string>>): Promise<void> {
   const settings = Object.entries({ Architectures: await architecture(), ...fields }).flatMap(([name, value]) => [
     '-o',
     `APT::FTPArchive::Release::${name}=${value}`,
   ])
-  writeFileSync(join(lists, 'Release'), await program('apt-ftparchive', ...settings, 'release', lists))
+  writeFileSync(join(lists, 'Release'), await runCommand('apt-ftparchive', ...settings, 'release', lists))
 }
 
-/** In Debian's words, e.g. `amd64`. */
+/** The host's Debian architecture, e.g. `amd64`. */
 export async function architecture(): Promise<string> {
-  return (await program('dpkg', '--print-architecture')).trim()
+  return (await runCommand('dpkg', '--print-architecture')).trim()
 }
 
 async function build(one: SmallPackage, pool: string): Promise<void> {
@@ -128,9 +128,9 @@ async function build(one: SmallPackage, pool: string): Promise<void> {
     )
     if (one.conffiles !== undefined) put('DEBIAN/conffiles', `${one.conffiles.join('\n')}\n`)
     if (one.postinst !== undefined) put('DEBIAN/postinst', `#!/bin/sh\nset -e\n${one.postinst}\n`, 0o755)
-    await program('chmod', '0755', folder)
-    // Large programs are packed in a second with this, and in a minute with what is the default.
-    await program('dpkg-deb', '--root-owner-group', '-Zzstd', '-z3', '--build', folder, pool)
+    await runCommand('chmod', '0755', folder)
+    // Compresses large binaries in a second; the default takes a minute.
+    await runCommand('dpkg-deb', '--root-owner-group', '-Zzstd', '-z3', '--build', folder, pool)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }

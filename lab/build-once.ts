@@ -7,7 +7,7 @@ import { lock } from './lock.ts'
  * not count as complete.
  * @param make - Creates and fills the temporary directory that it is given.
  */
-export async function madeOnce(folder: string, make: (making: string) => Promise<void>): Promise<string> {
+export async function buildOnce(folder: string, make: (making: string) => Promise<void>): Promise<string> {
   if (existsSync(folder)) return folder
   mkdirSync(dirname(folder), { recursive: true })
   await using _ = await lock(`${folder}.lock`)

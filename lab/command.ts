@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 const TIMEOUT_MS = 10 * 60_000
 const MAX_OUTPUT_BYTES = 16 * 1024 * 1024
 
-export interface ProgramOptions {
+export interface CommandOptions {
   readonly folder?: string
   /** Added to this process's environment. */
   readonly environment?: Readonly<Record<string, string>>
@@ -17,12 +17,12 @@ export interface ProgramOptions {
  * @returns Its standard output.
  * @throws Error with the last lines of output if it exits with a non-zero code.
  */
-export function program(name: string, ...parameters: readonly string[]): Promise<string> {
-  return programWith({}, name, ...parameters)
+export function runCommand(name: string, ...parameters: readonly string[]): Promise<string> {
+  return runCommandWith({}, name, ...parameters)
 }
 
-export async function programWith(
-  { folder, environment = {}, timeoutMs = TIMEOUT_MS }: ProgramOptions,
+export async function runCommandWith(
+  { folder, environment = {}, timeoutMs = TIMEOUT_MS }: CommandOptions,
   name: string,
   ...parameters: readonly string[]
 ): Promise<string> {

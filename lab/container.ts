@@ -7,7 +7,7 @@ import { waitForSsh, type Guest, type GuestNetworkInterface } from './guest.ts'
 import { controlGroups } from './cgroups.ts'
 import { containerWorkarounds, tuneHostKernel } from './container-workarounds.ts'
 import type { LabNetwork } from './network.ts'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 import type { Seed } from './seed.ts'
 
 /** A boot takes two seconds on an idle host and ten times as long on a busy one. */
@@ -145,12 +145,14 @@ export async function openContainer(options: ContainerOptions): Promise<Guest> {
     async run(script) {
       const leader = children(nspawn())[0]
       if (leader === undefined) throw new Error(`${name} is off`)
-      return program('nsenter', '--all', `--target=${leader}`, 'sh', '-c', script)
+      return runCommand('nsenter', '--all', `--target=${leader}`, 'sh', '-c', script)
     },
     async interfaces() {
       const leader = children(nspawn())[0]
       if (leader === undefined) return undefined
-      const said = await program('nsenter', '--net', `--target=${leader}`, 'ip', '-json', 'address').catch(() => '[]')
+      const said = await runCommand('nsenter', '--net', `--target=${leader}`, 'ip', '-json', 'address').catch(
+        () => '[]',
+      )
       return interfacesOf(JSON.parse(said) as readonly IpAddress[])
     },
     async [Symbol.asyncDispose]() {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { diskImage } from './disk-image.ts'
 import { isVirtual, openMachine, type Machine } from './machine.ts'
 import { openNetwork } from './network.ts'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 import { rootFilesystem } from './root-filesystem.ts'
 import { openSite } from './site.ts'
 import type { KubernetesVersion } from './artifacts/kubernetes.ts'
@@ -64,7 +64,7 @@ export async function runDaemon(cacheDir: string, kubernetes: readonly Kubernete
   mkdirSync(paths.folder, { recursive: true, mode: 0o700 })
   const parts = new AsyncDisposableStack()
   try {
-    await program('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', 'lab', '-f', paths.key)
+    await runCommand('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', 'lab', '-f', paths.key)
     const network = parts.use(await openNetwork())
     const site = parts.use(await openSite({ network, cacheDir, kubernetes, report: (line) => console.log(line) }))
     const machines = new Map<string, Machine>()

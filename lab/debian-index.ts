@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { architecture, writeRelease } from './apt-repository.ts'
-import { madeOnce } from './build-once.ts'
+import { buildOnce } from './build-once.ts'
 import { fetchFromMirror } from './mirror.ts'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 
 const SUITE = 'bookworm'
 const COMPONENT = 'main'
@@ -37,7 +37,7 @@ export async function debianIndex(cacheDir: string, mirror: string): Promise<str
   const key = createHash('sha256')
     .update(release)
     .update([...SECTIONS, ...MORE].join(' '))
-  return madeOnce(join(cacheDir, `index-${key.digest('hex').slice(0, 12)}`), async (making) => {
+  return buildOnce(join(cacheDir, `index-${key.digest('hex').slice(0, 12)}`), async (making) => {
     const below = `${COMPONENT}/binary-${await architecture()}`
     mkdirSync(join(making, below), { recursive: true })
     const file = join(making, 'debian')
@@ -75,7 +75,7 @@ async function download(url: string): Promise<Buffer> {
  */
 async function verifyRelease(keyring: string, release: string): Promise<string> {
   const text = `${release}.signed`
-  await program('gpgv', '--keyring', keyring, '--output', text, release)
+  await runCommand('gpgv', '--keyring', keyring, '--output', text, release)
   return readFileSync(text, 'utf8')
 }
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { madeOnce } from './build-once.ts'
-import { program } from './command.ts'
+import { buildOnce } from './build-once.ts'
+import { runCommand } from './command.ts'
 import { debianMirror } from './root-filesystem.ts'
 
 const SUITE = 'bookworm'
@@ -42,7 +42,7 @@ export async function diskImage(folder: string): Promise<DiskImage> {
     .update([SUITE, SIZE, ...PACKAGES, ...EXCLUDED_PATHS, ...EARLY_MODULES, MASKED, MIRROR].join(' '))
     .digest('hex')
     .slice(0, 12)
-  const image = await madeOnce(join(folder, `${SUITE}-disk-${name}`), make)
+  const image = await buildOnce(join(folder, `${SUITE}-disk-${name}`), make)
   return { disk: join(image, 'disk.qcow2'), kernel: join(image, 'vmlinuz'), initrd: join(image, 'initrd.img') }
 }
 
@@ -68,7 +68,7 @@ async function make(folder: string): Promise<void> {
     mkdirSync(join(files, path, '..'), { recursive: true })
     writeFileSync(join(files, path), text)
   }
-  await program(
+  await runCommand(
     'nice',
     'mmdebstrap',
     '--variant=minbase',
@@ -87,8 +87,8 @@ async function make(folder: string): Promise<void> {
   if (version === undefined) throw new Error(`${root}/boot has no kernel`)
   renameSync(join(root, 'boot', `vmlinuz-${version}`), join(folder, 'vmlinuz'))
   renameSync(join(root, 'boot', `initrd.img-${version}`), join(folder, 'initrd.img'))
-  await program('mke2fs', '-q', '-t', 'ext4', '-L', 'root', '-d', root, raw, SIZE)
-  await program('qemu-img', 'convert', '-O', 'qcow2', raw, join(folder, 'disk.qcow2'))
+  await runCommand('mke2fs', '-q', '-t', 'ext4', '-L', 'root', '-d', root, raw, SIZE)
+  await runCommand('qemu-img', 'convert', '-O', 'qcow2', raw, join(folder, 'disk.qcow2'))
   for (const path of [root, raw, files]) rmSync(path, { recursive: true, force: true })
 }
 

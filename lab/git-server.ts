@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http'
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 
 /** OpenSSH only runs an AuthorizedKeysCommand whose whole path is writable by root alone. */
 const PLACE = '/run'
@@ -75,7 +75,7 @@ export async function openGitServer(gate: GitGate, address = '127.0.0.1', port =
   const hostKey = (): string => readFileSync(join(folder, 'host.pub'), 'utf8').split(' ').slice(0, 2).join(' ')
   const newHostKey = async (): Promise<void> => {
     for (const name of HOST_KEY) rmSync(join(folder, name), { force: true })
-    await program('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', '', '-f', join(folder, 'host'))
+    await runCommand('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', '', '-f', join(folder, 'host'))
   }
   await newHostKey()
   writeFileSync(join(folder, 'serve'), serve(socket))

@@ -1,6 +1,5 @@
 /**
- * For the programs of Kubernetes, which are written in Go: a machine of the lab has memory to spare and shares its
- * processors with all others, so garbage may grow to four times what is in use before it is collected.
- * @see https://go.dev/doc/gc-guide
+ * GOGC for the Kubernetes binaries. Lab machines have spare memory but share their CPUs, so garbage is collected a
+ * quarter as often. @see https://go.dev/doc/gc-guide
  */
 export const GOGC = '400'

@@ -4,7 +4,7 @@ import type { Guest } from './guest.ts'
 import { openContainer } from './container.ts'
 import type { DiskImage } from './disk-image.ts'
 import type { LabNetwork } from './network.ts'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 import { buildSeed } from './seed.ts'
 import { openVirtualMachine, type VirtualMachine } from './virtual-machine.ts'
 
@@ -41,7 +41,7 @@ export async function openMachine(options: MachineOptions): Promise<Machine> {
   const { name, number, network, folder, authorizedKeys } = options
   mkdirSync(folder, { recursive: true })
   const keyFile = join(folder, 'host-key')
-  await program('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', '', '-f', keyFile)
+  await runCommand('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', '', '-f', keyFile)
   const hostKey = {
     privateKey: readFileSync(keyFile, 'utf8'),
     publicKey: readFileSync(`${keyFile}.pub`, 'utf8').trim(),

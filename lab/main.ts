@@ -6,9 +6,16 @@ import { diskImage } from './disk-image.ts'
 import { callDaemon, runDaemon, labPaths, MACHINE_KINDS, type LabStatus } from './daemon.ts'
 import { missingForLab, missingForArtifacts, missingForVirtualMachines, missingPackages } from './requirements.ts'
 import { rootFilesystem } from './root-filesystem.ts'
-import { ALL_SUPPLIES, DEPARTURES, LEAST_SUPPLIES } from './artifacts/catalog.ts'
+import { ALL_ARTIFACTS, UPSTREAM_DIFFERENCES, DEFAULT_ARTIFACTS } from './artifacts/catalog.ts'
 import { KUBERNETES_VERSIONS, type KubernetesVersion } from './artifacts/kubernetes.ts'
-import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates } from './artifacts/artifact.ts'
+import {
+  artifactsRoot,
+  ensureArtifacts,
+  inBuildOrder,
+  outdatedEntries,
+  artifactId,
+  artifactStates,
+} from './artifacts/artifact.ts'
 
 /** Cache of root file systems, packages and artifacts, shared with the tests. */
 const CACHE_DIR = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
@@ -80,29 +87,29 @@ async function build(parameters: readonly string[]): Promise<number> {
   const missing = missingForArtifacts()
   if (missing !== undefined) throw new Error(missing)
   const names = parameters.filter((one) => !one.startsWith('--'))
-  const all = inOrder(ALL_SUPPLIES)
-  const unknown = names.find((name) => !all.some((supply) => [supply.name, supplyId(supply)].includes(name)))
+  const all = inBuildOrder(ALL_ARTIFACTS)
+  const unknown = names.find((name) => !all.some((artifact) => [artifact.name, artifactId(artifact)].includes(name)))
   if (unknown !== undefined)
-    throw new Error(`unknown artifact ${unknown}; choose from: ${all.map(supplyId).join(', ')}`)
+    throw new Error(`unknown artifact ${unknown}; choose from: ${all.map(artifactId).join(', ')}`)
   const selected =
     names.length > 0
-      ? all.filter((supply) => names.includes(supply.name) || names.includes(supplyId(supply)))
+      ? all.filter((artifact) => names.includes(artifact.name) || names.includes(artifactId(artifact)))
       : parameters.includes('--all')
         ? all
-        : LEAST_SUPPLIES
+        : DEFAULT_ARTIFACTS
   if (parameters.includes('--list')) {
-    for (const { supply, state } of supplyStates(CACHE_DIR, inOrder(selected)))
-      if (state === 'missing') console.log(supplyId(supply))
+    for (const { artifact, state } of artifactStates(CACHE_DIR, inBuildOrder(selected)))
+      if (state === 'missing') console.log(artifactId(artifact))
     return 0
   }
-  const states = await ensureSupplies(CACHE_DIR, selected, (line) => console.log(line))
-  for (const { supply, state, why } of states)
-    console.log(`${supplyId(supply)}: ${state}${why === undefined ? '' : `: ${why}`}`)
+  const states = await ensureArtifacts(CACHE_DIR, selected, (line) => console.log(line))
+  for (const { artifact, state, why } of states)
+    console.log(`${artifactId(artifact)}: ${state}${why === undefined ? '' : `: ${why}`}`)
   if (names.length === 0 && missingForLab() === undefined) {
-    console.log(`${await rootFilesystem(CACHE_DIR)}: there`)
-    if (missingForVirtualMachines() === undefined) console.log(`${(await diskImage(CACHE_DIR)).disk}: there`)
+    console.log(`${await rootFilesystem(CACHE_DIR)}: built`)
+    if (missingForVirtualMachines() === undefined) console.log(`${(await diskImage(CACHE_DIR)).disk}: built`)
   }
-  return states.every(({ state }) => state === 'there') ? 0 : 1
+  return states.every(({ state }) => state === 'built') ? 0 : 1
 }
 
 async function status(): Promise<number> {
@@ -110,9 +117,9 @@ async function status(): Promise<number> {
   if (lab === undefined) console.log('the lab is not running')
   else printStatus(lab)
   console.log('\nartifacts:')
-  for (const { supply, state, why } of supplyStates(CACHE_DIR, inOrder(ALL_SUPPLIES)))
-    console.log(`  ${supplyId(supply).padEnd(34)} ${state}${why === undefined ? '' : `: ${why}`}`)
-  console.log(`\ndifferences from upstream builds:\n  ${DEPARTURES.join('\n  ')}`)
+  for (const { artifact, state, why } of artifactStates(CACHE_DIR, inBuildOrder(ALL_ARTIFACTS)))
+    console.log(`  ${artifactId(artifact).padEnd(34)} ${state}${why === undefined ? '' : `: ${why}`}`)
+  console.log(`\ndifferences from upstream builds:\n  ${UPSTREAM_DIFFERENCES.join('\n  ')}`)
   return 0
 }
 
@@ -202,9 +209,9 @@ async function ssh([name = '', ...command]: readonly string[]): Promise<number> 
 }
 
 async function clean(): Promise<number> {
-  for (const name of leftOver(CACHE_DIR, ALL_SUPPLIES)) {
+  for (const name of outdatedEntries(CACHE_DIR, ALL_ARTIFACTS)) {
     console.log(name)
-    rmSync(join(CACHE_DIR, 'supplies', name), { recursive: true, force: true })
+    rmSync(join(artifactsRoot(CACHE_DIR), name), { recursive: true, force: true })
   }
   return 0
 }

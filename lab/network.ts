@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { lockIfFree } from './lock.ts'
 import { openNameServer } from './name-server.ts'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 
 /** Maximum number of concurrent labs. */
 const NETWORKS = 16
@@ -32,17 +32,17 @@ export async function openNetwork(): Promise<LabNetwork> {
     try {
       if (await exists(bridge)) {
         // An unrelated bridge may have the same name.
-        if (!(await program('ip', 'address', 'show', 'dev', bridge)).includes(`inet ${subnet}.1/24 `)) {
+        if (!(await runCommand('ip', 'address', 'show', 'dev', bridge)).includes(`inet ${subnet}.1/24 `)) {
           await parts.disposeAsync()
           continue
         }
-        await program('ip', 'link', 'delete', bridge)
+        await runCommand('ip', 'link', 'delete', bridge)
       }
       await removePods(bridge)
-      await program('ip', 'link', 'add', bridge, 'type', 'bridge')
-      parts.defer(async () => void (await program('ip', 'link', 'delete', bridge)))
-      await program('ip', 'address', 'add', `${subnet}.1/24`, 'dev', bridge)
-      await program('ip', 'link', 'set', bridge, 'up')
+      await runCommand('ip', 'link', 'add', bridge, 'type', 'bridge')
+      parts.defer(async () => void (await runCommand('ip', 'link', 'delete', bridge)))
+      await runCommand('ip', 'address', 'add', `${subnet}.1/24`, 'dev', bridge)
+      await runCommand('ip', 'link', 'set', bridge, 'up')
       const { names } = parts.use(await openNameServer(`${subnet}.1`))
       return {
         bridge,
@@ -62,13 +62,13 @@ export async function openNetwork(): Promise<LabNetwork> {
 }
 
 async function exists(bridge: string): Promise<boolean> {
-  return (await program('ip', '-o', 'link', 'show', 'type', 'bridge')).includes(`: ${bridge}: `)
+  return (await runCommand('ip', '-o', 'link', 'show', 'type', 'bridge')).includes(`: ${bridge}: `)
 }
 
 /** Removes the pod networks of a killed lab. */
 async function removePods(bridge: string): Promise<void> {
-  for (const line of (await program('ip', 'netns', 'list')).split('\n')) {
+  for (const line of (await runCommand('ip', 'netns', 'list')).split('\n')) {
     const name = line.split(' ')[0] ?? ''
-    if (name.startsWith(`${bridge}-pod`)) await program('ip', 'netns', 'delete', name)
+    if (name.startsWith(`${bridge}-pod`)) await runCommand('ip', 'netns', 'delete', name)
   }
 }

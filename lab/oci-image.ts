@@ -15,32 +15,32 @@ import {
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { GOGC } from './go-environment.ts'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 
-/** What lies at a path of an image. */
+/** A file in an image. */
 export type ImageFile =
   | { readonly copy: string }
   | { readonly text: string; readonly mode?: number }
-  /** Where a symbolic link leads. */
+  /** The target of a symbolic link. */
   | { readonly link: string }
 
-/** Contents by path without the first slash, on top of a folder that is taken as it is. */
+/** Files by relative path, on top of an optional base directory. */
 export interface ImageLayer {
   readonly tree?: string
   readonly files: Readonly<Record<string, ImageFile>>
 }
 
 export interface ImageRecipe {
-  /** As pods name it: `registry.k8s.io/pause:3.10.2`. */
+  /** The image reference, e.g. `registry.k8s.io/pause:3.10.2`. */
   readonly reference: string
   readonly layers: readonly ImageLayer[]
-  /** For images whose pods give only arguments. */
+  /** Needed if pods specify only `args`. */
   readonly entrypoint?: readonly string[]
-  /** `<uid>:<gid>`, root without it. */
+  /** `<uid>:<gid>`; defaults to root. */
   readonly user?: string
 }
 
-/** A file that a registry knows by the digest of its bytes. */
+/** A content-addressed file in a registry. */
 export interface Blob {
   readonly file: string
   /** `sha256:…` */
@@ -51,7 +51,7 @@ export interface Blob {
 export interface OciImage {
   readonly reference: string
   readonly blobs: readonly Blob[]
-  /** The image's manifest, as it is sent. */
+  /** The serialized manifest. */
   readonly manifest: string
 }
 
@@ -59,9 +59,8 @@ export const MANIFEST_TYPE = 'application/vnd.oci.image.manifest.v1+json'
 const PATH = '/opt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 /**
- * Packs an image. Equal recipes give equal bytes, so what images share is stored once.
- * @param folder - For its blobs, which are named by their digests.
- * @see https://github.com/opencontainers/image-spec
+ * Builds an OCI image reproducibly, so that shared layers are stored once.
+ * @param folder - Receives the blobs, named by digest. @see https://github.com/opencontainers/image-spec
  */
 export async function packImage(folder: string, recipe: ImageRecipe): Promise<OciImage> {
   mkdirSync(folder, { recursive: true })
@@ -78,7 +77,7 @@ export async function packImage(folder: string, recipe: ImageRecipe): Promise<Oc
         ...(recipe.entrypoint === undefined ? {} : { Entrypoint: recipe.entrypoint }),
         ...(recipe.user === undefined ? {} : { User: recipe.user }),
       },
-      // Layers are not compressed: digest and content are one.
+      // Layers are uncompressed, so their diff ids equal their digests.
       rootfs: { type: 'layers', diff_ids: layers.map(({ digest }) => digest) },
     }),
   )
@@ -103,17 +102,17 @@ async function packLayer(folder: string, { tree, files }: ImageLayer): Promise<B
   const root = mkdtempSync(join(folder, 'layer-'))
   const archive = `${root}.tar`
   try {
-    if (tree !== undefined) await program('cp', '--archive', '--link', `${tree}/.`, root)
+    if (tree !== undefined) await runCommand('cp', '--archive', '--link', `${tree}/.`, root)
     for (const [path, file] of Object.entries(files)) put(join(root, path), file)
     chmodSync(root, 0o755)
-    await program(
+    await runCommand(
       'tar',
       '--sort=name',
       '--mtime=@0',
       '--owner=0',
       '--group=0',
       '--numeric-owner',
-      // Whatever the mask of this process is.
+      // Independent of the umask.
       '--mode=u+rw,go=rX',
       '--hard-dereference',
       `--directory=${root}`,
@@ -135,7 +134,7 @@ function put(path: string, file: ImageFile): void {
   try {
     linkSync(file.copy, path)
   } catch {
-    // It lies on another file system.
+    // The file is on another file system.
     copyFileSync(file.copy, path)
   }
 }

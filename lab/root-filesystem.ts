@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { madeOnce } from './build-once.ts'
-import { program } from './command.ts'
+import { buildOnce } from './build-once.ts'
+import { runCommand } from './command.ts'
 
 const SUITE = 'bookworm'
 /** The packages of a cloud image, without kernel and boot loader. They do not include curl or gnupg. */
@@ -39,9 +39,9 @@ export async function rootFilesystem(folder: string): Promise<string> {
     .update([SUITE, ...PACKAGES, ...EXCLUDED_PATHS].join(' '))
     .digest('hex')
     .slice(0, 12)
-  return madeOnce(join(folder, `${SUITE}-${name}`), async (making) => {
+  return buildOnce(join(folder, `${SUITE}-${name}`), async (making) => {
     // Use a private mount namespace: mounts left by a killed build would prevent removing its directory.
-    await program(
+    await runCommand(
       'unshare',
       '--mount',
       'nice',
@@ -63,6 +63,6 @@ export async function rootFilesystem(folder: string): Promise<string> {
       join(making, 'etc/cloud/cloud.cfg.d/90_lab.cfg'),
       'datasource_list: [NoCloud, None]\nlocale: C.UTF-8\n',
     )
-    await program('chroot', making, 'systemctl', 'enable', 'systemd-networkd', 'ssh')
+    await runCommand('chroot', making, 'systemctl', 'enable', 'systemd-networkd', 'ssh')
   })
 }

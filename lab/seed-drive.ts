@@ -1,5 +1,5 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 import type { Seed } from './seed.ts'
 
 /**
@@ -14,7 +14,7 @@ export async function writeSeedDrive(file: string, { userData, metaData, network
   const files = { 'user-data': userData, 'network-config': networkConfig, 'meta-data': metaData }
   for (const [name, text] of Object.entries(files)) writeFileSync(`${making}/${name}`, text, { mode: 0o600 })
   const names = Object.keys(files).map((name) => `${making}/${name}`)
-  await program('genisoimage', '-quiet', '-iso-level', '3', '-R', '-V', 'cidata', '-o', `${making}/drive`, ...names)
+  await runCommand('genisoimage', '-quiet', '-iso-level', '3', '-R', '-V', 'cidata', '-o', `${making}/drive`, ...names)
   renameSync(`${making}/drive`, file)
   rmSync(making, { recursive: true, force: true })
 }

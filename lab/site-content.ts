@@ -3,59 +3,59 @@ import { existsSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, sta
 import { join } from 'node:path'
 import { newSigningKey, writeRepository } from './apt-repository.ts'
 import { lock, lockIfFree } from './lock.ts'
-import { madeOnce } from './build-once.ts'
+import { buildOnce } from './build-once.ts'
 import { packImage } from './oci-image.ts'
 import { openRegistry, pushImage } from './registry.ts'
-import { NODE_SUPPLIES, release, type Release } from './artifacts/catalog.ts'
+import { NODE_ARTIFACTS, release, type Release } from './artifacts/catalog.ts'
 import { controllerImage, kubernetesImages, nodeImages } from './artifacts/images.ts'
 import type { KubernetesVersion } from './artifacts/kubernetes.ts'
 import { containerdPackage, kubernetesPackages } from './artifacts/packages.ts'
 import { registryProgram } from './artifacts/registry.ts'
-import { ensureSupplies, supplyFolder, supplyId, type Supply } from './artifacts/artifact.ts'
+import { ensureArtifacts, artifactDirectory, artifactId, type Artifact } from './artifacts/artifact.ts'
 
-/** What packs a site: with another text of these it is packed anew. */
-const PACKERS = '{supplies/*.ts,supplies/*/*.go,{apt-repository,go-environment,oci-image,site-folder}.ts}'
+/** The source files that pack a site. A site is repacked when they change. */
+const PACKERS = '{artifacts/*.ts,artifacts/*/*.go,{apt-repository,go-environment,oci-image,site-content}.ts}'
 
-/** A site that nobody served for so long is packed anew when somebody wants it: that takes half a minute. */
+/** A site that is unused for this long is removed. Repacking it takes half a minute. */
 const KEEP_MS = 24 * 60 * 60_000
 
-/** What a site serves, on this machine's disk; it stays there until it is disposed of. */
-export interface SiteFolder extends AsyncDisposable {
-  /** Served by HTTP: apt repositories below the names of their publishers. */
+/** A site's content on disk. It is not removed while in use. */
+export interface SiteContent extends AsyncDisposable {
+  /** The HTTP root: apt repositories under their upstream host names. */
   readonly files: string
-  /** Storage of the registry. */
+  /** The registry's storage directory. */
   readonly images: string
 }
 
-/** A controller in an image under its upstream name, e.g. `ghcr.io/fluxcd/source-controller:v1.9.3`. */
+/** A controller image under its upstream name, e.g. `ghcr.io/fluxcd/source-controller:v1.9.3`. */
 export interface ControllerImage {
   readonly reference: string
-  /** Has a program of its own name. */
-  readonly supply: Supply
+  /** Contains a binary with the artifact's name. */
+  readonly artifact: Artifact
   readonly user?: 'root'
 }
 
 /**
- * Everything that a site with these Kubernetes releases serves, built where it is missing and then kept.
- * @param kept - Where the lab keeps what it can make again.
- * @throws Error when something of it cannot be had, with what the registry answered.
+ * Builds and caches everything that a site with these Kubernetes releases serves.
+ * @param cacheDir - The lab's cache directory.
+ * @throws Error with the registry's response if an artifact is unavailable.
  */
-export async function siteFolder(
-  kept: string,
+export async function siteContent(
+  cacheDir: string,
   versions: readonly KubernetesVersion[],
   report: (line: string) => void,
   controllers: readonly ControllerImage[] = [],
-): Promise<SiteFolder> {
+): Promise<SiteContent> {
   const releases = versions.map(release)
-  const supplies: readonly Supply[] = [
+  const artifacts: readonly Artifact[] = [
     ...releases.flatMap((one) => Object.values(one)),
-    ...NODE_SUPPLIES,
-    ...controllers.map(({ supply }) => supply),
+    ...NODE_ARTIFACTS,
+    ...controllers.map(({ artifact }) => artifact),
   ]
-  const refused = (await ensureSupplies(kept, supplies, report)).find(({ state }) => state !== 'there')
-  if (refused !== undefined) throw new Error(`${supplyId(refused.supply)} cannot be had: ${refused.why}`)
-  const folder = join(kept, 'sites', digestOf(supplies, controllers))
-  mkdirSync(join(kept, 'sites'), { recursive: true })
+  const refused = (await ensureArtifacts(cacheDir, artifacts, report)).find(({ state }) => state !== 'built')
+  if (refused !== undefined) throw new Error(`${artifactId(refused.artifact)} is unavailable: ${refused.why}`)
+  const folder = join(cacheDir, 'sites', digestOf(artifacts, controllers))
+  mkdirSync(join(cacheDir, 'sites'), { recursive: true })
   for (;;) {
     const use = await lock(`${folder}.lock`, 'shared')
     if (existsSync(folder)) {
@@ -67,11 +67,11 @@ export async function siteFolder(
       }
     }
     await use[Symbol.asyncDispose]()
-    await removeUnused(join(kept, 'sites'))
+    await removeUnused(join(cacheDir, 'sites'))
     const start = performance.now()
     report(`site with Kubernetes ${versions.join(', ')}: packing`)
-    await madeOnce(folder, async (making) => {
-      const folderOf: FolderOf = (supply) => supplyFolder(kept, supply)
+    await buildOnce(folder, async (making) => {
+      const folderOf: FolderOf = (artifact) => artifactDirectory(cacheDir, artifact)
       await writeRepositories(join(making, 'files'), releases, folderOf)
       await fillRegistry(making, releases, controllers, folderOf)
     })
@@ -79,7 +79,7 @@ export async function siteFolder(
   }
 }
 
-type FolderOf = (supply: Supply) => string
+type FolderOf = (artifact: Artifact) => string
 
 async function removeUnused(sites: string): Promise<void> {
   for (const name of readdirSync(sites)) {
@@ -91,7 +91,7 @@ async function removeUnused(sites: string): Promise<void> {
 }
 
 async function writeRepositories(folder: string, releases: readonly Release[], folderOf: FolderOf): Promise<void> {
-  // It lives as long as what it signed: nothing is signed with it later.
+  // The key must not expire while the site is cached. It signs nothing else.
   await using key = await newSigningKey('0')
   for (const { kubernetes } of releases) {
     const minor = kubernetes.version.split('.').slice(0, 2).join('.')
@@ -126,18 +126,18 @@ async function fillRegistry(
   const recipes = [
     ...(await Promise.all(releases.map((one) => kubernetesImages(one, folderOf)))).flat(),
     ...(await nodeImages(folderOf)),
-    ...controllers.map(({ reference, supply, user }) =>
-      controllerImage(reference, join(folderOf(supply), supply.name), user),
+    ...controllers.map(({ reference, artifact, user }) =>
+      controllerImage(reference, join(folderOf(artifact), artifact.name), user),
     ),
   ]
   for (const recipe of recipes) await pushImage(registry.url, await packImage(blobs, recipe))
   rmSync(blobs, { recursive: true, force: true })
 }
 
-/** Changes with what is packed and with how: the text of the files that do it. */
-function digestOf(supplies: readonly Supply[], controllers: readonly ControllerImage[]): string {
+/** A site's cache key: its artifacts, its images and the source of the code that packs them. */
+function digestOf(artifacts: readonly Artifact[], controllers: readonly ControllerImage[]): string {
   const hash = createHash('sha256')
-  for (const supply of supplies) hash.update(`${supplyId(supply)}\n`)
+  for (const artifact of artifacts) hash.update(`${artifactId(artifact)}\n`)
   for (const { reference } of controllers) hash.update(`${reference}\n`)
   for (const file of globSync(PACKERS, { cwd: import.meta.dirname }).sort())
     hash.update(readFileSync(join(import.meta.dirname, file)))

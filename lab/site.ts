@@ -3,10 +3,10 @@ import type { LabNetwork } from './network.ts'
 import { openPackageServer } from './package-server.ts'
 import { openRegistry } from './registry.ts'
 import { debianMirror } from './root-filesystem.ts'
-import { siteFolder, type ControllerImage } from './site-content.ts'
+import { siteContent, type ControllerImage } from './site-content.ts'
 import type { KubernetesVersion } from './artifacts/kubernetes.ts'
 import { registryProgram } from './artifacts/registry.ts'
-import { supplyFolder } from './artifacts/artifact.ts'
+import { artifactDirectory } from './artifacts/artifact.ts'
 
 /** The package and image mirrors of an air-gapped site. */
 export interface Site extends AsyncDisposable {
@@ -47,7 +47,7 @@ export async function openSite(options: SiteOptions): Promise<Site> {
   const parts = new AsyncDisposableStack()
   try {
     const { files, images } = parts.use(
-      await siteFolder(cacheDir, options.kubernetes, options.report ?? (() => undefined), options.controllers),
+      await siteContent(cacheDir, options.kubernetes, options.report ?? (() => undefined), options.controllers),
     )
     const folders = options.extraFiles === undefined ? [files] : [options.extraFiles, files]
     const server = parts.use(
@@ -55,7 +55,7 @@ export async function openSite(options: SiteOptions): Promise<Site> {
     )
     const registry = parts.use(
       await openRegistry({
-        program: join(supplyFolder(cacheDir, registryProgram), 'registry'),
+        program: join(artifactDirectory(cacheDir, registryProgram), 'registry'),
         folder: images,
         address: network.gateway,
         writable: false,

@@ -6,7 +6,7 @@ import { waitForSsh, type Guest, type GuestNetworkInterface } from './guest.ts'
 import type { DiskImage } from './disk-image.ts'
 import { callGuestAgent } from './guest-agent.ts'
 import type { LabNetwork } from './network.ts'
-import { program } from './command.ts'
+import { runCommand } from './command.ts'
 import { qmpCommand, qmpJob } from './qemu-monitor.ts'
 import { writeSeedDrive } from './seed-drive.ts'
 import type { Seed } from './seed.ts'
@@ -74,12 +74,13 @@ export async function openVirtualMachine(options: VirtualMachineOptions): Promis
   writeFileSync(plug, `#!/bin/sh\nip link set "$1" master ${network.bridge} up\n`, { mode: 0o755 })
   appendFileSync(consoleFile, '')
   const kind = await detectAccelerator(image)
-  if (!existsSync(disk)) await program('qemu-img', 'create', '-q', '-f', 'qcow2', '-F', 'qcow2', '-b', image.disk, disk)
+  if (!existsSync(disk))
+    await runCommand('qemu-img', 'create', '-q', '-f', 'qcow2', '-F', 'qcow2', '-b', image.disk, disk)
 
   let fitted = options as Pick<VirtualMachineOptions, 'seed' | 'cores' | 'memoryMiB' | 'diskGiB'>
   const fit = async (changes: typeof fitted): Promise<void> => {
     fitted = changes
-    await program('qemu-img', 'resize', '-q', '-f', 'qcow2', disk, `${fitted.diskGiB}G`)
+    await runCommand('qemu-img', 'resize', '-q', '-f', 'qcow2', disk, `${fitted.diskGiB}G`)
     await writeSeedDrive(seedDrive, fitted.seed)
   }
   await fit(fitted)

@@ -2,111 +2,117 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path'
 import { lock } from '../lock.ts'
 
-/** Something that a site has at hand: built once from its source, then kept. */
-export interface Supply {
+/** Something that a site serves. It is built from source once and then cached. */
+export interface Artifact {
   readonly name: string
   readonly version: string
-  /** Where its source is our own: changes with it, so that another one is built. */
+  /** A hash of the source, if that lives in this repository, so that a change causes a rebuild. */
   readonly revision?: string
-  /** What its build reads. */
-  readonly needs?: readonly Supply[]
+  /** Build dependencies. */
+  readonly needs?: readonly Artifact[]
   /**
-   * Fills an empty folder.
-   * @param folderOf - Where something that it needs lies.
+   * Builds into an empty directory.
+   * @param folderOf - Returns the directory of a dependency.
    */
-  build(folder: string, folderOf: (needed: Supply) => string): Promise<void>
+  build(folder: string, folderOf: (needed: Artifact) => string): Promise<void>
 }
 
-/** What happened, or is the matter, with one supply. */
-export interface SupplyState {
-  readonly supply: Supply
+/** The build state of an artifact. */
+export interface ArtifactState {
+  readonly artifact: Artifact
   readonly folder: string
-  readonly state: 'there' | 'missing' | 'refused'
-  /** For a refused one: what the registry answered. */
+  readonly state: 'built' | 'missing' | 'refused'
+  /** The registry's response, if it refused the download. */
   readonly why?: string
 }
 
-/** A registry does not have it, or will not give it: nothing that trying again would change. */
+/** Permanent registry errors, which a retry would not fix. */
 const REFUSED = /403 Forbidden|404 Not Found|410 Gone|not available|unknown revision|unknown to the checksum database/
 
-export function supplyId({ name, version, revision }: Supply): string {
+export function artifactId({ name, version, revision }: Artifact): string {
   return [name, version, ...(revision === undefined ? [] : [revision])].join('-')
 }
 
-/** @param kept - Where the lab keeps what it can make again. */
-export function supplyFolder(kept: string, supply: Supply): string {
-  return join(kept, 'supplies', supplyId(supply))
+/** The directory that holds all artifacts. Renaming it would invalidate existing caches. */
+export function artifactsRoot(cacheDir: string): string {
+  return join(cacheDir, 'supplies')
 }
 
-export function supplyStates(kept: string, supplies: readonly Supply[]): readonly SupplyState[] {
-  return supplies.map((supply) => {
-    const folder = supplyFolder(kept, supply)
-    if (existsSync(folder)) return { supply, folder, state: 'there' }
+/** @param cacheDir - The lab's cache directory. */
+export function artifactDirectory(cacheDir: string, artifact: Artifact): string {
+  return join(artifactsRoot(cacheDir), artifactId(artifact))
+}
+
+export function artifactStates(cacheDir: string, artifacts: readonly Artifact[]): readonly ArtifactState[] {
+  return artifacts.map((artifact) => {
+    const folder = artifactDirectory(cacheDir, artifact)
+    if (existsSync(folder)) return { artifact, folder, state: 'built' }
     const note = `${folder}.refused`
-    if (existsSync(note)) return { supply, folder, state: 'refused', why: readFileSync(note, 'utf8') }
-    return { supply, folder, state: 'missing' }
+    if (existsSync(note)) return { artifact, folder, state: 'refused', why: readFileSync(note, 'utf8') }
+    return { artifact, folder, state: 'missing' }
   })
 }
 
 /**
- * Builds what is missing, one after another, each with what it needs before it. A build that ends early leaves nothing
- * that counts as built; two that want the same at once wait for each other.
- * @param report - Gets a line before and after each build.
- * @returns All of them; the refused ones say why.
- * @throws Error of the first build that fails for any other reason.
+ * Builds missing artifacts one at a time, dependencies first. An interrupted build does not count as complete, and
+ * concurrent callers wait for each other.
+ * @param report - Receives a line before and after each build.
+ * @returns The state of each artifact, with the reason for those that a registry refused.
+ * @throws Error from the first build that fails for another reason.
  */
-export async function ensureSupplies(
-  kept: string,
-  supplies: readonly Supply[],
+export async function ensureArtifacts(
+  cacheDir: string,
+  artifacts: readonly Artifact[],
   report: (line: string) => void = () => undefined,
-): Promise<readonly SupplyState[]> {
-  for (const supply of inOrder(supplies)) await ensure(kept, supply, report)
-  return supplyStates(kept, supplies)
+): Promise<readonly ArtifactState[]> {
+  for (const artifact of inBuildOrder(artifacts)) await ensure(cacheDir, artifact, report)
+  return artifactStates(cacheDir, artifacts)
 }
 
-async function ensure(kept: string, supply: Supply, report: (line: string) => void): Promise<void> {
-  const folder = supplyFolder(kept, supply)
+async function ensure(cacheDir: string, artifact: Artifact, report: (line: string) => void): Promise<void> {
+  const folder = artifactDirectory(cacheDir, artifact)
   if (existsSync(folder)) return
-  mkdirSync(join(kept, 'supplies'), { recursive: true })
+  mkdirSync(artifactsRoot(cacheDir), { recursive: true })
   await using _ = await lock(`${folder}.lock`)
   if (existsSync(folder)) return
-  const lacking = supplyStates(kept, supply.needs ?? []).find(({ state }) => state !== 'there')
+  const unavailable = artifactStates(cacheDir, artifact.needs ?? []).find(({ state }) => state !== 'built')
   const making = `${folder}.making`
   rmSync(making, { recursive: true, force: true })
   const start = performance.now()
-  report(`${supplyId(supply)}: building`)
+  report(`${artifactId(artifact)}: building`)
   try {
-    if (lacking !== undefined) throw new Error(`needs ${supplyId(lacking.supply)}: ${lacking.why ?? lacking.state}`)
+    if (unavailable !== undefined)
+      throw new Error(`needs ${artifactId(unavailable.artifact)}: ${unavailable.why ?? unavailable.state}`)
     mkdirSync(making)
-    await supply.build(making, (needed) => supplyFolder(kept, needed))
+    await artifact.build(making, (needed) => artifactDirectory(cacheDir, needed))
     renameSync(making, folder)
     rmSync(`${folder}.refused`, { force: true })
-    report(`${supplyId(supply)}: built in ${Math.round((performance.now() - start) / 1000)} s`)
+    report(`${artifactId(artifact)}: built in ${Math.round((performance.now() - start) / 1000)} s`)
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)
-    if (!REFUSED.test(why)) throw new Error(`${supplyId(supply)}: ${why}`, { cause: error })
+    if (!REFUSED.test(why)) throw new Error(`${artifactId(artifact)}: ${why}`, { cause: error })
     writeFileSync(`${folder}.refused`, why)
-    report(`${supplyId(supply)}: refused: ${why}`)
+    report(`${artifactId(artifact)}: refused: ${why}`)
   } finally {
     rmSync(making, { recursive: true, force: true })
   }
 }
 
-/** Each once, behind what it needs. */
-export function inOrder(supplies: readonly Supply[]): readonly Supply[] {
-  const order = new Map<string, Supply>()
-  const add = (supply: Supply): void => {
-    for (const needed of supply.needs ?? []) add(needed)
-    order.set(supplyId(supply), supply)
+/** Returns the artifacts and their dependencies without duplicates, dependencies first. */
+export function inBuildOrder(artifacts: readonly Artifact[]): readonly Artifact[] {
+  const order = new Map<string, Artifact>()
+  const add = (artifact: Artifact): void => {
+    for (const needed of artifact.needs ?? []) add(needed)
+    order.set(artifactId(artifact), artifact)
   }
-  for (const supply of supplies) add(supply)
+  for (const artifact of artifacts) add(artifact)
   return [...order.values()]
 }
 
-/** Names of folders that no supply of this lab has: earlier versions. */
-export function leftOver(kept: string, supplies: readonly Supply[]): readonly string[] {
-  const known = new Set(inOrder(supplies).map(supplyId))
-  const folder = join(kept, 'supplies')
+/** Cache entries that belong to no current artifact, such as earlier versions. */
+export function outdatedEntries(cacheDir: string, artifacts: readonly Artifact[]): readonly string[] {
+  const known = new Set(inBuildOrder(artifacts).map(artifactId))
+  const folder = artifactsRoot(cacheDir)
   if (!existsSync(folder)) return []
   return readdirSync(folder).filter((name) => !known.has(name.replace(/\.(lock|refused|making)$/, '')))
 }

@@ -11,9 +11,9 @@ import { kubernetes, type KubernetesVersion } from './kubernetes.ts'
 import { localPath } from './local-path.ts'
 import { pause } from './pause.ts'
 import { registryProgram } from './registry.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
-/** What kubeadm of a release names (its `constants.go`), each in the version that it names, and a containerd of its time. */
+/** The component versions that each kubeadm release pins in `constants.go`, and a containerd of the same period. */
 const COMPANIONS: Readonly<
   Record<
     KubernetesVersion,
@@ -24,13 +24,13 @@ const COMPANIONS: Readonly<
   '1.35.4': { etcd: '3.6.6', coredns: '1.13.1', pause: '3.10.1', containerd: '2.2.9' },
 }
 
-/** Everything of one Kubernetes release. */
+/** The artifacts of one Kubernetes release. */
 export interface Release {
-  readonly kubernetes: Supply
-  readonly etcd: Supply
-  readonly coredns: Supply
-  readonly pause: Supply
-  readonly containerd: Supply
+  readonly kubernetes: Artifact
+  readonly etcd: Artifact
+  readonly coredns: Artifact
+  readonly pause: Artifact
+  readonly containerd: Artifact
 }
 
 export function release(version: KubernetesVersion): Release {
@@ -44,8 +44,8 @@ export function release(version: KubernetesVersion): Release {
   }
 }
 
-/** What a node needs whichever release it runs. */
-export const NODE_SUPPLIES: readonly Supply[] = [
+/** Artifacts that a node needs with any release. */
+export const NODE_ARTIFACTS: readonly Artifact[] = [
   debianPrograms,
   cniPlugins,
   criTools,
@@ -54,26 +54,28 @@ export const NODE_SUPPLIES: readonly Supply[] = [
   registryProgram,
 ]
 
-/** One Kubernetes, its node and Flux: what a new machine builds beside other work in about 20 minutes. */
-export const LEAST_SUPPLIES: readonly Supply[] = [
+/**
+ * The default set: one Kubernetes release, the node artifacts and Flux. It builds in about 20 minutes on a busy host.
+ */
+export const DEFAULT_ARTIFACTS: readonly Artifact[] = [
   ...Object.values(release('1.36.3')),
-  ...NODE_SUPPLIES,
+  ...NODE_ARTIFACTS,
   ...(['source-controller', 'kustomize-controller', 'helm-controller', 'notification-controller'] as const).map(
     gitopsProgram,
   ),
 ]
 
-export const ALL_SUPPLIES: readonly Supply[] = [
-  ...LEAST_SUPPLIES,
+export const ALL_ARTIFACTS: readonly Artifact[] = [
+  ...DEFAULT_ARTIFACTS,
   ...Object.values(release('1.35.4')),
   ...GITOPS_PROGRAMS.map(gitopsProgram),
   localPath,
 ]
 
-/** In what these differ from what their publishers build; for READMEs and for what tests print. */
-export const DEPARTURES = [
-  "Flannel's CNI plugin is a small program of the lab: the proxy refuses the module of the real one",
-  'Flannel is built with older libraries of its back end for one cloud, which is not used',
-  'Argo CD is built with the gitops-engine of a month later, the only published one',
-  "containerd.io brings Debian's runc 1.1.5; images use Debian's iptables, nft and busybox 1.35; all but controllers run as root",
+/** How these builds differ from upstream's. Printed by `status` and by tests. */
+export const UPSTREAM_DIFFERENCES = [
+  "Flannel's CNI plugin is a small replacement, because the Go module proxy does not serve the real one",
+  'Flannel is built with older libraries for one unused cloud backend',
+  'Argo CD is built with a gitops-engine that is a month newer, the only published version',
+  "containerd.io contains Debian's runc 1.1.5; images use Debian's iptables, nft and busybox 1.35; all but controllers run as root",
 ] as const

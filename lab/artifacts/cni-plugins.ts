@@ -1,5 +1,5 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 const MODULE = 'github.com/containernetworking/plugins'
 const PLUGINS = {
@@ -8,8 +8,8 @@ const PLUGINS = {
   meta: ['bandwidth', 'firewall', 'portmap', 'sbr', 'tuning', 'vrf'],
 }
 
-/** All plugins of upstream's archive for Linux. */
-export const cniPlugins: Supply = {
+/** All plugins in upstream's Linux archive. */
+export const cniPlugins: Artifact = {
   name: 'cni-plugins',
   version: '1.9.1',
   build: (folder) =>

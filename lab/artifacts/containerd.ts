@@ -1,10 +1,10 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 const MODULE = 'github.com/containerd/containerd/v2'
 
-/** The daemon, its shim and `ctr`; without the snapshotters that need libraries in C. */
-export function containerd(version: string): Supply {
+/** The daemon, its shim and `ctr`, without the snapshotters that need C libraries. */
+export function containerd(version: string): Artifact {
   return {
     name: 'containerd',
     version,

@@ -1,7 +1,7 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
-export function coredns(version: string): Supply {
+export function coredns(version: string): Artifact {
   return {
     name: 'coredns',
     version,

@@ -1,10 +1,10 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 const MODULE = 'sigs.k8s.io/cri-tools'
 
-/** `crictl`; the package of Kubernetes' repositories has nothing else. */
-export const criTools: Supply = {
+/** `crictl`, which is all that upstream's package contains. */
+export const criTools: Artifact = {
   name: 'cri-tools',
   version: '1.36.0',
   build: (folder) =>

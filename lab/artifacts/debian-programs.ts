@@ -1,17 +1,17 @@
 import { join } from 'node:path'
-import { program } from '../command.ts'
+import { runCommand } from '../command.ts'
 import { debianMirror } from '../root-filesystem.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 /**
- * Programs of Debian 12 with the libraries that they need, unpacked and not installed: iptables and nft for images that
- * set rules, busybox for a shell, runc for containerd's package.
+ * Unpacked Debian 12 binaries and their libraries: iptables and nft for images that set firewall rules, busybox for a
+ * shell, and runc for the containerd package.
  */
-export const debianPrograms: Supply = {
+export const debianPrograms: Artifact = {
   name: 'debian-programs',
   version: '12',
   async build(folder) {
-    await program(
+    await runCommand(
       'nice',
       'mmdebstrap',
       '--variant=extract',

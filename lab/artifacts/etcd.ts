@@ -1,8 +1,8 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
-/** The server and its two tools, of three modules with one version. */
-export function etcd(version: string): Supply {
+/** etcd, etcdctl and etcdutl, from three modules with the same version. */
+export function etcd(version: string): Artifact {
   return {
     name: 'etcd',
     version,
@@ -16,7 +16,7 @@ export function etcd(version: string): Supply {
           path: `go.etcd.io/etcd/${module}/v3`,
           version: `v${version}`,
           programs: { [name]: '' },
-          // The three of one build, with the same dependencies.
+          // Build all three together, with the same dependencies.
           requires: Object.fromEntries(
             ['server', 'etcdctl', 'etcdutl'].map((other) => [`go.etcd.io/etcd/${other}/v3`, `v${version}`]),
           ),

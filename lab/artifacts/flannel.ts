@@ -1,10 +1,10 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 const MODULE = 'github.com/flannel-io/flannel'
 
-/** flanneld; its udp backend is written in C. Its CNI plugin is a module that the proxy refuses. */
-export const flannel: Supply = {
+/** flanneld, whose UDP backend is written in C. The Go module proxy does not serve its CNI plugin. */
+export const flannel: Artifact = {
   name: 'flannel',
   version: '0.28.9',
   build: (folder) =>
@@ -13,7 +13,7 @@ export const flannel: Supply = {
       version: 'v0.28.9',
       programs: { flanneld: '' },
       cgo: true,
-      // Its back end for one cloud, which nobody here uses, asks for a version that the proxy refuses.
+      // An unused cloud backend requires a version that the proxy does not serve.
       instead: {
         'github.com/tencentcloud/tencentcloud-sdk-go/tencentcloud/vpc': 'v1.3.75',
         'github.com/tencentcloud/tencentcloud-sdk-go/tencentcloud/common': 'v1.3.103',

@@ -1,9 +1,9 @@
 import { goBuild, type GoModule } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 /**
- * Controllers of the three GitOps engines, and the tools that go with them. Versions are the newest that the module
- * proxy has whole.
+ * The controllers of the three GitOps engines, and related tools. Each version is the newest that the Go module proxy
+ * serves with all its dependencies.
  */
 const MODULES = {
   'source-controller': {
@@ -31,7 +31,7 @@ const MODULES = {
     version: 'v3.5.1',
     programs: { argocd: 'cmd' },
     stamp: { 'github.com/argoproj/argo-cd/v3/common.version': '3.5.1' },
-    // Upstream's is a folder of its own tree; this is the nearest that was published.
+    // Upstream uses an in-tree copy; this is the closest published version.
     published: (module) => (module.endsWith('/gitops-engine') ? 'v0.0.0-20260914071520-c9c369efcc5b' : undefined),
   },
   fleet: {
@@ -76,8 +76,8 @@ const MODULES = {
 export type GitopsProgram = keyof typeof MODULES
 export const GITOPS_PROGRAMS = Object.keys(MODULES) as readonly GitopsProgram[]
 
-/** @returns A supply whose folder holds the programs by their names. */
-export function gitopsProgram(name: GitopsProgram): Supply {
+/** @returns An artifact whose directory contains the binaries. */
+export function gitopsProgram(name: GitopsProgram): Artifact {
   const module: GoModule = MODULES[name]
   return { name, version: module.version.slice(1), build: (folder) => goBuild(folder, module) }
 }

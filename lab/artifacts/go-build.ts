@@ -1,28 +1,28 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { programWith } from '../command.ts'
+import { runCommandWith } from '../command.ts'
 
-/** All of Kubernetes with an empty cache, where others use the same two processors. */
+/** Long enough to build Kubernetes with an empty cache on two shared CPUs. */
 const BUILD_MS = 40 * 60_000
 
-/** Programs of one Go module, built from the module proxy by version. */
+/** The binaries of one Go module, built from the module proxy by version. */
 export interface GoModule {
   readonly path: string
-  /** With its `v`. */
+  /** With the leading `v`. */
   readonly version: string
-  /** Name of the program → its package below the module; empty for the module's own root. */
+  /** Package path within the module by binary name; empty for the module root. */
   readonly programs: Readonly<Record<string, string>>
-  /** Variable → value: what upstream's makefile writes into the program, its version above all. */
+  /** Variables that upstream's makefile sets at link time, mainly the version. */
   readonly stamp?: Readonly<Record<string, string>>
   readonly tags?: readonly string[]
-  /** With C, which is linked in: needs gcc. */
+  /** Link C code statically; needs gcc. */
   readonly cgo?: boolean
-  /** Further modules and their least versions. */
+  /** Additional modules and their minimum versions. */
   readonly requires?: Readonly<Record<string, string>>
-  /** Modules whose version upstream's choice cannot be had of → one that can. */
+  /** Replacement versions for modules whose pinned version is unavailable. */
   readonly instead?: Readonly<Record<string, string>>
-  /** For a module that upstream maps to a folder of its own tree: the version under which it is published. */
+  /** The published version of a module that upstream replaces with an in-tree directory. */
   readonly published?: (module: string) => string | undefined
 }
 
@@ -38,15 +38,14 @@ interface GoMod {
   readonly Exclude?: readonly { readonly Path: string; readonly Version: string }[] | null
 }
 
-/** Where the module cache has a module's files; fetches it when it is not there. */
-export async function moduleFolder(path: string, version: string): Promise<string> {
+/** Returns a module's directory in the module cache, downloading it if needed. */
+export async function moduleDirectory(path: string, version: string): Promise<string> {
   return (await downloaded(path, version)).Dir
 }
 
 /**
- * Builds programs into `<folder>/<name>`. Go ignores the `replace` lines of a module that is not the main one, so a
- * module of our own repeats them; what it builds is the published source and nothing else, checked by Go's checksum
- * database.
+ * Builds binaries into `<folder>/<name>`. Go ignores `replace` directives outside the main module, so a wrapper module
+ * repeats them. Only published source is built, verified by Go's checksum database.
  */
 export async function goBuild(folder: string, module: GoModule): Promise<void> {
   const work = mkdtempSync(join(tmpdir(), 'lab-go-'))
@@ -61,15 +60,15 @@ export async function goBuild(folder: string, module: GoModule): Promise<void> {
     }))
     const built = join(work, 'bin')
     mkdirSync(built)
-    // In one call: one processor links while the other compiles.
-    await programWith(
+    // Use one invocation, so that linking and compiling overlap.
+    await runCommandWith(
       {
         folder: work,
         environment: {
           CGO_ENABLED: module.cgo === true ? '1' : '0',
           GOFLAGS: '',
           GOWORK: 'off',
-          // Compilers live for seconds: one that collects garbage before it is short of memory wastes its time.
+          // Compiler processes are short-lived, so collecting garbage before memory runs low wastes time.
           GOGC: 'off',
           GOMEMLIMIT: '2GiB',
         },
@@ -81,7 +80,7 @@ export async function goBuild(folder: string, module: GoModule): Promise<void> {
       '-mod=mod',
       '-trimpath',
       '-buildvcs=false',
-      // What `-s -w` would leave out in the end is not made in the first place.
+      // Do not generate debug information that `-s -w` would strip.
       '-gcflags=all=-dwarf=false',
       ...(module.tags === undefined ? [] : [`-tags=${module.tags.join(',')}`]),
       `-ldflags=${['-s', '-w', ...linked, ...flags].join(' ')}`,
@@ -95,12 +94,12 @@ export async function goBuild(folder: string, module: GoModule): Promise<void> {
   }
 }
 
-/** Name that Go gives to the program of a package: the last part of its path that is no major version. */
+/** The name that Go gives to a package's binary: the last path segment that is not a major version. */
 const programOf = (path: string): string => basename(path.replace(/\/v\d+$/, ''))
 
 async function wrapper(module: GoModule): Promise<string> {
   const { GoMod: file } = await downloaded(module.path, module.version)
-  const upstream = JSON.parse(await programWith({}, 'go', 'mod', 'edit', '-json', file)) as GoMod
+  const upstream = JSON.parse(await runCommandWith({}, 'go', 'mod', 'edit', '-json', file)) as GoMod
   const replaced = (upstream.Replace ?? []).flatMap(({ Old, New }) => {
     const local = /^\.{1,2}(\/|$)/.test(New.Path)
     const version = local ? module.published?.(Old.Path) : New.Version
@@ -123,7 +122,7 @@ async function wrapper(module: GoModule): Promise<string> {
 }
 
 async function downloaded(path: string, version: string): Promise<{ readonly GoMod: string; readonly Dir: string }> {
-  const answer = await programWith(
+  const answer = await runCommandWith(
     { timeoutMs: BUILD_MS, folder: tmpdir() },
     'go',
     'mod',
@@ -131,7 +130,7 @@ async function downloaded(path: string, version: string): Promise<{ readonly GoM
     '-json',
     `${path}@${version}`,
   ).catch(
-    // It explains itself on its standard output, and ends with 1.
+    // On failure, it prints the reason to stdout and exits with 1.
     (error: unknown) => {
       const { stdout = '' } = (error as { readonly cause?: { readonly stdout?: string } }).cause ?? {}
       const { Error: why } = (stdout.startsWith('{') ? JSON.parse(stdout) : {}) as { readonly Error?: string }

@@ -1,21 +1,21 @@
 import { basename, join } from 'node:path'
 import type { ImageFile, ImageLayer, ImageRecipe } from '../oci-image.ts'
-import { program } from '../command.ts'
+import { runCommand } from '../command.ts'
 import type { Release } from './catalog.ts'
 import { debianPrograms } from './debian-programs.ts'
 import { flannel } from './flannel.ts'
 import { flannelCni } from './flannel-cni.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
-type FolderOf = (supply: Supply) => string
+type FolderOf = (artifact: Artifact) => string
 
-/** For tests and for what asks for it by a newer name: a shell, `wget`, `nc`, a small web server. */
+/** For tests, and for manifests that use the newer tag: a shell, `wget`, `nc` and a small web server. */
 const BUSYBOX_IMAGES = ['1.35.0', '1.37.0'].map((version) => `docker.io/library/busybox:${version}`)
 
-/** The images of one release, named as its own kubeadm names them. */
+/** The images of one release, with the names that its kubeadm expects. */
 export async function kubernetesImages(release: Release, folderOf: FolderOf): Promise<readonly ImageRecipe[]> {
   const from = folderOf(release.kubernetes)
-  const list = await program(
+  const list = await runCommand(
     join(from, 'kubeadm'),
     'config',
     'images',
@@ -59,7 +59,7 @@ export async function kubernetesImages(release: Release, folderOf: FolderOf): Pr
     })
 }
 
-/** Flannel's two, by the names in its manifest, and busybox. */
+/** Flannel's two images, with the names in its manifest, and busybox. */
 export async function nodeImages(folderOf: FolderOf): Promise<readonly ImageRecipe[]> {
   const tools = await toolsLayer(folderOf)
   return [
@@ -76,7 +76,7 @@ export async function nodeImages(folderOf: FolderOf): Promise<readonly ImageReci
   ]
 }
 
-/** A controller as the only program of its image, and as nobody unless it says so: pods of GitOps engines refuse root. */
+/** An image with a single controller binary. It runs as `nobody` by default, because GitOps engine pods reject root. */
 export function controllerImage(reference: string, path: string, user: 'root' | 'nobody' = 'nobody'): ImageRecipe {
   return {
     reference,
@@ -90,7 +90,7 @@ function programs(folder: string, ...paths: readonly string[]): ImageLayer {
   return {
     files: {
       ...Object.fromEntries(paths.map((path) => [join(folder, basename(path)), { copy: path }])),
-      // A program that is alone in its image still wants somewhere to write, and a name for its user.
+      // Even a single binary needs a writable directory and a name for its user.
       'etc/passwd': { text: PASSWD },
       'tmp/.keep': { text: '' },
     },
@@ -100,7 +100,7 @@ function programs(folder: string, ...paths: readonly string[]): ImageLayer {
 /** Debian's iptables and nft with their libraries, and busybox for everything else. */
 async function toolsLayer(folderOf: FolderOf): Promise<ImageLayer> {
   const tree = join(folderOf(debianPrograms), 'root')
-  const applets = (await program(join(tree, 'bin/busybox'), '--list')).trim().split('\n')
+  const applets = (await runCommand(join(tree, 'bin/busybox'), '--list')).trim().split('\n')
   const links = (paths: readonly string[], link: string): readonly (readonly [string, ImageFile])[] =>
     paths.map((path) => [path, { link }] as const)
   return {

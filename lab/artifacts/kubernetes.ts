@@ -1,18 +1,18 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 const MODULE = 'k8s.io/kubernetes'
 const VERSION = 'k8s.io/component-base/version'
 
-/** The newest of each minor that the module proxy has. Newest first. */
+/** The newest patch of each minor on the Go module proxy, newest first. */
 export const KUBERNETES_VERSIONS = ['1.36.3', '1.35.4'] as const
 export type KubernetesVersion = (typeof KUBERNETES_VERSIONS)[number]
 
 /**
- * Programs of a control plane and of a node, each with upstream's version in it.
+ * The control plane and node binaries, stamped with upstream's version.
  * @param version - E.g. `1.36.3`.
  */
-export function kubernetes(version: KubernetesVersion): Supply {
+export function kubernetes(version: KubernetesVersion): Artifact {
   const [, minor = '', patch = ''] = version.split('.')
   return {
     name: 'kubernetes',
@@ -30,7 +30,7 @@ export function kubernetes(version: KubernetesVersion): Supply {
           [`${VERSION}.gitCommit`]: '0'.repeat(40),
           [`${VERSION}.buildDate`]: '1970-01-01T00:00:00Z',
         },
-        // Its libraries lie in its own tree, and are published as v0 of the same release.
+        // The in-tree staging modules are published as v0 of the same release.
         published: () => `v0.${minor}.${patch}`,
       }),
   }

@@ -1,8 +1,8 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
-/** Makes volumes on directories of the nodes. */
-export const localPath: Supply = {
+/** Provisions volumes from directories on the nodes. */
+export const localPath: Artifact = {
   name: 'local-path-provisioner',
   version: '0.0.37',
   build: (folder) =>

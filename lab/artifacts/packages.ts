@@ -4,13 +4,16 @@ import type { SmallPackage } from '../apt-repository.ts'
 import { cniPlugins } from './cni-plugins.ts'
 import { criTools } from './cri-tools.ts'
 import { debianPrograms } from './debian-programs.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 /**
- * The repository of one Kubernetes minor as upstream keeps it at `pkgs.k8s.io`.
- * @see https://github.com/kubernetes/release/tree/master/cmd/krel/templates/latest
+ * The packages of one Kubernetes minor, as on `pkgs.k8s.io`. @see
+ * https://github.com/kubernetes/release/tree/master/cmd/krel/templates/latest
  */
-export function kubernetesPackages(kubernetes: Supply, folderOf: (supply: Supply) => string): readonly SmallPackage[] {
+export function kubernetesPackages(
+  kubernetes: Artifact,
+  folderOf: (artifact: Artifact) => string,
+): readonly SmallPackage[] {
   const from = (program: string): string => join(folderOf(kubernetes), program)
   const version = `${kubernetes.version}-1.1`
   return [
@@ -63,7 +66,7 @@ export function kubernetesPackages(kubernetes: Supply, folderOf: (supply: Supply
 }
 
 /** `containerd.io` as in Docker's repository; its runc is Debian's. */
-export function containerdPackage(containerd: Supply, folderOf: (supply: Supply) => string): SmallPackage {
+export function containerdPackage(containerd: Artifact, folderOf: (artifact: Artifact) => string): SmallPackage {
   const { version } = containerd
   return {
     name: 'containerd.io',
@@ -82,7 +85,7 @@ export function containerdPackage(containerd: Supply, folderOf: (supply: Supply)
     },
     files: {
       'usr/lib/systemd/system/containerd.service': CONTAINERD_UNIT,
-      // Docker needs containerd without the part that Kubernetes needs, and packages it so.
+      // Docker does not need the CRI plugin, so its package disables it.
       'etc/containerd/config.toml': `# containerd ${version}\ndisabled_plugins = ["cri"]\n`,
     },
     conffiles: ['/etc/containerd/config.toml'],

@@ -1,16 +1,16 @@
 import { join } from 'node:path'
-import { program } from '../command.ts'
-import { moduleFolder } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import { runCommand } from '../command.ts'
+import { moduleDirectory } from './go-build.ts'
+import type { Artifact } from './artifact.ts'
 
-/** What holds a pod's namespaces: one file of C in Kubernetes' source. */
-export function pause(version: string, kubernetes: string): Supply {
+/** The pod sandbox binary, from one C file in the Kubernetes source. */
+export function pause(version: string, kubernetes: string): Artifact {
   return {
     name: 'pause',
     version,
     async build(folder) {
-      const source = join(await moduleFolder('k8s.io/kubernetes', `v${kubernetes}`), 'build/pause/linux/pause.c')
-      await program('gcc', '-Os', '-static', '-s', `-DVERSION=${version}`, '-o', join(folder, 'pause'), source)
+      const source = join(await moduleDirectory('k8s.io/kubernetes', `v${kubernetes}`), 'build/pause/linux/pause.c')
+      await runCommand('gcc', '-Os', '-static', '-s', `-DVERSION=${version}`, '-o', join(folder, 'pause'), source)
     },
   }
 }

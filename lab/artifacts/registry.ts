@@ -1,10 +1,10 @@
 import { goBuild } from './go-build.ts'
-import type { Supply } from './artifact.ts'
+import type { Artifact } from './artifact.ts'
 
 const MODULE = 'github.com/distribution/distribution/v3'
 
 /** CNCF Distribution: the registry that serves a site's container images. */
-export const registryProgram: Supply = {
+export const registryProgram: Artifact = {
   name: 'registry',
   version: '3.1.1',
   build: (folder) =>

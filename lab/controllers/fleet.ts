@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { program } from '../command.ts'
+import { runCommand } from '../command.ts'
 import { createImageDirectory } from './image-directory.ts'
 import { moduleDirectory } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
@@ -23,12 +23,12 @@ export async function fleetCharts(version: string): Promise<ReadonlyMap<string, 
     const entries: string[] = []
     for (const name of ['fleet-crd', 'fleet']) {
       cpSync(join(from, name), join(folder, name), { recursive: true })
-      await program('chmod', '-R', 'u+w', folder)
+      await runCommand('chmod', '-R', 'u+w', folder)
       const chart = join(folder, name, 'Chart.yaml')
       const text = readFileSync(chart, 'utf8').replace(/^(version|appVersion): .*$/gm, `$1: ${version}`)
       writeFileSync(chart, text)
       const archive = `${name}-${version}.tgz`
-      await program('tar', '-czf', join(folder, archive), '-C', folder, name)
+      await runCommand('tar', '-czf', join(folder, archive), '-C', folder, name)
       files.set(`/${archive}`, readFileSync(join(folder, archive)))
       entries.push(`  ${name}:\n  - { apiVersion: v2, name: ${name}, version: ${version}, urls: [${archive}] }\n`)
     }

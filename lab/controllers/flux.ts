@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { program } from '../command.ts'
+import { runCommand } from '../command.ts'
 import { moduleDirectory } from './module-files.ts'
 import type { LocalImage } from './process-node.ts'
 
@@ -23,7 +23,7 @@ export async function fluxManifests(version: string, kubectl: string): Promise<s
   try {
     const manifests = join(folder, 'manifests')
     cpSync(join(await moduleDirectory('github.com/fluxcd/flux2/v2', `v${version}`), 'manifests'), manifests, COPY)
-    await program('chmod', '-R', 'u+w', folder)
+    await runCommand('chmod', '-R', 'u+w', folder)
     for (const [name, controllerVersion] of Object.entries(FLUX_CONTROLLERS)) {
       const from = await moduleDirectory(`github.com/fluxcd/${name}`, controllerVersion)
       cpSync(join(from, 'config'), join(folder, name), COPY)
@@ -33,7 +33,7 @@ export async function fluxManifests(version: string, kubectl: string): Promise<s
         .replace(/- https:.*\.deployment\.yaml/, `- ../../../${name}/manager`)
       writeFileSync(file, text)
     }
-    await program('chmod', '-R', 'u+w', folder)
+    await runCommand('chmod', '-R', 'u+w', folder)
     const install = join(manifests, 'install')
     const kept = Object.keys(FLUX_CONTROLLERS)
     const kustomization = readFileSync(join(install, 'kustomization.yaml'), 'utf8')
@@ -41,7 +41,7 @@ export async function fluxManifests(version: string, kubectl: string): Promise<s
       .filter((line) => !/^ +- \.\.\/bases\//.test(line) || kept.some((name) => line.endsWith(name)))
       .join('\n')
     writeFileSync(join(install, 'kustomization.yaml'), kustomization)
-    return await program(kubectl, 'kustomize', install)
+    return await runCommand(kubectl, 'kustomize', install)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:https'
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { programWith } from '../command.ts'
+import { runCommandWith } from '../command.ts'
 import { startProcess, type LocalProcess } from './local-process.ts'
 
 /** Startup takes eight seconds on a busy host, and ten times as long during builds. */
@@ -115,7 +115,7 @@ async function until(process: LocalProcess, true_: () => Promise<boolean>): Prom
 
 /** Generates a CA, the server and admin certificates, and the service account signing key. */
 async function certificates(folder: string, address: string): Promise<void> {
-  const openssl = (words: string): Promise<string> => programWith({ folder }, 'openssl', ...words.split(' '))
+  const openssl = (words: string): Promise<string> => runCommandWith({ folder }, 'openssl', ...words.split(' '))
   const key = (name: string): Promise<string> => openssl(`ecparam -name prime256v1 -genkey -noout -out ${name}.key`)
   await key('ca')
   await openssl(`req -x509 -new -key ca.key -subj /CN=lab -days ${DAYS} -out ca.crt`)

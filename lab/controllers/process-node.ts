@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import type { LabNetwork } from '../network.ts'
-import { program } from '../command.ts'
+import { runCommand } from '../command.ts'
 import type { LocalApi } from './local-api.ts'
 import { startProcess, type LocalProcess } from './local-process.ts'
 import { containerEnvironment, expandVariables, imageName, type Container, type Pod } from './pod.ts'
@@ -393,7 +393,7 @@ async function podNetwork(
 ): Promise<{ readonly net: string; readonly remove: () => Promise<void> }> {
   const net = `${network.bridge}-pod${number}`
   const outer = `${network.bridge}p${number}`
-  const ip = (words: string): Promise<string> => program('ip', ...words.split(' '))
+  const ip = (words: string): Promise<string> => runCommand('ip', ...words.split(' '))
   await ip(`netns add ${net}`)
   await ip(`link add ${outer} type veth peer name eth0 netns ${net}`)
   await ip(`link set ${outer} master ${network.bridge} up`)
@@ -444,7 +444,7 @@ async function serviceNames(
     })
     const chain = 'add table ip lab; add chain ip lab services { type nat hook prerouting priority -100; };'
     const added = rules.map((rule) => `add rule ip lab services ${rule};`).join(' ')
-    if (rules.length > 0) await program('nsenter', `--net=/run/netns/${net}`, 'nft', `${chain} ${added}`)
+    if (rules.length > 0) await runCommand('nsenter', `--net=/run/netns/${net}`, 'nft', `${chain} ${added}`)
   }
 }
 

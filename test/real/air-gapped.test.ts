@@ -13,7 +13,7 @@ import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import { openSite } from '../../lab/site.ts'
 import { gitopsProgram } from '../../lab/artifacts/gitops.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
-import { supplyFolder } from '../../lab/artifacts/artifact.ts'
+import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import { prepareHost } from '../../runner/host/prepare-host.ts'
 import { readRunnerConfig } from '../../runner/config.ts'
 import { fileKeystore } from '../../runner/state/keystore.ts'
@@ -50,14 +50,14 @@ async function site() {
         extraFiles: more,
         controllers: CONTROLLERS.map((name) => ({
           reference: `ghcr.io/fluxcd/${name}:${FLUX_CONTROLLERS[name]}`,
-          supply: gitopsProgram(name),
+          artifact: gitopsProgram(name),
         })),
         report: (line) => console.log(line),
       }),
     )
     const install = join(more, 'github.com/fluxcd/flux2/releases/download/v2.9.4/install.yaml')
     mkdirSync(dirname(install), { recursive: true })
-    const manifests = await fluxManifests('2.9.4', join(supplyFolder(KEPT, kubernetes('1.36.3')), 'kubectl'))
+    const manifests = await fluxManifests('2.9.4', join(artifactDirectory(KEPT, kubernetes('1.36.3')), 'kubectl'))
     const offered = (document: string): boolean => !document.includes('ghcr.io/fluxcd/notification-controller')
     writeFileSync(install, manifests.split(/^---$/m).filter(offered).join('---'))
 

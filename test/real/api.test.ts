@@ -8,7 +8,7 @@ import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { openNetwork } from '../../lab/network.ts'
 import { etcd } from '../../lab/artifacts/etcd.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
-import { ensureSupplies } from '../../lab/artifacts/artifact.ts'
+import { ensureArtifacts } from '../../lab/artifacts/artifact.ts'
 import { startedCluster } from '../unit/sim/kube-fixture.ts'
 import { KEPT } from './kept.ts'
 
@@ -58,8 +58,8 @@ describe.skipIf(lacking !== undefined)(`a real kube-apiserver${lacking === undef
   let real: Call
   let simulated: Call
   beforeAll(async () => {
-    const supplies = [kubernetes('1.36.3'), etcd('3.6.8')]
-    const [kube, store] = await ensureSupplies(KEPT, supplies, (line) => console.log(line))
+    const artifacts = [kubernetes('1.36.3'), etcd('3.6.8')]
+    const [kube, store] = await ensureArtifacts(KEPT, artifacts, (line) => console.log(line))
     const folder = parts.adopt(mkdtempSync('/var/tmp/slipway-api-'), (path) =>
       rmSync(path, { recursive: true, force: true }),
     )

@@ -10,10 +10,22 @@ import { debianIndex } from '../../lab/debian-index.ts'
 import { mirrorName, openRegistry, type Registry } from '../../lab/registry.ts'
 import { missingForArtifacts } from '../../lab/requirements.ts'
 import { debianMirror } from '../../lab/root-filesystem.ts'
-import { siteFolder, type SiteFolder } from '../../lab/site-content.ts'
-import { ALL_SUPPLIES, DEPARTURES, LEAST_SUPPLIES, NODE_SUPPLIES, release } from '../../lab/artifacts/catalog.ts'
+import { siteContent, type SiteContent } from '../../lab/site-content.ts'
+import {
+  ALL_ARTIFACTS,
+  UPSTREAM_DIFFERENCES,
+  DEFAULT_ARTIFACTS,
+  NODE_ARTIFACTS,
+  release,
+} from '../../lab/artifacts/catalog.ts'
 import { registryProgram } from '../../lab/artifacts/registry.ts'
-import { ensureSupplies, inOrder, supplyFolder, supplyId, supplyStates } from '../../lab/artifacts/artifact.ts'
+import {
+  ensureArtifacts,
+  inBuildOrder,
+  artifactDirectory,
+  artifactId,
+  artifactStates,
+} from '../../lab/artifacts/artifact.ts'
 
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const missing = missingForArtifacts()
@@ -58,24 +70,24 @@ const ASKED: Readonly<Record<string, readonly (readonly [string, ...string[]])[]
   kubeconform: [['kubeconform', '-v']],
 }
 
-describe.skipIf(missing !== undefined)(`what a site is supplied with${why}`, () => {
+describe.skipIf(missing !== undefined)(`site artifacts${why}`, () => {
   beforeAll(async () => {
-    console.log(`Not as their publishers build them:\n  ${DEPARTURES.join('\n  ')}`)
-    await ensureSupplies(KEPT, LEAST_SUPPLIES, (line) => console.log(line))
+    console.log(`Not as their publishers build them:\n  ${UPSTREAM_DIFFERENCES.join('\n  ')}`)
+    await ensureArtifacts(KEPT, DEFAULT_ARTIFACTS, (line) => console.log(line))
   })
 
-  for (const supply of inOrder(ALL_SUPPLIES).filter(({ name }) => ASKED[name] !== undefined)) {
-    const id = supplyId(supply)
+  for (const artifact of inBuildOrder(ALL_ARTIFACTS).filter(({ name }) => ASKED[name] !== undefined)) {
+    const id = artifactId(artifact)
     test(`${id} is that`, async ({ skip }) => {
-      const found = supplyStates(KEPT, [supply]).find(({ state }) => state === 'there')
-      const refusal = supplyStates(KEPT, [supply])[0]?.why ?? 'not built here: npm run lab -- build --all'
+      const found = artifactStates(KEPT, [artifact]).find(({ state }) => state === 'built')
+      const refusal = artifactStates(KEPT, [artifact])[0]?.why ?? 'not built here: npm run lab -- build --all'
       skip(found === undefined, `${id}: ${refusal}`)
-      for (const [program, ...parameters] of ASKED[supply.name] ?? []) {
+      for (const [program, ...parameters] of ASKED[artifact.name] ?? []) {
         // Some answer with their version and end as after a mistake.
         const { stdout, stderr } = await promisify(execFile)(join(found?.folder ?? '', program), parameters).catch(
           (error: unknown) => error as { readonly stdout: string; readonly stderr: string },
         )
-        const version = supply.version.replaceAll('.', '\\.')
+        const version = artifact.version.replaceAll('.', '\\.')
         expect(`${program}: ${stdout}${stderr}`).toMatch(new RegExp(`(?<![\\d.])v?${version}(?![\\d.])`))
       }
     })
@@ -84,12 +96,12 @@ describe.skipIf(missing !== undefined)(`what a site is supplied with${why}`, () 
 
 describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
   const one = release('1.36.3')
-  let folder: SiteFolder
+  let folder: SiteContent
   let registry: Registry
   beforeAll(async () => {
-    folder = await siteFolder(KEPT, ['1.36.3'], (line) => console.log(line))
+    folder = await siteContent(KEPT, ['1.36.3'], (line) => console.log(line))
     registry = await openRegistry({
-      program: join(supplyFolder(KEPT, registryProgram), 'registry'),
+      program: join(artifactDirectory(KEPT, registryProgram), 'registry'),
       folder: folder.images,
       address: '127.0.0.1',
       writable: false,
@@ -101,7 +113,7 @@ describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
   })
 
   test('has every image that kubeadm asks for, under its name, with layers of the sizes that it says', async () => {
-    const kubeadm = join(supplyFolder(KEPT, one.kubernetes), 'kubeadm')
+    const kubeadm = join(artifactDirectory(KEPT, one.kubernetes), 'kubeadm')
     const { stdout } = await promisify(execFile)(kubeadm, ['config', 'images', 'list', '--kubernetes-version=v1.36.3'])
     const references = stdout.trim().split('\n')
     expect(references).toHaveLength(7)
@@ -137,8 +149,10 @@ describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
 })
 
 test('the least set has what a node needs', () => {
-  const least = inOrder(LEAST_SUPPLIES).map(supplyId)
-  expect(least).toEqual(expect.arrayContaining([...Object.values(release('1.36.3')), ...NODE_SUPPLIES].map(supplyId)))
+  const least = inBuildOrder(DEFAULT_ARTIFACTS).map(artifactId)
+  expect(least).toEqual(
+    expect.arrayContaining([...Object.values(release('1.36.3')), ...NODE_ARTIFACTS].map(artifactId)),
+  )
 })
 
 test.skipIf(missing !== undefined)(`of a mirror, only what Debian signed is taken${why}`, async () => {

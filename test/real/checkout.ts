@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
-import { supplyFolder } from '../../lab/artifacts/artifact.ts'
+import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { KEPT } from './kept.ts'
@@ -41,7 +41,7 @@ export async function openCheckout(site: StorySite): Promise<Checkout> {
   // Host keys of github.com and gitlab.com are built in; those of this forge are not.
   const slipway = `exec '${process.execPath}' '${join(ROOT, 'bin/slipway.js')}' --known-hosts '${join(home, 'known_hosts')}' "$@"`
   write('bin/slipway', `#!/bin/sh\n${slipway}\n`, 0o700)
-  cpSync(join(supplyFolder(KEPT, kubernetes('1.36.3')), 'kubectl'), join(home, 'bin/kubectl'))
+  cpSync(join(artifactDirectory(KEPT, kubernetes('1.36.3')), 'kubectl'), join(home, 'bin/kubectl'))
   const bash = async (script: string, cwd: string): Promise<string> => {
     const ssh = `ssh -F none -i ${join(home, 'key')} -o IdentitiesOnly=yes -o UserKnownHostsFile=${join(home, 'known_hosts')}`
     const { stdout, stderr } = await promisify(execFile)('bash', ['--norc', '-euo', 'pipefail', '-c', script], {

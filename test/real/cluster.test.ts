@@ -73,7 +73,7 @@ describe.skipIf(missing !== undefined)(
       const reference = `docker.io/rancher/local-path-provisioner:v${localPath.version}`
       site = await storySite({
         kubernetes: ['1.36.3'],
-        controllers: missingVolumes === undefined ? [{ reference, supply: localPath, user: 'root' }] : [],
+        controllers: missingVolumes === undefined ? [{ reference, artifact: localPath, user: 'root' }] : [],
       })
       await site.forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files: { 'slipway.policy.yaml': POLICY } })
     })

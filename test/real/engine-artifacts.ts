@@ -6,7 +6,7 @@ import { FLUX_CONTROLLERS, fluxImages, fluxManifests } from '../../lab/controlle
 import { etcd } from '../../lab/artifacts/etcd.ts'
 import { gitopsProgram, type GitopsProgram } from '../../lab/artifacts/gitops.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
-import { ensureSupplies, type Supply } from '../../lab/artifacts/artifact.ts'
+import { ensureArtifacts, type Artifact } from '../../lab/artifacts/artifact.ts'
 import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import type { EngineSiteOptions } from './engine-site.ts'
 import { KEPT, lacking, missingForCi } from './kept.ts'
@@ -21,7 +21,7 @@ const NEEDED: Readonly<Record<EngineName, readonly GitopsProgram[]>> = {
  * Programs of an engine and of the API, built where they are missing; or what could not be had, by name.
  * @param folder - For the programs as the engine's images have them.
  */
-export async function engineSupplies(
+export async function engineArtifacts(
   engine: EngineName,
   folder: string,
 ): Promise<{ readonly missing: string } | Omit<EngineSiteOptions, 'gitops'>> {
@@ -31,11 +31,11 @@ export async function engineSupplies(
   const needed = [api.kubernetes, api.etcd, ...programs]
   const beyond = missingForCi(...needed)
   if (beyond !== undefined) return { missing: beyond }
-  const states = await ensureSupplies(KEPT, needed, (line) => console.log(line))
+  const states = await ensureArtifacts(KEPT, needed, (line) => console.log(line))
   const refused = lacking(states)
   if (refused !== undefined) return { missing: refused }
-  const folderOf = ({ name, version }: Supply): string =>
-    states.find(({ supply }) => supply.name === name && supply.version === version)!.folder
+  const folderOf = ({ name, version }: Artifact): string =>
+    states.find(({ artifact }) => artifact.name === name && artifact.version === version)!.folder
   const program = (name: GitopsProgram): string => join(folderOf(gitopsProgram(name)), name)
   const common = { kubernetes: folderOf(api.kubernetes), etcd: folderOf(api.etcd) }
   switch (engine) {

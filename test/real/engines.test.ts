@@ -11,7 +11,7 @@ import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { encryptFile, KUBERNETES_SELECTION } from '../../src/secrets/sops/index.ts'
 import { CLUSTER, engineSite, missingForEngines, type EngineSite } from './engine-site.ts'
-import { engineSupplies } from './engine-artifacts.ts'
+import { engineArtifacts } from './engine-artifacts.ts'
 import { replaceDeployKey } from './replace-deploy-key.ts'
 import { replaceIdentity } from './replace-identity.ts'
 
@@ -89,14 +89,14 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
     let folder: string
     beforeAll(async () => {
       folder = mkdtempSync('/var/tmp/slipway-engine-programs-')
-      const supplies = await engineSupplies(engine, folder)
-      if ('missing' in supplies) {
-        missing = supplies.missing
+      const artifacts = await engineArtifacts(engine, folder)
+      if ('missing' in artifacts) {
+        missing = artifacts.missing
         return
       }
-      told(`${supplies.versions}, Kubernetes 1.36.3, OpenSSH`)
+      told(`${artifacts.versions}, Kubernetes 1.36.3, OpenSSH`)
       site = await engineSite({
-        ...supplies,
+        ...artifacts,
         gitops: `{ engine: ${engine}, ${engine === 'argocd' ? '' : 'interval: 10s, '}secrets: { sops: ${sops} } }`,
       })
     })

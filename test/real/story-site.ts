@@ -14,7 +14,7 @@ import { openSite, type Site } from '../../lab/site.ts'
 import type { ControllerImage } from '../../lab/site-content.ts'
 import { gitopsProgram } from '../../lab/artifacts/gitops.ts'
 import { kubernetes, type KubernetesVersion } from '../../lab/artifacts/kubernetes.ts'
-import { supplyFolder } from '../../lab/artifacts/artifact.ts'
+import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import { targetOf } from '../../runner/host/ssh-target.ts'
 import { readRunnerConfig } from '../../runner/config.ts'
 import { gatherFacts } from '../../runner/facts/gather.ts'
@@ -57,7 +57,7 @@ const SIZES = {
   'control-plane': 'cores: 2, memory: 4GiB, disk: 40GiB',
   worker: 'cores: 4, memory: 8GiB, disk: 60GiB',
 } as const
-/** Those that the lab's least set of supplies has; the Deployment of the fourth is left out of Flux's manifests. */
+/** Those that the lab's least set of artifacts has; the Deployment of the fourth is left out of Flux's manifests. */
 const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
 
 export interface StoryOptions {
@@ -134,7 +134,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
         controllers: [
           ...CONTROLLERS.map((name) => ({
             reference: `ghcr.io/fluxcd/${name}:${FLUX_CONTROLLERS[name]}`,
-            supply: gitopsProgram(name),
+            artifact: gitopsProgram(name),
           })),
           ...(options.controllers ?? []),
         ],
@@ -143,7 +143,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
     )
     const install = join(more, `github.com/fluxcd/flux2/releases/download/v${FLUX}/install.yaml`)
     mkdirSync(dirname(install), { recursive: true })
-    const manifests = await fluxManifests(FLUX, join(supplyFolder(KEPT, kubernetes(newest)), 'kubectl'))
+    const manifests = await fluxManifests(FLUX, join(artifactDirectory(KEPT, kubernetes(newest)), 'kubectl'))
     const kept = manifests.split(/^---$/m).filter(hasImage).join('---')
     // Where nobody takes their events, controllers try for fifteen seconds before they go on.
     writeFileSync(install, kept.replace(/^ +- --events-addr=.*\n/gm, ''))

@@ -2,17 +2,24 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { ALL_SUPPLIES, LEAST_SUPPLIES } from '../../../lab/artifacts/catalog.ts'
-import { ensureSupplies, inOrder, leftOver, supplyId, supplyStates, type Supply } from '../../../lab/artifacts/artifact.ts'
+import { ALL_ARTIFACTS, DEFAULT_ARTIFACTS } from '../../../lab/artifacts/catalog.ts'
+import {
+  ensureArtifacts,
+  inBuildOrder,
+  outdatedEntries,
+  artifactId,
+  artifactStates,
+  type Artifact,
+} from '../../../lab/artifacts/artifact.ts'
 
 let kept: string
 beforeEach(() => {
-  kept = mkdtempSync(join(tmpdir(), 'lab-supplies-'))
+  kept = mkdtempSync(join(tmpdir(), 'lab-artifacts-'))
 })
 afterEach(() => rmSync(kept, { recursive: true, force: true }))
 
 /** Writes its own name, and counts how often. */
-function supply(name: string, more: Partial<Supply> = {}): Supply & { readonly builds: () => number } {
+function artifact(name: string, more: Partial<Artifact> = {}): Artifact & { readonly builds: () => number } {
   let builds = 0
   return {
     name,
@@ -26,69 +33,69 @@ function supply(name: string, more: Partial<Supply> = {}): Supply & { readonly b
     builds: () => builds,
   }
 }
-const states = (supplies: readonly Supply[]) =>
-  supplyStates(kept, supplies).map(({ supply: one, state }) => `${one.name} ${state}`)
+const states = (artifacts: readonly Artifact[]) =>
+  artifactStates(kept, artifacts).map(({ artifact: one, state }) => `${one.name} ${state}`)
 
-describe.skipIf(process.platform !== 'linux')('supplies', () => {
+describe.skipIf(process.platform !== 'linux')('artifacts', () => {
   test('each is built once, behind what it needs, and then kept', async () => {
-    const library = supply('library')
-    const program = supply('program', {
+    const library = artifact('library')
+    const program = artifact('program', {
       needs: [library],
       build: async (folder, folderOf) =>
         writeFileSync(join(folder, 'program'), `with ${readFileSync(join(folderOf(library), 'library'), 'utf8')}`),
     })
     expect(states([program, library])).toEqual(['program missing', 'library missing'])
-    await ensureSupplies(kept, [program, library])
-    await ensureSupplies(kept, [program, library])
-    expect(states([program, library])).toEqual(['program there', 'library there'])
+    await ensureArtifacts(kept, [program, library])
+    await ensureArtifacts(kept, [program, library])
+    expect(states([program, library])).toEqual(['program built', 'library built'])
     expect(library.builds()).toBe(1)
     expect(readFileSync(join(kept, 'supplies/program-1.0.0/program'), 'utf8')).toBe('with 1')
   })
 
   test('two at once build it once', async () => {
-    const one = supply('one')
-    await Promise.all([ensureSupplies(kept, [one]), ensureSupplies(kept, [one])])
+    const one = artifact('one')
+    await Promise.all([ensureArtifacts(kept, [one]), ensureArtifacts(kept, [one])])
     expect(one.builds()).toBe(1)
   })
 
   test('a build that fails leaves nothing, says why, and is tried again', async () => {
     let broken = true
-    const one = supply('one', {
+    const one = artifact('one', {
       build: async (folder) => {
         writeFileSync(join(folder, 'half'), '')
         if (broken) throw new Error('no space left on device')
       },
     })
-    await expect(ensureSupplies(kept, [one])).rejects.toThrow('one-1.0.0: no space left on device')
+    await expect(ensureArtifacts(kept, [one])).rejects.toThrow('one-1.0.0: no space left on device')
     expect(readdirSync(join(kept, 'supplies'))).toEqual(['one-1.0.0.lock'])
     broken = false
-    await ensureSupplies(kept, [one])
-    expect(states([one])).toEqual(['one there'])
+    await ensureArtifacts(kept, [one])
+    expect(states([one])).toEqual(['one built'])
   })
 
   test('what was left by a killed build is thrown away', async () => {
-    const one = supply('one')
-    await ensureSupplies(kept, [])
+    const one = artifact('one')
+    await ensureArtifacts(kept, [])
     const half = join(kept, 'supplies/one-1.0.0.making')
     mkdirSync(half, { recursive: true })
     writeFileSync(join(half, 'half'), '')
     expect(states([one])).toEqual(['one missing'])
-    await ensureSupplies(kept, [one])
+    await ensureArtifacts(kept, [one])
     expect(readdirSync(join(kept, 'supplies/one-1.0.0'))).toEqual(['one'])
   })
 
   test('what a registry refuses is remembered by name, and so is what needs it; the others are built', async () => {
-    const refused = supply('refused', {
+    const refused = artifact('refused', {
       build: () =>
         Promise.reject(
           new Error('m@v1: reading https://proxy/m: 403 Forbidden: This module version is not available.'),
         ),
     })
-    const above = supply('above', { needs: [refused] })
-    const other = supply('other')
+    const above = artifact('above', { needs: [refused] })
+    const other = artifact('other')
     const lines: string[] = []
-    const all = await ensureSupplies(kept, [above, other], (line) => lines.push(line))
-    expect(all.map(({ supply: one, state }) => `${one.name} ${state}`)).toEqual(['above refused', 'other there'])
+    const all = await ensureArtifacts(kept, [above, other], (line) => lines.push(line))
+    expect(all.map(({ artifact: one, state }) => `${one.name} ${state}`)).toEqual(['above refused', 'other built'])
     expect(all[0]?.why).toContain('refused-1.0.0')
     expect(states([refused])).toEqual(['refused refused'])
     expect(lines.filter((line) => line.includes('refused: ')).length).toBe(2)
@@ -96,15 +103,15 @@ describe.skipIf(process.platform !== 'linux')('supplies', () => {
   })
 
   test('another revision of our own source is another build; the earlier one is left over', async () => {
-    await ensureSupplies(kept, [supply('one', { revision: 'a' })])
-    await ensureSupplies(kept, [supply('one', { revision: 'b' })])
+    await ensureArtifacts(kept, [artifact('one', { revision: 'a' })])
+    await ensureArtifacts(kept, [artifact('one', { revision: 'b' })])
     expect(existsSync(join(kept, 'supplies/one-1.0.0-a'))).toBe(true)
-    expect(leftOver(kept, [supply('one', { revision: 'b' })])).toEqual(['one-1.0.0-a', 'one-1.0.0-a.lock'])
+    expect(outdatedEntries(kept, [artifact('one', { revision: 'b' })])).toEqual(['one-1.0.0-a', 'one-1.0.0-a.lock'])
   })
 
   test('the catalogue names each once, and the least of it is part of all', () => {
-    const all = inOrder(ALL_SUPPLIES).map(supplyId)
+    const all = inBuildOrder(ALL_ARTIFACTS).map(artifactId)
     expect(new Set(all).size).toBe(all.length)
-    expect(all).toEqual(expect.arrayContaining(inOrder(LEAST_SUPPLIES).map(supplyId)))
+    expect(all).toEqual(expect.arrayContaining(inBuildOrder(DEFAULT_ARTIFACTS).map(artifactId)))
   })
 })
