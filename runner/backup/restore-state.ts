@@ -2,14 +2,13 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { Lan } from '../clients/lan.ts'
 import type { BackupContents } from './archive.ts'
+import { shellScript } from '../host/shell-script.ts'
 
 /** What a new cluster would be made with on the machine that a backup is restored on. */
 export type RestoreStep = Step<'init-control-plane' | 'init-k3s'>
 
 /** Where the snapshot waits on the host. */
 export const UPLOADED = '/var/lib/slipway/restore.db'
-/** Exit status of a script where a control plane is there and nobody agreed to lose it. */
-export const OCCUPIED = 92
 
 /** What a restore finds on the machine. */
 export type RestoreState =
@@ -27,16 +26,7 @@ export type RestoreState =
   | 'occupied'
 
 const LOOK_TIMEOUT_MS = 60_000
-const LOOK = `
-there() { for file in "$@"; do if [ -e "$file" ]; then return 0; fi; done; return 1; }
-k3s=/var/lib/rancher/k3s/server
-if [ "$(cat /var/lib/slipway/restoring 2>/dev/null)" = "$ID" ]; then echo begun
-elif [ -e /var/lib/slipway/restoring ]; then echo begun-other
-elif there /etc/kubernetes/admin.conf $k3s/token && [ "$(cat /var/lib/slipway/restored 2>/dev/null)" = "$ID" ]; then echo done
-elif there /etc/kubernetes/admin.conf /var/lib/etcd/member $k3s/token $k3s/db/etcd $k3s/db/state.db /var/lib/slipway/joined; then echo occupied
-else echo free
-fi
-`
+const INSPECT = shellScript('backup/scripts/restore-state.sh')
 
 /** Looks at the machine that a backup is to be restored on; changes nothing. */
 export async function restoreState(
@@ -45,7 +35,7 @@ export async function restoreState(
   contents: BackupContents,
 ): Promise<RestoreState> {
   const looked = await lan.remote
-    .run(target, LOOK, { ID: backupId(contents) }, { timeoutMs: LOOK_TIMEOUT_MS })
+    .run(target, INSPECT, { ID: backupId(contents) }, { timeoutMs: LOOK_TIMEOUT_MS })
     .catch((error: unknown) => {
       if (error instanceof Problem && NOT_THERE.has(error.code)) return undefined
       throw error

@@ -1,7 +1,6 @@
 import * as z from 'zod'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { BackupManifest } from './backup-record.ts'
-import { NOT_OWNED } from '../host/fence.ts'
 
 /** How the datastore of a cluster is saved on one of its control planes. */
 export interface SnapshotSource {
@@ -26,47 +25,6 @@ export interface SnapshotSource {
 
 /** What comes after it are files of the node. */
 export const FILES_BEGIN = 'slipway-files-begin'
-/** Exit status of a script that found more small files than its answer has room for. */
-export const TOO_MANY_FILES = 95
-/** All small files together. Base64 makes a third more of them, and of an answer only the last MiB is kept. */
-const MAX_FILES_KIB = 700
-
-/** Prints files as the answer has them. @param paths - A command that prints a path a line. */
-export function filesOf(paths: string): string {
-  return `
-small_files() { ${paths} | sort; }
-bytes=$(small_files | while read -r path; do stat -c %s "$path"; done | awk '{ sum += $1 } END { print sum + 0 }')
-if [ "$bytes" -gt ${MAX_FILES_KIB * 1024} ]; then echo "$((bytes / 1024)) KiB of small files, more than ${MAX_FILES_KIB}" >&2; exit ${TOO_MANY_FILES}; fi
-echo ${FILES_BEGIN}
-small_files | while read -r path; do
-  echo "$path $(base64 -w0 < "$path")"
-done
-`
-}
-
-/**
- * First lines of every such script: the host is ours, and snapshots that a lost connection left behind go after an hour.
- * @param folders - Where they may lie.
- */
-export function ownHostOnly(...folders: readonly string[]): string {
-  return `
-set -eu
-umask 077
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-owner=$(cat /var/lib/slipway/cluster 2>/dev/null || true)
-if [ "$owner" != "$MARK" ]; then echo "$owner" >&2; exit ${NOT_OWNED}; fi
-now=$(date +%s)
-for old in ${folders.map((folder) => `${folder}/slipway-*`).join(' ')}; do
-  [ ! -f "$old" ] || [ $((now - $(stat -c %Y "$old"))) -lt 3600 ] || rm -f "$old"
-done
-`
-}
-
-/** Says of `$file` what the runner compares. */
-export const DESCRIBE = `
-echo "bytes=$(stat -c %s "$file")"
-echo "sha256=$(sha256sum "$file" | cut -d' ' -f1)"
-`
 
 const Status = z.looseObject({
   hash: z.int(),

@@ -11,8 +11,9 @@ import { MAX_SNAPSHOT_BYTES, mebibytes } from './backup-directory.ts'
 import { BACKUP_FORMAT, type BackupManifest, type BackupRecord } from './backup-record.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import { digestAtEnd } from './snapshot-digest.ts'
-import { readTaken, TOO_MANY_FILES } from './snapshot-source.ts'
+import { readTaken } from './snapshot-source.ts'
 import { tarStream } from './tar.ts'
+import { EXIT } from '../host/exit-status.ts'
 
 /** etcd writes 8 GiB to a slow disk in minutes. */
 const SNAPSHOT_TIMEOUT_MS = 10 * 60_000
@@ -59,7 +60,7 @@ export async function takeBackup(
       { MARK: mark, NODE: target.machine, ID: id },
       { timeoutMs: SNAPSHOT_TIMEOUT_MS, ...stop },
     )
-    if (taken.exit === TOO_MANY_FILES)
+    if (taken.exit === EXIT.TOO_MANY_FILES)
       throw new Problem({
         code: 'backup.files-too-large',
         what: `backing up ${target.machine}: ${taken.stderr.trim().slice(-QUOTED_CHARACTERS)}`,

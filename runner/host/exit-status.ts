@@ -29,4 +29,11 @@ export const EXIT = {
   DISK_OCCUPIED: 95,
   /** The host does not see one of its additional disks. */
   NO_DISK: 96,
+
+  /** A restore found a control plane, and the user has not agreed to overwrite it. */
+  RESTORE_OCCUPIED: 92,
+  /** No etcd container runs on the host. */
+  NO_ETCD: 94,
+  /** The node's certificates and configuration files are too large for a backup. */
+  TOO_MANY_FILES: 95,
 } as const

@@ -2,20 +2,18 @@ import { daysUntil } from '../../../src/core/certificates.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { addressOf, atServer } from './start-k3s.ts'
-import { READ_TOKENS, recordTokens } from './tokens.ts'
+import { recordTokens } from './tokens.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { readKubeconfig } from '../../clients/kubeconfig.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { earliestCertificateExpiry } from '../../facts/certificates.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** What has fewer days left K3s renews when it starts. @see https://docs.k3s.io/cli/certificate */
 const RENEWED_BEFORE_DAYS = 120
 const LOOK_TIMEOUT_MS = 30_000
 
-export const READ_CREDENTIALS = `
-${READ_TOKENS}
-cat /etc/rancher/k3s/k3s.yaml
-`
+export const READ_CREDENTIALS = shellScript('distributions/k3s/scripts/read-credentials.sh')
 
 /** Stores the join tokens and the admin kubeconfig that {@link READ_CREDENTIALS} printed. */
 export function storeCredentials(stdout: string, { spec, keys }: Lan): void {
@@ -25,11 +23,7 @@ export function storeCredentials(stdout: string, { spec, keys }: Lan): void {
   )
 }
 
-/** Expects MARK. */
-const READ = `
-if [ "$(cat /var/lib/slipway/cluster 2>/dev/null)" = "$MARK" ]; then cat /etc/rancher/k3s/k3s.yaml 2>/dev/null; fi
-exit 0
-`
+const READ_KUBECONFIG = shellScript('distributions/k3s/scripts/read-kubeconfig.sh')
 
 /**
  * K3s renews the administrator's credentials by itself, so the copy that the runner keeps would end after a year. It is read
@@ -43,7 +37,12 @@ export async function renewK3sCredentials(lan: Lan): Promise<void> {
   if (until === undefined || daysUntil(until, clock.now()) > RENEWED_BEFORE_DAYS) return
   for (const machine of spec.machines.filter(({ role }) => role === 'control-plane')) {
     const { stdout } = await remote
-      .run(targetOf(machine, lan), READ, { MARK: ownerMark(spec, machine.name) }, { timeoutMs: LOOK_TIMEOUT_MS })
+      .run(
+        targetOf(machine, lan),
+        READ_KUBECONFIG,
+        { MARK: ownerMark(spec, machine.name) },
+        { timeoutMs: LOOK_TIMEOUT_MS },
+      )
       .catch((error: unknown) => {
         if (error instanceof Problem) return { stdout: '' }
         throw error

@@ -7,6 +7,7 @@ import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const ASK_TIMEOUT_MS = 60_000
 /** A server that starts anew reads its log and its images first. */
@@ -15,15 +16,7 @@ const LOOK = 'k3s kubectl get nodes'
 /** Says on a Node of K3s whether its etcd member votes; learners do not yet. */
 const VOTER = 'EtcdIsVoter'
 
-/**
- * K3s has etcd inside and no etcdctl beside it, so each server is asked through its own API server, which reads from its
- * own member: `/readyz/etcd` answers only with a quorum behind it. Changes nothing.
- */
-const ASK = `
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-echo "etcd=$(k3s kubectl get --raw /readyz/etcd 2>/dev/null | head -c 20)"
-echo "nodes=$(k3s kubectl get nodes -l node-role.kubernetes.io/control-plane=true -o json 2>/dev/null | tr -d '\\n')"
-`
+const ETCD_STATUS = shellScript('distributions/k3s/scripts/etcd-status.sh')
 
 const Nodes = z.looseObject({
   items: z.array(
@@ -167,7 +160,7 @@ interface Answer {
 async function ask(machine: Machine, lan: Lan, context: ActionContext): Promise<Answer> {
   const { name } = machine
   const result = await lan.remote
-    .run(targetOf(machine, lan), ASK, {}, { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal })
+    .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal })
     .catch((error: unknown) => {
       if (error instanceof Problem) return error
       throw error

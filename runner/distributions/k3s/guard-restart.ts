@@ -5,21 +5,13 @@ import type { Lan } from '../../clients/lan.ts'
 import { awaitKubelet } from '../../cluster/kubelet-alive.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
-import { K3S_KUBE_VIP } from './kube-vip-script.ts'
-import { OWN_K3S_HOST } from './own-k3s-host.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const KUBE_VIP_TIMEOUT_MS = 8 * 60_000
 /** A kubelet renews its Lease every ten seconds. */
 const AGENT_BACK_WITHIN_MS = 3 * 60_000
 
-/** Expects FENCE, MARK and PHASE (`before` or `after`). */
-const KUBE_VIP = `
-set -u
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${OWN_K3S_HOST}
-${K3S_KUBE_VIP}
-if [ "$PHASE" = before ]; then note_kubeconfig; else refresh_kube_vip; fi
-`
+const SYNC_KUBE_VIP = shellScript('distributions/k3s/scripts/sync-kube-vip.sh')
 
 type Preparation = Step<'prepare-host'>
 
@@ -55,7 +47,7 @@ async function syncKubeVip(
 ): Promise<void> {
   if (lan.spec.endpoint.keptBy !== 'kube-vip') return
   const parameters = { FENCE: String(lan.fence), MARK: mark, PHASE: phase }
-  const result = await lan.remote.run(target, KUBE_VIP, parameters, { timeoutMs: KUBE_VIP_TIMEOUT_MS, signal })
+  const result = await lan.remote.run(target, SYNC_KUBE_VIP, parameters, { timeoutMs: KUBE_VIP_TIMEOUT_MS, signal })
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `checking kube-vip on ${target.machine}`, result, {
       code: 'k3s.kube-vip',

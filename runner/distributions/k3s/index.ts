@@ -8,9 +8,9 @@ import { joinTailnet } from './join-tailnet.ts'
 import { assertNotServer, isK3sServer } from './leave-etcd.ts'
 import { removeK3sNode } from './remove-k3s-node.ts'
 import { asRenewal, hasValidCertificates, renewK3sCertificates } from './renew-k3s-certificates.ts'
-import { RESET_HOST } from './reset-script.ts'
 import { k3sSecrets, restoreK3s } from './restore.ts'
 import { k3sEtcd, k3sSqlite } from './snapshot.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 export const k3s = {
   actions: { 'init-k3s': initK3s, 'join-k3s': joinK3s, 'join-tailnet': joinTailnet },
@@ -40,7 +40,7 @@ export const k3s = {
     hasEtcdMember: async ({ node, role }, lan, context) =>
       role === 'control-plane' && (await isK3sServer(node, lan, context)),
     remove: removeK3sNode,
-    resetHostScript: RESET_HOST,
+    resetHostScript: shellScript('distributions/k3s/scripts/reset-host.sh'),
     resetProgress: 'uninstalling K3s',
   },
   backup: {

@@ -1,71 +1,23 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import { isInTailnet, movedInTailnet, NODE_ADDRESS_FILE } from '../../../src/core/distributions/k3s/tailnet.ts'
+import { isInTailnet, movedInTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
 import { redactor } from '../../../src/secrets/redact.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import type { TailnetKey } from '../../clients/tailnet-key.ts'
-import { GUARD } from '../../host/fence.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { settingFlags } from './tailnet-settings.ts'
-import { HAS_LOGIN, TAILNET_STATE } from '../../host/tailnet-state.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const LOOK_TIMEOUT_MS = 60_000
 /** Tailscale answers within seconds; a control server that cannot be reached is not waited for longer. */
 const LOGIN_TIMEOUT_S = 90
 const TIMEOUT_MS = (LOGIN_TIMEOUT_S + 90) * 1_000
-/** Looks, a second apart, until Tailscale knows how things are, or the interface has its address. */
-const LOOKS = 30
 const MAX_QUOTED_CHARS = 300
 
-const LOOK = `
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${TAILNET_STATE}
-for look in $(seq ${LOOKS}); do
-  said=$(tailnet_state "$INTERFACE")
-  # Right after a boot it does not know yet.
-  case "$said" in *state=NoState*|*state=Starting*) sleep 1 ;; *) break ;; esac
-done
-echo "$said"
-if [ -e /var/lib/slipway/joined ]; then sed -n 's/^node-ip: /node=/p' ${NODE_ADDRESS_FILE} 2>/dev/null || true; fi
-`
-
-/**
- * Logs Tailscale in. The key exists on the machine only during the login, in a tmpfs file that only root can read. The
- * marker `tailnet` records that the login is ours: a reset logs out again, and an expired login is renewed even after keys
- * were refused. Expects FENCE, MARK, INTERFACE, AUTH_KEY, LOGIN_SERVER (may be empty) and SETTINGS (one flag per line).
- * @see https://tailscale.com/kb/1241/tailscale-up
- */
-const JOIN = `
-set -u
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${GUARD}
-${TAILNET_STATE}
-fail() { echo "error: $1" >&2; exit 1; }
-key=/run/slipway/tailnet-key
-trap 'rm -f /run/slipway/tailnet-key' EXIT
-( umask 077; mkdir -p /run/slipway && printf '%s' "$AUTH_KEY" > "$key" ) || fail "writing $key"
-date -u +%FT%TZ > /var/lib/slipway/tailnet || fail "writing /var/lib/slipway/tailnet"
-set -- --auth-key="file:$key" --timeout=${LOGIN_TIMEOUT_S}s
-if [ -n "$LOGIN_SERVER" ]; then set -- "$@" --login-server="$LOGIN_SERVER"; fi
-while IFS= read -r flag; do
-  if [ -n "$flag" ]; then set -- "$@" "$flag"; fi
-done <<< "$SETTINGS"
-if ! tailscale up "$@" </dev/null >&2; then
-  tailscale status --json --peers=false 2>/dev/null | ${HAS_LOGIN} || rm -f /var/lib/slipway/tailnet
-  exit 1
-fi
-rm -f "$key"
-for look in $(seq ${LOOKS}); do
-  if [ -n "$(interface_address "$INTERFACE")" ]; then break; fi
-  sleep 1
-done
-`
-
-const READ_PREFS = `
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-tailscale debug prefs
-`
+const INSPECT = shellScript('distributions/k3s/scripts/inspect-tailnet.sh')
+const JOIN = shellScript('distributions/k3s/scripts/join-tailnet.sh')
+const READ_PREFS = shellScript('distributions/k3s/scripts/read-tailscale-prefs.sh')
 
 export const joinTailnet: Action<'join-tailnet', Lan> = {
   timeoutMs: TIMEOUT_MS + 2 * LOOK_TIMEOUT_MS,
@@ -92,6 +44,7 @@ export const joinTailnet: Action<'join-tailnet', Lan> = {
         MARK: step.mark,
         INTERFACE: step.interface,
         AUTH_KEY: key.authKey,
+        LOGIN_TIMEOUT_S: String(LOGIN_TIMEOUT_S),
         LOGIN_SERVER: key.loginServer ?? '',
         SETTINGS: settingFlags(prefs.stdout).join('\n'),
       },
@@ -126,7 +79,7 @@ async function look(
   const { machine } = target
   const result = await lan.remote.run(
     target,
-    LOOK,
+    INSPECT,
     { INTERFACE: device },
     { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal },
   )

@@ -4,23 +4,11 @@ import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { NOT_OWNED } from '../../host/fence.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
-import { FOREIGN_K3S } from '../../host/foreign-k3s.ts'
-import { NODE_ADDRESS } from '../../host/node-address.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const LOOK_TIMEOUT_MS = 60_000
 
-/** What K3s has left on a host, and whose it is. Changes nothing. Expects NODE_INTERFACE, which may be empty. */
-const LOOK = `
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-owner=$(cat /var/lib/slipway/cluster 2>/dev/null || true)
-${FOREIGN_K3S}
-if foreign_k3s; then exit ${NOT_OWNED}; fi
-echo "mark=$owner"
-[ -e /var/lib/slipway/joined ] && echo joined=yes || echo joined=no
-if [ -e /etc/rancher/k3s/k3s.yaml ] && k3s kubectl get --raw /readyz >/dev/null 2>&1; then echo ready=yes; else echo ready=no; fi
-${NODE_ADDRESS}
-if [ -n "$NODE_INTERFACE" ]; then echo "address=$(interface_address "$NODE_INTERFACE")"; fi
-`
+const INSPECT = shellScript('distributions/k3s/scripts/host-state.sh')
 
 interface K3sState {
   /** It carries the cluster's mark: a start was begun there at least. */
@@ -42,7 +30,7 @@ export async function k3sState(
   const { machine, address } = target
   const result = await lan.remote.run(
     target,
-    LOOK,
+    INSPECT,
     { NODE_INTERFACE: nodeInterface },
     { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal },
   )

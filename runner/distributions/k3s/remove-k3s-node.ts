@@ -4,37 +4,17 @@ import type { SshTarget } from '../../../src/core/model/steps/host.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { GUARD } from '../../host/fence.ts'
-import { HAND_BACK } from '../../host/restore-system.ts'
 import { virtualIp } from '../../host/node-network.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { kubeletAlive } from '../../cluster/kubelet-alive.ts'
 import { assertRemainingServersHealthy } from './etcd-quorum.ts'
 import { isK3sServer, leaveK3sEtcd } from './leave-etcd.ts'
-import { RESET_K3S } from './reset-script.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const RESET_TIMEOUT_MS = 5 * 60_000
 
-/** A server whose member is taken out ends, and systemd would have it join again. Forgotten at the next boot. */
-const NO_RESTART = `
-set -eu
-${GUARD}
-if [ "$owner" = "$MARK" ]; then
-  mkdir -p /run/systemd/system/k3s.service.d
-  printf '[Service]\\nRestart=no\\n' > /run/systemd/system/k3s.service.d/slipway-leaves.conf
-  systemctl daemon-reload
-fi
-`
-
-const RESET = `
-set -eu
-${GUARD}
-if [ "$owner" = "$MARK" ]; then
-  ${RESET_K3S}
-  ${HAND_BACK}
-  rm -f /var/lib/slipway/cluster
-fi
-`
+const NO_RESTART = shellScript('distributions/k3s/scripts/disable-restart.sh')
+const REMOVE_NODE = shellScript('distributions/k3s/scripts/remove-node.sh')
 
 /**
  * Takes a machine out of a K3s cluster: a server's etcd member first, then K3s off the machine, so that it cannot come
@@ -48,7 +28,7 @@ export async function removeK3sNode(step: Step<'remove-node'>, lan: Lan, context
     if (!answers) await requireStopped(step.node, lan, context)
     await leaveK3sEtcd(step.node, lan, context)
   }
-  if (step.target !== undefined) await onHost(step.target, RESET, lan, context)
+  if (step.target !== undefined) await onHost(step.target, REMOVE_NODE, lan, context)
   await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: step.node })
   if (server) await assertRemainingServersHealthy(lan, context, step.node)
 }

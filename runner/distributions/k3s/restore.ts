@@ -1,28 +1,25 @@
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import { NODE_ADDRESS_FILE } from '../../../src/core/distributions/k3s/tailnet.ts'
-import { GUARD } from '../../host/fence.ts'
-import { NODE_ADDRESS } from '../../host/node-address.ts'
-import { OWN_K3S_HOST } from './own-k3s-host.ts'
 import { saveCredentials } from './init-k3s.ts'
 import { k3sState } from './k3s-state.ts'
 import { START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
-import { AGENT_TOKEN_CONFIG, AGENT_TOKEN_FILE, TOKEN_FILE, tokenPassword } from './tokens.ts'
+import { AGENT_TOKEN_FILE, TOKEN_FILE, tokenPassword } from './tokens.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
 import type { Lan } from '../../clients/lan.ts'
 import type { BackupContents } from '../../backup/archive.ts'
-import { ASIDE, RESTORE_REMEDY, SET_ASIDE } from '../../backup/restore-aside.ts'
+import { RESTORE_REMEDY } from '../../backup/restore-aside.ts'
 import {
   backupId,
-  OCCUPIED,
   occupied,
   removeLostControlPlanes,
   type RestoreRequest,
   UPLOADED,
 } from '../../backup/restore-state.ts'
+import { EXIT } from '../../host/exit-status.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const UPLOAD_TIMEOUT_MS = 20 * 60_000
@@ -36,79 +33,8 @@ const LOOK_AGAIN_MS = 2_000
 /** With it a machine proves that it is the node of that name. */
 const PASSWORD = '/etc/rancher/node/password'
 
-/**
- * Puts the datastore in place and leaves K3s stopped. K3s decrypts its CAs and keys from the datastore with the token, so
- * those of the previous cluster are moved aside with its data. Images and manifests from host preparation stay.
- *
- * The marker `restoring` exists from before the first change until K3s is ready; a run that finds it starts over.
- * Expects FENCE, MARK, OVER, ID, SHA256, DATASTORE, CONFIG, NODE_INTERFACE (may be empty), TOKEN, AGENT_TOKEN (may be empty) and
- * PASSWORD.
- * @see https://docs.k3s.io/datastore/backup-restore
- */
-const RESTORE = `
-set -eu
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-if [ "$OVER" = yes ] && [ -e /var/lib/slipway/fence ] && [ "$(cat /var/lib/slipway/fence)" -gt "$FENCE" ]; then FENCE=$(cat /var/lib/slipway/fence); fi
-${OWN_K3S_HOST}
-${NODE_ADDRESS}
-${SET_ASIDE}
-ROLE=server
-server=/var/lib/rancher/k3s/server
-if [ "$OVER" != yes ] && [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)" = "$ID" ]; then
-  rm -f ${UPLOADED}
-  echo restart=no
-  exit 0
-fi
-if [ "$(sha256sum ${UPLOADED} | cut -d' ' -f1)" != "$SHA256" ]; then fail "the snapshot did not arrive whole"; fi
-if [ -e $server/token ] || [ -e $server/db/etcd ] || [ -e $server/db/state.db ] || [ -e /var/lib/slipway/joined ] || [ -e /var/lib/slipway/restoring ]; then
-  if [ ! -e /var/lib/slipway/restoring ] && [ "$OVER" != yes ]; then exit ${OCCUPIED}; fi
-  begin_restore
-  # Disabled until the new datastore is in place: after a reboot K3s would create an empty cluster.
-  systemctl disable --now k3s.service
-  copy_aside /etc/rancher/k3s /etc/rancher/node
-  move_aside $server/db/etcd $server/db/state.db $server/db/state.db-wal $server/db/state.db-shm \\
-    $server/tls $server/cred $server/agent-token $server/token
-  close_aside
-  rm -f $server/db/reset-flag /etc/rancher/k3s/k3s.yaml /var/lib/slipway/joined
-fi
-printf '%s\\n' "$MARK" > /var/lib/slipway/cluster
-echo "$ID" > /var/lib/slipway/restoring
-umask 077
-mkdir -p /etc/rancher/k3s/config.yaml.d /etc/rancher/node $server/db /run/slipway
-printf '%s\\n' "$TOKEN" > ${TOKEN_FILE}
-# The restored agents and datastore expect the agent token of the backup, or none.
-rm -f ${AGENT_TOKEN_CONFIG} ${AGENT_TOKEN_FILE}
-if [ -n "$AGENT_TOKEN" ]; then
-  printf '%s\\n' "$AGENT_TOKEN" > ${AGENT_TOKEN_FILE}
-  echo "agent-token-file: ${AGENT_TOKEN_FILE}" > ${AGENT_TOKEN_CONFIG}
-fi
-printf '%s\\n' "$CONFIG" > /etc/rancher/k3s/config.yaml.d/50-slipway.yaml
-if [ -n "$NODE_INTERFACE" ]; then
-  node_address_settings "$NODE_INTERFACE" > ${NODE_ADDRESS_FILE} || fail "$NODE_INTERFACE has no address"
-fi
-printf '%s\\n' "$PASSWORD" > ${PASSWORD}
-if [ "$DATASTORE" = etcd ]; then
-  log=/run/slipway/restore.log
-  # K3s checks for --token or K3S_TOKEN here and ignores token-file. The variable keeps the token out of argv.
-  if ! K3S_TOKEN=$TOKEN timeout ${RESET_TIMEOUT_S} k3s server --cluster-reset --cluster-reset-restore-path=${UPLOADED} > $log 2>&1; then
-    grep -iE 'level=(fatal|error)' $log | tail -n 3 >&2 || true
-    fail "K3s did not take the snapshot"
-  fi
-  rm -f ${UPLOADED}
-else
-  mv ${UPLOADED} $server/db/state.db
-fi
-echo restart=yes
-`
-
-/** The restored cluster works, so the data that it replaced can go. */
-const FINISH = `
-set -eu
-${GUARD}
-echo "$ID" > /var/lib/slipway/restored
-rm -f /var/lib/slipway/restoring
-rm -rf ${ASIDE}
-`
+const RESTORE = shellScript('distributions/k3s/scripts/restore.sh')
+const FINISH = shellScript('distributions/k3s/scripts/finish-restore.sh')
 
 /**
  * Makes the first server of a K3s cluster out of a backup, on a prepared host, and records its administrator's
@@ -138,10 +64,11 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
       TOKEN: token,
       AGENT_TOKEN: agentToken ?? '',
       PASSWORD: password,
+      RESET_TIMEOUT_S: String(RESET_TIMEOUT_S),
     },
     { timeoutMs: RESTORE_TIMEOUT_MS, signal },
   )
-  if (result.exit === OCCUPIED) throw occupied(step)
+  if (result.exit === EXIT.RESTORE_OCCUPIED) throw occupied(step)
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `restoring ${step.cluster} on ${target.machine}`, result, {
       code: 'restore.failed',

@@ -4,11 +4,16 @@ import type { ClusterEndpoint } from '../../../src/core/model/steps/kubeadm.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
-import { ADMIN_BEGIN, START_K3S } from './start-script.ts'
 import type { K3sTokens } from './tokens.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** Images come over a home connection and etcd is joined, and then the API or the kubelet is waited for. */
 export const START_TIMEOUT_MS = 25 * 60_000
+
+/** Separates command output from the admin kubeconfig that follows it. */
+export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
+
+const START_K3S = shellScript('distributions/k3s/scripts/start.sh')
 
 interface StartOptions {
   readonly role: 'server' | 'agent'

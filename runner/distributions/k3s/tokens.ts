@@ -8,33 +8,18 @@ import type { ActionContext } from '../../executor/action.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { certificateAuthority } from '../../cluster/ca-certificate.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** The token that a machine starts with; `config.yaml` names this file. */
 export const TOKEN_FILE = '/etc/rancher/k3s/token'
 /** On servers only: the password that agents join with. */
 export const AGENT_TOKEN_FILE = '/etc/rancher/k3s/agent-token'
-/**
- * Sets `agent-token-file`. This is not part of the host recipe, because all servers must agree on it: one that restarts
- * with another agent token locks agents out, and its `cred/passwd` no longer matches the datastore (rancher/rke2#5785).
- */
-export const AGENT_TOKEN_CONFIG = '/etc/rancher/k3s/config.yaml.d/55-agent-token.yaml'
 
 const AGENT_TOKEN_BYTES = 32
 const READ_TIMEOUT_MS = 30_000
 
-/** Prints the tokens that a server is configured with, and the CA hash from the token file that K3s writes. */
-export const READ_TOKENS = `
-echo "token=$(cat ${TOKEN_FILE} 2>/dev/null)"
-echo "agent-token=$(cat ${AGENT_TOKEN_FILE} 2>/dev/null)"
-echo "ca-hash=$(cut -c 4-67 /var/lib/rancher/k3s/server/token 2>/dev/null)"
-`
-
-/** Expects MARK. */
-const READ_FROM_MEMBER = `
-if [ "$(cat /var/lib/slipway/cluster 2>/dev/null)" = "$MARK" ] && [ -e /var/lib/slipway/joined ]; then
-${READ_TOKENS}
-fi
-`
+export const READ_TOKENS = shellScript('distributions/k3s/scripts/read-tokens.sh')
+const READ_FROM_MEMBER = shellScript('distributions/k3s/scripts/read-member-tokens.sh')
 
 /** The contents of a machine's token files. */
 export interface K3sTokens {

@@ -5,56 +5,17 @@ import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { GUARD, NOT_OWNED } from '../../host/fence.ts'
 import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
-import { RUNNING_CONTAINER } from './running-container.ts'
 import { targetOf } from '../../host/ssh-target.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** etcdctl gives up on a member after five seconds; seven members and four questions. */
 const ASK_TIMEOUT_MS = 180_000
 /** A member that was started anew is back within seconds; on a slow disk it reads its log for a minute or two. */
 const HEALTHY_WITHIN_MS = 4 * 60_000
-/** Exit status when no etcd runs on the host. */
-const NO_ETCD = 94
 
-/**
- * Asks etcd itself, through the etcdctl of its own container: no host has one, and the API server may be the one that is
- * away. What etcdctl cannot reach it says on standard error and goes on, so its exit status is not looked at.
- */
-const CTL = `
-${RUNNING_CONTAINER}
-in_etcd() {
-  case "$socket" in
-    *crio*) crictl exec "$etcd" "$@" ;;
-    *) ctr -n k8s.io tasks exec --exec-id "slipway-$$-$RANDOM" "$etcd" "$@" ;;
-  esac
-}
-etcd=$(running_container etcd)
-if [ -z "$etcd" ]; then echo "no etcd runs here" >&2; exit ${NO_ETCD}; fi
-ctl() {
-  in_etcd etcdctl --endpoints https://127.0.0.1:2379 \\
-    --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key "$@"
-}
-`
-
-const ASK = `
-set -u
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${CTL}
-echo "members=$(ctl member list -w json 2>/dev/null | tr -d '\\n')"
-echo "health=$(ctl endpoint health --cluster -w json 2>/dev/null | tr -d '\\n')"
-echo "status=$(ctl endpoint status --cluster -w json 2>/dev/null | tr -d '\\n')"
-echo "alarms=$(ctl alarm list 2>/dev/null | tr '\\n' ' ')"
-`
-
-const REMOVE = `
-set -u
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${GUARD}
-if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OWNED}; fi
-${CTL}
-ctl member remove "$MEMBER"
-`
+const ETCD_STATUS = shellScript('distributions/kubeadm/scripts/etcd-status.sh')
+const REMOVE_MEMBER = shellScript('distributions/kubeadm/scripts/remove-etcd-member.sh')
 
 export interface EtcdMember {
   /** Hexadecimal, as `etcdctl member remove` takes it. */
@@ -99,7 +60,7 @@ export async function etcdState(lan: Lan, context: ActionContext, last?: string)
   const own = lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name === last)
   for (const machine of [...controlPlanes(lan, last), ...own]) {
     const result = await lan.remote
-      .run(targetOf(machine, lan), ASK, {}, { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal })
+      .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal })
       .catch((error: unknown) => {
         if (error instanceof Problem) return error
         throw error
@@ -197,7 +158,7 @@ export async function removeMember(lan: Lan, context: ActionContext, member: Etc
     const result = await lan.remote
       .run(
         targetOf(machine, lan),
-        REMOVE,
+        REMOVE_MEMBER,
         { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, machine.name), MEMBER: member.id },
         { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal },
       )

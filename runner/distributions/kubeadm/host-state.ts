@@ -3,19 +3,11 @@ import type { SshTarget } from '../../../src/core/model/steps/host.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const LOOK_TIMEOUT_MS = 60_000
 
-/** What kubeadm has left on a host, and whose it is. Changes nothing. */
-const LOOK = `
-mark=$(cat /var/lib/slipway/cluster 2>/dev/null || true)
-echo "mark=$mark"
-[ -e /etc/kubernetes/kubelet.conf ] && echo kubelet=yes || echo kubelet=no
-[ -e /etc/kubernetes/admin.conf ] && echo admin=yes || echo admin=no
-[ -e /etc/kubernetes/manifests/kube-apiserver.yaml ] && echo apiserver=yes || echo apiserver=no
-[ -e /var/lib/slipway/joined ] && echo joined=yes || echo joined=no
-if [ -e /etc/kubernetes/admin.conf ] && kubectl --kubeconfig /etc/kubernetes/admin.conf get --raw /readyz >/dev/null 2>&1; then echo ready=yes; else echo ready=no; fi
-`
+const INSPECT = shellScript('distributions/kubeadm/scripts/host-state.sh')
 
 export interface HostState {
   readonly mark: string
@@ -30,7 +22,7 @@ export interface HostState {
 
 /** @throws Problem `host.another-cluster` when kubeadm files are there that this cluster did not make. */
 export async function hostState(target: SshTarget, mark: string, lan: Lan, context: ActionContext): Promise<HostState> {
-  const result = await lan.remote.run(target, LOOK, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
+  const result = await lan.remote.run(target, INSPECT, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `looking at ${target.machine}`, result, {
       code: 'host.look',

@@ -5,11 +5,11 @@ import { joinNode } from './join-node.ts'
 import { isEtcdMember, leaveEtcd } from './leave-etcd.ts'
 import { removeKubeadmNode } from './remove-node.ts'
 import { renewCertificates } from './renew-certificates.ts'
-import { RESET_HOST } from './reset-script.ts'
 import { restoreControlPlane } from './restore.ts'
 import { kubeadmEtcd } from './snapshot.ts'
 import { updateKubeVip } from './update-kube-vip.ts'
 import { upgradeNode } from './upgrade-node.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 export const kubeadm = {
   actions: {
@@ -42,7 +42,7 @@ export const kubeadm = {
     guardPreparation: (_step, _lan, _context, prepare) => prepare(),
     hasEtcdMember: ({ node }, lan, context) => isEtcdMember(node, lan, context),
     remove: removeKubeadmNode,
-    resetHostScript: RESET_HOST,
+    resetHostScript: shellScript('distributions/kubeadm/scripts/reset-host.sh'),
     resetProgress: 'running kubeadm reset',
   },
   backup: {

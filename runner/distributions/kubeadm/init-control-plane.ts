@@ -1,4 +1,3 @@
-import { KUBE_VIP_MANIFEST } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
@@ -7,8 +6,8 @@ import { assertNoExistingCluster } from '../../cluster/second-cluster.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { fileList, kubeadmFile } from './files.ts'
 import { hostState } from './host-state.ts'
-import { kubeadmScript } from './kubeadm-script.ts'
 import { bootstrapToken } from './token.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** kubeadm itself waits four minutes for the control plane; image pulls come before. */
 const TIMEOUT_MS = 15 * 60_000
@@ -16,31 +15,7 @@ const TOKEN_TTL = '2h0m0s'
 /** Before it is kubeadm's own talk, after it the administrator's kubeconfig. */
 export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
 
-/**
- * kube-vip has to keep the cluster's address before kubeadm reaches its own API server there, and until init has given
- * `admin.conf` its rights it can take no lease with it: it is lent `super-admin.conf` for that time.
- * @see https://github.com/kube-vip/kube-vip/issues/684
- */
-const lent = (from: string, to: string): string => `
-  vip=${KUBE_VIP_MANIFEST}
-  if [ -e "$vip" ]; then
-    sed 's#^\\( *path: /etc/kubernetes/\\)${from}.conf$#\\1${to}.conf#' "$vip" > /etc/kubernetes/manifests/.slipway-new
-    chmod 0600 /etc/kubernetes/manifests/.slipway-new
-    mv /etc/kubernetes/manifests/.slipway-new "$vip"
-  fi
-`
-
-/** An init that did not end well is reset first: nothing can have joined it, since joins wait for this step. */
-const INIT = `${kubeadmScript({
-  leftovers: ['/etc/kubernetes/admin.conf', '/etc/kubernetes/manifests/kube-apiserver.yaml', '/var/lib/etcd/member'],
-  command: `${lent('admin', 'super-admin')}
-  kubeadm init --config "$config"
-  ${lent('super-admin', 'admin')}`,
-  files: 'before',
-})}
-echo ${ADMIN_BEGIN}
-cat /etc/kubernetes/admin.conf
-`
+const INIT = shellScript('distributions/kubeadm/scripts/init.sh')
 
 export const initControlPlane: Action<'init-control-plane', Lan> = {
   timeoutMs: TIMEOUT_MS,

@@ -8,17 +8,17 @@ import type { Action, ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
-import { FENCED, GUARD, NOT_OWNED, UNKNOWN_FORMAT } from '../../host/fence.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { fileList, kubeadmFile } from './files.ts'
 import { hostState } from './host-state.ts'
-import { kubeadmScript } from './kubeadm-script.ts'
 import { awaitRegistration } from '../../cluster/registration.ts'
 import { leaveEtcd } from './leave-etcd.ts'
 import { rejoin } from './rejoin.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { caCertHash } from '../../cluster/ca-certificate.ts'
 import { bootstrapToken, newCertificateKey, tokenSecret } from './token.ts'
+import { EXIT } from '../../host/exit-status.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const TIMEOUT_MS = 12 * 60_000
 /** An unknown token or a silent API makes kubeadm retry without a word; a real join takes seconds. */
@@ -27,30 +27,11 @@ const JOIN_SECONDS = 420
 /** kubeadm takes no name whose Node is Ready. */
 const NODE_STANDS = /a Node with name .* already exists in the cluster/
 
-/** Cut off after its join, but before it could note that: a member with pods on it is not reset. */
-const WHOLE = `
-if [ "$MEMBER" = yes ] && [ "$owner" = "$MARK" ] && [ -e /etc/kubernetes/kubelet.conf ] && [ ! -e /var/lib/slipway/joined ]; then
-  date -u +%FT%TZ > /var/lib/slipway/joined
-fi
-`
+/** Exit statuses of a join that succeeded or never started. */
+const NO_CLEANUP: ReadonlySet<number> = new Set([0, EXIT.FENCED, EXIT.NOT_OWNED, EXIT.UNKNOWN_FORMAT])
 
-const JOIN = kubeadmScript({
-  first: WHOLE,
-  leftovers: ['/etc/kubernetes/kubelet.conf', '/etc/kubernetes/pki/ca.crt'],
-  command: `timeout ${JOIN_SECONDS} kubeadm join --config "$config"`,
-  files: 'after',
-})
-
-const UPLOAD_CERTIFICATES = `
-set -eu
-${GUARD}
-mkdir -p /run/slipway
-chmod 0700 /run/slipway
-config=/run/slipway/upload-certs.yaml
-trap 'rm -f "$config"' EXIT
-( umask 077; printf '%s' "$CONFIG" > "$config" )
-kubeadm init phase upload-certs --upload-certs --config "$config" >/dev/null
-`
+const JOIN = shellScript('distributions/kubeadm/scripts/join.sh')
+const UPLOAD_CERTIFICATES = shellScript('distributions/kubeadm/scripts/upload-certificates.sh')
 
 export const joinNode: Action<'join-node', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -101,6 +82,7 @@ export const joinNode: Action<'join-node', Lan> = {
       MARK: step.mark,
       CONFIG: config,
       FILES: fileList(step.files),
+      JOIN_SECONDS: String(JOIN_SECONDS),
       MEMBER: isWhole(node, step.role) ? 'yes' : 'no',
     }
     const join = async (): Promise<RemoteResult> => {
@@ -108,7 +90,7 @@ export const joinNode: Action<'join-node', Lan> = {
         timeoutMs: TIMEOUT_MS,
         signal: context.signal,
       })
-      if (![0, FENCED, NOT_OWNED, UNKNOWN_FORMAT].includes(result.exit)) await forgetBegun(step, lan, context)
+      if (!NO_CLEANUP.has(result.exit)) await forgetBegun(step, lan, context)
       return result
     }
     let result = await join()

@@ -2,62 +2,16 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { GUARD } from '../../host/fence.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { etcdState } from './etcd-quorum.ts'
 import { hostState } from './host-state.ts'
-import { KUBELET_CERTIFICATE } from './kubelet-certificate.ts'
 import { awaitRegistration } from '../../cluster/registration.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const SCRIPT_TIMEOUT_MS = 180_000
 
-const LOCK = `
-exec 9> /var/lib/slipway/kubeadm.lock
-flock -w 60 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
-`
-
-/**
- * A kubelet registers its node when it starts, and only then; with its own certificate it needs no token. What marks a
- * control plane is never set by a kubelet (admission forbids it), so it is set here as kubeadm's `mark-control-plane`
- * does. Expects NODE, ROLE and TAINTS.
- */
-const RESTART = `
-set -eu
-${GUARD}
-${LOCK}
-${KUBELET_CERTIFICATE}
-if [ ! -e /var/lib/slipway/joined ]; then echo member=no; exit 0; fi
-if [ ! -e /etc/kubernetes/kubelet.conf ]; then
-  # Reset by hand: the note of its join is all that is left.
-  rm -f /var/lib/slipway/joined
-  echo member=no
-  exit 0
-fi
-if [ "$ROLE" = control-plane ]; then renew_ended_kubelet; fi
-systemctl restart kubelet
-echo member=yes
-if [ "$ROLE" = control-plane ]; then
-  admin=/etc/kubernetes/admin.conf
-  registered=no
-  for attempt in $(seq 30); do
-    if kubectl --kubeconfig "$admin" get node "$NODE" >/dev/null 2>&1; then registered=yes; break; fi
-    sleep 2
-  done
-  if [ "$registered" = yes ]; then
-    kubectl --kubeconfig "$admin" label node "$NODE" --overwrite node-role.kubernetes.io/control-plane= node.kubernetes.io/exclude-from-external-load-balancers= >/dev/null
-    if [ -n "$TAINTS" ]; then kubectl --kubeconfig "$admin" taint node "$NODE" --overwrite $TAINTS >/dev/null; fi
-  fi
-fi
-`
-
-/** The join is to be made anew: from here on it counts as one that was begun and did not end, which is reset first. */
-const FORGET = `
-set -eu
-${GUARD}
-${LOCK}
-date -u +%FT%TZ > /var/lib/slipway/making
-rm -f /var/lib/slipway/joined
-`
+const REGISTER_AGAIN = shellScript('distributions/kubeadm/scripts/register-again.sh')
+const INVALIDATE_JOIN = shellScript('distributions/kubeadm/scripts/invalidate-join.sh')
 
 /**
  * Brings back a machine that has joined and whose Node somebody deleted: its kubelet is started again and registers the
@@ -72,10 +26,10 @@ export async function rejoin(step: Step<'join-node'>, lan: Lan, context: ActionC
   const own = { FENCE: String(lan.fence), MARK: step.mark }
   if (step.role === 'control-plane' && !(await isMember(step, lan, context))) {
     context.progress('etcd does not have it as a member; it is reset and joins anew')
-    await script(FORGET, own)
+    await script(INVALIDATE_JOIN, own)
     return 'joins'
   }
-  const restarted = await script(RESTART, { ...own, NODE: machine, ROLE: step.role, TAINTS: taintWords(step) })
+  const restarted = await script(REGISTER_AGAIN, { ...own, NODE: machine, ROLE: step.role, TAINTS: taintWords(step) })
   if (!restarted.includes('member=yes')) return 'joins'
   context.progress('its Node was deleted; its kubelet registers it again')
   if (await awaitRegistration(machine, lan, context)) return 'back'
@@ -88,7 +42,7 @@ export async function rejoin(step: Step<'join-node'>, lan: Lan, context: ActionC
       retry: 'later',
     })
   context.progress('its kubelet does not come back; it is reset and joins anew')
-  await script(FORGET, own)
+  await script(INVALIDATE_JOIN, own)
   return 'joins'
 
   async function script(text: string, parameters: Readonly<Record<string, string>>): Promise<string> {

@@ -4,28 +4,15 @@ import type { Step } from '../../../src/core/model/step.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { markLeaving } from '../../cluster/node-mark.ts'
 import type { ActionContext } from '../../executor/action.ts'
-import { GUARD } from '../../host/fence.ts'
 import { virtualIp } from '../../host/node-network.ts'
-import { HAND_BACK } from '../../host/restore-system.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { assertRemainingQuorum } from './etcd-quorum.ts'
 import { leaveEtcd } from './leave-etcd.ts'
-import { RESET_KUBEADM } from './reset-script.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const RESET_TIMEOUT_MS = 5 * 60_000
 
-const RESET = `
-set -eu
-${GUARD}
-# A join that was given up may still run there.
-exec 9> /var/lib/slipway/kubeadm.lock
-flock -w 240 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
-if [ "$owner" = "$MARK" ]; then
-  ${RESET_KUBEADM}
-  ${HAND_BACK}
-  rm -f /var/lib/slipway/cluster
-fi
-`
+const REMOVE_NODE = shellScript('distributions/kubeadm/scripts/remove-node.sh')
 
 /** Removes the node's etcd member, resets its host if that is reachable, then deletes its Node. */
 export async function removeKubeadmNode(step: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void> {
@@ -36,7 +23,7 @@ export async function removeKubeadmNode(step: Step<'remove-node'>, lan: Lan, con
       // The kubelet is stopped by the reset before its node goes, or it would register itself again.
       const result = await lan.remote.run(
         target,
-        RESET,
+        REMOVE_NODE,
         { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, target.machine), VIP: virtualIp(lan.spec) },
         { timeoutMs: RESET_TIMEOUT_MS, signal: context.signal },
       )

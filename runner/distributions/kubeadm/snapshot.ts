@@ -1,25 +1,14 @@
-import { DESCRIBE, filesOf, ownHostOnly, type SnapshotSource } from '../../backup/snapshot-source.ts'
+import { type SnapshotSource } from '../../backup/snapshot-source.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 const ETCD = '/var/lib/etcd'
 
-/** etcd is asked through its own pod, whatever the container runtime is, so no etcdctl has to be on the host. */
 export const kubeadmEtcd: SnapshotSource = {
   distribution: 'kubeadm',
   datastore: 'etcd',
   // Of those that kubeadm gives the etcd pod, the one with room.
   folder: ETCD,
-  take: `
-${ownHostOnly(ETCD)}
-file=${ETCD}/slipway-$ID.db
-kube() { kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system "$@"; }
-pki=/etc/kubernetes/pki/etcd
-kube exec "etcd-$NODE" -c etcd -- etcdctl --endpoints=https://127.0.0.1:2379 --cacert=$pki/ca.crt --cert=$pki/server.crt --key=$pki/server.key snapshot save "$file" >/dev/null
-status=$(kube exec "etcd-$NODE" -c etcd -- etcdutl snapshot status "$file" -w json)
-echo "status=$status"
-${DESCRIBE}
-echo "kubernetes=$(kubeadm version -o short)"
-${filesOf("find /etc/kubernetes -type f -size -200k -not -path '/etc/kubernetes/tmp/*'")}
-`,
+  take: shellScript('distributions/kubeadm/scripts/snapshot.sh'),
   needs: '/etc/kubernetes/pki/ca.key',
   digestAtEnd: false,
   incompleteRemedy: (machine) =>

@@ -3,10 +3,9 @@ import type { Step } from '../../../src/core/model/step.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
-import { GUARD, NOT_OWNED } from '../../host/fence.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
-import { fileList, WRITE_FILES } from './files.ts'
-import { KUBE_VIP } from './kube-vip-script.ts'
+import { fileList } from './files.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** An image over a home connection, and two pods that start one after the other when the new one does not stay up. */
 const TIMEOUT_MS = 15 * 60_000
@@ -14,29 +13,7 @@ const LOOK_TIMEOUT_MS = 60_000
 
 const LOOK = `if [ -e ${KUBE_VIP_MANIFEST} ]; then sha256sum < ${KUBE_VIP_MANIFEST}; fi\n`
 
-/** The kubelet sees by itself that a manifest changed. Expects FENCE, MARK, IMAGE and FILES; both empty: none is wanted. */
-const UPDATE = `
-set -u
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${GUARD}
-if [ "$owner" != "$MARK" ]; then echo "\${owner:-nobody}" >&2; exit ${NOT_OWNED}; fi
-exec 9> /var/lib/slipway/kubeadm.lock
-flock -w 600 9 || { echo "error: kubeadm is still running on this host" >&2; exit 1; }
-${KUBE_VIP}
-if [ -z "$FILES" ]; then rm -f "$vip"; exit $?; fi
-case "$socket" in
-  *crio*) crictl pull "$IMAGE" >/dev/null ;;
-  *) ctr -n k8s.io images pull --hosts-dir /etc/containerd/certs.d "$IMAGE" >/dev/null ;;
-esac || { echo "error: $IMAGE cannot be fetched; kube-vip runs on as it was" >&2; exit 1; }
-running=$(running_container kube-vip)
-former=$(dirname "$vip")/.slipway-former
-if [ -e "$vip" ]; then cp -p "$vip" "$former" || exit 1; fi
-${WRITE_FILES}
-if another_vip "$running"; then rm -f "$former"; exit 0; fi
-if [ -e "$former" ]; then mv "$former" "$vip"; else rm -f "$vip"; fi
-echo "error: $IMAGE does not stay up; what was there before is back" >&2
-exit 1
-`
+const UPDATE = shellScript('distributions/kubeadm/scripts/update-kube-vip.sh')
 
 export const updateKubeVip: Action<'update-kube-vip', Lan> = {
   timeoutMs: TIMEOUT_MS,

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { assertServersHealthy } from '../../../../../runner/distributions/k3s/etcd-quorum.ts'
-import { K3S_KUBE_VIP } from '../../../../../runner/distributions/k3s/kube-vip-script.ts'
+import { shellScript } from '../../../../../runner/host/shell-script.ts'
 import type { ActionContext } from '../../../../../runner/executor/action.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
 import { issue, readCa } from '../../../../../sim/kube/pki.ts'
@@ -182,7 +182,8 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
       expect(plan?.notes?.join()).toContain('The certificate authorities of home end on ')
       // A runner was killed when the first had restarted, and the second was about to.
       await hosts.runAsRoot('cp-1', 'systemctl restart k3s.service')
-      await hosts.runAsRoot('cp-2', `${K3S_KUBE_VIP}note_kubeconfig; systemctl restart k3s; systemctl stop k3s`)
+      const functions = shellScript('distributions/k3s/scripts/kube-vip.sh')
+      await hosts.runAsRoot('cp-2', `${functions}note_kubeconfig; systemctl restart k3s; systemctl stop k3s`)
       const ran = await site.run(plan!, only('renew-certificates'), rising().hands)
       expect(failures(ran)).toEqual([])
       expect(ran.done).toEqual([

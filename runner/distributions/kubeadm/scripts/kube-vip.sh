@@ -1,18 +1,11 @@
-import { KUBE_VIP_MANIFEST } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
-import { RUNNING_CONTAINER } from './running-container.ts'
+# Functions that replace or restart kube-vip on a control plane. `another_vip ID` waits until a different kube-vip
+# container runs and is still running five seconds later. Two minutes are enough: a pod has 30 seconds to terminate, and
+# the image is already present. `restart_vip` does nothing on a host without kube-vip.
 
-/** A pod that ends has thirty seconds for it; its image is there already. */
-const LOOKS = 60
-
-/**
- * Functions of scripts that replace or restart kube-vip on a control plane. `another_vip ID` waits until another container
- * of it than this one runs, and still does five seconds later; `restart_vip` does nothing where there is none.
- */
-export const KUBE_VIP = `
-${RUNNING_CONTAINER}
-vip=${KUBE_VIP_MANIFEST}
+source ./running-container.sh
+vip=/etc/kubernetes/manifests/kube-vip.yaml
 another_vip() {
-  for look in $(seq ${LOOKS}); do
+  for _ in $(seq 60); do
     now=$(running_container kube-vip)
     if [ -n "$now" ] && [ "$now" != "$1" ]; then
       sleep 5
@@ -33,4 +26,3 @@ restart_vip() {
   esac
   another_vip "$running"
 }
-`

@@ -1,26 +1,17 @@
-import { NODE_ADDRESS_FILE } from '../../../src/core/distributions/k3s/tailnet.ts'
-import { NODE_ADDRESS } from '../../host/node-address.ts'
-import { OWN_K3S_HOST } from './own-k3s-host.ts'
-import { RESTART_K3S } from './restart-script.ts'
-import { AGENT_TOKEN_CONFIG, AGENT_TOKEN_FILE, TOKEN_FILE } from './tokens.ts'
+# Configures the machine's membership and starts K3s. K3s resumes an interrupted start on its own, so nothing is ever
+# reset; the marker `joined` records that it came up. Only root can read the token files.
+# All servers must agree on the agent token, so it is not part of the host recipe: a server that restarts with a
+# different one locks agents out, and its cred/passwd no longer matches the datastore (rancher/rke2#5785).
+# Parameters: FENCE, MARK, ROLE (`server` or `agent`), CONFIG, TOKEN, AGENT_TOKEN and NODE_INTERFACE (both may be
+# empty), RESTART (`yes` to restart although nothing changed), RESTORING (`yes` during a restore, whose marker then
+# stays).
 
-/** Before it is the talk of programs, after it the administrator's kubeconfig. */
-export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
-
-/**
- * Configures the machine's membership and starts K3s. K3s resumes an interrupted start by itself, so nothing is ever
- * reset; the marker `joined` records that it came up. Only root can read the token files.
- *
- * Expects FENCE, MARK, ROLE (`server` or `agent`), CONFIG, TOKEN, AGENT_TOKEN and NODE_INTERFACE (both may be empty),
- * RESTART (`yes` to restart although nothing changed) and RESTORING (`yes` during a restore, whose marker then stays).
- */
-export const START_K3S = `
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${OWN_K3S_HOST}
-${NODE_ADDRESS}
-${RESTART_K3S}
-printf '%s\\n' "$MARK" > /var/lib/slipway/cluster || fail "writing /var/lib/slipway/cluster"
+source ./guard.sh
+source ../../../host/scripts/node-address.sh
+source ./restart.sh
+printf '%s\n' "$MARK" > /var/lib/slipway/cluster || fail "writing /var/lib/slipway/cluster"
 [ "$RESTORING" = yes ] || rm -f /var/lib/slipway/restoring || fail "removing /var/lib/slipway/restoring"
 if [ "$ROLE" = server ]; then unit=k3s.service; else unit=k3s-agent.service; fi
 # Its Node may show long before it is a whole member; a plan that is made meanwhile sees by this note that it is not.
@@ -29,21 +20,22 @@ changed=$RESTART
 # put PATH TEXT: whole or not at all, and readable by root alone.
 put() {
   if [ "$(cat "$1" 2>/dev/null)" = "$2" ]; then return; fi
-  ( umask 077; mkdir -p "$(dirname "$1")" && printf '%s\\n' "$2" > "$1.slipway" ) && mv "$1.slipway" "$1" || fail "writing $1"
+  # shellcheck disable=SC2015 # A failure of either command is fatal.
+  ( umask 077; mkdir -p "$(dirname "$1")" && printf '%s\n' "$2" > "$1.slipway" ) && mv "$1.slipway" "$1" || fail "writing $1"
   changed=yes
 }
 # The agent token comes first: a server that has only the other file counts as one of a cluster without an agent token.
 if [ -n "$AGENT_TOKEN" ]; then
-  put ${AGENT_TOKEN_FILE} "$AGENT_TOKEN"
-  put ${AGENT_TOKEN_CONFIG} "agent-token-file: ${AGENT_TOKEN_FILE}"
+  put /etc/rancher/k3s/agent-token "$AGENT_TOKEN"
+  put /etc/rancher/k3s/config.yaml.d/55-agent-token.yaml "agent-token-file: /etc/rancher/k3s/agent-token"
 else
-  rm -f ${AGENT_TOKEN_CONFIG} ${AGENT_TOKEN_FILE}
+  rm -f /etc/rancher/k3s/config.yaml.d/55-agent-token.yaml /etc/rancher/k3s/agent-token
 fi
-put ${TOKEN_FILE} "$TOKEN"
+put /etc/rancher/k3s/token "$TOKEN"
 put /etc/rancher/k3s/config.yaml.d/50-slipway.yaml "$CONFIG"
 if [ -n "$NODE_INTERFACE" ]; then
   found=$(node_address_settings "$NODE_INTERFACE") && [ -n "$found" ] || fail "$NODE_INTERFACE has no address"
-  put ${NODE_ADDRESS_FILE} "$found"
+  put /etc/rancher/k3s/config.yaml.d/40-tailnet.yaml "$found"
 fi
 [ -e /usr/local/bin/kubectl ] || [ -e /usr/bin/kubectl ] || ln -s k3s /usr/local/bin/kubectl
 # From a removal that was begun and is not wanted any more.
@@ -59,5 +51,4 @@ there() {
 await_k3s
 date -u +%FT%TZ > /var/lib/slipway/joined || fail "writing /var/lib/slipway/joined"
 rm -f /var/lib/slipway/making
-if [ "$ROLE" = server ]; then echo ${ADMIN_BEGIN}; cat /etc/rancher/k3s/k3s.yaml; fi
-`
+if [ "$ROLE" = server ]; then echo slipway-admin-conf-begin; cat /etc/rancher/k3s/k3s.yaml; fi

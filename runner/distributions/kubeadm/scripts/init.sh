@@ -1,0 +1,36 @@
+# Runs `kubeadm init` once and prints the admin kubeconfig. The marker `joined` records success. An interrupted init is
+# reset first, which is safe because joins wait for this step.
+# Parameters: FENCE, MARK, CONFIG, FILES.
+
+set -eu
+source ../../../host/scripts/guard.sh
+source ../../../host/scripts/runtime-socket.sh
+# A kubeadm that goes on although its connection was lost is waited for, never reset under its feet.
+exec 9> /var/lib/slipway/kubeadm.lock
+flock -w 600 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
+# kube-vip must hold the virtual IP before kubeadm can reach the API server, but admin.conf cannot take a lease until init
+# has granted it permissions. So kube-vip uses super-admin.conf during init. https://github.com/kube-vip/kube-vip/issues/684
+switch_vip_kubeconfig() {
+  vip=/etc/kubernetes/manifests/kube-vip.yaml
+  if [ -e "$vip" ]; then
+    sed 's#^\( *path: /etc/kubernetes/\)'"$1"'.conf$#\1'"$2"'.conf#' "$vip" > /etc/kubernetes/manifests/.slipway-new
+    chmod 0600 /etc/kubernetes/manifests/.slipway-new
+    mv /etc/kubernetes/manifests/.slipway-new "$vip"
+  fi
+}
+if [ ! -e /var/lib/slipway/joined ]; then
+  source ../../../host/scripts/start-runtime.sh
+  if [ -e /etc/kubernetes/admin.conf ] || [ -e /etc/kubernetes/manifests/kube-apiserver.yaml ] || [ -e /var/lib/etcd/member ]; then
+    source ./reset-interrupted.sh
+  fi
+  source ./claim-host.sh
+  source ./write-files.sh
+  source ./write-config.sh
+  switch_vip_kubeconfig admin super-admin
+  kubeadm init --config "$config"
+  switch_vip_kubeconfig super-admin admin
+  date -u +%FT%TZ > /var/lib/slipway/joined
+fi
+rm -f /var/lib/slipway/making /var/lib/slipway/restoring
+echo slipway-admin-conf-begin
+cat /etc/kubernetes/admin.conf
