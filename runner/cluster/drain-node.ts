@@ -4,13 +4,12 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../clients/lan.ts'
+import { DRAINED_ANNOTATION } from './node-mark.ts'
 import { rebootGate } from './reboot-gate.ts'
 
 /** A little more than the longest that a spec may allow. */
 const TIMEOUT_MS = 65 * 60_000
 const LOOK_AGAIN_MS = 2_000
-/** Says that the node was cordoned by us, so that we let pods onto it again and leave the cordons of others alone. */
-export const DRAINED_ANNOTATION = 'slipway.dev/drained'
 
 export const drainNode: Action<'drain-node', Lan> = {
   timeoutMs: TIMEOUT_MS,

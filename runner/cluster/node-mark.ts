@@ -2,6 +2,8 @@ import type { KubeObject } from '../../src/core/model/component.ts'
 import type { Lan } from '../clients/lan.ts'
 
 const OWNER_ANNOTATION = 'slipway.dev/owner'
+/** Set on nodes that Slipway cordoned. Only those are uncordoned again. */
+export const DRAINED_ANNOTATION = 'slipway.dev/drained'
 const LEAVING_ANNOTATION = 'slipway.dev/leaving'
 /** A Node with this has K3s on another server take its member out of etcd. K3s takes it away from one that has joined again. */
 export const LEAVES_K3S_ETCD = 'etcd.k3s.cattle.io/remove'

@@ -3,7 +3,7 @@ import type { KubeObject } from '../../src/core/model/component.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
-import { DRAINED_ANNOTATION } from './drain-node.ts'
+import { DRAINED_ANNOTATION } from './node-mark.ts'
 
 /** A new kubelet starts every container of the node again, and pulls what it has not. */
 const TIMEOUT_MS = 10 * 60_000
