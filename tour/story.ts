@@ -62,6 +62,7 @@ export async function runChapters(site: Site, screen: Screen, engine: EngineName
   })
   screen.quote(`comment by Slipway on #${second.number}`, commentLines((await planComment(site, second)).body))
   const before = await countKubeadmRuns(site)
+  screen.act('ada merges.')
   await site.forge.merge(REPOSITORY, second.number, 'ada')
   const inProgress = await runComment(
     site,
@@ -69,9 +70,7 @@ export async function runChapters(site: Site, screen: Screen, engine: EngineName
     screen,
     (body) => /, [2-9] of \d+ steps/.test(body) || ended(body),
   )
-  screen.act(
-    `ada merges. Mid-run, the runner (process ${site.runner.pid}) is killed to simulate a power loss, and then restarted.`,
-  )
+  screen.act(`Mid-run, the runner (process ${site.runner.pid}) is killed to simulate a power loss, and then restarted.`)
   await site.runner.kill()
   site.runner = await site.startRunner()
   const resumed = await runComment(site, second.number, screen, ended, inProgress)

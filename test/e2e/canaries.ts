@@ -6,19 +6,19 @@ import { promisify } from 'node:util'
 import { gitKeyFile } from '../../runner/state/identity.ts'
 import { REPOSITORY, type StorySite } from './site.ts'
 
-/** A text that nobody but its owner may ever read; of a key one line is enough to find it by. */
+/** A secret that must not leak. One line of a key is enough to detect it. */
 export interface Canary {
   readonly name: string
   readonly text: string
 }
 
-/** Somewhere that others read, with everything that is there. */
+/** A location that others can read, with its full contents. */
 export interface Place {
   readonly name: string
   readonly texts: readonly string[]
 }
 
-/** Files of the runner's state folder that hold a secret, by how they are called. */
+/** The files in the runner's state directory that hold secrets, by name. */
 const SECRET_FILES: readonly (readonly [RegExp, string])[] = [
   [/(^|\/)git\/[^/]+\/key$/, 'key of the runner for Git'],
   [/(^|\/)site\/[^/]*key$/, 'key for machines'],
@@ -32,7 +32,7 @@ const SECRET_FILES: readonly (readonly [RegExp, string])[] = [
 const PAGE = 1000
 const run = promisify(execFile)
 
-/** Every secret of a story: what the app, the forge, the runner, its machines and Proxmox keep to themselves. */
+/** Every secret of the app, the forge, the runner, its machines and Proxmox. */
 export function canariesOf(site: StorySite): readonly Canary[] {
   const files = filesBelow(site.keys.folder).flatMap((name) => {
     const kind = SECRET_FILES.find(([pattern]) => pattern.test(name))?.[1]
@@ -49,7 +49,7 @@ export function canariesOf(site: StorySite): readonly Canary[] {
   ]
 }
 
-/** The lines of a secret that are long enough to be nobody else's. */
+/** The lines of a secret that are long enough to be unique. */
 function linesOf(file: string, text: string, name: string): readonly Canary[] {
   return text
     .split('\n')
@@ -60,7 +60,7 @@ function linesOf(file: string, text: string, name: string): readonly Canary[] {
     .map((line) => ({ name, text: line }))
 }
 
-/** Everywhere that a secret could have ended: read from outside, as its finder would. */
+/** Every location that a secret could leak to, read from the outside. */
 export async function placesOf(site: StorySite): Promise<readonly Place[]> {
   const pulls = await site.forge.pulls(REPOSITORY)
   const each = async (read: (pull: (typeof pulls)[number]) => Promise<unknown>) =>
@@ -94,11 +94,11 @@ export async function placesOf(site: StorySite): Promise<readonly Place[]> {
   ]
 }
 
-/** `secret in place`, for each secret that is where it must not be: as it is, in base64 or in hexadecimal digits. */
+/** Lists `secret in place` for each secret that appears in plaintext, base64 or hex. */
 export function leaks(canaries: readonly Canary[], places: readonly Place[]): readonly string[] {
   const found = canaries.flatMap(({ name, text }) => {
     const bytes = Buffer.from(text)
-    // What follows may change the last characters of base64.
+    // The last base64 characters depend on the bytes that follow.
     const forms = [text, bytes.toString('base64').replace(/.{0,4}=*$/, ''), bytes.toString('hex')]
     return places
       .filter(({ texts }) => texts.some((place) => forms.some((form) => place.includes(form))))
@@ -141,7 +141,7 @@ async function runPages(site: StorySite): Promise<readonly string[]> {
   )
 }
 
-/** Every object of the repository: files of all branches, and the words of all commits. */
+/** Every object in the repository: the files of all branches and all commit messages. */
 async function committed(site: StorySite): Promise<string> {
   const folder = mkdtempSync(join(site.folder, 'clone-'))
   const ssh = ['ssh', '-i', site.keys.path(gitKeyFile(site.repo.id)), '-F', '/dev/null', '-o', 'IdentitiesOnly=yes']

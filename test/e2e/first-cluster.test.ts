@@ -11,7 +11,7 @@ const more = (spec: string, workers: number): string => spec.replace('w-{1..2} #
 const labelled = (spec: string): string =>
   spec.replace(/( {4}- name: w-.*\n[\s\S]*?disk: 60GiB\n)/, '$1      labels: { homelab/shelf: upper }\n')
 
-describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (forge) => {
   let site: StorySite
   let runner: StoryRunner
   beforeAll(async () => {
@@ -19,7 +19,7 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('a pull adds a cluster: its plan is shown, and the bundle is committed for review', async () => {
+  test('a pull request for a new cluster gets a plan and a committed bundle', async () => {
     runner = site.startRunner()
     const pull = await site.openPull({ [FILE]: site.spec })
     const plan = await site.plan(pull)
@@ -36,11 +36,11 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(sync).toContain(`url: ${await site.forge.sshUrl(REPOSITORY)}`)
     const checks = await site.forge.checks(REPOSITORY, headSha)
     expect(checks.map(({ name, state }) => ({ name, state }))).toEqual([{ name: 'slipway', state: 'success' }])
-    // Nothing was asked of the machines' world yet.
+    // Nothing has contacted the infrastructure yet.
     expect(site.effects()).toEqual({ inits: 0, joins: 0, vmsMade: 0 })
   })
 
-  test('after the merge the cluster is there, and follows the repository with keys that can only read', async () => {
+  test('merging creates the cluster, which syncs the repository with read-only keys', async () => {
     const [pull] = await site.forge.pulls(REPOSITORY)
     await site.forge.merge(REPOSITORY, pull!.number, 'ada')
     const run = await site.run(pull!)
@@ -68,7 +68,7 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(await site.stepsLeft()).toEqual([])
   })
 
-  test('a pull that changes words only has nothing to do, before and after its merge', async () => {
+  test('a comment-only change has no steps before or after the merge', async () => {
     const words = `# The cluster in the closet.\n${site.spec}`
     const pull = await site.openPull({ [FILE]: words })
     expect(await site.plan(pull)).toContain('### `home`: nothing to change')
@@ -77,7 +77,7 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(site.effects()).toEqual({ inits: 1, joins: 2, vmsMade: 3 })
   })
 
-  test('a worker and a label more touch nothing else, though the runner ends in the middle', async () => {
+  test('adding a worker and a label changes nothing else, even if the runner stops mid-run', async () => {
     await site.kubectl('label', 'node', 'w-1', 'somebody.else/owns=this')
     const spec = labelled(more(site.spec, 3))
     const pull = await site.openPull({ [FILE]: spec })
@@ -107,7 +107,7 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(await site.stepsLeft(spec)).toEqual([])
   })
 
-  test('a journal that cannot be written stops the run before the step, and /slipway apply goes on', async () => {
+  test('a journal write failure stops the run before the step, and /slipway apply resumes it', async () => {
     const spec = labelled(more(site.spec, 4))
     const pull = await site.openPull({ [FILE]: spec })
     expect(await site.plan(pull)).toContain('1 machine joins')
@@ -127,11 +127,11 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(await site.stepsLeft(spec)).toEqual([])
   })
 
-  test('steps of every kind that this story stands for were really performed', () => {
+  test('performs every step kind that this file covers', () => {
     expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/e2e/first-cluster.test.ts')]))
   })
 
-  test('a fork is planned from text alone: no machine is contacted, and nothing of them is told', async () => {
+  test('a fork is planned from its files alone, without contacting or revealing any machine', async () => {
     await runner.stop()
     const commands = site.world.hosts.commands().length
     const requests = site.proxmox.length
@@ -148,7 +148,7 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(site.proxmox).toHaveLength(requests)
   })
 
-  test('no secret is anywhere but where it belongs', async () => {
+  test('no secret leaks', async () => {
     await runner.stop()
     const canaries = canariesOf(site)
     expect([...new Set(canaries.map(({ name }) => name))]).toEqual(
@@ -173,7 +173,7 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
     expect(leaks(canaries, places)).toEqual([])
   })
 
-  test('and each secret would be found, wherever it was', async () => {
+  test('the leak check finds a planted secret in every location', async () => {
     const canaries = canariesOf(site)
     await plant(site, canaries)
     const found = leaks(canaries, await placesOf(site))
@@ -183,13 +183,13 @@ describe.each(['github', 'gitlab'] as const)('the life of a cluster on %s', (for
       'process lists of machines',
     )
     expect(found).toEqual(expect.arrayContaining(wide.flatMap((place) => names.map((name) => `${name} in ${place}`))))
-    // Of these the forge keeps a line only.
+    // The forge stores only one line of these.
     for (const place of ['checks', 'deploy keys', ...(forge === 'github' ? ['deployments'] : [])])
       expect(found).toContain(`webhook secret in ${place}`)
   })
 })
 
-/** Puts secrets where they must never be, by the ways on which they would come there. */
+/** Plants secrets in each location, by the paths that a real leak would take. */
 async function plant(
   { forge, serving, repo, logs, keys, world }: StorySite,
   canaries: readonly Canary[],

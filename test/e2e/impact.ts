@@ -1,16 +1,16 @@
 import type { SimWorld } from '../../sim/lan-world/world.ts'
 
-/** What pods live by: none of it ends when a machine is only changed live. */
+/** The units that pods depend on. A live change must not restart any of them. */
 const UNITS = ['containerd', 'crio', 'kubelet', 'k3s', 'k3s-agent']
 
-interface Life {
+interface MachineState {
   readonly boot: string
-  /** Units with the process that each has. */
+  /** The process of each unit. */
   readonly units: string
 }
 
-/** The machines that run, and what would be another one after a restart. */
-export function livesOf({ hosts }: SimWorld): ReadonlyMap<string, Life> {
+/** The running machines, with the identifiers that change on a restart or reboot. */
+export function livesOf({ hosts }: SimWorld): ReadonlyMap<string, MachineState> {
   return new Map(
     hosts
       .names()
@@ -22,26 +22,28 @@ export function livesOf({ hosts }: SimWorld): ReadonlyMap<string, Life> {
   )
 }
 
-/** Machines to which worse happened than the column "impact" of the plan's comment had said. */
+/** The machines that were disrupted more than the plan comment's Impact column stated. */
 export function worseThanSaid(
   comment: string,
-  before: ReadonlyMap<string, Life>,
-  after: ReadonlyMap<string, Life>,
+  before: ReadonlyMap<string, MachineState>,
+  after: ReadonlyMap<string, MachineState>,
 ): readonly string[] {
-  return [...comment.matchAll(/^\| ((?:`[^`]+` ?)+)\|.*\| ([a-z ]*) \|$/gm)].flatMap(([, names = '', said = '']) =>
+  return [...comment.matchAll(/^\| ((?:`[^`]+` ?)+)\|.*\| ([a-z ]*) \|$/gm)].flatMap(([, names = '', label = '']) =>
     [...names.matchAll(/`([^`]+)`/g)].flatMap(([, name = '']) => {
       const [was, is] = [before.get(name), after.get(name)]
-      if (was === undefined || !(said in BOUNDS)) return []
-      const { reboots, restarts } = BOUNDS[said as keyof typeof BOUNDS]
-      if (!reboots && is?.boot !== was.boot) return [`${name} was to have "${said}", and was booted anew`]
-      return !restarts && is?.units !== was.units ? [`${name} was to have "${said}", and services restarted`] : []
+      if (was === undefined || !(label in BOUNDS)) return []
+      const { reboots, restarts } = BOUNDS[label as keyof typeof BOUNDS]
+      if (!reboots && is?.boot !== was.boot) return [`${name} had the impact "${label}", but rebooted`]
+      return !restarts && is?.units !== was.units
+        ? [`${name} had the impact "${label}", but its services restarted`]
+        : []
     }),
   )
 }
 
-/** What each word allows; those that are missing allow everything. */
+/** What each impact label allows. Labels that are not listed allow everything. */
 const BOUNDS = {
-  untouched: { reboots: false, restarts: false },
+  unchanged: { reboots: false, restarts: false },
   none: { reboots: false, restarts: false },
   live: { reboots: false, restarts: false },
   restart: { reboots: false, restarts: true },

@@ -1,8 +1,8 @@
 import type { StepKind } from '../../src/core/model/step.ts'
 
 /**
- * Where a step of each kind is really performed, on simulated machines and over real sockets. The test named here asserts
- * it with `kindsOf`. A new kind does not compile without a row.
+ * The test that performs each step kind on simulated machines over real sockets. That test asserts it with `kindsOf`. A
+ * new kind does not compile without a row.
  */
 export const STORY_OF: { readonly [K in StepKind]: string } = {
   'fetch-image': 'test/e2e/first-cluster.test.ts',
@@ -38,7 +38,7 @@ export const STORY_OF: { readonly [K in StepKind]: string } = {
   'snapshot-etcd': 'test/unit/runner/backup/snapshot-etcd.test.ts',
 }
 
-/** The kinds that a test stands for. */
+/** The step kinds that a test file covers. */
 export function kindsOf(test: string): readonly string[] {
   return Object.entries(STORY_OF)
     .filter(([, file]) => file === test)

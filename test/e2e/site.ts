@@ -46,28 +46,31 @@ import { livesOf, worseThanSaid } from './impact.ts'
 
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
-/** A story's waits end within seconds; this is for machines that do ten things at once, and less than a test may take. */
-const PATIENCE_MS = 300_000
-/** How often a story looks. */
-const LOOK_MS = 50
-/** Simulated seconds for each real one. */
+/** Waits normally end within seconds. This allows for a busy machine and stays below the test timeout. */
+const TIMEOUT_MS = 300_000
+/** The poll interval. */
+const POLL_MS = 50
+/** Simulated seconds per real second. */
 const SPEED = 200
-/** What machines do is no part of what is tested, so nobody waits for it. */
+/** The machines' own timing is not under test, so it is not waited for. */
 const WORK_SPEED = 2_000
-/** Waits of runner and app are this much shorter; their clocks show the real time, which requests are signed with. */
-const HASTE = 10
+/**
+ * The runner's and the app's waits are this many times shorter. Their clocks show real time, because requests are
+ * signed with it.
+ */
+const SPEEDUP = 10
 
-const clockOfRunner = hastyClock(HASTE)
-/** As the app's own: being asked to stop ends a wait without an error. */
+const clockOfRunner = hastyClock(SPEEDUP)
+/** Like the app's own sleep, an abort ends the wait without an error. */
 const clockOfApp: Clock = {
   now: () => systemClock.now(),
   sleep: (ms, signal) => clockOfRunner.sleep(ms, signal).catch(() => undefined),
 }
 
-/** Called before the runner's journal keeps an entry; what it throws is a journal that cannot be written. */
+/** Called before the runner's journal stores an entry. Throwing simulates a write failure. */
 type OnEntry = (entry: JournalEntry) => void
 
-function told(journal: Journal, onEntry: OnEntry): Journal {
+function observedJournal(journal: Journal, onEntry: OnEntry): Journal {
   return {
     entries: (job) => journal.entries(job),
     async record(entry) {
@@ -79,7 +82,7 @@ function told(journal: Journal, onEntry: OnEntry): Journal {
 
 const HELM = join(import.meta.dirname, '../../sim/helm/helm.js')
 
-/** Programs that write down their arguments and environment, and then are the real ones. */
+/** Wrappers that record their arguments and environment, then run the real command. */
 function spies(folder: string, seen: string): string {
   mkdirSync(folder)
   writeFileSync(seen, '')
@@ -94,7 +97,7 @@ function spies(folder: string, seen: string): string {
 
 /** A runner in this process. */
 export interface StoryRunner {
-  /** Ends it as a signal would: nothing new starts, and what goes on is told to stop. */
+  /** Stops the runner as a signal would: no new step starts, and running steps are aborted. */
   stop(): Promise<void>
 }
 
@@ -105,40 +108,40 @@ export interface StorySite extends AsyncDisposable {
   readonly folder: string
   readonly keys: Keystore
   readonly logs: string[]
-  /** Requests to Proxmox with their answers, in order. */
+  /** The requests to Proxmox and their responses, in order. */
   readonly proxmox: readonly Exchange[]
   readonly repo: RepoInfo
   readonly enrolmentToken: string
-  /** What the app was given to keep to itself, by name. */
+  /** The app's secrets, by name. */
   readonly appSecrets: Readonly<Record<string, string>>
   /** File with the arguments and the environment of every git, ssh and helm that was started. */
   readonly spied: string
-  /** Kinds of the steps that were really performed, not only found done. */
+  /** The kinds of the steps that were applied, not just found to be done. */
   kindsDone(): readonly string[]
-  /** The starter that `slipway init` writes, with the mirrors of this site, which has no Internet. */
+  /** The starter spec that `slipway init` writes, plus the mirrors of this air-gapped environment. */
   readonly spec: string
-  /** Starts the enrolled runner with `runner.yaml` as it is now. */
+  /** Starts the enrolled runner with the current `runner.yaml`. */
   startRunner(onEntry?: OnEntry): StoryRunner
   /** Changes the `allow` section of `runner.yaml`; a runner reads it when it starts. */
   allow(changes: Readonly<Record<string, unknown>>): void
-  /** Everything about the cluster of this spec as the runner sees it now. */
+  /** The facts that the runner observes now for this spec. */
   facts(spec?: string): Promise<Facts>
-  /** Ids of the steps that the spec still needs, planned from what the runner sees now. */
+  /** The IDs of the steps that the spec still needs, planned from fresh facts. */
   stepsLeft(spec?: string): Promise<readonly string[]>
-  /** Output of `kubectl` with an administrator's rights; empty when it fails. */
+  /** The output of `kubectl` as administrator, or empty if it fails. */
   kubectl(...argv: readonly string[]): Promise<string>
-  /** How often has happened what must happen once. */
+  /** Counts the operations that must happen only once. */
   effects(): { readonly inits: number; readonly joins: number; readonly vmsMade: number }
   mergedPull(files: Readonly<Record<string, string | null>>): Promise<SimPullRequest>
   openPull(
     files: Readonly<Record<string, string | null>>,
     more?: { readonly author?: string; readonly from?: string; readonly title?: string },
   ): Promise<SimPullRequest>
-  /** The plan comment, once the check of the pull's newest commit has ended. */
+  /** The plan comment, once the check on the pull request's head commit has finished. */
   plan(pull: SimPullRequest): Promise<string>
   /**
-   * The run comment once it says that the run has ended, or whatever `enough` waits for. A run that is done has done no
-   * machine more harm than the comment that {@link plan} last gave had said.
+   * The run comment once the run has ended, or once `enough` accepts it. For a successful run, it also asserts that no
+   * machine was disrupted more than the last {@link plan} comment stated.
    */
   run(pull: SimPullRequest, enough?: (body: string) => boolean): Promise<string>
   until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T>
@@ -147,13 +150,16 @@ export interface StorySite extends AsyncDisposable {
 export interface StoryOptions {
   readonly forge?: 'github' | 'gitlab'
   readonly engine?: EngineName
-  /** The engine decrypts SOPS files, with an age identity that the runner makes. */
+  /** The engine decrypts SOPS files with an age key that the runner generates. */
   readonly sops?: boolean
   readonly world?: SimWorldOptions
   readonly allow?: Readonly<Record<string, unknown>>
 }
 
-/** A whole Slipway in this process, over real sockets: forge, Proxmox, LAN, app with its SQLite file, enrolled runner. */
+/**
+ * A complete environment in this process, over real sockets: forge, Proxmox, LAN, the app with SQLite and an enrolled
+ * runner.
+ */
 export async function storySite({
   forge: kind = 'github',
   engine = 'flux',
@@ -260,12 +266,12 @@ export async function storySite({
   const running = new Set<StoryRunner>()
 
   const until = async <T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> => {
-    const end = Date.now() + PATIENCE_MS
+    const end = Date.now() + TIMEOUT_MS
     for (;;) {
       const found = await look()
       if (found !== undefined) return found
       if (Date.now() > end) throw new Error(`waited for ${what}\n${logs.slice(-40).join('\n')}`)
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
   const ours = async (pull: SimPullRequest, topic: string): Promise<SimComment | undefined> =>
@@ -277,7 +283,7 @@ export async function storySite({
     if (spec === undefined) throw new Error(problems.map(({ line, what }) => `${line}: ${what}`).join('\n'))
     return spec
   }
-  /** For looking only: the lowest fence, and no key is registered. */
+  /** Read-only use: the lowest fence, and no key is registered. */
   const lanFor = (spec: ClusterSpec) => ({
     repository: repo.id,
     spec,
@@ -286,7 +292,7 @@ export async function storySite({
       throw new Error('a look registers no deploy key')
     },
   })
-  /** What the plans of pulls say, and what the machines were like then. */
+  /** The plan comment of each pull request, and the machines' state at that time. */
   const said = new Map<number, { readonly comment: string; readonly lives: ReturnType<typeof livesOf> }>()
   let pulls = 0
   const mirror = 'http://10.4.0.5'
@@ -360,7 +366,7 @@ export async function storySite({
             keys,
             archive: factsArchive(keys),
             client,
-            journal: told(journalOf(keys), (entry) => {
+            journal: observedJournal(journalOf(keys), (entry) => {
               onEntry(entry)
               if (entry.kind === 'done') done.add(entry.step.slice(0, entry.step.indexOf('/')))
             }),
@@ -412,7 +418,7 @@ export async function storySite({
       until(`the run of #${pull.number}`, async () => {
         const body = (await ours(pull, 'run'))?.body
         if (body === undefined || !enough(body)) return undefined
-        // What moved since has been shown anew, and agreed to.
+        // Later changes were shown in a new plan and approved.
         if (/### .*: waiting/.test(body)) said.delete(pull.number)
         const plan = said.get(pull.number)
         if (plan !== undefined && /### .*: done/.test(body)) {

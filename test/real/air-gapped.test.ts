@@ -32,7 +32,7 @@ const PAGE = 'air-gapped.md'
 const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
 const missing = missingForLab() ?? missingForArtifacts()
 
-/** The world outside in small, a machine with mirrors of it, and a machine that reaches only those. */
+/** Stand-ins for the upstream servers, a mirror machine, and a machine that can reach only the mirror. */
 async function site() {
   const parts = new AsyncDisposableStack()
   try {
@@ -85,7 +85,7 @@ async function site() {
     network.names.set('mirror.lan', mirror.address).set('registry.lan', mirror.address)
     await Promise.all([mirror.waitForSsh(), node.waitForSsh()])
 
-    /** Runs a script as root, by itself: nothing of it can be read by a program as its input. */
+    /** Runs a script as root, in a way that stops its commands from reading the script as their input. */
     const on = async (machine: Machine, script: string): Promise<{ readonly exit: number; readonly said: string }> => {
       const child = spawn(
         'ssh',
@@ -106,21 +106,19 @@ async function site() {
   }
 }
 
-describe.skipIf(missing !== undefined)(
-  `a site without Internet, as its page says${missing === undefined ? '' : ` (${missing})`}`,
-  () => {
-    let place: Awaited<ReturnType<typeof site>>
-    let images = ''
-    const [packages = '', manifests = '', web = '', copies = '', look = ''] = blocksOf(PAGE, 'sh')
-    beforeAll(async () => {
-      place = await site()
-    })
-    afterAll(() => place?.[Symbol.asyncDispose]())
+describe.skipIf(missing !== undefined)(`the air-gap guide${missing === undefined ? '' : ` (${missing})`}`, () => {
+  let place: Awaited<ReturnType<typeof site>>
+  let images = ''
+  const [packages = '', manifests = '', web = '', copies = '', look = ''] = blocksOf(PAGE, 'sh')
+  beforeAll(async () => {
+    place = await site()
+  })
+  afterAll(() => place?.[Symbol.asyncDispose]())
 
-    test('the commands of the page fill its mirrors', async () => {
-      const { world, mirror, on } = place
-      // The world is at another address here; every command that meets it is told so, and is as on the page otherwise.
-      const world_ = `
+  test('its commands fill the mirrors', async () => {
+    const { world, mirror, on } = place
+    // The upstream servers have other addresses here. Apart from those, the commands run as written in the guide.
+    const world_ = `
 apt-get update -qq && apt-get install -qq -y curl > /dev/null
 curl() { command curl "\${@/https:\\/\\//${world.files.replaceAll('/', '\\/')}\\/}"; }
 mkdir -p /etc/containers/registries.conf.d
@@ -128,36 +126,36 @@ for host in registry.k8s.io ghcr.io; do
   printf '[[registry]]\\nprefix = "%s"\\nlocation = "%s"\\n[[registry.mirror]]\\nlocation = "${new URL(world.registry).host}"\\ninsecure = true\\n' $host $host
 done > /etc/containers/registries.conf.d/lab.conf
 `
-      const { exit, said } = await on(mirror, [world_, packages, manifests, web, copies, 'cat images'].join('\n'))
-      expect([exit, exit === 0 ? '' : said.slice(-2_000)]).toEqual([0, ''])
-      images = said.slice(said.lastIndexOf('registry.k8s.io/kube-apiserver'))
-      expect(images.trim().split('\n')).toHaveLength(12)
-      expect(images).toContain('ghcr.io/fluxcd/source-controller:v1.9.3')
-    })
+    const { exit, said } = await on(mirror, [world_, packages, manifests, web, copies, 'cat images'].join('\n'))
+    expect([exit, exit === 0 ? '' : said.slice(-2_000)]).toEqual([0, ''])
+    images = said.slice(said.lastIndexOf('registry.k8s.io/kube-apiserver'))
+    expect(images.trim().split('\n')).toHaveLength(12)
+    expect(images).toContain('ghcr.io/fluxcd/source-controller:v1.9.3')
+  })
 
-    test('the look from a machine says ok, and names what is missing', async () => {
-      const { node, mirror, on } = place
-      await on(node, 'apt-get update -qq && apt-get install -qq -y curl gpg gpgv > /dev/null')
-      const list = `cat > images <<'LIST'\n${images}LIST\n`
-      expect(await on(node, list + look)).toEqual({ exit: 0, said: 'ok\n' })
-      await on(mirror, 'systemctl stop docker-registry')
-      const { exit, said } = await on(node, list + look)
-      expect(exit).toBe(1)
-      expect(said).toMatch(/missing: http:\/\/registry\.lan:5000\/v2\/kube-apiserver\/manifests\/v1\.36\.3\n$/)
-      await on(mirror, 'systemctl start docker-registry; rm /srv/mirror/pkgs.k8s.io/core:/stable:/v1.36/deb/InRelease')
-      expect((await on(node, list + look)).said).toContain('InRelease')
-      await on(
-        mirror,
-        `cd /srv/mirror/pkgs.k8s.io/core:/stable:/v1.36/deb && curl -fsSLO ${place.world.files}/pkgs.k8s.io/core:/stable:/v1.36/deb/InRelease`,
-      )
-      expect((await on(node, list + look)).said).toBe('ok\n')
-    })
+  test('its check from a machine passes, and names anything that is missing', async () => {
+    const { node, mirror, on } = place
+    await on(node, 'apt-get update -qq && apt-get install -qq -y curl gpg gpgv > /dev/null')
+    const list = `cat > images <<'LIST'\n${images}LIST\n`
+    expect(await on(node, list + look)).toEqual({ exit: 0, said: 'ok\n' })
+    await on(mirror, 'systemctl stop docker-registry')
+    const { exit, said } = await on(node, list + look)
+    expect(exit).toBe(1)
+    expect(said).toMatch(/missing: http:\/\/registry\.lan:5000\/v2\/kube-apiserver\/manifests\/v1\.36\.3\n$/)
+    await on(mirror, 'systemctl start docker-registry; rm /srv/mirror/pkgs.k8s.io/core:/stable:/v1.36/deb/InRelease')
+    expect((await on(node, list + look)).said).toContain('InRelease')
+    await on(
+      mirror,
+      `cd /srv/mirror/pkgs.k8s.io/core:/stable:/v1.36/deb && curl -fsSLO ${place.world.files}/pkgs.k8s.io/core:/stable:/v1.36/deb/InRelease`,
+    )
+    expect((await on(node, list + look)).said).toBe('ok\n')
+  })
 
-    test('a machine is prepared with the mirrors of the page, and gets its images', async () => {
-      const { node, on, parts, config, keystore } = place
-      const [mirrors = ''] = blocksOf(PAGE, 'yaml')
-      const { spec, problems } = parseClusterSpec(
-        `apiVersion: slipway.dev/v1alpha1
+  test('a machine is prepared from its mirrors and pulls its images', async () => {
+    const { node, on, parts, config, keystore } = place
+    const [mirrors = ''] = blocksOf(PAGE, 'yaml')
+    const { spec, problems } = parseClusterSpec(
+      `apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: far }
 ${mirrors}  kubernetes: { distribution: kubeadm, version: 1.36.3 }
@@ -166,49 +164,48 @@ ${mirrors}  kubernetes: { distribution: kubeadm, version: 1.36.3 }
     - { name: n-1, role: control-plane, host: ${node.address}, user: ${node.user}, hostKey: ${node.hostKey} }
   gitops: { engine: flux }
 `,
-        'clusters/far/cluster.yaml',
-        { repository: { sshUrl: 'ssh://git@git.example/jane/homelab.git', branch: 'main', knownHosts: [] } },
-      )
-      if (spec === undefined) throw new Error(problems.map(({ what, line }) => `${line}: ${what}`).join('\n'))
-      const recipe = blueprint(spec).recipes['n-1']!
-      const step: Step<'prepare-host'> = {
-        kind: 'prepare-host',
-        target: {
-          machine: 'n-1',
-          address: node.address,
-          port: 22,
-          user: node.user,
-          hostKey: { from: 'spec', key: node.hostKey },
-        },
-        mark: ownerMark(spec, 'n-1'),
-        recipe,
-        recipeDigest: digest(recipe),
-      }
-      const lan = parts.use(
-        await openLan(config, keystore, {
-          repository: 'local',
-          spec,
-          fence: 1,
-          registerDeployKey: async () => undefined,
-        }),
-      )
-      const context = {
-        progress: () => undefined,
-        signal: new AbortController().signal,
-        deadline: Date.now() + 300_000,
-      }
-      await prepareHost.apply(step, lan, context)
-      expect(await prepareHost.check(step, lan, context)).toBe('done')
-      const pulled = await on(node, 'kubeadm config images pull --kubernetes-version v1.36.3')
-      expect(pulled.said.match(/Pulled registry\.k8s\.io\//g)).toHaveLength(7)
-      expect(
-        (
-          await on(
-            node,
-            'apt-get install -qq -y cri-tools > /dev/null 2>&1; crictl pull ghcr.io/flannel-io/flannel:v0.28.9',
-          )
-        ).exit,
-      ).toBe(0)
-    })
-  },
-)
+      'clusters/far/cluster.yaml',
+      { repository: { sshUrl: 'ssh://git@git.example/jane/homelab.git', branch: 'main', knownHosts: [] } },
+    )
+    if (spec === undefined) throw new Error(problems.map(({ what, line }) => `${line}: ${what}`).join('\n'))
+    const recipe = blueprint(spec).recipes['n-1']!
+    const step: Step<'prepare-host'> = {
+      kind: 'prepare-host',
+      target: {
+        machine: 'n-1',
+        address: node.address,
+        port: 22,
+        user: node.user,
+        hostKey: { from: 'spec', key: node.hostKey },
+      },
+      mark: ownerMark(spec, 'n-1'),
+      recipe,
+      recipeDigest: digest(recipe),
+    }
+    const lan = parts.use(
+      await openLan(config, keystore, {
+        repository: 'local',
+        spec,
+        fence: 1,
+        registerDeployKey: async () => undefined,
+      }),
+    )
+    const context = {
+      progress: () => undefined,
+      signal: new AbortController().signal,
+      deadline: Date.now() + 300_000,
+    }
+    await prepareHost.apply(step, lan, context)
+    expect(await prepareHost.check(step, lan, context)).toBe('done')
+    const pulled = await on(node, 'kubeadm config images pull --kubernetes-version v1.36.3')
+    expect(pulled.said.match(/Pulled registry\.k8s\.io\//g)).toHaveLength(7)
+    expect(
+      (
+        await on(
+          node,
+          'apt-get install -qq -y cri-tools > /dev/null 2>&1; crictl pull ghcr.io/flannel-io/flannel:v0.28.9',
+        )
+      ).exit,
+    ).toBe(0)
+  })
+})

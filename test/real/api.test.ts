@@ -24,7 +24,7 @@ const APPLY = 'application/apply-patch+yaml'
 const MERGE = 'application/merge-patch+json'
 const OURS = '?fieldManager=slipway&force=true'
 
-/** Calls an API with a kubeconfig's certificate, wherever it really listens. */
+/** Calls an API server with a kubeconfig's certificate, at the address where it really listens. */
 function callerOf(kubeconfig: string, host: string, port: number): Call {
   const { users, clusters } = parse(kubeconfig) as {
     users: { user: Record<string, string> }[]
@@ -81,7 +81,7 @@ describe.skipIf(lacking !== undefined)(`a real kube-apiserver${lacking === undef
   })
   afterAll(() => parts.disposeAsync())
 
-  test('serves the groups and resources that the simulated one names, described alike', async () => {
+  test('describes the same groups and resources as the simulator', async () => {
     const wrong: string[] = []
     const groups = (await simulated('GET', '/apis')).body as { groups: { versions: { groupVersion: string }[] }[] }
     const served = groups.groups.flatMap(({ versions }) => versions.map(({ groupVersion }) => `/apis/${groupVersion}`))
@@ -90,7 +90,7 @@ describe.skipIf(lacking !== undefined)(`a real kube-apiserver${lacking === undef
         [real, simulated].map(async (call) => resourcesOf((await call('GET', path)).body)),
       )
       for (const [name, resource] of here!) {
-        // Which other verbs the real one knows is of no matter.
+        // Additional verbs of the real server do not matter.
         for (const line of differences(there!.get(name), resource)) wrong.push(`${path} ${name}${line}`)
       }
     }
@@ -98,7 +98,7 @@ describe.skipIf(lacking !== undefined)(`a real kube-apiserver${lacking === undef
     expect(wrong).toEqual([])
   })
 
-  test('answers what the runner asks as the simulated one does', async () => {
+  test("responds to the runner's requests as the simulator does", async () => {
     const wrong: string[] = []
     for (const { name, method, path, body, type, see = everything } of EXCHANGES) {
       const [there, here] = await Promise.all(
@@ -129,13 +129,13 @@ interface Exchange {
   readonly path: string
   readonly body?: unknown
   readonly type?: string
-  /** What of the answer counts. */
+  /** The part of the response to compare. */
   readonly see?: (body: unknown) => unknown
 }
 
 const everything = (body: unknown): unknown => plain(body)
 
-/** Without what differs from cluster to cluster and from moment to moment. */
+/** Removes the fields that vary between clusters and over time. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain)
   if (typeof value !== 'object' || value === null) return value
@@ -279,7 +279,7 @@ const merge = (name: string, path: string, body: unknown): Exchange => ({
 })
 const remove = (name: string, path: string): Exchange => ({ name, method: 'DELETE', path })
 
-/** Resources of a group that the simulated one knows, as the real one describes them. */
+/** The real server's description of the resources in a group that the simulator knows. */
 const EXCHANGES: readonly Exchange[] = [
   get('version', '/version', (body) => (body as { gitVersion: string }).gitVersion),
   get('no such group', '/apis/none.example/v1'),

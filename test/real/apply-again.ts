@@ -2,8 +2,8 @@ import type { SimPullRequest } from '../../sim/forge.ts'
 import { REPOSITORY, type StorySite } from './story-site.ts'
 
 /**
- * Comments `/slipway plan`, then `/slipway apply`, on the pull that was applied last, as pages tell people to.
- * @returns What is left to do, as the comment says between the two, and the comment when the run has ended, however it did.
+ * Comments `/slipway plan` and then `/slipway apply` on the last applied pull request, as the guides instruct.
+ * @returns The comment between the two commands, and the comment after the run has ended in any state.
  */
 export async function applyAgain(
   site: StorySite,

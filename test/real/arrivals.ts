@@ -1,31 +1,34 @@
 export const COMMIT_EVERY_MS = 3_000
 const LOOK_EVERY_MS = 250
-/** Longest that a commit is waited for, and that a rotation takes. */
+/** The timeout for a commit to be applied, and for a rotation. */
 const WAIT_MS = 240_000
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Somebody who commits all the time, and somebody who looks at the cluster all the time. */
+/** Pushes commits continuously and watches for them in the cluster. */
 export interface Arrivals {
-  /** Names of the commits that were pushed and of those whose effect was seen, with the moments. */
+  /** The commits that were pushed and those that were applied, by name, with their times. */
   readonly pushed: ReadonlyMap<string, number>
   readonly seen: ReadonlyMap<string, number>
-  /** Whatever the engine said was wrong at any moment. */
+  /** Every failure that the engine reported. */
   readonly failures: ReadonlySet<string>
-  /** One more commit than the clock makes. */
+  /** Pushes one commit outside the schedule. */
   commit(): Promise<void>
-  /** Until so many more commits than were pushed so far have come. @throws Error with what the engine said */
+  /**
+   * Waits until this many more commits than were pushed so far are applied.
+   * @throws Error with the engine's messages.
+   */
   more(count: number): Promise<void>
-  /** Ends the commits, and waits for the last of them. */
+  /** Stops pushing and waits for the last commit. */
   end(): Promise<void>
-  /** How long they took from push to effect, for people. */
-  told(): string
+  /** A summary of the latency from push to apply. */
+  summary(): string
 }
 
 /**
- * @param push - Pushes the commit of a name.
- * @param arrived - Names of the commits whose effect is on the cluster.
- * @param failing - What the engine says is wrong now.
+ * @param push - Pushes the commit with this name.
+ * @param arrived - The names of the commits that are applied in the cluster.
+ * @param failing - The engine's current failures.
  */
 export function arrivals(
   push: (name: string) => Promise<void>,
@@ -52,7 +55,7 @@ export function arrivals(
     }
   })().finally(() => allPushed.abort())
   const looks = (async (): Promise<void> => {
-    // One whose push goes on while the commits are ended has to come too.
+    // A commit that is still being pushed at the stop must be applied too.
     while (!allPushed.signal.aborted || seen.size < pushed.size) {
       for (const name of await arrived()) if (!seen.has(name)) seen.set(name, performance.now())
       for (const message of await failing()) failures.add(message)
@@ -77,7 +80,7 @@ export function arrivals(
       stop.abort()
       await Promise.all([commits, looks])
     },
-    told() {
+    summary() {
       const waits = [...pushed].map(([name, at]) => (seen.get(name) ?? Infinity) - at).sort((a, b) => a - b)
       const seconds = (ms = 0): string => `${(ms / 1000).toFixed(1)} s`
       return `${waits.length} commits, one every ${seconds(COMMIT_EVERY_MS)}, push to effect ${seconds(waits[Math.floor(waits.length / 2)])} in the middle, ${seconds(waits.at(-1))} at most`
@@ -85,13 +88,13 @@ export function arrivals(
   }
 }
 
-/** @param told - What is said when it does not come within {@link WAIT_MS}. */
-export async function until<T>(what: string, look: () => Promise<T | undefined>, told: () => string): Promise<T> {
+/** @param summary - Details for the error if the wait exceeds {@link WAIT_MS}. */
+export async function until<T>(what: string, look: () => Promise<T | undefined>, summary: () => string): Promise<T> {
   const end = performance.now() + WAIT_MS
   for (;;) {
     const found = await look()
     if (found !== undefined) return found
-    if (performance.now() > end) throw new Error(`${what}: not within ${WAIT_MS / 1000} s\n${told()}`)
+    if (performance.now() > end) throw new Error(`${what}: not within ${WAIT_MS / 1000} s\n${summary()}`)
     await pause(LOOK_EVERY_MS)
   }
 }

@@ -31,7 +31,7 @@ const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const missing = missingForArtifacts()
 const why = missing === undefined ? '' : ` (${missing})`
 
-/** How a program says its version, where it does. */
+/** The arguments that print each binary's version, if it has any. */
 const ASKED: Readonly<Record<string, readonly (readonly [string, ...string[]])[]>> = {
   kubernetes: [
     ['kubeadm', 'version', '-o', 'short'],
@@ -70,20 +70,20 @@ const ASKED: Readonly<Record<string, readonly (readonly [string, ...string[]])[]
   kubeconform: [['kubeconform', '-v']],
 }
 
-describe.skipIf(missing !== undefined)(`site artifacts${why}`, () => {
+describe.skipIf(missing !== undefined)(`the lab's artifacts${why}`, () => {
   beforeAll(async () => {
-    console.log(`Not as their publishers build them:\n  ${UPSTREAM_DIFFERENCES.join('\n  ')}`)
+    console.log(`Differences from the upstream builds:\n  ${UPSTREAM_DIFFERENCES.join('\n  ')}`)
     await ensureArtifacts(KEPT, DEFAULT_ARTIFACTS, (line) => console.log(line))
   })
 
   for (const artifact of inBuildOrder(ALL_ARTIFACTS).filter(({ name }) => ASKED[name] !== undefined)) {
     const id = artifactId(artifact)
-    test(`${id} is that`, async ({ skip }) => {
+    test(`${id} is the expected artifact`, async ({ skip }) => {
       const found = artifactStates(KEPT, [artifact]).find(({ state }) => state === 'built')
       const refusal = artifactStates(KEPT, [artifact])[0]?.why ?? 'not built here: npm run lab -- build --all'
       skip(found === undefined, `${id}: ${refusal}`)
       for (const [program, ...parameters] of ASKED[artifact.name] ?? []) {
-        // Some answer with their version and end as after a mistake.
+        // Some binaries print their version and exit with an error.
         const { stdout, stderr } = await promisify(execFile)(join(found?.folder ?? '', program), parameters).catch(
           (error: unknown) => error as { readonly stdout: string; readonly stderr: string },
         )
@@ -94,7 +94,7 @@ describe.skipIf(missing !== undefined)(`site artifacts${why}`, () => {
   }
 })
 
-describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
+describe.skipIf(missing !== undefined)(`the lab's registry${why}`, () => {
   const one = release('1.36.3')
   let folder: SiteContent
   let registry: Registry
@@ -112,7 +112,7 @@ describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
     await folder?.[Symbol.asyncDispose]()
   })
 
-  test('has every image that kubeadm asks for, under its name, with layers of the sizes that it says', async () => {
+  test('serves every image that kubeadm needs, with correct layer sizes', async () => {
     const kubeadm = join(artifactDirectory(KEPT, one.kubernetes), 'kubeadm')
     const { stdout } = await promisify(execFile)(kubeadm, ['config', 'images', 'list', '--kubernetes-version=v1.36.3'])
     const references = stdout.trim().split('\n')
@@ -133,7 +133,7 @@ describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
     }
   })
 
-  test('takes nothing, and comes back at its address', async () => {
+  test('rejects pushes and restarts at the same address', async () => {
     const upload = `${registry.url}/v2/pause/blobs/uploads/`
     expect((await fetch(upload, { method: 'POST' })).status).toBe(405)
     await registry.stop()
@@ -148,20 +148,20 @@ describe.skipIf(missing !== undefined)(`a site's registry${why}`, () => {
   })
 })
 
-test('the least set has what a node needs', () => {
+test('the minimal set has everything that a node needs', () => {
   const least = inBuildOrder(DEFAULT_ARTIFACTS).map(artifactId)
   expect(least).toEqual(
     expect.arrayContaining([...Object.values(release('1.36.3')), ...NODE_ARTIFACTS].map(artifactId)),
   )
 })
 
-test.skipIf(missing !== undefined)(`of a mirror, only what Debian signed is taken${why}`, async () => {
+test.skipIf(missing !== undefined)(`a mirror is used only for content that Debian signed${why}`, async () => {
   using parts = new DisposableStack()
   const kept = parts.adopt(mkdtempSync(join(tmpdir(), 'lab-index-')), (path) => rmSync(path, { recursive: true }))
   const lie = { at: '' }
   const passedOn = async (path: string): Promise<Buffer> => {
     const body = Buffer.from(await (await fetch(`${debianMirror()}${path}`)).arrayBuffer())
-    // One letter of the release that is signed, or one byte of the list that it has the sum of.
+    // Corrupt one character of the signed release, or one byte of the index that it has the checksum of.
     if (path.endsWith(lie.at)) body[1_000] = body[1_000]! ^ 1
     return body
   }

@@ -7,15 +7,15 @@ import { KEPT } from './kept.ts'
 import type { StorySite } from './story-site.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** Above those of machines that the hypervisor makes. */
+/** Above the numbers of the machines that the hypervisor creates. */
 const FIRST_NUMBER = 31
 
-/** Machines that somebody else installed, and lets the runner log in to. */
+/** Pre-installed machines that the runner can log in to. */
 export interface BareHosts extends AsyncDisposable {
   host(name: string): Machine
-  /** A spec of the site with these machines in the place of its VMs; the first is the control plane. */
+  /** A spec with these machines instead of VMs. The first is the control plane. */
   spec(): string
-  /** What somebody did who wanted to make a node by hand: packages, container runtime, kernel settings. */
+  /** Sets up a node manually: packages, container runtime and kernel settings. */
   prepareByHand(name: string): Promise<void>
 }
 

@@ -12,16 +12,16 @@ import { REPOSITORY, type StorySite } from './story-site.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PERSON = 'lin'
-/** What a page asks for at one go, a restored control plane among it. */
+/** The timeout for one code block of a guide, which may restore a control plane. */
 const BLOCK_MS = 20 * 60_000
 
-/** A clone of the repository on the runner's machine, where somebody follows a page. */
+/** A clone of the repository on the runner's machine, for following a guide. */
 export interface Checkout extends Disposable {
   readonly folder: string
   put(name: string, content: string | Buffer): void
-  /** Runs a block of a page as it stands, as bash that ends at the first command that fails. Returns what it printed. */
+  /** Runs a guide's code block unchanged in bash, stopping at the first failure. Returns its output. */
   run(block: string): Promise<string>
-  /** Asks for the branch to be merged that {@link run} has pushed, as its author does in a browser. */
+  /** Opens a pull request for the branch that {@link run} pushed. */
   openPull(branch: string): Promise<SimPullRequest>
 }
 
@@ -38,7 +38,7 @@ export async function openCheckout(site: StorySite): Promise<Checkout> {
   write('known_hosts', `${site.forge.knownHosts.trim()}\n`)
   write('gitconfig', `[user]\n  name = ${PERSON}\n  email = ${PERSON}@example.org\n`)
   mkdirSync(join(home, 'bin'))
-  // Host keys of github.com and gitlab.com are built in; those of this forge are not.
+  // The host keys of github.com and gitlab.com are built in, but this forge's are not.
   const slipway = `exec '${process.execPath}' '${join(ROOT, 'bin/slipway.js')}' --known-hosts '${join(home, 'known_hosts')}' "$@"`
   write('bin/slipway', `#!/bin/sh\n${slipway}\n`, 0o700)
   cpSync(join(artifactDirectory(KEPT, kubernetes('1.36.3')), 'kubectl'), join(home, 'bin/kubectl'))

@@ -20,7 +20,7 @@ spec:
   destroy: { approvals: 2, coolingOff: 0s }
 `
 
-/** A pod that keeps a line on a volume of the default class. */
+/** A pod that writes a line to a volume of the default storage class. */
 const DIARY = `apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: diary, namespace: default }
@@ -40,7 +40,7 @@ spec:
   volumes: [{ name: data, persistentVolumeClaim: { claimName: diary } }]
 `
 
-/** One worker more, which takes no pods but those that bear it, and a label on an old one. */
+/** Adds a tainted worker, and a label on an existing one. */
 function grown(site: StorySite): string {
   return site
     .spec(3)
@@ -48,11 +48,11 @@ function grown(site: StorySite): string {
     .replace('name: w-3,', "name: w-3, taints: ['homelab/slow=true:NoSchedule'],")
 }
 
-/** What a run's comment says but for times, keys, commits and ports, and for the order in which machines were done. */
+/** Normalizes a run comment: no durations, keys, commits, ports or machine order. */
 function shape(comment: string): string {
   const lines = comment
     .replace('<!-- slipway:run -->\n', '')
-    // What takes no second has no time.
+    // Steps that take under a second show no duration.
     .replace(/ in \d+ (s|min)\b/g, '')
     .replace(/SHA256:\S+`/g, '…`')
     .replace(/\b[0-9a-f]{7,8}\b/g, '…')
@@ -66,7 +66,7 @@ function shape(comment: string): string {
 }
 
 describe.skipIf(missing !== undefined)(
-  `the life of a cluster of real machines${missing === undefined ? '' : ` (${missing})`}`,
+  `the lifecycle of a cluster on real machines${missing === undefined ? '' : ` (${missing})`}`,
   () => {
     let site: StorySite
     beforeAll(async () => {
@@ -82,7 +82,7 @@ describe.skipIf(missing !== undefined)(
     const withRegistry = (spec: string): string =>
       spec.replace('ghcr.io: ', `quay.io: '${site.lab.registry}', ghcr.io: `)
 
-    /** What a step that was not needed would have changed: boots, and starts of what runs on a machine. */
+    /** What an unnecessary step would change: boot times and service starts. */
     const lives = async (spec: string, ...names: readonly string[]): Promise<readonly string[]> =>
       Promise.all(
         names.map((name) =>
@@ -100,7 +100,7 @@ describe.skipIf(missing !== undefined)(
       return { plan, run: await site.run(pull, (body) => ended.test(body)) }
     }
 
-    test('from a pull to three nodes that are Ready, and pods that see each other', async () => {
+    test('a pull request creates three Ready nodes whose pods reach each other', async () => {
       const spec = site.spec(2)
       const start = performance.now()
       const { plan, run } = await change(spec)
@@ -114,7 +114,7 @@ describe.skipIf(missing !== undefined)(
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1', 'w-2'))
     })
 
-    test('a second pass has nothing to do, and does nothing', async () => {
+    test('a second run has no steps and changes nothing', async () => {
       const spec = `# in the closet\n${site.spec(2)}`
       const before = await lives(spec, 'cp-1', 'w-1', 'w-2')
       expect(await site.stepsLeft(spec)).toEqual([])
@@ -124,7 +124,7 @@ describe.skipIf(missing !== undefined)(
       expect(await lives(spec, 'cp-1', 'w-1', 'w-2')).toEqual(before)
     })
 
-    test('a worker more with a label and a taint; others and what others wrote are left alone', async () => {
+    test('adding a worker with a label and a taint leaves other nodes and unmanaged settings alone', async () => {
       await site.kubectl(site.spec(2), 'label', 'node', 'w-1', 'somebody.else/owns=this')
       const spec = grown(site)
       const before = await lives(spec, 'cp-1', 'w-1', 'w-2')
@@ -149,7 +149,7 @@ describe.skipIf(missing !== undefined)(
       expect(await site.stepsLeft(spec)).toEqual([])
     })
 
-    test('it leaves when two people want it: drained, forgotten, destroyed; and comes back as a new machine', async () => {
+    test('with two approvals the worker is drained, removed and destroyed, and can return as a new machine', async () => {
       await site.runner.stop()
       site.allow({ destroys: 1, impact: 'data-loss' })
       await site.startRunner()
@@ -179,8 +179,8 @@ describe.skipIf(missing !== undefined)(
       console.log(`All of it:\n${measured(site)}`)
     })
 
-    test('a machine with another host key is never taken for the old one', async () => {
-      // A registry more: something of every machine is to be written anew.
+    test('a machine with a different host key is rejected', async () => {
+      // Adding a registry changes a file on every machine.
       const wanted = withRegistry(grown(site))
       const machine = site.machine('w-1')
       await machine.run(
@@ -201,7 +201,7 @@ describe.skipIf(missing !== undefined)(
     })
 
     test.skipIf(missingVolumes !== undefined)(
-      `a component makes volumes: directories of their nodes, which go with their claims${missingVolumes === undefined ? '' : ` (${missingVolumes})`}`,
+      `a component provisions local volumes, which are deleted with their claims${missingVolumes === undefined ? '' : ` (${missingVolumes})`}`,
       async () => {
         const spec = `${withRegistry(grown(site))}  components: { local-path: { default: true } }\n`
         const { plan, run } = await change(spec)
@@ -228,15 +228,15 @@ describe.skipIf(missing !== undefined)(
       },
     )
 
-    // Four drains take a minute or two: debian.test.ts has apt and the restart itself in every run.
+    // Four drains take a minute or two. debian.test.ts covers apt and the reboot in every run.
     test.for(ALL ? ['exhaustive sweep'] : [])(
-      'one whose system asks for a restart is drained for it, and is back before the run goes on',
+      'a node that needs a reboot is drained first and is back before the run continues',
       async () => {
         const spec = withRegistry(grown(site)).replace('spec:\n', 'spec:\n  upgrades: { osPackages: all }\n')
         const onEach = (script: string) =>
           Promise.all(['cp-1', 'w-1', 'w-2', 'w-3'].map((name) => site.on(spec, name, script)))
         const started = () => onEach('cut -d" " -f22 /proc/1/stat')
-        // What Debian has released since the lab was built is no part of this.
+        // Updates that Debian released after the lab was built are not under test.
         await onEach('mv /etc/apt/sources.list /root/')
         await site.on(spec, 'w-2', 'touch /run/reboot-required')
         const before = await started()
@@ -252,7 +252,7 @@ describe.skipIf(missing !== undefined)(
       },
     )
 
-    test('its end: two people name it, and everything of ours is gone, and nothing else', async () => {
+    test('with two approvals, destroying the cluster removes everything that Slipway manages and nothing else', async () => {
       await site.runner.stop()
       site.allow({ destroys: 4, impact: 'data-loss' })
       await site.startRunner()

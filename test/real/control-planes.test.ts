@@ -15,17 +15,17 @@ const TO = '1.36.3'
 const OLDER = '1.35.4'
 const missing = missingForLab() ?? missingForArtifacts()
 const missingOlder = missingForCi(kubernetes(OLDER))
-/** What they begin on: the older minor version, where it can be had. */
+/** The initial version: the older minor, if its artifacts are available. */
 const FROM = missingOlder === undefined ? OLDER : TO
-/** Without any, as on three small machines at home, pods run on the control planes. */
+/** Without workers, pods run on the control planes, as in a small homelab. */
 const WORKERS = process.env['SLIPWAY_SWEEP'] === 'all' ? 2 : 0
 const PLANES = ['cp-1', 'cp-2', 'cp-3']
 const NODES = [...PLANES, ...['w-1', 'w-2'].slice(0, WORKERS)]
-/** A client of the API that comes while one of three restarts or disappears is to wait no longer than this, in seconds. */
+/** The longest that an API client may wait while one of three control planes restarts or disappears, in seconds. */
 const MOST_SILENCE_S = 30
 
 describe.skipIf(missing !== undefined)(
-  `three control planes behind a balancer of the site${missing === undefined ? '' : ` (${missing})`}`,
+  `three control planes behind an external load balancer${missing === undefined ? '' : ` (${missing})`}`,
   () => {
     let site: StorySite
     let checkout: Checkout
@@ -47,7 +47,7 @@ describe.skipIf(missing !== undefined)(
       return site.run(pull)
     }
 
-    test('come from one pull', async () => {
+    test('are created by one pull request', async () => {
       const start = performance.now()
       const run = await merge(at(FROM))
       console.log(`Made in ${seconds(start)} s\n${measured(site)}`)
@@ -58,7 +58,7 @@ describe.skipIf(missing !== undefined)(
     })
 
     test.skipIf(missingOlder !== undefined)(
-      `are upgraded one after another, the API answers through it all, a pod of the shop stays${missingOlder === undefined ? '' : ` (${missingOlder})`}`,
+      `are upgraded one at a time while the API and a workload stay available${missingOlder === undefined ? '' : ` (${missingOlder})`}`,
       async () => {
         const watch = watchShop(site, at(TO))
         const start = performance.now()
@@ -77,7 +77,7 @@ describe.skipIf(missing !== undefined)(
       },
     )
 
-    test('one is lost and made anew, as the page says: etcd keeps its quorum, the API its voice', async () => {
+    test('keep etcd quorum and the API available while a lost one is recreated as the guide describes', async () => {
       const spec = at(TO)
       const watch = watchShop(site, spec)
       await site.machines.destroy('pve/402')

@@ -37,7 +37,7 @@ const REPOSITORY = {
 }
 const missing = missingForLab()
 
-/** What differs between the two: one takes the newest of everything, the other Debian's real containerd. */
+/** The two variants: one installs the latest of everything, the other Debian's own containerd. */
 const SETUPS = {
   'n-1': {
     kubernetes: '1.36.4',
@@ -95,7 +95,7 @@ const context = (): ActionContext => ({
   deadline: Date.now() + 180_000,
 })
 
-/** An air-gapped site: two machines that reach Debian's packages and a mirror with the others, and nothing else. */
+/** An air-gapped network: two machines that can reach only Debian's packages and a mirror of the rest. */
 async function site() {
   const parts = new AsyncDisposableStack()
   try {
@@ -177,7 +177,7 @@ async function site() {
 }
 
 describe.skipIf(missing !== undefined)(
-  `preparation of real Debian${missing === undefined ? '' : ` (${missing})`}`,
+  `host preparation on real Debian${missing === undefined ? '' : ` (${missing})`}`,
   () => {
     let place: Awaited<ReturnType<typeof site>>
     beforeAll(async () => {
@@ -199,7 +199,7 @@ describe.skipIf(missing !== undefined)(
       }
     })
 
-    test('looking changes nothing; applied once, nothing is left to do; a second pass changes nothing', async () => {
+    test('the check changes nothing, one apply completes the host, and a second apply changes nothing', async () => {
       const { lan, step, spec, sh } = await place.ofName('n-1', 1)
       const fresh = await sh(STATE)
       expect(await prepareHost.check(step, lan, context())).toBe('needed')
@@ -229,7 +229,7 @@ describe.skipIf(missing !== undefined)(
       })
     })
 
-    test('the machine is what the recipe says, in the words of its own programs', async () => {
+    test("the machine's own tools confirm the recipe", async () => {
       const { sh, step } = await place.ofName('n-1', 1)
       expect(await sh('hostname; hostnamectl --static')).toBe('n-1\nn-1')
       expect((await sh('apt-mark showhold')).split('\n').sort()).toEqual([
@@ -255,9 +255,9 @@ describe.skipIf(missing !== undefined)(
       expect(place.server.requested).toContain('/pkgs.k8s.io/core:/stable:/v1.36/deb/Release.key')
     })
 
-    test('the firewall lets in what it names, drops the rest, and leaves rules of others', async () => {
+    test('the firewall allows the listed traffic, drops the rest and keeps unmanaged rules', async () => {
       const { sh, machine } = await place.ofName('n-1', 1)
-      // Looks up no names, as Python's server of HTTP does before it listens.
+      // Avoids the name lookup that Python's HTTP server does before it listens.
       const listening = (unit: string, port: number): string =>
         `systemd-run -q --unit=${unit} python3 -c 'import socket, time; listening = socket.create_server(("", ${port})); time.sleep(600)'`
       await sh(`nft add table ip other; ${listening('lab-open', 30080)}; ${listening('lab-shut', 8080)}`)
@@ -269,7 +269,7 @@ describe.skipIf(missing !== undefined)(
       await sh('systemctl stop lab-open lab-shut')
     })
 
-    test('what drifted is seen, and put right in one pass', async () => {
+    test('drift is detected and corrected in one pass', async () => {
       const { lan, step, sh } = await place.ofName('n-1', 1)
       const prepared = await sh(SETTLED)
       const drifts = [
@@ -318,7 +318,7 @@ describe.skipIf(missing !== undefined)(
       ).rejects.toMatchObject({ code: 'host.no-version' })
     })
 
-    test('a package that would remove the container runtime is refused, and so is one that is only a name', async () => {
+    test('rejects a package that would remove the container runtime, and a virtual package', async () => {
       const { lan, step, sh } = await place.ofName('n-1', 1)
       const apply = (name: string): Promise<unknown> => {
         const packages = [...step.recipe.packages.filter((one) => !one.hold), { name, hold: false }]
@@ -331,7 +331,7 @@ describe.skipIf(missing !== undefined)(
       await expect(apply('nfs-client')).rejects.toThrow(/nfs-client is no package by itself/)
     })
 
-    test('an older run, another cluster and kubeadm by hand are refused before anything changes', async () => {
+    test("rejects a stale run, another cluster's host and a manual kubeadm node before changing anything", async () => {
       const { step, sh } = await place.ofName('n-1', 1)
       const { lan: newer } = await place.ofName('n-1', 5)
       const { lan: older } = await place.ofName('n-1', 4)
@@ -348,7 +348,7 @@ describe.skipIf(missing !== undefined)(
       expect(await sh(SETTLED)).toBe(before)
     })
 
-    test('security updates are seen and installed, and the machine restarts when its system asks for that', async () => {
+    test('detects and installs security updates, and reboots if they require it', async () => {
       const { lan, spec, step, sh } = await place.ofName('n-1', 1)
       const { target, mark } = step
       const source = (path: string): string => `deb [trusted=yes] ${place.server.url}/site/${path}`
@@ -383,7 +383,7 @@ touch /run/lab-was-here`)
 )
 
 const OS = { id: 'debian', version: '12', arch: process.arch === 'arm64' ? 'arm64' : 'amd64' }
-/** Everything that a pass could change: files, packages, holds, units and when they were started, settings, rules. */
+/** Everything that a pass could change: files, packages, holds, units and their start times, settings and rules. */
 const SETTLED = `
 find /etc /usr/local /var/lib/slipway /var/lib/dpkg/info -type f -not -path '*/ssl/*' -not -path /etc/fstab -not -name '*.dpkg-old' -exec sha256sum {} + -exec stat -c '%a %n' {} +
 dpkg-query -W -f '\${Package} \${Version} \${db:Status-Status}\\n'; apt-mark showhold; hostname

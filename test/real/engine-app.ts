@@ -14,20 +14,20 @@ import { appEnvironment } from '../support/app-environment.ts'
 import { collectedLog } from '../support/collected-log.ts'
 import { CLUSTER, REPO, type EngineSite } from './engine-site.ts'
 
-/** The machine of this cluster cannot be prepared: it is processes. No merge begins to. */
+/** This cluster's node is only a set of processes and cannot be prepared, so no merge may start a run. */
 const WAITING = `apiVersion: slipway.dev/v1alpha1
 kind: Policy
 spec: { apply: { onMerge: never } }
 `
 
-/** The app that the forge calls and the runner that asks it for work, beside a cluster that is there already. */
+/** The app and a runner for an existing cluster. */
 export interface EngineApp extends AsyncDisposable {
   readonly app: App
-  /** What both have logged, one line each. */
+  /** The log lines of both. */
   readonly logs: readonly string[]
 }
 
-/** Starts both for a site whose engine is pointed; the runner has the site's keys, as it would after a run. */
+/** Starts both for a cluster whose engine already syncs. The runner has the cluster's keys, as after a run. */
 export async function engineApp(site: EngineSite): Promise<EngineApp> {
   const { forge, keystore, repo } = site
   const parts = new AsyncDisposableStack()

@@ -18,8 +18,8 @@ const NEEDED: Readonly<Record<EngineName, readonly GitopsProgram[]>> = {
 }
 
 /**
- * Programs of an engine and of the API, built where they are missing; or what could not be had, by name.
- * @param folder - For the programs as the engine's images have them.
+ * The binaries of an engine and the API server, built if missing, or the names of those that are unavailable.
+ * @param folder - Where to lay out the binaries as in the engine's images.
  */
 export async function engineArtifacts(
   engine: EngineName,

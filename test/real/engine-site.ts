@@ -36,43 +36,43 @@ import { METALLB } from './small-chart.ts'
 
 export const REPO = 'jane/homelab'
 export const CLUSTER = 'real'
-/** Steps of a plan that need an API and no machine. */
+/** The step kinds that need only an API server and no machine. */
 const GITOPS: readonly StepKind[] = ['register-deploy-key', 'install-engine', 'point-engine', 'await-cluster']
 const STEP_MS = 300_000
-/** Fewer than the runner makes. */
+/** Fewer than the runner uses. */
 const ATTEMPTS = 3
 
 export interface EngineSiteOptions {
   /** `gitops:` of the spec, as YAML in one line. */
   readonly gitops: string
-  /** What is run, for people. */
+  /** The versions under test, for the log. */
   readonly versions: string
-  /** Programs of the API. */
+  /** The API server's binaries. */
   readonly kubernetes: string
   readonly etcd: string
   readonly helm?: string
   readonly images: Readonly<Record<string, LocalImage>>
-  /** What the site's mirror has: path → content. */
+  /** The mirror's contents by path. */
   readonly files: ReadonlyMap<string, string | Buffer>
-  /** Upstream's addresses that the mirror serves: `charts` and `manifests` of the spec's mirrors. */
+  /** The upstream URLs that the mirror serves, for `charts` and `manifests` in the spec's mirrors. */
   readonly mirrors: { readonly charts?: string; readonly manifests?: string }
 }
 
-/** A cluster that is an API with one node, its engine's real controllers, a forge with OpenSSH, and our runner. */
+/** An API server with one node, the engine's real controllers, a forge with OpenSSH, and the runner. */
 export interface EngineSite extends AsyncDisposable {
   readonly api: LocalApi
   readonly node: ProcessNode
   readonly lan: Lan
   readonly spec: ClusterSpec
-  /** As a repository would hold it. */
+  /** The spec as it would be committed. */
   readonly specText: string
   readonly forge: SimGithub
   readonly repo: RepoInfo
   readonly keystore: Keystore
   readonly git: OpensshControl
-  /** What this runner keeps, opened for another spec of the same cluster. */
+  /** The runner's state, opened for another spec of the same cluster. */
   openLan(spec: ClusterSpec): Promise<Lan & AsyncDisposable>
-  /** Deploy keys as the forge has them. */
+  /** The deploy keys that are registered with the forge. */
   readonly deployKey: {
     list(): Promise<readonly RecordedKey[]>
     /** All of them, or one. */
@@ -80,12 +80,12 @@ export interface EngineSite extends AsyncDisposable {
     /** The cluster's own key, or another one. */
     register(title?: string, publicKey?: string): Promise<RecordedKey>
   }
-  /** Runs the plan's steps that bring the engine and point it, with the runner's own actions. */
+  /** Runs the steps that install and configure the engine, with the runner's own actions. */
   bringEngine(): Promise<readonly string[]>
   run<K extends StepKind>(step: Step<K>, given?: Partial<ActionContext> & { readonly lan?: Lan }): Promise<void>
   plan(facts: Facts): readonly PlannedStep[]
   facts(): Promise<Facts>
-  /** A commit to the branch that the engine follows, as a person would push it. */
+  /** Pushes a commit to the branch that the engine syncs. */
   push(files: Readonly<Record<string, string | null>>): Promise<string>
   /** An object of the cluster. */
   get(path: string): Promise<Readonly<Record<string, unknown>> | undefined>
@@ -97,7 +97,7 @@ export async function engineSite(options: EngineSiteOptions): Promise<EngineSite
     const folder = parts.adopt(mkdtempSync(join(tmpdir(), 'slipway-engine-')), (path) =>
       rmSync(path, { recursive: true, force: true }),
     )
-    // Containers' changes lie above this machine's files, which asks for a file system that can do that.
+    // Containers are overlays on this machine's files, which needs a file system that supports them.
     const work = parts.adopt(mkdtempSync('/var/tmp/slipway-engine-'), (path) =>
       rmSync(path, { recursive: true, force: true }),
     )
@@ -174,7 +174,7 @@ export async function engineSite(options: EngineSiteOptions): Promise<EngineSite
         deadline: Date.now() + STEP_MS,
         ...rest,
       }
-      // As the runner does: what is alive may be busy again at the very look after it was in order.
+      // As in the runner: an object that was just ready can be progressing again at the next check.
       for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
         if ((await action.check(step, on, given)) === 'done') return
         await action.apply(step, on, given)
@@ -217,14 +217,14 @@ export async function engineSite(options: EngineSiteOptions): Promise<EngineSite
           author: 'ada',
           message: 'The bundle',
         })
-        const told: string[] = []
+        const timings: string[] = []
         for (const { step } of planned(noFacts(CLUSTER))) {
           if (!GITOPS.includes(step.kind)) continue
           const start = performance.now()
           await run(step.kind === 'await-cluster' ? { ...step, nodes: ['n-1'] } : step)
-          told.push(`${step.kind} ${((performance.now() - start) / 1000).toFixed(1)} s`)
+          timings.push(`${step.kind} ${((performance.now() - start) / 1000).toFixed(1)} s`)
         }
-        return told
+        return timings
       },
       push: (files) => forge.commit(REPO, { branch: 'main', files, author: 'ada', message: 'A change' }),
       async get(path) {
@@ -239,7 +239,7 @@ export async function engineSite(options: EngineSiteOptions): Promise<EngineSite
   }
 }
 
-/** The node is where its API is; its machine is never asked, so nothing listens at port 9. */
+/** The node has the API server's address. Its machine is never contacted, so nothing listens on port 9. */
 function specTextOf({ gitops, mirrors }: EngineSiteOptions, mirror: string, { host, port }: LocalApi): string {
   const charts = [
     `'${CHARTS.metallb.repository}': '${mirror}/metallb'`,
@@ -274,10 +274,10 @@ async function recorded({ id, title, publicKey, createdAt = '' }: DeployKey): Pr
   return { id, title, publicKey, fingerprint: await sshFingerprint(publicKey), registeredAt: createdAt }
 }
 
-/** Of a machine that is never asked. */
+/** For a machine that is never contacted. */
 const HOST_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'
 
-/** What a cluster has and this API lacks; `await-cluster` asks for it. */
+/** `await-cluster` expects CoreDNS, which a bare API server lacks. */
 async function coredns(api: LocalApi): Promise<void> {
   const labels = { 'k8s-app': 'kube-dns' }
   const containers = [{ name: 'coredns', image: 'registry.k8s.io/coredns/coredns:v1.14.2' }]
@@ -288,7 +288,7 @@ async function coredns(api: LocalApi): Promise<void> {
   if (status !== 201) throw new Error(`CoreDNS: ${status}`)
 }
 
-/** Serves a few files over HTTP, as a site's mirror does. */
+/** Serves a few files over HTTP, like a local mirror. */
 async function fileServer(
   files: ReadonlyMap<string, string | Buffer>,
   address: string,
@@ -308,7 +308,7 @@ async function fileServer(
   }
 }
 
-/** What this machine lacks for an engine's site, as one line. */
+/** The missing prerequisites for the engine tests, as one line. */
 export function missingForEngines(): string | undefined {
   return missingForGitServer() ?? missingForLab() ?? missingForArtifacts()
 }

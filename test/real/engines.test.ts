@@ -17,11 +17,11 @@ import { replaceIdentity } from './replace-identity.ts'
 
 const lacking = missingForEngines()
 const APPS = `clusters/${CLUSTER}/apps`
-/** Longest that anything is waited for; how long it took is told, not asserted. */
+/** The timeout for each wait. Durations are logged, not asserted. */
 const WAIT_MS = 240_000
-/** Within this, two owners of one object would have taken it from each other. */
+/** Long enough for two owners of one object to have overwritten each other. */
 const SETTLED_MS = 20_000
-/** How many times faster the runner's own patience with a failing engine runs out. */
+/** How many times shorter the runner's timeout for a failing engine is. */
 const FASTER = 40
 
 const APP = '/api/v1/namespaces/default/configmaps/app'
@@ -32,7 +32,7 @@ const list = (...resources: readonly string[]): string =>
   `apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources: [${['kept.yaml', ...resources].join(', ')}]\n`
 const configMap = (name: string, value: string): string =>
   `apiVersion: v1\nkind: ConfigMap\nmetadata: { name: ${name}, namespace: default }\ndata: { rev: ${value} }\n`
-/** Something is always there: Argo CD takes a kustomization without anything for a mistake. */
+/** Never empty, because Argo CD treats an empty kustomization as an error. */
 const KEPT_FILE = { [`${APPS}/kept.yaml`]: configMap('kept', 'always') }
 const app = (value: string): string => configMap('app', value)
 const sealed = async (recipient: string): Promise<string> => {
@@ -44,9 +44,9 @@ const sealed = async (recipient: string): Promise<string> => {
 interface Kind {
   readonly engine: EngineName
   readonly sops: boolean
-  /** What its controllers say when … */
+  /** The controllers' messages for each kind of failure. */
   readonly says: { readonly key: RegExp; readonly hostKey: RegExp; readonly broken: RegExp }
-  /** Asks for another look at what is applied, beyond what the engine does by itself. */
+  /** Requests an extra reconciliation of what is applied. */
   drifted?(site: EngineSite): Promise<void>
 }
 
@@ -81,7 +81,7 @@ const KINDS: readonly Kind[] = [
 ]
 
 describe.skipIf(lacking !== undefined).each(KINDS)(
-  `$engine, the real one${lacking === undefined ? '' : ` (${lacking})`}`,
+  `the real $engine${lacking === undefined ? '' : ` (${lacking})`}`,
   (kind) => {
     const { engine, sops, says } = kind
     let site: EngineSite
@@ -94,7 +94,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
         missing = artifacts.missing
         return
       }
-      told(`${artifacts.versions}, Kubernetes 1.36.3, OpenSSH`)
+      report(`${artifacts.versions}, Kubernetes 1.36.3, OpenSSH`)
       site = await engineSite({
         ...artifacts,
         gitops: `{ engine: ${engine}, ${engine === 'argocd' ? '' : 'interval: 10s, '}secrets: { sops: ${sops} } }`,
@@ -105,7 +105,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       rmSync(folder, { recursive: true, force: true })
     })
 
-    const told = (text: string): void => console.log(`${engine}: ${text}`)
+    const report = (text: string): void => console.log(`${engine}: ${text}`)
     const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
     const status = async (): Promise<EngineStatus> => engineStatus(site.lan, await site.lan.kube())
     const rev = async (): Promise<unknown> => ((await site.get(APP))?.['data'] as { rev?: string } | undefined)?.rev
@@ -135,7 +135,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
         return now.state === 'ready' && (commit === undefined || now.commit === commit)
       })
 
-    /** The runner waits for the cluster as at the end of a run; its patience of two minutes is shortened. */
+    /** Waits for the cluster as the runner does at the end of a run, with its two-minute timeout shortened. */
     async function problemOfRun(): Promise<unknown> {
       const start = Date.now()
       const clock = {
@@ -150,20 +150,20 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
         )
       } catch (error) {
         if (error instanceof Problem) return error
-        // Whoever looks again after a wait that was over finds the engine at its next try.
-        told(`a run ended with: ${String(error)}`)
+        // A check right after a finished wait can find the engine retrying.
+        report(`a run ended with: ${String(error)}`)
       }
       return undefined
     }
-    /** What is seen of a failure: by `slipway status`, from facts, and by the run, from the step that waits. */
+    /** A failure as `slipway status` reports it from facts, and as a run reports it from `await-cluster`. */
     async function failures(words: RegExp): Promise<readonly unknown[]> {
       const ms = await until(`a failure like ${words}`, async () => {
         const now = await status()
         return now.state === 'failed' && words.test(now.message ?? '')
       })
       const seen = engineProblem(engine, (await site.facts()).gitops?.status, CLUSTER)
-      told(`after ${seconds(ms)}: ${seen?.what}\n  → ${seen?.remedy}`)
-      // Between two tries of the engine nothing is wrong, and a run may come just then.
+      report(`after ${seconds(ms)}: ${seen?.what}\n  → ${seen?.remedy}`)
+      // The engine reports no failure between two attempts, and a run may check just then.
       let problem: unknown
       await until('a run that says so', async () => (problem = await problemOfRun()) !== undefined)
       return [seen, problem]
@@ -180,17 +180,17 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       if (missing !== undefined) context.skip(missing)
     }
 
-    test('is installed and pointed by the runner, and follows the repository', async (context) => {
+    test('is installed and configured by the runner, and syncs the repository', async (context) => {
       had(context)
       const steps = await site.bringEngine().catch((error: unknown) => {
-        told(`it was at this:\n${site.node.logs('')}`)
+        report(`logs:\n${site.node.logs('')}`)
         throw error
       })
-      told(steps.join(', '))
+      report(steps.join(', '))
       const without = [...site.node.skippedContainers].map((name) =>
         name.split(' ')[0]!.replace(/(-[0-9a-f]+)?-[^-]+$/, ''),
       )
-      told(`only said to run: ${[...new Set(without)].join(', ')}`)
+      report(`reported as running without a binary: ${[...new Set(without)].join(', ')}`)
       expect(await status()).toMatchObject({ state: 'ready', commit: expect.stringMatching(/^[0-9a-f]{40}$/) })
       await until(
         'the welcome',
@@ -200,10 +200,12 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       for (const kind of ['register-deploy-key', 'install-engine', 'point-engine']) expect(left).not.toContain(kind)
     })
 
-    test('installs a chart with its values, and after it what needs its definitions', async (context) => {
+    test('installs a chart with its values, then the objects that need its CRDs', async (context) => {
       had(context)
       const pool = '/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools/default'
-      told(`a pool for MetalLB: ${seconds(await until('the pool', async () => (await site.get(pool)) !== undefined))}`)
+      report(
+        `a pool for MetalLB: ${seconds(await until('the pool', async () => (await site.get(pool)) !== undefined))}`,
+      )
       expect(await site.get(pool)).toMatchObject({ spec: { addresses: ['198.51.100.10-198.51.100.20'] } })
       const controller = await site.get('/apis/apps/v1/namespaces/metallb-system/deployments/controller')
       expect(controller).toMatchObject({ spec: { template: { metadata: { labels: { everywhere: 'true' } } } } })
@@ -217,22 +219,22 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
         await push({ ...KEPT_FILE, [`${APPS}/kustomization.yaml`]: list('app.yaml'), [`${APPS}/app.yaml`]: app(value) })
         times.push(await until(`rev ${value}`, async () => (await rev()) === value))
       }
-      told(`push to applied, asked at once: ${times.map(seconds).join(', ')}`)
+      report(`push to applied, with a fetch request: ${times.map(seconds).join(', ')}`)
       await site.push({ [`${APPS}/app.yaml`]: app('four') })
-      // Argo CD looks every two to three minutes; that is not waited for.
+      // Argo CD polls only every two to three minutes, which is too long to wait.
       if (engine === 'argocd') await nudge()
-      told(`push to applied, by itself: ${seconds(await until('rev four', async () => (await rev()) === 'four'))}`)
+      report(`push to applied, by polling: ${seconds(await until('rev four', async () => (await rev()) === 'four'))}`)
       expect(await rev()).toBe('four')
     })
 
-    test.for(sops ? [engine] : [])('decrypts what is sealed to it, and nothing else', async (_engine, context) => {
+    test.for(sops ? [engine] : [])('decrypts only files that are encrypted to its key', async (_engine, context) => {
       had(context)
       const { recipient } = await site.lan.keys.ageKey()
       await push({
         [`${APPS}/kustomization.yaml`]: list('app.yaml', 'secret.enc.yaml'),
         [`${APPS}/secret.enc.yaml`]: await sealed(recipient),
       })
-      told(
+      report(
         `sealed to decrypted: ${seconds(await until('the Secret', async () => (await site.get(SECRET)) !== undefined))}`,
       )
       const secret = await site.get(SECRET)
@@ -245,32 +247,32 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       await inOrder(await push({ [`${APPS}/secret.enc.yaml`]: await sealed(recipient) }))
     })
 
-    test('puts drift right, and takes away what was taken out of the repository', async (context) => {
+    test('corrects drift and prunes objects that were removed from the repository', async (context) => {
       had(context)
       await (
         await site.lan.kube()
       ).patch({ apiVersion: 'v1', kind: 'ConfigMap', namespace: 'default', name: 'app' }, { data: { rev: 'by hand' } })
       await kind.drifted?.(site)
-      told(`drift put right: ${seconds(await until('rev four again', async () => (await rev()) === 'four'))}`)
+      report(`drift corrected: ${seconds(await until('rev four again', async () => (await rev()) === 'four'))}`)
       await push({
         [`${APPS}/kustomization.yaml`]: list(),
         [`${APPS}/app.yaml`]: null,
         ...(sops ? { [`${APPS}/secret.enc.yaml`]: null } : {}),
       })
-      told(`pruned: ${seconds(await until('no app', async () => (await site.get(APP)) === undefined))}`)
+      report(`pruned: ${seconds(await until('no app', async () => (await site.get(APP)) === undefined))}`)
       expect(await site.get(SECRET)).toBeUndefined()
     })
 
-    test('says what is wrong with a manifest, and goes on when it is mended', async (context) => {
+    test('reports an invalid manifest and recovers when it is fixed', async (context) => {
       had(context)
       await push({ [`${APPS}/kustomization.yaml`]: list('app.yaml'), [`${APPS}/app.yaml`]: app('5') })
       expect(await failures(says.broken)).toEqual(twice(says.broken, /Mend the manifest/))
       await push({ [`${APPS}/app.yaml`]: app('six') })
-      told(`mended: ${seconds(await until('rev six', async () => (await rev()) === 'six'))}`)
+      report(`fixed: ${seconds(await until('rev six', async () => (await rev()) === 'six'))}`)
       await inOrder()
     })
 
-    test('says that its deploy key is not accepted, and goes on when it is', async (context) => {
+    test('reports a rejected deploy key and recovers when it is accepted', async (context) => {
       had(context)
       await site.deployKey.remove()
       await nudge()
@@ -280,7 +282,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       await until('rev seven', async () => (await rev()) === 'seven')
     })
 
-    test('never takes another host key', async (context) => {
+    test('rejects a different host key', async (context) => {
       had(context)
       const back = await site.git.changeHostKey()
       await push({ [`${APPS}/app.yaml`]: app('eight') })
@@ -288,29 +290,29 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       expect(await rev()).toBe('seven')
       back()
       await nudge()
-      told(`the old host key again: ${seconds(await until('rev eight', async () => (await rev()) === 'eight'))}`)
+      report(`the old host key again: ${seconds(await until('rev eight', async () => (await rev()) === 'eight'))}`)
       await inOrder()
     })
 
-    test('misses no commit while its deploy key is replaced by one of another type, and that one again', async (context) => {
+    test('misses no commit while its deploy key is rotated to another type and back', async (context) => {
       had(context)
       const seen = await replaceDeployKey(site)
       expect(seen).toHaveLength(3)
-      for (const line of seen) told(line)
+      for (const line of seen) report(line)
     })
 
     test.for(sops ? [engine] : [])(
-      'opens every version of a sealed file while its age identity is replaced',
+      'decrypts every version of a SOPS file while its age key is rotated',
       async (_engine, context) => {
         had(context)
         const seen = await replaceIdentity(site)
         expect(seen).toHaveLength(3)
-        for (const line of seen) told(line)
+        for (const line of seen) report(line)
       },
     )
 
-    // The last one: whoever takes the namespace out of the repository again takes the quota with it.
-    test('leaves the labels of a namespace that the apps describe too', async (context) => {
+    // This test must come last: removing the namespace from the repository also removes the quota.
+    test('keeps the labels of a namespace that the apps also define', async (context) => {
       had(context)
       const quota = '/api/v1/namespaces/students/resourcequotas/slipway'
       await until('the quota', async () => (await site.get(quota)) !== undefined)
@@ -326,7 +328,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
           'apiVersion: v1\nkind: Namespace\nmetadata: { name: students, labels: { room: library } }\n',
       })
       await until('the label', async () => (await room()) === 'library')
-      // With the next commit everybody applies what is theirs again.
+      // The next commit makes each owner apply its objects again.
       await inOrder(await push({ [`${APPS}/kept.yaml`]: configMap('kept', 'still') }))
       await systemClock.sleep(SETTLED_MS)
       expect(await room()).toBe('library')

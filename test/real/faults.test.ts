@@ -8,10 +8,10 @@ import { allTraffic, traffic } from './traffic.ts'
 const missing = missingForLab() ?? missingForArtifacts()
 const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 const SEED = Number(process.env['SLIPWAY_SEED'] ?? 20)
-/** Faults that one cluster has while it is made; more of them at different steps cost little. */
+/** The number of faults per cluster. More faults at different steps cost little. */
 const AT_ONCE = 5
-/** Times that a person says `/slipway apply` before it counts as stuck. */
-const MOST_RUNS = 8
+/** How many `/slipway apply` retries are allowed before a run counts as stuck. */
+const MAX_RUNS = 8
 
 const STEPS = [
   'create-vm/cp-1',
@@ -35,7 +35,7 @@ const ON_MACHINES = [
   'join-node/w-1',
 ]
 
-/** Every step boundary for the runner, and the middle of apt, init and join for what runner, machine and site can do. */
+/** Runner faults at every step boundary, plus runner, machine and network faults during apt, init and join. */
 const POINTS: readonly Fault[] = [
   ...STEPS.flatMap((step) =>
     (['intent', 'done'] as const).map((when): Fault => ({ what: 'runner', step, when, afterMs: 0 })),
@@ -57,7 +57,7 @@ const POINTS: readonly Fault[] = [
   { what: 'registry', step: 'install-engine/flux', when: 'intent', afterMs: 0 },
 ]
 
-/** Groups of faults, one cluster each: all points in a seeded order, or the first group alone. */
+/** Groups of faults, one cluster each: all points in a seeded order, or only the first group. */
 const GROUPS: readonly (readonly Fault[])[] = (() => {
   const random = seeded(SEED)
   const order = POINTS.map((fault) => ({ fault, at: random() }))
@@ -70,11 +70,11 @@ const GROUPS: readonly (readonly Fault[])[] = (() => {
 })()
 
 describe.skipIf(missing !== undefined)(
-  `faults while real machines become a cluster, seed ${SEED}${missing === undefined ? '' : ` (${missing})`}`,
+  `faults while creating a cluster on real machines, seed ${SEED}${missing === undefined ? '' : ` (${missing})`}`,
   () => {
-    // Each on a site of its own, some at a time: they wait more than they compute.
+    // Each group has its own environment. Several run at once, because they mostly wait.
     test.concurrent.each(GROUPS.map((faults, n) => ({ faults, group: n + 1, name: faults.map(faultName).join('; ') })))(
-      'group $group, $name: it ends Ready, with nothing doubled',
+      'group $group, $name: the cluster becomes Ready and no step is repeated',
       async ({ faults }) => {
         await using site = await storySite({ kubernetes: ['1.36.3'] })
         const spec = site.spec(1)
@@ -82,13 +82,13 @@ describe.skipIf(missing !== undefined)(
         await site.plan(pull)
         const watch = watchFor(site, faults)
         await site.forge.merge(REPOSITORY, pull.number, 'ada')
-        const told: string[] = []
+        const history: string[] = []
         let run = await watch.meanwhile(site.run(pull, ended))
         for (let runs = 1; !run.includes('### `home`: done'); runs++) {
-          // A run that does not finish has to name the matter and the way on.
+          // A failed run must state the cause and the next action.
           expect(run).toMatch(/### `home`: failed/)
           expect(run).toContain('**Next:**')
-          told.push(
+          history.push(
             run
               .split('\n')
               .filter((line) => line.trim() !== '')
@@ -96,14 +96,14 @@ describe.skipIf(missing !== undefined)(
               .join(' · '),
             ...(await journalOf(site, run)),
           )
-          if (runs === MOST_RUNS) throw new Error(`it does not come to an end:\n${told.join('\n')}`)
+          if (runs === MAX_RUNS) throw new Error(`the run never completes:\n${history.join('\n')}`)
           const before = run
           await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
           run = await watch.meanwhile(site.run(pull, (body) => body !== before && ended(body)))
         }
         const happened = await watch.end()
         console.log(
-          `Happened:\n${happened.map((fault) => `  ${faultName(fault)}`).join('\n')}\nSaid on the way:\n${told.map((line) => `  ${line}`).join('\n')}`,
+          `Injected faults:\n${happened.map((fault) => `  ${faultName(fault)}`).join('\n')}\nRun comments:\n${history.map((line) => `  ${line}`).join('\n')}`,
         )
         expect(happened.map(faultName).sort()).toEqual(faults.map(faultName).sort())
         expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'name')).toBe('node/cp-1\nnode/w-1')
@@ -123,12 +123,12 @@ describe.skipIf(missing !== undefined)(
   },
 )
 
-/** What the machine that a stopped run names has to say itself: by the next run it may be gone. */
+/** Reads the journal of the machine that a failed run names, before the next run can remove it. */
 async function journalOf(site: StorySite, run: string): Promise<readonly string[]> {
   const machine = /✖ \*\*`((?:cp|w)-\d)`/.exec(run)?.[1]
   if (machine === undefined) return []
   const lines = 'journalctl --boot --no-pager --output short-precise --unit containerd --unit kubelet --lines 30'
-  // One that is off says so, and the next run is what counts.
+  // A machine that is off has no journal to read. The next run decides the test.
   const said = await site.machine(machine).run(lines).catch(String)
   return said.split('\n')
 }

@@ -4,27 +4,27 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { StepId } from '../../src/core/model/step.ts'
 import type { StorySite } from './story-site.ts'
 
-/** How often the journal is looked at: far below the shortest step that a fault is set into the middle of. */
-const LOOK_MS = 20
-/** Long enough for a pull or a download to have failed, short enough for a run to be still in its step. */
+/** The journal's poll interval, far shorter than any step that a fault interrupts. */
+const POLL_MS = 20
+/** Long enough to fail an image pull or a download, and short enough to end within the step. */
 const GONE_MS = 8_000
 const OFF_MS = 1_500
-/** As long as it takes somebody to find it out. */
+/** The time that an operator would take to notice the fault. */
 const FULL_MS = 30_000
-/** Where apt puts what it fetches, on a disk of its own that is full. */
+/** Mounts a full disk on apt's download directory. */
 const FILL = 'mount -t tmpfs -o size=64k tmpfs /var/cache/apt/archives && mkdir /var/cache/apt/archives/partial'
-/** A machine that has booted since has its own disk again. */
+/** A machine that has rebooted since no longer has the mount. */
 const CLEAR = 'umount --lazy /var/cache/apt/archives 2>/dev/null || true'
-/** Longest boot of a machine that another fault has hit. */
+/** The timeout for a machine to boot after another fault. */
 const BOOT_MS = 240_000
 const AGAIN_MS = 500
 
-/** Something that happens once, when the runner has written down that a step begins or has ended. */
+/** A fault that is injected once, when the runner's journal records the start or end of a step. */
 export interface Fault {
   readonly what: 'runner' | 'power' | 'sshd' | 'registry' | 'mirror' | 'disk'
   readonly step: StepId
   readonly when: 'intent' | 'done'
-  /** After that entry: 0 is the boundary itself, more is in the middle of it. */
+  /** The delay after that entry: 0 is the step boundary, and more is within the step. */
   readonly afterMs: number
 }
 
@@ -41,13 +41,15 @@ export function faultName({ what, step, when, afterMs }: Fault): string {
 }
 
 export interface Watch {
-  /** Ends it and says which faults happened. */
+  /** Stops watching and returns the faults that were injected. */
   end(): Promise<readonly Fault[]>
-  /** What is waited for, as long as the watch can do its work: a runner that it killed and could not start ends no run. */
+  /**
+   * Awaits a result, but fails if the watch does. A runner that was killed and could not restart would never finish.
+   */
   meanwhile<T>(work: Promise<T>): Promise<T>
 }
 
-/** Lets faults happen as their steps come. */
+/** Injects each fault when its step is reached. */
 export function watchFor(site: StorySite, faults: readonly Fault[]): Watch {
   const waiting = new Set(faults)
   const happened: Fault[] = []
@@ -62,7 +64,7 @@ export function watchFor(site: StorySite, faults: readonly Fault[]): Watch {
         await happen(site, fault)
         happened.push(fault)
       }
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   })()
   const broken = going.then(() => new Promise<never>(() => undefined))
@@ -94,7 +96,7 @@ function readJournal(site: StorySite): readonly Entry[] {
 
 async function happen(site: StorySite, { what, step }: Fault): Promise<void> {
   const machine = (): ReturnType<StorySite['machine']> => site.machine(step.slice(step.indexOf('/') + 1))
-  /** As soon as it is up: it may have lost power a moment ago. */
+  /** Waits for the machine first, because it may just have lost power. */
   const onMachine = async (script: string): Promise<void> => {
     for (const start = Date.now(); ; await sleep(AGAIN_MS)) {
       try {

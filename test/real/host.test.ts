@@ -32,7 +32,7 @@ const REPOSITORY = {
 describe.skipIf(missing !== undefined)(`a real machine${missing === undefined ? '' : ` (${missing})`}`, () => {
   hostContract('real Debian 12', preparedMachine)
 
-  test('a package that lost power while it was unpacked is whole after the next preparation', async () => {
+  test('the next preparation repairs a package that was being unpacked during a power loss', async () => {
     await using host = await preparedMachine()
     await host.run(CUT_OFF)
     await host.prepare()
@@ -41,13 +41,13 @@ describe.skipIf(missing !== undefined)(`a real machine${missing === undefined ? 
   })
 })
 
-/** As dpkg leaves a package whose files were half there: apt takes it for installed. */
+/** The state in which dpkg leaves a half-unpacked package. apt treats it as installed. */
 const CUT_OFF = `
 sed -i '/^Package: kubernetes-cni$/,/^$/ s/^Status: .*/Status: install reinstreq half-installed/' /var/lib/dpkg/status
 rm /opt/cni/bin/bridge
 `
 
-/** A machine of the lab on which the product's own preparation has run, and can run again. */
+/** A lab machine that Slipway has prepared and can prepare again. */
 async function preparedMachine(): Promise<HostUnderTest & { prepare(): Promise<void> }> {
   const parts = new AsyncDisposableStack()
   try {

@@ -7,12 +7,12 @@ import { FILE, REPOSITORY, storySite, type StorySite } from './story-site.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
-/** Everything that the other cluster is made of, by content. */
+/** A checksum of the other cluster's files. */
 const CONTENT = 'find /etc/kubernetes /var/lib/kubelet/config.yaml /etc/containerd -type f | sort | xargs sha256sum'
 const NODES = 'kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --no-headers'
 
 describe.skipIf(missing !== undefined)(
-  `machines that others have used before${missing === undefined ? '' : ` (${missing})`}`,
+  `previously used machines${missing === undefined ? '' : ` (${missing})`}`,
   () => {
     let site: StorySite
     let hosts: BareHosts
@@ -27,18 +27,18 @@ describe.skipIf(missing !== undefined)(
       await site?.[Symbol.asyncDispose]()
     })
 
-    /** Somebody comments `/slipway apply`; what the run says when it has ended. */
+    /** Comments `/slipway apply` and returns the final run comment. */
     const again = async (): Promise<string> => {
       const before = await site.run(pull, () => true)
       await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
       return site.run(pull, (body) => body !== before && /### `home`: (done|failed|refused)/.test(body))
     }
 
-    test('a cluster that somebody made with kubeadm is not touched, and the comment says what to do', async () => {
+    test('a manually created kubeadm cluster is not changed, and the comment says what to do', async () => {
       const other = hosts.host('w-1')
       const start = performance.now()
       await other.run('kubeadm init --kubernetes-version v1.36.3 --pod-network-cidr 10.99.0.0/16 > /root/init.log 2>&1')
-      console.log(`Another's control plane was made by hand in ${seconds(start)} s`)
+      console.log(`The other control plane was created manually in ${seconds(start)} s`)
       const before = await other.run(CONTENT)
       pull = await site.openPull({ [FILE]: hosts.spec() })
       await site.plan(pull)
@@ -53,7 +53,7 @@ describe.skipIf(missing !== undefined)(
       expect(left).toBe('')
     })
 
-    test('when it is out of that cluster the run goes on, to a registry that is gone, and is named', async () => {
+    test('once the machine has left that cluster, the run continues and fails on the unreachable registry by name', async () => {
       await hosts.host('w-1').run('kubeadm reset --force > /root/reset.log 2>&1')
       await site.lab.stopRegistry()
       const start = performance.now()
@@ -62,13 +62,13 @@ describe.skipIf(missing !== undefined)(
       expect(run).toContain('### `home`: failed')
       expect(run).toContain(new URL(site.lab.registry).host)
       expect(run).toContain('**Next:**')
-      // They name our repositories too, with keys of their own.
+      // They list the same apt repositories with their own keys.
       const named = await hosts.host('w-1').run('apt-get update 2>&1; ls /etc/apt/sources.list.d')
       expect(named).not.toMatch(/^E:/m)
       expect(named).toMatch(/^docker\.list\nkubernetes\.list\nslipway-docker\.list\nslipway-kubernetes\.list$/m)
     })
 
-    test('with the registry back it goes on: two nodes, pods that see each other, nothing left to do', async () => {
+    test('with the registry back, the run completes with two nodes whose pods reach each other', async () => {
       await site.lab.startRegistry()
       const start = performance.now()
       const run = await again()

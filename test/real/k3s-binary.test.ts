@@ -4,11 +4,11 @@ import { parse } from 'yaml'
 import { machinesOf } from '../../templates/machines/index.ts'
 import { homeSpec, vm } from '../unit/core/plan-spec.ts'
 
-/** The real program, where a contributor has it: it cannot be built from the module proxy. */
+/** The real binary, if it is installed. It cannot be built from the Go module proxy. */
 const program = execFileSync('sh', ['-c', 'command -v k3s || true'], { encoding: 'utf8' }).trim()
 
 describe.skipIf(program === '')(`a real k3s${program === '' ? ' (needs k3s on PATH)' : ''}`, () => {
-  test('knows every option that servers and agents are given', () => {
+  test('accepts every option that servers and agents are given', () => {
     const spec = homeSpec({
       kubernetes: {
         distribution: 'k3s',
@@ -38,7 +38,7 @@ describe.skipIf(program === '')(`a real k3s${program === '' ? ' (needs k3s on PA
     }
   })
 
-  test('says its version, saves snapshots and begins again from one, as backups ask it to', () => {
+  test('supports the version, snapshot and restore commands that backups use', () => {
     const k3s = (...argv: readonly string[]) => execFileSync(program, argv, { encoding: 'utf8' })
     expect(k3s('--version')).toMatch(/^k3s version v1\.\d+\.\d+\+k3s\d+ /)
     expect(k3s('etcd-snapshot', 'save', '--help')).toContain('--name ')

@@ -27,7 +27,7 @@ async function lab(...parameters: readonly string[]): Promise<{ readonly exit: n
 describe.skipIf(missing !== undefined)(`npm run lab${missing === undefined ? '' : ` (${missing})`}`, () => {
   afterAll(() => lab('down'))
 
-  test('machines outlive the command, take more beside them, and lose power without losing their disk', async () => {
+  test('machines outlive the command, more can be added, and their disks survive a power loss', async () => {
     expect(await lab('ssh', 'n-1')).toEqual({ exit: 1, said: 'the lab is not running\n' })
     const first = await lab('up', '1')
     expect([first.exit, first.said]).toEqual([

@@ -4,8 +4,8 @@ import { estimate } from '../../src/core/planner/estimate.ts'
 import type { StorySite } from './story-site.ts'
 
 /**
- * What each kind of step took, in the runner's own words, beside what the plan's estimate takes it for: longest of a
- * kind, in seconds, control planes by themselves.
+ * The longest measured duration of each step kind next to the plan's estimate, in seconds. Control planes are listed
+ * separately.
  */
 export function measured(site: StorySite): string {
   const longest = new Map<string, { took: number; readonly planned: number }>()

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /**
- * Blocks of a how-to page, as a reader copies them.
- * @param language - The word after the fence, e.g. `sh`.
+ * The code blocks of a how-to guide.
+ * @param language - The language of the code fence, e.g. `sh`.
  */
 export function blocksOf(page: string, language: string): readonly string[] {
   const text = readFileSync(join(import.meta.dirname, '../../docs/how-to', page), 'utf8')

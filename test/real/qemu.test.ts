@@ -30,9 +30,9 @@ import { caller } from '../unit/sim/proxmox-call.ts'
 import { KEPT } from './kept.ts'
 
 const missing = missingForLab() ?? missingForVirtualMachines()
-/** One emulated boot: half a minute on a quiet machine, ten times that where others build. */
+/** The timeout for one emulated boot, which takes 30 s on an idle machine and ten times that on a busy one. */
 const BOOT_MS = 15 * 60_000
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 const SCRIPT_MS = 120_000
 const REPOSITORY = {
@@ -42,7 +42,7 @@ const REPOSITORY = {
 }
 const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
 
-/** A simulated Proxmox VE with one true virtual machine behind it, and the runner's own way to both. */
+/** A simulated Proxmox VE backed by one real VM, and the runner's clients for both. */
 async function site() {
   const parts = new AsyncDisposableStack()
   try {
@@ -113,14 +113,14 @@ spec:
       machine: (): VirtualMachine => machines.machine('cp-1'),
       proxmox,
       call: caller(proxmox),
-      /** As the runner performs it: it was needed, and is done afterwards. */
+      /** Performs a step as the runner does, and asserts that it was needed before and is done afterwards. */
       async perform<K extends StepKind>(kind: K, of: Step<K> = step(kind)): Promise<readonly CheckResult[]> {
         const before = await actions[kind].check(of, lan, context())
         await actions[kind].apply(of, lan, context())
         return [before, await actions[kind].check(of, lan, context())]
       },
       step,
-      /** With the runner's own key, and the host key that it recorded; as root by sudo. */
+      /** Runs as root through sudo, with the runner's key and the recorded host key. */
       async on(script: string): Promise<string> {
         const { exit, stdout, stderr } = await lan.remote.run(
           step('await-host').target,
@@ -151,7 +151,7 @@ describe.skipIf(missing !== undefined)(
       const until = Date.now() + BOOT_MS
       while ([before, ''].includes(await place.on(BOOT_ID).catch(() => ''))) {
         if (Date.now() > until) throw new Error(`it did not boot again:\n${place.machine().console()}`)
-        await sleep(LOOK_MS)
+        await sleep(POLL_MS)
       }
     }
     beforeAll(async () => {
@@ -163,7 +163,7 @@ describe.skipIf(missing !== undefined)(
     afterAll(() => place?.[Symbol.asyncDispose](), SCRIPT_MS)
 
     test(
-      'made and started by the steps of a plan, it has the user, the key and the address that the API was given',
+      'is created and started by plan steps, with the configured user, key and address',
       async () => {
         await place.perform('fetch-image')
         expect(await place.perform('create-vm')).toEqual(['needed', 'done'])
@@ -182,13 +182,13 @@ describe.skipIf(missing !== undefined)(
             `/usr/lib/apt/apt-helper download-file ${place.debian}/dists/bookworm/Release /root/Release >&2; cat /etc/apt/sources.list`,
           ),
         ).toBe(`deb [trusted=yes] ${place.debian} bookworm main`)
-        // What a container of the lab cannot: a module of its own kernel.
+        // A lab container cannot load a kernel module, but a VM can.
         expect(await place.on('modprobe dummy && lsmod | grep -c ^dummy')).toBe('1')
       },
       BOOT_MS,
     )
 
-    test('the agent inside answers through the API', async () => {
+    test('has a guest agent that responds through the API', async () => {
       expect((await place.call('GET', `${AGENT}/network-get-interfaces`)).data.result).toContainEqual(
         expect.objectContaining({
           'ip-addresses': expect.arrayContaining([expect.objectContaining({ 'ip-address': place.address })]),
@@ -203,14 +203,14 @@ describe.skipIf(missing !== undefined)(
     })
 
     test(
-      'it loses its power, starts and reboots, and keeps its disk and its host key',
+      'keeps its disk and host key across a power loss and a reboot',
       async () => {
         firstBoot = await place.on(BOOT_ID)
         let start = performance.now()
         await place.machine().save()
         says('memory and disk saved', start)
 
-        // Another search domain of the hypervisor makes another drive, by which cloud-init takes the machine for a new one.
+        // Changing the hypervisor's search domain regenerates the cloud-init drive, so cloud-init sees a new instance.
         const { files } = place.step('prepare-host').recipe
         const { path, content } = files.find((file) => file.path.startsWith('/etc/cloud/'))!
         place.proxmox.control.setConfig(401, { searchdomain: 'home.arpa' })
@@ -224,7 +224,7 @@ describe.skipIf(missing !== undefined)(
         says('power on after it was cut, to SSH', start)
         expect(await place.on('cat /root/file')).toBe('kept')
 
-        // A boot is half a minute of emulation: with KVM, or where time is no matter.
+        // An emulated boot takes 30 s, so this needs KVM or an exhaustive run.
         if (!ALL && (await detectAccelerator(place.image)) !== 'kvm') return
         const second = await place.on(BOOT_ID)
         start = performance.now()
@@ -237,7 +237,7 @@ describe.skipIf(missing !== undefined)(
     )
 
     test(
-      'reset in the middle of its work, it is back where it was saved in seconds, and so it is when it is off',
+      'returns to its snapshot within seconds, whether it is running or off',
       async () => {
         expect((await place.call('POST', '/nodes/pve1/qemu/401/status/reset')).status).toBe(200)
         await expect
@@ -257,7 +257,7 @@ describe.skipIf(missing !== undefined)(
     )
 
     test(
-      'destroyed by its step, nothing of it is left',
+      'leaves nothing behind when it is destroyed',
       async () => {
         const destroy: Step<'destroy-vm'> = { ...place.step('start-vm'), kind: 'destroy-vm' }
         expect(await place.perform('destroy-vm', destroy)).toEqual(['needed', 'done'])

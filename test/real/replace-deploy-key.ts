@@ -22,14 +22,14 @@ import { CLUSTER, type EngineSite } from './engine-site.ts'
 
 const APPS = `clusters/${CLUSTER}/apps`
 const APP = '/api/v1/namespaces/default/configmaps/commits'
-/** Commits before the rotation begins and after it has ended. */
+/** The number of commits before and after the rotation. */
 const AROUND = 3
 /**
- * Of a busy machine, and not of a key: a look that took too long, and two of the engine's own writers at once. The next one was
- * good, since every commit has to come.
+ * Errors caused by a busy machine and not by a key: a timeout, or a conflict between two of the engine's writers. They
+ * are transient, because the test also requires every commit to be applied.
  */
 const PASSING = /deadline exceeded|the object has been modified/
-/** Turns of the app and the runner; one that waits for a fetch is asked again. */
+/** The most app and runner iterations. Waiting for a fetch takes several. */
 const TURNS = 60
 
 /** Commits that each add a line to what the engine applies. */
@@ -58,15 +58,16 @@ function traffic(site: EngineSite, webhook: () => Promise<void>): Arrivals {
 }
 
 /**
- * Takes a rotation through all of its states: the core says who is next, the forge's client and the runner act.
- * @param type - Of the new key.
+ * Runs a rotation through all its states. The core picks the next action, and the forge client or the runner performs
+ * it.
+ * @param type - The type of the new key.
  */
 async function rotate(site: EngineSite, type: KeyType): Promise<readonly string[]> {
   const { spec } = site
   await using lan = await site.openLan({ ...spec, gitops: { ...spec.gitops, keyType: type } })
   const [old] = await site.deployKey.list()
   if (old === undefined) throw new Error('the forge has no deploy key')
-  const told: string[] = []
+  const lines: string[] = []
   let rotation: Rotation = {
     id: 'r-1',
     cluster: CLUSTER,
@@ -78,14 +79,14 @@ async function rotate(site: EngineSite, type: KeyType): Promise<readonly string[
   }
   for (let turn = 0; turn < TURNS; turn++) {
     const move = nextAction(rotation)
-    if (move.by === 'nobody') return told
+    if (move.by === 'nobody') return lines
     const start = performance.now()
     const event = move.by === 'app' ? await asApp(site, rotation, old) : await asRunner(lan, rotation, move.act)
     if (event === undefined) continue
     rotation = advanceRotation(rotation, event)
-    told.push(`${rotation.state} ${((performance.now() - start) / 1000).toFixed(1)} s`)
+    lines.push(`${rotation.state} ${((performance.now() - start) / 1000).toFixed(1)} s`)
   }
-  throw new Error(`still ${rotation.state} after ${TURNS} turns: ${told.join(', ')}`)
+  throw new Error(`still ${rotation.state} after ${TURNS} turns: ${lines.join(', ')}`)
 }
 
 async function asApp(site: EngineSite, rotation: Rotation, old: RecordedKey): Promise<RotationEvent> {
@@ -112,22 +113,22 @@ async function asRunner(lan: Lan, rotation: Rotation, act: RunnerAction): Promis
 }
 
 /**
- * Replaces the deploy key by one of the other type and that one by one of the first again, while commits arrive every few
- * seconds. None may be missed, nothing may fail meanwhile, and the keys of before read nothing any more.
- * @returns what it saw, for people.
+ * Rotates the deploy key to the other type and back while commits arrive every few seconds. No commit may be missed,
+ * nothing may fail, and the old keys must stop working.
+ * @returns Lines for the test log.
  */
 export async function replaceDeployKey(site: EngineSite): Promise<readonly string[]> {
-  const told: string[] = []
+  const lines: string[] = []
   const keys = [await site.lan.keys.deployKey()]
   const first = site.spec.gitops.keyType ?? DEFAULT_KEY_TYPE
   const other = first === 'ed25519' ? 'rsa-4096' : 'ed25519'
   const arriving = traffic(site, async () => {
-    // It looks by itself only every few minutes, and otherwise when the forge calls.
+    // The engine polls only every few minutes and otherwise relies on webhooks.
     if (site.spec.gitops.engine === 'argocd') await requestReconcile(site.lan, await site.lan.kube(), '')
   })
   await arriving.more(AROUND)
   for (const type of [other, first] as const) {
-    told.push(`to ${type}: ${(await rotate(site, type)).join(', ')}`)
+    lines.push(`to ${type}: ${(await rotate(site, type)).join(', ')}`)
     await arriving.more(AROUND)
     keys.push(await site.lan.keys.deployKey())
   }
@@ -144,10 +145,10 @@ export async function replaceDeployKey(site: EngineSite): Promise<readonly strin
   for (const gone of keys.slice(0, -1))
     await expect(readsWith(site, gone.privateKey)).rejects.toMatchObject({ code: 'git.refused' })
   await readsWith(site, now.privateKey)
-  return [...told, arriving.told()]
+  return [...lines, arriving.summary()]
 }
 
-/** A fetch as anybody with this key would try it. */
+/** Tries to fetch the repository with this key. */
 async function readsWith(site: EngineSite, privateKey: string): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-key-'))
   try {

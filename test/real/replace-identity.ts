@@ -19,13 +19,13 @@ import { engineApp } from './engine-app.ts'
 import { CLUSTER, REPO, type EngineSite } from './engine-site.ts'
 
 const APPS = `clusters/${CLUSTER}/apps`
-/** Changed by a commit every so often, through all of it. */
+/** Changed by periodic commits throughout the test. */
 const BUSY = `${APPS}/busy.enc.yaml`
-/** Changed by nobody but the rotation. */
+/** Changed only by the rotation. */
 const QUIET = `${APPS}/quiet.enc.yaml`
-/** Sealed by somebody whose clone is behind. */
+/** Encrypted by a user with an outdated clone. */
 const LATE = `${APPS}/late.enc.yaml`
-/** Commits before the rotation begins and after it has ended. */
+/** The number of commits before and after the rotation. */
 const AROUND = 3
 const secretPath = (name: string): string => `/api/v1/namespaces/default/secrets/${name}`
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')
@@ -34,7 +34,7 @@ const listOf = (...names: readonly string[]): string =>
 const secretOf = (name: string, values: readonly string[]): string =>
   `apiVersion: v1\nkind: Secret\nmetadata:\n    name: ${name}\n    namespace: default\nstringData:\n${values.map((key) => `    ${key}: value of ${key}\n`).join('')}`
 
-/** One thing at a time: what is pushed onto a commit that is no longer the newest would be refused by the forge. */
+/** Serializes pushes, because the forge rejects a push that is not based on the latest commit. */
 function turns(): <T>(what: () => Promise<T>) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve()
   return (what) => {
@@ -44,7 +44,7 @@ function turns(): <T>(what: () => Promise<T>) => Promise<T> {
   }
 }
 
-/** Lets people pass, or wait until they are let on. */
+/** A gate that lets callers pass, or holds them until it opens. */
 function crossing() {
   let stopped = Promise.withResolvers<void>()
   stopped.resolve()
@@ -57,19 +57,19 @@ function crossing() {
   }
 }
 
-/** A person with a clone of the repository and an identity of her own. */
+/** A user with a clone of the repository and their own age key. */
 async function personAt(site: EngineSite) {
   const { identity, recipient } = await newAgeKey()
   const identities = parseIdentities(identity, { file: 'keys.txt' })
   const read = async (path: string): Promise<string> => (await site.forge.readFile(REPO, 'main', path)) ?? ''
-  /** As `slipway secrets encrypt` seals: to those whom `.sops.yaml` names. */
+  /** Encrypts like `slipway secrets encrypt`, to the recipients in `.sops.yaml`. */
   async function sealed(file: string, clear: string, config: string): Promise<string> {
     const rule = ruleFor(parseCreationRules(config, '.sops.yaml'), '.sops.yaml', file)
     if (rule === undefined) throw new Error(`no rule for ${file}`)
     const options = { file, format: 'yaml', selection: KUBERNETES_SELECTION, now: new Date() } as const
     return text(await encryptFile(clear, { ...options, keyGroups: rule.keyGroups }))
   }
-  /** As `slipway secrets edit` writes: whoever read the file reads it still. */
+  /** Edits like `slipway secrets edit`, which keeps the file's recipients. */
   async function edited(file: string, clear: string): Promise<string> {
     const options = { file, format: 'yaml', identities, now: new Date() } as const
     return text((await editFile(await read(file), clear, options)).content)
@@ -79,13 +79,13 @@ async function personAt(site: EngineSite) {
   return { recipient, read, sealed, edited, opens }
 }
 
-/** Commits that each add a value to a sealed file, by somebody who opens it. */
+/** Commits that each add a value to an encrypted file. */
 function traffic(site: EngineSite, change: (values: readonly string[]) => Promise<void>): Arrivals {
   const values: string[] = []
   return arrivals(
     async (value) => {
       values.push(value)
-      // As it is now: others are waiting for their turn.
+      // Read the current version, because other pushes are queued.
       await change([...values])
     },
     async () => {
@@ -105,7 +105,7 @@ function traffic(site: EngineSite, change: (values: readonly string[]) => Promis
   )
 }
 
-/** Identities that the cluster has at this moment. */
+/** The age keys that the cluster has now. */
 async function inCluster(site: EngineSite): Promise<readonly string[]> {
   const secret = await site.get('/api/v1/namespaces/flux-system/secrets/sops-age')
   const { 'age.agekey': keys = '' } = (secret?.['data'] ?? {}) as Readonly<Record<string, string>>
@@ -113,8 +113,8 @@ async function inCluster(site: EngineSite): Promise<readonly string[]> {
 }
 
 /**
- * Replaces the age identity of a cluster with Flux while a sealed file changes: every version of it is opened.
- * @returns what it saw, for people.
+ * Rotates the age key of a Flux cluster while an encrypted file keeps changing. Every version must be decrypted.
+ * @returns Lines for the test log.
  */
 export async function replaceIdentity(site: EngineSite): Promise<readonly string[]> {
   await using both = await engineApp(site)
@@ -143,7 +143,7 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
   })
   await arriving.more(AROUND)
 
-  const told: string[] = []
+  const timings: string[] = []
   const start = performance.now()
   const state = async (): Promise<IdentityRotation | undefined> =>
     (await identityRotationOf(app, repo, CLUSTER))?.rotation
@@ -164,10 +164,10 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
     async () => {
       const now = await state()
       const line = `${now?.state}${now?.trouble === undefined ? '' : ` (${now.trouble.problem.what})`}`
-      if (told.at(-1)?.startsWith(`${line} `) !== true)
-        told.push(`${line} ${((performance.now() - start) / 1000).toFixed(1)} s`)
+      if (timings.at(-1)?.startsWith(`${line} `) !== true)
+        timings.push(`${line} ${((performance.now() - start) / 1000).toFixed(1)} s`)
       if (now?.state !== 'offered') return now?.state === 'done' ? now : undefined
-      // Whoever reads the first pull takes longer than the next commit.
+      // The first pull request stays in review until after the next commit.
       if (pulls.conflicting === 0) await arriving.commit()
       await inTurn(async () => {
         const pull = await site.forge.pull(REPO, now.pull)
@@ -177,8 +177,8 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
           pulls.merged += 1
           commits.open()
         } catch {
-          // Somebody has changed the same file since, so a person asks for another one, and the others to wait for it: a
-          // busy machine seals more slowly than they commit.
+          // The file has changed since, so a user requests a new pull request and pauses the commits. On a busy
+          // machine, re-encrypting takes longer than the commit interval.
           commits.stop()
           await site.forge.close(REPO, now.pull, 'ada')
           pulls.conflicting += 1
@@ -187,7 +187,7 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
         }
         if (!behind) return
         behind = false
-        // In a clone that is behind, `.sops.yaml` names the old recipient still.
+        // In an outdated clone, `.sops.yaml` still lists the old recipient.
         await push({
           [LATE]: await person.sealed(LATE, secretOf('late', ['first']), config),
           [`${APPS}/kustomization.yaml`]: listOf('busy.enc.yaml', 'quiet.enc.yaml', 'late.enc.yaml'),
@@ -195,17 +195,17 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
       })
       return undefined
     },
-    () => [...told, ...both.logs.slice(-30)].join('\n'),
+    () => [...timings, ...both.logs.slice(-30)].join('\n'),
   )
   await arriving.more(AROUND)
   await arriving.end()
 
-  // What was sealed from a commit that is no longer the newest is not offered.
+  // Files that were re-encrypted from an outdated commit get no pull request.
   const sealings = both.logs.filter((line) => line.includes(`rotation for ${CLUSTER}: sealed`)).length
   expect([...arriving.seen.keys()].sort()).toEqual([...arriving.pushed.keys()].sort())
   expect([...arriving.failures]).toEqual([])
   expect(pulls.conflicting).toBeGreaterThan(0)
-  // What came late was sealed anew by a second pull.
+  // A second pull request re-encrypted the late file.
   expect(pulls.merged).toBeGreaterThan(1)
   for (const name of ['quiet', 'late']) expect(await site.get(secretPath(name))).toBeDefined()
 
@@ -223,7 +223,7 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
   }
   expect(await person.read('.sops.yaml')).toBe(config.replace(before.recipient, now.recipient))
 
-  // What is sealed to the old identity alone stays shut now.
+  // A file that is encrypted only to the old key can no longer be decrypted.
   const kustomization = `${APPS}/kustomization.yaml`
   await push({
     [`${APPS}/shut.enc.yaml`]: await person.sealed(
@@ -250,8 +250,8 @@ export async function replaceIdentity(site: EngineSite): Promise<readonly string
   const secrets = [before.identity, now.identity, 'value of c1']
   expect(secrets.filter((secret) => both.logs.some((line) => line.includes(secret)))).toEqual([])
   return [
-    `${told.join(', ')}; sealed ${sealings} times, ${pulls.merged} pulls merged, ${pulls.conflicting} closed for a conflict`,
-    `of a sealed file ${arriving.told()}`,
+    `${timings.join(', ')}; re-encrypted ${sealings} times, ${pulls.merged} pull requests merged, ${pulls.conflicting} closed for a conflict`,
+    `encrypted file: ${arriving.summary()}`,
     `of a file sealed to the old identity alone: ${refusal}`,
   ]
 }

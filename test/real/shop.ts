@@ -4,10 +4,10 @@ import type { StorySite } from './story-site.ts'
 import { SERVE } from './traffic.ts'
 
 const KUBECTL = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
-/** Each look is a connection of its own, which costs both ends; the pods' own probes come as often. */
-const LOOK_MS = 1_000
+/** Each probe opens its own connection, which costs both ends. The pods' own probes have the same interval. */
+const POLL_MS = 1_000
 
-/** Two pods of which one has to stay: a drain has to wait for its successor. */
+/** Two pods with a disruption budget of one, so a drain must wait for the replacement. */
 const SHOP = `apiVersion: apps/v1
 kind: Deployment
 metadata: { name: shop, namespace: default }
@@ -30,7 +30,7 @@ metadata: { name: shop, namespace: default }
 spec: { minAvailable: 1, selector: { matchLabels: { app: shop } } }
 `
 
-/** Lets a shop open, on the machines of this spec. */
+/** Deploys the sample workload on the machines of this spec. */
 export async function openShop(site: StorySite, spec: string): Promise<void> {
   await site.on(
     spec,
@@ -40,16 +40,16 @@ export async function openShop(site: StorySite, spec: string): Promise<void> {
 }
 
 export interface ShopSeen {
-  /** Least pods that were ready at any look. */
+  /** The fewest ready pods in any probe. */
   readonly least: number
   readonly looks: number
-  /** Longest time in which no look was answered by the API, in seconds. */
+  /** The longest time without a response from the API, in seconds. */
   readonly silentSeconds: number
 }
 
 /**
- * Looks at the shop as people from outside do: each comes by himself, and does not wait for one whose request hangs with an
- * API server that has just lost its etcd.
+ * Probes the workload like independent clients. A probe does not wait for an earlier one, which may hang on an API
+ * server that has just lost its etcd.
  */
 export function watchShop(site: StorySite, spec: string): { end(): Promise<ShopSeen> } {
   const stop = new AbortController()
@@ -72,9 +72,9 @@ export function watchShop(site: StorySite, spec: string): { end(): Promise<ShopS
   const going = (async () => {
     const under: Promise<void>[] = []
     while (!stop.signal.aborted) {
-      // The next one that is answered says for how long there was none.
+      // The next successful probe measures the gap.
       under.push(look().catch(() => undefined))
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
     heard()
     const seen = { least, looks, silentSeconds: Math.round(silentMs / 100) / 10 }

@@ -16,7 +16,7 @@ spec:
       schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
 `
 
-/** What a Helm repository has to say of MetalLB: its definitions, and a Deployment that shows one of our values. */
+/** A minimal MetalLB chart: its CRDs, and a Deployment that exposes one of Slipway's values. */
 export const METALLB: ReadonlyMap<string, Buffer> = new Map(
   Object.entries({
     '/metallb/index.yaml': `apiVersion: v1

@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 
 /**
- * `npm run test:real`, and with `-- --all` every point at which something can go wrong instead of a sample; the rest
- * goes to vitest as it is.
+ * The entry point of `npm run test:real`. With `-- --all`, it tries every fault point instead of a sample. Other
+ * arguments are passed to Vitest.
  */
 const given = process.argv.slice(2)
 const all = given.includes('--all')

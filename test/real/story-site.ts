@@ -43,12 +43,12 @@ import { KEPT } from './kept.ts'
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
 const ROOT = join(import.meta.dirname, '../..')
-/** A cluster from nothing takes a minute on a quiet machine; this is for one where others build. */
-const PATIENCE_MS = 25 * 60_000
-/** Longer than anything takes on a machine that nobody else uses. */
+/** Creating a cluster takes a minute on an idle machine. This timeout allows for a busy one. */
+const TIMEOUT_MS = 25 * 60_000
+/** Longer than any wait on an idle machine. */
 const LONG_MS = 5 * 60_000
-const LOOK_MS = 300
-/** Only the hypervisor's own tasks: what its machines do takes the time it takes. */
+const POLL_MS = 300
+/** Speeds up only the hypervisor's own tasks. The machines run in real time. */
 const HYPERVISOR_SPEED = 60
 const SCRIPT_MS = 120_000
 const FLUX = '2.9.4'
@@ -57,30 +57,30 @@ const SIZES = {
   'control-plane': 'cores: 2, memory: 4GiB, disk: 40GiB',
   worker: 'cores: 4, memory: 8GiB, disk: 60GiB',
 } as const
-/** Those that the lab's least set of artifacts has; the Deployment of the fourth is left out of Flux's manifests. */
+/** The controllers in the lab's minimal artifact set. The fourth one's Deployment is removed from Flux's manifests. */
 const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
 
 export interface StoryOptions {
   readonly kubernetes: readonly KubernetesVersion[]
-  /** Further controllers that the site's registry has. */
+  /** Additional controllers in the local registry. */
   readonly controllers?: readonly ControllerImage[]
   /** Changes to `allow` of `runner.yaml`. */
   readonly allow?: Readonly<Record<string, unknown>>
-  /** The `slipway` that runs as app and runner. Default: that of the checkout. */
+  /** The `slipway` command for the app and the runner. Defaults to the checkout's. */
   readonly command?: Command
 }
 
 interface SpecOptions {
   readonly version?: string
-  /** More than one stand behind the site's balancer. */
+  /** Multiple control planes are put behind the lab's load balancer. */
   readonly controlPlanes?: number
-  /** Further sections of the spec. */
+  /** Additional sections of the spec. */
   readonly more?: string
 }
 
 /**
- * A site without an uplink, with everything but hypervisor and forge real: Debian machines, packages and images from
- * mirrors, OpenSSH-served Git, app and runner as processes of the command that ships.
+ * An air-gapped environment in which everything except the hypervisor and the forge is real: Debian machines, mirrored
+ * packages and images, Git over OpenSSH, and the app and runner as processes of the shipped command.
  */
 export interface StorySite extends AsyncDisposable {
   readonly forge: SimForge
@@ -88,11 +88,11 @@ export interface StorySite extends AsyncDisposable {
   readonly lab: Site
   readonly machines: NspawnMachines
   readonly proxmox: SimProxmox
-  /** Requests to Proxmox with their answers, in order. */
+  /** The requests to Proxmox and their responses, in order. */
   readonly exchanges: readonly Exchange[]
   readonly folder: string
   readonly app: Child
-  /** The newest one. */
+  /** The most recently started runner. */
   readonly runner: Child
   startRunner(): Promise<Child>
   allow(changes: Readonly<Record<string, unknown>>): void
@@ -101,12 +101,12 @@ export interface StorySite extends AsyncDisposable {
   spec(workers: number, options?: SpecOptions): string
   machine(name: string): Guest
   facts(spec: string): Promise<Facts>
-  /** Ids of the steps that the spec still needs, planned from what the runner sees now. */
+  /** The IDs of the steps that the spec still needs, planned from fresh facts. */
   stepsLeft(spec: string): Promise<readonly string[]>
   /** Runs a script as root on a machine of the spec, with the runner's own key. */
   on(spec: string, name: string, script: string): Promise<string>
   kubectl(spec: string, ...argv: readonly string[]): Promise<string>
-  /** Asks the API as the runner does, from outside of the cluster. */
+  /** Calls the API from outside the cluster, as the runner does. */
   kube<T>(spec: string, ask: (kube: KubeApi) => Promise<T>): Promise<T>
   openPull(files: Readonly<Record<string, string | null>>): Promise<SimPullRequest>
   plan(pull: SimPullRequest): Promise<string>
@@ -145,7 +145,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
     mkdirSync(dirname(install), { recursive: true })
     const manifests = await fluxManifests(FLUX, join(artifactDirectory(KEPT, kubernetes(newest)), 'kubectl'))
     const kept = manifests.split(/^---$/m).filter(hasImage).join('---')
-    // Where nobody takes their events, controllers try for fifteen seconds before they go on.
+    // Without a receiver for their events, the controllers retry for 15 seconds before they continue.
     writeFileSync(install, kept.replace(/^ +- --events-addr=.*\n/gm, ''))
 
     const balancer = parts.use(
@@ -374,7 +374,7 @@ ${further}`
         }),
       async until(what, look) {
         const start = Date.now()
-        const stand = (): string =>
+        const currentState = (): string =>
           [
             `waited for ${what}`,
             lastOf(join(folder, 'runner.log')),
@@ -384,15 +384,15 @@ ${further}`
               .map(({ config }) => String(config['name']))
               .map((name) => `console of ${name}:\n${machines.container(name).console()}`),
           ].join('\n')
-        let told = false
+        let logged = false
         for (;;) {
           const found = await look()
           if (found !== undefined) return found
-          if (Date.now() > start + PATIENCE_MS) throw new Error(stand())
-          // Whoever gives this run less time than that has something to go by.
-          if (!told && Date.now() > start + LONG_MS) console.log(stand())
-          told = Date.now() > start + LONG_MS
-          await sleep(LOOK_MS)
+          if (Date.now() > start + TIMEOUT_MS) throw new Error(currentState())
+          // Log the current state, in case an outer timeout ends the run first.
+          if (!logged && Date.now() > start + LONG_MS) console.log(currentState())
+          logged = Date.now() > start + LONG_MS
+          await sleep(POLL_MS)
         }
       },
       [Symbol.asyncDispose]: () => parts.disposeAsync(),
@@ -404,7 +404,7 @@ ${further}`
   }
 }
 
-/** Of a manifest: everything but Deployments whose image the site does not have. */
+/** False for a manifest's Deployment whose image is not in the local registry. */
 function hasImage(manifest: string): boolean {
   return !/^kind: Deployment$/m.test(manifest) || CONTROLLERS.some((name) => manifest.includes(`/${name}:`))
 }

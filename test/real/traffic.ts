@@ -1,25 +1,25 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Nodes that see each other, from inside of a pod on each. */
+/** Connectivity between nodes, as seen from a pod on each. */
 export interface Traffic {
   readonly nodes: readonly string[]
-  /** `a>b`: a pod on node a got the page of the pod on node b, by its address. */
+  /** `a>b`: a pod on node a fetched the page of the pod on node b by its IP address. */
   readonly byAddress: readonly string[]
-  /** Nodes whose pod got a page by the service's name, so by its name server and its proxy. */
+  /** The nodes whose pod fetched a page by service name, which tests DNS and the service proxy. */
   readonly byName: readonly string[]
 }
 
 /**
- * A new service reaches the proxies of all nodes within seconds, on a machine that does ten things at once within some
- * more; and a control plane that came back from a backup shows pods of before it until their kubelets have spoken.
+ * A new Service reaches all proxies within seconds, or longer on a busy machine. A restored control plane also lists
+ * stale pods until their kubelets report.
  */
-const PATIENCE_MS = 90_000
+const TIMEOUT_MS = 90_000
 const AGAIN_MS = 3_000
 
-/** Ends when it is told to, which a web server as first process of its container does not: its machine would wait for it. */
+/** Exits on SIGTERM. A web server running as PID 1 would ignore it and delay the machine's shutdown. */
 export const SERVE = 'httpd -p 8080 -h /tmp; trap exit TERM; while true; do sleep 3600 & wait; done'
 
-/** busybox 1.35 comes from the site's registry like every other image. */
+/** busybox 1.35 comes from the local registry like every other image. */
 const OBJECTS = `apiVersion: apps/v1
 kind: DaemonSet
 metadata: { name: web, namespace: default }
@@ -44,12 +44,12 @@ spec: { selector: { app: web }, ports: [{ port: 80, targetPort: 8080 }] }
 `
 
 /**
- * Puts a small web server on every node and asks each from each.
+ * Runs a small web server on every node and requests each from each.
  * @param run - Runs a script as root on a control plane.
  */
 export async function traffic(run: (script: string) => Promise<string>): Promise<Traffic> {
   await run(`${KUBECTL} apply -f - <<'EOF'\n${OBJECTS}EOF\n${KUBECTL} rollout status ds/web --timeout=110s`)
-  const end = Date.now() + PATIENCE_MS
+  const end = Date.now() + TIMEOUT_MS
   for (;;) {
     const { nodes, byAddress, byName } = await look(run)
     const whole = byAddress.length === nodes.length ** 2 && byName.length === nodes.length
@@ -89,7 +89,7 @@ async function look(run: (script: string) => Promise<string>): Promise<Traffic> 
   return { nodes: nodes.sort(), byAddress: byAddress.sort(), byName: byName.sort() }
 }
 
-/** What {@link traffic} sees between nodes of these names when all is well. */
+/** The result of {@link traffic} for healthy nodes with these names. */
 export function allTraffic(...nodes: readonly string[]): Traffic {
   return { nodes, byAddress: nodes.flatMap((from) => nodes.map((to) => `${from}>${to}`)), byName: nodes }
 }

@@ -20,13 +20,13 @@ const missing = missingForLab() ?? missingForArtifacts() ?? missingForCi(kuberne
 const NODES = ['cp-1', 'w-1', 'w-2']
 const KUBECTL = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
 const SERVED = 'openssl s_client -connect 127.0.0.1:6443 </dev/null 2>/dev/null | openssl x509 -noout -serial'
-/** A certificate that has ten days left, as if most of a year had passed. */
+/** Creates a certificate that expires in ten days. */
 const AGE = `cd /etc/kubernetes/pki
 echo extendedKeyUsage=clientAuth > /run/usage
 openssl req -new -key apiserver-etcd-client.key -subj /CN=kube-apiserver-etcd-client 2>/dev/null |
   openssl x509 -req -CA etcd/ca.crt -CAkey etcd/ca.key -set_serial 7 -days 10 -extfile /run/usage -out apiserver-etcd-client.crt 2>/dev/null`
 
-/** It has ended, and so has the kubelet's own, which starts no pod without it. */
+/** Expires the certificates, including the kubelet's, without which it starts no pods. */
 const END = `${AGE.replace('-days 10', '-days 0')}
 pem=/var/lib/kubelet/pki/kubelet-client-current.pem
 openssl req -new -key $pem -subj /O=system:nodes/CN=system:node:cp-1 2>/dev/null |
@@ -37,14 +37,14 @@ sync`
 
 const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 
-/** One cluster that grows old: each story goes on where the one before it ended, as at home. */
+/** The tests share one aging cluster, and each continues where the previous one ended. */
 describe.skipIf(missing !== undefined)(
-  `the years of a cluster, as the pages say${missing === undefined ? '' : ` (${missing})`}`,
+  `long-term operation of a cluster, following the guides${missing === undefined ? '' : ` (${missing})`}`,
   () => {
     let site: StorySite
     let checkout: Checkout
     let recovery: AgeKeyPair
-    /** The one that was applied last. */
+    /** The last pull request that was applied. */
     let pull: SimPullRequest
     const at = (version: string): string =>
       site.spec(2, { version, more: `  backup: { etcd: { recipients: [${recovery.recipient}] } }\n` })
@@ -57,7 +57,7 @@ describe.skipIf(missing !== undefined)(
       await site?.[Symbol.asyncDispose]()
     })
 
-    test(`it begins on ${FROM}, and is backed up by schedule`, async () => {
+    test(`starts on ${FROM} and is backed up on schedule`, async () => {
       const start = performance.now()
       pull = await site.openPull({ [FILE]: at(FROM) })
       await site.plan(pull)
@@ -76,7 +76,7 @@ describe.skipIf(missing !== undefined)(
       expect(await checkout.run('slipway status home')).toMatch(/latest backup \d{4}-\d\d-\d\d/)
     })
 
-    test(`to ${TO}: a backup, the control plane, the workers one by one, and a pod of the shop stays`, async () => {
+    test(`upgrades to ${TO} after a backup, control plane first and then each worker, while a workload stays available`, async () => {
       const [change = '', before = '', after = ''] = blocksOf('upgrade-kubernetes.md', 'sh')
       const spec = at(TO)
       console.log(await checkout.run(change))
@@ -106,11 +106,11 @@ describe.skipIf(missing !== undefined)(
       expect(await site.stepsLeft(spec)).toEqual([])
     })
 
-    test('what Kubernetes does not do is refused in the plan', async () => {
+    test('rejects an unsupported version change in the plan', async () => {
       expect(await site.plan(await site.openPull({ [FILE]: at(FROM) }))).toContain('Kubernetes does not go back')
     })
 
-    test('certificates that end soon are shown and renewed, and the control plane serves with new ones', async () => {
+    test('shows and renews expiring certificates, and the control plane serves the new ones', async () => {
       const spec = at(TO)
       const shown = async (): Promise<string> =>
         /control plane certificates: until (\S+)/.exec(await checkout.run('slipway status home'))?.[1] ?? ''
@@ -136,7 +136,7 @@ describe.skipIf(missing !== undefined)(
       expect(await site.stepsLeft(spec)).toEqual([])
     })
 
-    test('a control plane that was off when its certificates ended comes back', async () => {
+    test('recovers a control plane whose certificates expired while it was off', async () => {
       const spec = at(TO)
       const machine = site.machine('cp-1')
       await site.on(spec, 'cp-1', END)
@@ -152,8 +152,8 @@ describe.skipIf(missing !== undefined)(
       await expect.poll(() => site.stepsLeft(spec), { timeout: 120_000, interval: 2_000 }).toEqual([])
     })
 
-    // control-planes.test.ts has the same page with a control plane in every run.
-    test.for(ALL ? ['exhaustive sweep'] : [])('a worker whose VM is gone is made anew', async () => {
+    // control-planes.test.ts follows the same guide for a control plane in every run.
+    test.for(ALL ? ['exhaustive sweep'] : [])('recreates a worker whose VM is gone', async () => {
       await site.machines.destroy('pve/402')
       site.proxmox.control.removeVm(402)
       const [look = ''] = blocksOf('replace-a-node.md', 'sh')
@@ -167,10 +167,10 @@ describe.skipIf(missing !== undefined)(
       expect(await traffic((script) => site.on(at(TO), 'cp-1', script))).toEqual(allTraffic(...NODES))
     })
 
-    test('control plane and runner are lost, and come back from the repository, a sealed backup and the key of a person', async () => {
+    test("recovers from losing the control plane and runner, using the repository, an encrypted backup and a user's key", async () => {
       const [take = '', copy = '', restore = '', rest = ''] = blocksOf('back-up-and-restore.md', 'sh')
       const spec = at(TO)
-      // What a person has: a clone, the runner's settings, the key in the safe, and soon the backup.
+      // The user has a clone, the runner's configuration, the backup key and, shortly, the backup.
       checkout.put('../recovery.agekey', `${recovery.identity}\n`)
       await site.on(spec, 'cp-1', `${KUBECTL} create configmap photos --from-literal=first=kept`)
       expect(await checkout.run(take)).toContain('by hand')

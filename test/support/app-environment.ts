@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { SimForge } from '../../sim/forge.ts'
 import { newSigningKey } from '../../src/secrets/signing.ts'
 
-/** What the app is told by its environment when it serves a simulated GitHub, with its database in a folder. */
+/** The environment variables for an app that serves a simulated GitHub and keeps its database in a directory. */
 export async function appEnvironment(forge: SimForge, folder: string) {
   const credentials = await forge.credentials()
   if (credentials.kind !== 'github') throw new Error('not GitHub')

@@ -1,2 +1,2 @@
-/** For ajv where a schema holds few values: time spent on making its code faster would be lost. */
+/** Ajv options for schemas that validate only a few values, where optimizing the generated code wastes time. */
 export const CHECK_ONCE = { strict: false, code: { optimize: false } } as const

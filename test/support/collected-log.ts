@@ -1,6 +1,6 @@
 import type { Log } from '../../src/ports/log.ts'
 
-/** A log in memory: `lines` grows by a JSON document for each message, errors in it with their stacks. */
+/** An in-memory log. `lines` gets one JSON document per message, with the stack traces of errors. */
 export function collectedLog(): { readonly log: Log; readonly lines: string[] } {
   const lines: string[] = []
   const say = (level: string) => (message: string, fields?: object) =>

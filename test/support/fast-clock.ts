@@ -1,12 +1,12 @@
 import { systemClock } from '../../runner/clients/system-clock.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 
-/** Real time, with waits divided by `haste`: requests are signed and limits measured with it, so it never runs ahead. */
-export function hastyClock(haste: number): Clock {
-  return { now: () => systemClock.now(), sleep: (ms, signal) => systemClock.sleep(ms / haste, signal) }
+/** Real time with shorter waits. It never runs ahead, because requests are signed and timeouts are measured with it. */
+export function hastyClock(speedup: number): Clock {
+  return { now: () => systemClock.now(), sleep: (ms, signal) => systemClock.sleep(ms / speedup, signal) }
 }
 
-/** Another one whose waits count in full: who waits for what never comes gives up at once. */
+/** A clock that advances by the full length of each wait, so timeouts expire immediately. */
 export function impatientClock(clock: Clock): Clock {
   let waited = 0
   return {

@@ -1,10 +1,7 @@
 import type { Store, Stored } from '../../src/ports/store.ts'
 import { checkExpiry, checkKey, checkLimit, checkPrefix, toText } from '../../src/store/document-limits.ts'
 
-/**
- * Documents in this process only: for tests and for `slipway apply` on one's own machine. `now` gives epoch
- * milliseconds.
- */
+/** An in-memory store for tests. `now` returns epoch milliseconds. */
 export function memoryStore(now: () => number = Date.now): Store {
   const documents = new Map<string, { text: string; version: string; expiresAt: string | null }>()
   let writes = 0

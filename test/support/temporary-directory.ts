@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const MEMORY = '/dev/shm'
-/** Far more than a run needs; a container has 64 MiB there. */
+/** Far more than a run needs. Containers have only 64 MiB there by default. */
 const ROOM_BYTES = 2 ** 30
 
 /**
- * One folder for all that a run of tests writes, gone after it. It is in memory where that can be had and nobody has named another
- * place: databases, journals and Git wait for the disk after each write.
+ * Creates one temporary directory for a test run and removes it afterwards. It is in memory if possible and no other
+ * location is set, because databases, journals and Git sync after each write.
  */
 export function setup(): () => void {
   const folder = mkdtempSync(join(process.env['TMPDIR'] === undefined && hasMemory() ? MEMORY : tmpdir(), 'slipway-'))
@@ -20,7 +20,7 @@ function hasMemory(): boolean {
   try {
     accessSync(MEMORY, constants.W_OK)
     const { bavail, bsize } = statfsSync(MEMORY)
-    // Tests write hooks and editors, which are run.
+    // Tests write hooks and editors there and execute them.
     return bavail * bsize >= ROOM_BYTES && !new RegExp(` ${MEMORY} .*noexec`).test(readFileSync('/proc/mounts', 'utf8'))
   } catch {
     return false

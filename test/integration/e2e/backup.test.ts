@@ -5,14 +5,14 @@ import { keys, type FactsDocument } from '../../../src/app/state/documents.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { FILE, storySite, type StorySite } from '../../e2e/site.ts'
 
-describe.each(['github', 'gitlab'] as const)('backups of a cluster on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)('cluster backups on %s', (forge) => {
   let site: StorySite
   beforeAll(async () => {
     site = await storySite({ forge })
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('a runner backs up what it made by itself, for the person in the file alone, and the app knows how old it is', async () => {
+  test("the runner backs up a new cluster automatically, encrypts it only to the spec's recipient, and reports its age", async () => {
     const { identity, recipient } = await newAgeKey()
     site.startRunner()
     const alone = site.spec.replace(/ {4}- name: w-\{1\.\.2\}[\s\S]*?disk: 60GiB\n/, '')
@@ -34,7 +34,7 @@ describe.each(['github', 'gitlab'] as const)('backups of a cluster on %s', (forg
       const known = await site.serving.app.store.get<FactsDocument>(keys.facts({ forge, id: site.repo.id }, 'home'))
       return known?.value.facts.backup?.newest?.sha256 === record.sha256 ? known : undefined
     })
-    // Its time does not come again while this test runs.
+    // The schedule does not fire again during this test.
     expect(backups.list()).toHaveLength(1)
   })
 })

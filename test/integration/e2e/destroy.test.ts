@@ -9,7 +9,7 @@ spec:
   destroy: { approvals: 2, coolingOff: 0s }
 `
 
-describe.each(['gitlab', 'github'] as const)('the end of a cluster on %s', (forge) => {
+describe.each(['gitlab', 'github'] as const)('destroying a cluster on %s', (forge) => {
   let site: StorySite
   let first: SimPullRequest
   const ending = (): string => site.spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
@@ -27,13 +27,13 @@ describe.each(['gitlab', 'github'] as const)('the end of a cluster on %s', (forg
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('a cluster that is to live is not ended by a word', async () => {
+  test('the destroy command does nothing unless the spec requests it', async () => {
     await site.forge.comment(REPOSITORY, first.number, 'ada', '/slipway destroy home')
     await site.run(first, (body) => body.includes('is not to be destroyed'))
     expect(vmids()).toEqual([401, 402, 403, 448])
   })
 
-  test('two people have to name it; then everything of ours is gone, and nothing else', async () => {
+  test('needs two approvals, then removes everything that Slipway manages and nothing else', async () => {
     const titles = async () => (await site.forge.deployKeys(REPOSITORY)).map(({ title }) => title)
     const before = await titles()
     const pull = await site.openPull({ [FILE]: ending() })
@@ -43,7 +43,7 @@ describe.each(['gitlab', 'github'] as const)('the end of a cluster on %s', (forg
 
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
     expect(await site.run(pull, (body) => body.includes('waiting'))).toContain('2 people have to ask for that')
-    // To go on with a run is not to end a cluster.
+    // `/slipway apply` does not count as approval to destroy.
     await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
     await site.run(pull, (body) => body.includes('this plan is the end of the cluster'))
     await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway destroy home')

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { FILE, REPOSITORY, storySite } from '../../e2e/site.ts'
 
-/** The starter with Cilium and everything that is asked of it here. */
+/** The starter spec with Cilium and the other features under test. */
 const withCilium = (spec: string): string =>
   spec.replace(
     'cni: { kind: flannel }',
@@ -35,15 +35,15 @@ const LEADING = {
   },
 } as const
 
-/** Flux is told by the life of a cluster. */
+/** The first-cluster test covers Flux. */
 const SITES = [
   ['argocd', 'gitlab'],
   ['fleet', 'github'],
   ['argocd', 'github'],
   ['fleet', 'gitlab'],
 ] as const
-describe.each(SITES)('a cluster that follows its repository with %s on %s', (engine, forge) => {
-  test('is there after the merge, and nothing is left to do', async () => {
+describe.each(SITES)('a cluster with %s on %s', (engine, forge) => {
+  test('is created by the merge, with no steps left', async () => {
     await using site = await storySite({ engine, forge })
     const { object, name, change, ciliumConfig, definition } = LEADING[engine]
     const spec = change(site.spec)

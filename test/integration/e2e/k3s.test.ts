@@ -6,7 +6,7 @@ import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'
 
-/** Three servers behind an address that kube-vip keeps, and agents, from the site's mirror of releases. */
+/** Three servers behind a kube-vip address, plus agents, installed from the local release mirror. */
 function k3s(site: StorySite, version: string, agents = 2): string {
   return site.spec
     .replace(
@@ -32,7 +32,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
       '-o',
       'jsonpath={range .items[*]}{.metadata.name} {.status.nodeInfo.kubeletVersion}{"\\n"}{end}',
     )
-  /** Five machines take a while: what is waited for at a time is one part of it. */
+  /** Five machines take a while, so wait for the run in stages. */
   const ended = async (pull: SimPullRequest, ...parts: readonly string[]) => {
     const over = (body: string) => /: (done|failed)/.test(body)
     for (const part of parts) await site.run(pull, (body) => over(body) || body.includes(part))
@@ -45,7 +45,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('a pull becomes a cluster whose nodes are all Ready', async () => {
+  test('a pull request creates a cluster whose nodes are all Ready', async () => {
     const pull = await site.openPull({ [FILE]: k3s(site, OLD) })
     expect(await site.plan(pull)).toContain('a new cluster of 5 machines, nothing is destroyed')
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
@@ -67,7 +67,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
     expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/k3s.test.ts')]))
   })
 
-  test('a version that rises reaches one server after another, then the agents', async () => {
+  test('an upgrade goes through the servers one at a time, then the agents', async () => {
     const pull = await site.openPull({ [FILE]: k3s(site, NEW) })
     expect(await site.plan(pull)).toContain(`K3s ${OLD} → ${NEW}`)
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
@@ -79,7 +79,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
     expect(await site.stepsLeft(k3s(site, NEW))).toEqual([])
   })
 
-  test('an agent that a pull adds joins', async () => {
+  test('an agent added by a pull request joins', async () => {
     const more = await site.mergedPull({ [FILE]: k3s(site, NEW, 3) })
     expect(await ended(more, '`w-3` booted', '`w-3` prepared')).toContain('### `home`: done')
     expect(await site.kubectl('get', 'nodes', '-o', 'name')).toContain('node/w-3')

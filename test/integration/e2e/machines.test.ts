@@ -8,7 +8,7 @@ spec:
   destroy: { approvals: 2, coolingOff: 0s }
 `
 
-/** Workers with a further disk each, for volumes of a class of its own. */
+/** Workers with an additional disk each, for a dedicated storage class. */
 const withDisks = (spec: string): string =>
   spec
     .replace(
@@ -17,7 +17,7 @@ const withDisks = (spec: string): string =>
     )
     .replace('  gitops:', '  components: { scratch: { purpose: scratch } }\n  gitops:')
 
-describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)('limits on changes to machines, on %s', (forge) => {
   let site: StorySite
   let runner: StoryRunner
   beforeAll(async () => {
@@ -31,7 +31,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('runner.yaml denies: the comment says what and where to allow it, and then /slipway apply goes through', async () => {
+  test('when runner.yaml denies a step, the comment says how to allow it, and /slipway apply then succeeds', async () => {
     runner = site.startRunner()
     const pull = await site.mergedPull({ [FILE]: site.spec })
     const run = await site.run(pull)
@@ -56,7 +56,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
     expect(await site.stepsLeft()).toEqual([])
   })
 
-  test('a machine that changed between review and merge makes the plan wait, and say what moved', async () => {
+  test('a machine that changed between review and merge holds the plan, and the comment names the change', async () => {
     const labelled = withDisks(site.spec).replace(
       '      disk: 40GiB\n',
       '      disk: 40GiB\n      labels: { homelab/shelf: top }\n',
@@ -79,7 +79,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
     expect(await site.stepsLeft(labelled)).toEqual([])
   })
 
-  test('a worker leaves when two people want it: drained, removed, destroyed, and nobody else is touched', async () => {
+  test('with two approvals a worker is drained, removed and destroyed, and no other machine changes', async () => {
     site.world.proxmox.control.addVm({ vmid: 448, node: 'pve1', running: true, config: { name: 'nas' } })
     const spec = withDisks(site.spec)
       .replace('w-{1..2} #', 'w-{1..1} #')
@@ -104,7 +104,7 @@ describe.each(['github', 'gitlab'] as const)('what may be done to machines, on %
     expect(await site.stepsLeft(spec)).toEqual([])
   })
 
-  test('steps of every kind that this story stands for were really performed', () => {
+  test('performs every step kind that this file covers', () => {
     expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/machines.test.ts')]))
   })
 })

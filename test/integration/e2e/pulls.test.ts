@@ -4,7 +4,7 @@ import { keys, type RunnerDocument } from '../../../src/app/state/documents.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
 
 const ATTIC = 'clusters/attic/cluster.yaml'
-/** What people mistype: a field, a version that is none, and a network that others are in. */
+/** Typical mistakes: a misspelled field, an unknown version and an overlapping network. */
 const withMistakes = (spec: string): string =>
   spec
     .replace('name: home', 'name: attic')
@@ -13,8 +13,8 @@ const withMistakes = (spec: string): string =>
     .replace('pods: 10.244.0.0/16', 'pods: 10.4.0.0/16')
 const lineOf = (text: string, part: string): number => text.split('\n').findIndex((line) => line.includes(part)) + 1
 
-/** Nobody has started a runner here: what pulls, forks, comments and webhooks do needs none. */
-describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
+/** No runner is started, because pull requests, forks, comments and webhooks need none. */
+describe.each(['github', 'gitlab'] as const)('pull requests on %s', (kind) => {
   let site: StorySite
   beforeAll(async () => {
     site = await storySite({ forge: kind })
@@ -23,13 +23,13 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
 
   const comments = async (number: number) => await site.forge.comments(REPOSITORY, number)
   const jobsMade = (): number => site.logs.filter((line) => line.includes('"job made"')).length
-  /** Everything that the forge told the app has been worked through. */
+  /** Waits until the app has processed every webhook. */
   const settled = async (): Promise<void> => {
     await site.forge.webhooksSettled()
     await sweep(site.serving.app)
   }
 
-  test('with mistakes: all of them on their lines, a red check, nothing committed and nothing run', async () => {
+  test('mistakes are annotated on their lines, the check fails, and nothing is committed or run', async () => {
     const text = withMistakes(site.spec)
     const pull = await site.openPull({ [ATTIC]: text })
     const plan = await site.plan(pull)
@@ -55,7 +55,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     expect(await site.forge.pulls(REPOSITORY)).toHaveLength(1)
   })
 
-  test('from a fork: planned from text alone; merged, they wait for a person, and the bundle comes in a pull of its own', async () => {
+  test('a fork is planned from its files alone; after the merge it waits for approval, and the bundle gets its own pull request', async () => {
     const fork = await site.forge.fork(REPOSITORY, 'mallory')
     const pull = await site.openPull({ [FILE]: site.spec }, { author: 'mallory', from: fork.fullName })
     const plan = await site.plan(pull)
@@ -78,7 +78,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
       await site.forge.readFile(REPOSITORY, offered.headSha, 'clusters/home/gitops/flux-system/gotk-sync.yaml'),
     ).toContain(await site.forge.sshUrl(REPOSITORY))
 
-    // She who opened it has no say.
+    // The author has no permission to apply it.
     await site.forge.comment(REPOSITORY, pull.number, 'mallory', '/slipway apply')
     await settled()
     expect(await site.run(pull, () => true)).toContain('waiting')
@@ -89,7 +89,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     await site.forge.merge(REPOSITORY, offered.number, 'ada')
   })
 
-  test('commands act for those who may, once, and only as they were first written', async () => {
+  test('commands run once, only for permitted users, and edits are ignored', async () => {
     const [pull] = (await site.forge.pulls(REPOSITORY)).filter(({ headRepo }) => headRepo !== REPOSITORY)
     const { number } = pull!
     const say = (login: string, body: string) => site.forge.comment(REPOSITORY, number, login, body)
@@ -117,7 +117,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     await answer('### `home`: queued')
   })
 
-  test('/slipway plan plans an open pull again', async () => {
+  test('/slipway plan plans an open pull request again', async () => {
     const pull = await site.openPull({ [FILE]: site.spec.replace('w-{1..2} #', 'w-{1..3} #') })
     await site.plan(pull)
     const at = async (): Promise<string | undefined> =>
@@ -131,7 +131,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     await site.forge.close(REPOSITORY, pull.number, 'ada')
   })
 
-  test('a queue that does not move says since when no runner was seen', async () => {
+  test('a queued job says since when no runner has been online', async () => {
     const { store } = site.serving.app
     const [runner] = await store.list<RunnerDocument>('runner/')
     const { key, value, version } = runner!
@@ -143,7 +143,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     expect(run).toContain('start the runner')
   })
 
-  test('webhooks that come twice and in the wrong order have one effect', async () => {
+  test('duplicate and reordered webhooks take effect once', async () => {
     const made = jobsMade()
     await site.forge.setFaults({ duplicateWebhook: { probability: 1 }, reorderWebhook: { probability: 0.5 } })
     const pull = await site.openPull({ [FILE]: site.spec.replace('cores: 4', 'cores: 2') })
@@ -159,7 +159,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     expect(jobsMade()).toBe(made + 1)
   })
 
-  test('webhooks that never came are made up for by the sweep', async () => {
+  test('the periodic sweep recovers from lost webhooks', async () => {
     const made = jobsMade()
     await site.forge.setFaults({ dropWebhook: { probability: 1 } })
     const pull = await site.openPull({ [FILE]: site.spec.replace('cores: 4', 'cores: 3') })
@@ -174,7 +174,7 @@ describe.each(['github', 'gitlab'] as const)('pulls on %s', (kind) => {
     expect(await site.run(pull, (body) => body.includes('queued'))).toContain('### `home`: queued')
     expect(jobsMade()).toBe(made + 1)
   })
-  test('that change one file and are open at once both run, the second with what Git made of the two', async () => {
+  test('two open changes to one file both run, the second with the merged result', async () => {
     await site.forge.setFaults({})
     const text = (await site.forge.readFile(REPOSITORY, 'main', FILE))!
     const wider = await site.openPull({ [FILE]: text.replace('disk: 60GiB', 'disk: 80GiB') })

@@ -2,19 +2,19 @@ import { describe, expect, test } from 'vitest'
 import { canariesOf, leaks, placesOf } from '../../e2e/canaries.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
 
-/** Titles of the cluster's own keys at the forge; the runner has one more. */
+/** The titles of the cluster's deploy keys, without the runner's own key. */
 async function clusterKeys(site: StorySite) {
   return (await site.forge.deployKeys(REPOSITORY)).filter(({ title }) => title.startsWith('slipway/home '))
 }
 
-/** The deploy key is replaced on a cluster that is there, because somebody asks for it in a comment. */
+/** A comment command rotates the deploy key of a running cluster. */
 const SITES = [
   ['flux', 'github'],
   ['argocd', 'gitlab'],
   ['fleet', 'github'],
 ] as const
-describe.each(SITES)('the deploy key of a cluster that follows its repository with %s on %s', (engine, forge) => {
-  test('is replaced without a commit missed, and nothing is left over', async () => {
+describe.each(SITES)('the deploy key of a cluster with %s on %s', (engine, forge) => {
+  test('is rotated without missing a commit or leaving a key behind', async () => {
     await using site = await storySite({ engine, forge })
     site.startRunner()
     const pull = await site.mergedPull({ [FILE]: site.spec })
@@ -49,7 +49,7 @@ describe.each(SITES)('the deploy key of a cluster that follows its repository wi
   })
 })
 
-test('a deploy key in wrong hands goes when its own letters are named, and what that breaks is said before', async () => {
+test('revoking a compromised key first shows the impact, then requires its fingerprint prefix', async () => {
   await using site = await storySite({ forge: 'gitlab' })
   site.startRunner()
   const pull = await site.mergedPull({ [FILE]: site.spec })

@@ -6,7 +6,7 @@ import { FILE, REPOSITORY, storySite } from '../../e2e/site.ts'
 const APPS = 'clusters/home/apps'
 const PASSWORD = 'correct horse battery staple'
 
-/** The same secret in the form that each engine can take; which values are sealed is a matter of the form. */
+/** The same secret in the format that each engine supports. The format decides which values are encrypted. */
 const FORMS = {
   secret: {
     selection: { rule: 'encrypted_regex', value: '^(data|stringData)$' },
@@ -34,7 +34,7 @@ const SITES = [
   ['fleet', 'gitlab', 'sopsSecret'],
 ] as const
 describe.each(SITES)('a secret in the repository of a cluster with %s on %s', (engine, forge, form) => {
-  test('is sealed to the identity that the runner made, and is opened in the cluster only', async () => {
+  test('is encrypted to the key that the runner generated, and decrypted only in the cluster', async () => {
     await using site = await storySite({ engine, forge, sops: true })
     site.startRunner()
     const pull = await site.mergedPull({ [FILE]: site.spec })

@@ -7,7 +7,7 @@ import { FILE, storySite, type StorySite } from '../../e2e/site.ts'
 
 const LONG_AGO = '2026-01-02T03:04:05.000Z'
 
-/** As if a minute and a half had passed without a word from the runner. */
+/** Expires the lease, as if the runner had not reported for 90 seconds. */
 async function leaseRunsOut({ serving: { app }, repo }: StorySite): Promise<void> {
   let job = ''
   await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, 'home'), (now) => {
@@ -20,12 +20,12 @@ async function leaseRunsOut({ serving: { app }, repo }: StorySite): Promise<void
   )
 }
 
-describe.each(['gitlab', 'github'] as const)('a runner that dies in the middle, on %s', (forge) => {
-  test('is told of on its pull and on the one that waits behind it, and its return ends both', async () => {
+describe.each(['gitlab', 'github'] as const)('a runner that dies mid-run, on %s', (forge) => {
+  test('is reported on its pull request and on the queued one, and both finish when it returns', async () => {
     await using site = await storySite({ forge })
     const died = new Promise<void>((resolve) => {
       const first = site.startRunner(({ step, kind }) => {
-        // Before anything that comes once: kubeadm init would be cut off, and rightly begun anew.
+        // Stop before any one-time operation: an interrupted kubeadm init would correctly run again.
         if (step === 'prepare-host/cp-1' && kind === 'intent') resolve(first.stop())
       })
     })
@@ -40,7 +40,7 @@ describe.each(['gitlab', 'github'] as const)('a runner that dies in the middle, 
     await leaseRunsOut(site)
     await sweep(site.serving.app)
     const silent = await site.run(pull, (body) => body.includes('runner `closet` has been offline'))
-    expect(silent).toContain('start runner `closet` again')
+    expect(silent).toContain('restart runner `closet`')
     expect(silent).toContain('`/slipway cancel`')
     expect(await site.run(later, (body) => body.includes('runner `closet` offline since'))).toContain(
       'its runner went offline',

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { kindsOf } from '../../e2e/kinds.ts'
 import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
 
-describe.each(['github', 'gitlab'] as const)('a Kubernetes version that rises, on %s', (forge) => {
+describe.each(['github', 'gitlab'] as const)('a Kubernetes upgrade on %s', (forge) => {
   let site: StorySite
   const at = (version: string): string => site.spec.replace('version: 1.36 #', `version: ${version} #`)
   const versions = () =>
@@ -21,14 +21,14 @@ describe.each(['github', 'gitlab'] as const)('a Kubernetes version that rises, o
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('what Kubernetes does not do is refused in the comment, with what to write instead', async () => {
+  test('an unsupported version change is rejected with the version to use instead', async () => {
     const pull = await site.openPull({ [FILE]: at('1.35.3') })
     const plan = await site.plan(pull)
     expect(plan).toContain('Kubernetes does not go back')
     expect(plan).toContain('write 1.35.4')
   })
 
-  test('the plan says what happens to whom, the merge does it one node after another, and nothing is left to do', async () => {
+  test("the plan shows each machine's impact, the merge upgrades one node at a time, and no steps remain", async () => {
     const pull = await site.openPull({ [FILE]: at('1.36.3') })
     const plan = await site.plan(pull)
     expect(plan).toContain('Kubernetes 1.35.4 → 1.36.3')

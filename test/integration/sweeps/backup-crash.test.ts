@@ -12,12 +12,12 @@ import { CP_1, bareSite, only, type Site } from '../../unit/runner/bare-site.ts'
 import { trail } from './places.ts'
 
 const DATA = { apiVersion: 'v1', kind: 'ConfigMap', namespace: 'default', name: 'photos' } as const
-/** Real time in which a simulated machine gets from one point of a restore to the next; a failure of the test, not a wait. */
-const PATIENCE_MS = 120_000
-/** Scripts and transfers of one backup, and of one restore. Each test holds them against one that nothing disturbs. */
+/** The timeout, in real time, for a simulated machine to reach the next point of a restore. */
+const TIMEOUT_MS = 120_000
+/** The scripts and transfers of one backup or restore. Each test checks this list against an uninterrupted run. */
 const CALLS = [1, 2, 3]
 
-describe('backups and restores that are cut off', () => {
+describe('interrupted backups and restores', () => {
   let site: Site
   let identity: string
   let recipient: string
@@ -64,7 +64,7 @@ describe('backups and restores that are cut off', () => {
     openBackup(fileStream(site.lan.backups.path(one)), [identity], async (_contents, snapshot) => {
       for await (const _part of snapshot);
     })
-  /** Does it undisturbed, and sees that no call of it is left out here. */
+  /** Runs without faults and asserts that the list covers every call. */
   const clean = async <T>(work: () => Promise<T>): Promise<T> => {
     const { scripts, places } = trail()
     site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
@@ -75,9 +75,9 @@ describe('backups and restores that are cut off', () => {
   }
   const leftOnNode = () => site.world.hosts.host('cp-1').disk.names('/var/lib/etcd')
 
-  /** The snapshot, its way here, its removal. */
+  /** The calls take the snapshot, download it and remove it. */
   describe.each(['connectionResetBefore', 'connectionResetAfter'] as const)('a backup with %s', (fault) => {
-    test.each(CALLS)('of call %i leaves the older ones whole, and the next one is taken', async (call) => {
+    test.each(CALLS)('on call %i leaves older backups intact, and the next backup succeeds', async (call) => {
       const before = site.lan.backups.list()
       site.world.setFaults({ hosts: { [fault]: { calls: [call] } } })
       await backUp('cut off').catch(() => undefined)
@@ -87,7 +87,7 @@ describe('backups and restores that are cut off', () => {
       expect(list).toEqual(expect.arrayContaining([...before]))
       for (const one of list) await isWhole(one)
       expect(readdirSync(site.lan.backups.folder).filter((name) => name.endsWith('.new'))).toEqual([])
-      // Only a removal that was lost leaves a snapshot on the node; the next backup an hour later takes it away.
+      // Only a lost removal leaves a snapshot on the node. The next backup, an hour later, removes it.
       expect(leftOnNode().length).toBeLessThanOrEqual(2)
     })
   })
@@ -109,9 +109,9 @@ describe('backups and restores that are cut off', () => {
     expect(disk.names('/etc/kubernetes/manifests').length).toBe(4)
   }
 
-  /** The snapshot's way there, its taking of its place, the restore itself. */
+  /** The calls upload the snapshot, move it into place and restore it. */
   describe.each(['connectionResetBefore', 'connectionResetAfter'] as const)('a restore with %s', (fault) => {
-    test.each(CALLS)('of call %i is finished by the next one', async (call) => {
+    test.each(CALLS)('on call %i is completed by the next attempt', async (call) => {
       await lost()
       site.world.setFaults({ hosts: { [fault]: { calls: [call] } } })
       await expect(restore()).rejects.toMatchObject({ retry: 'now' })
@@ -121,7 +121,7 @@ describe('backups and restores that are cut off', () => {
   })
 
   test.each(['kubeadm init', 'etcdutl snapshot restore'])(
-    'a machine that loses its power after %s is restored by the next one',
+    'a machine that loses power after %s is restored by the next attempt',
     async (point) => {
       await lost()
       const count = () => site.world.hosts.mutations('cp-1').filter((what) => what.startsWith(point)).length
@@ -130,7 +130,7 @@ describe('backups and restores that are cut off', () => {
         () => 'restored',
         () => 'cut off',
       )
-      const until = Date.now() + PATIENCE_MS
+      const until = Date.now() + TIMEOUT_MS
       while (count() === before && Date.now() < until) await sleep(1)
       expect(count()).toBe(before + 1)
       await site.world.hosts.crash('cp-1')

@@ -1,33 +1,33 @@
 import { ALL } from '../breadth.ts'
 
 /**
- * What lasts of a rotation: the runner's files, the objects of the cluster, what is said to the app, the app's documents,
- * and what it changes at the forge.
+ * The kinds of durable writes in a rotation: the runner's files, cluster objects, reports to the app, the app's
+ * documents and changes on the forge.
  */
 export type Kind = 'keystore' | 'lan' | 'report' | 'store' | 'forge'
 
-/** Where a process ends: at its nth write of one kind, before its effect or after it. */
+/** A crash point: the nth write of one kind, before or after it takes effect. */
 export interface Place {
   readonly at: Kind
   readonly nth: number
   readonly when: 'before' | 'after'
 }
 
-/** The process ends here: nothing after it happens, and nobody is told. */
+/** Simulates a process crash. Nothing after it runs, and nothing is reported. */
 class Crash extends Error {}
 
-/** What the test itself asks of the app may end with it. */
+/** Ignores a simulated crash in a call that the test itself makes to the app. */
 export async function unlessEnded(work: Promise<unknown>): Promise<void> {
   await work.catch((error: unknown) => {
     if (!(error instanceof Crash)) throw error
   })
 }
 
-/** Counts the writes of one kind, and ends the process at the chosen one. */
+/** Counts the writes of one kind and crashes the process at the chosen one. */
 export class Breaker {
   #place: Place | undefined
   #count = 0
-  /** Whether the process has ended at its place. */
+  /** Whether the crash has happened. */
   struck = false
 
   set(next: Place | undefined): void {
@@ -36,7 +36,7 @@ export class Breaker {
     this.struck = false
   }
 
-  /** @param effect - A write that changes something: one without effect leaves the world as it was, and is no place. */
+  /** @param effect - A write that changes something. A write without effect is not a crash point. */
   around<T>(at: Kind, effect: () => T): T {
     const place = this.#place
     if (place?.at !== at) return effect()
@@ -52,30 +52,30 @@ export class Breaker {
   }
 }
 
-/** Sites have nothing in common, so they are visited side by side. */
+/** Environments share nothing, so they run concurrently. */
 export const SIDE_BY_SIDE = { concurrent: true }
-/** What is told of one site is told in its order. Every place of a kind takes a second or two, or ten on a busy machine. */
+/** The tests of one environment run in order. Each crash point takes a second or two, or ten on a busy machine. */
 export const IN_ORDER = { concurrent: false, timeout: ALL ? 3_600_000 : 600_000 }
 
-/** Several times what any rotation writes of one kind. */
-const MOST_PLACES = 200
-/** Which place of each kind a sample has: every rotation comes to it, with more to come. */
+/** Several times the number of writes of one kind in any rotation. */
+const MAX_CRASH_POINTS = 200
+/** The crash point of each kind that a sampled run uses. Every rotation reaches it and continues past it. */
 const SAMPLE: Readonly<Record<Kind, number>> = { keystore: 2, lan: 1, report: 2, store: 9, forge: 1 }
 
-/** Each kind, by who ends at what. */
-const ENDINGS: readonly (readonly [string, Kind])[] = [
-  ['the runner ends while it reports to the app', 'report'],
-  ['the runner ends while it writes to the cluster', 'lan'],
-  ['the runner ends while it writes to its keystore', 'keystore'],
-  ['the app ends while it writes to its store', 'store'],
-  ['the app ends while it changes something at the forge', 'forge'],
+/** A title for each kind: which process crashes, and where. */
+const CRASHES: readonly (readonly [string, Kind])[] = [
+  ['the runner crashes while it reports to the app', 'report'],
+  ['the runner crashes while it writes to the cluster', 'lan'],
+  ['the runner crashes while it writes to its keystore', 'keystore'],
+  ['the app crashes while it writes to its store', 'store'],
+  ['the app crashes while it writes to the forge', 'forge'],
 ]
 
-const OF_THE_APP: ReadonlySet<Kind> = new Set(['store', 'forge'])
+const APP_WRITES: ReadonlySet<Kind> = new Set(['store', 'forge'])
 
 /**
- * The endings that are tried on one of several sites. The app does not know which engine a cluster has, so where it ends
- * is tried once with each forge; a sample has one ending for each site, the next with each.
+ * The crash kinds to try in one of several environments. The app does not depend on the engine, so its crashes are
+ * tried once per forge. A sampled run tries one kind per environment, a different one in each.
  */
 export function endingsOn(
   sites: readonly (readonly [engine: string, forge: string])[],
@@ -83,33 +83,33 @@ export function endingsOn(
   forge: string,
 ): readonly (readonly [string, Kind])[] {
   const at = sites.findIndex((site) => site[0] === engine && site[1] === forge)
-  if (!ALL) return [ENDINGS[at % ENDINGS.length]!]
+  if (!ALL) return [CRASHES[at % CRASHES.length]!]
   const isFirst = sites.findIndex((site) => site[1] === forge) === at
-  return ENDINGS.filter(([, kind]) => isFirst || !OF_THE_APP.has(kind))
+  return CRASHES.filter(([, kind]) => isFirst || !APP_WRITES.has(kind))
 }
 
 /**
- * Every place of a kind, in order. Nothing but what was written outlives a process, so to end before a write leaves the
- * same behind as to end after the one before it, whoever did that: `before` is tried at the first alone. A report is two
- * places, as it may be lost on its way, or its answer on the way back.
+ * Every crash point of a kind, in order. Only writes survive a crash, so crashing before a write equals crashing after
+ * the previous one, and `before` is tried only for the first. A report has two points, because either the request or
+ * the response can be lost.
  */
 function* everyPlace(at: Kind): Generator<Place> {
-  for (let nth = 1; nth <= MOST_PLACES; nth += 1) {
+  for (let nth = 1; nth <= MAX_CRASH_POINTS; nth += 1) {
     if (nth === 1 || at === 'report') yield { at, nth, when: 'before' }
     yield { at, nth, when: 'after' }
   }
 }
 
 /**
- * Tells a story with a process that ends at one place after the other, until it is told to its end without having come
- * to the next; or, in a sample, at one of them.
- * @param story - Says whether the process ended where it should.
- * @returns How many places there were.
+ * Runs a scenario with a crash at each point in turn, until it completes without reaching the next point. A sampled run
+ * uses only one point.
+ * @param scenario - Returns whether the crash happened.
+ * @returns The number of crash points.
  */
-export async function sweepPlaces(at: Kind, story: (place: Place) => Promise<boolean>): Promise<number> {
+export async function sweepPlaces(at: Kind, scenario: (place: Place) => Promise<boolean>): Promise<number> {
   let ended = 0
   for (const place of ALL ? everyPlace(at) : [{ at, nth: SAMPLE[at], when: 'after' as const }]) {
-    if (!(await story(place))) return ended
+    if (!(await scenario(place))) return ended
     ended += 1
   }
   if (ALL) throw new Error(`there is no end to the places of kind ${at}`)

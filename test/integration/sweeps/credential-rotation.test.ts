@@ -19,7 +19,7 @@ const APPS = 'clusters/home/apps'
 const FILE = `${APPS}/valkey-valkey.sops.yaml`
 const OLD = 'the first password of this valkey'
 
-/** A component that ships, its credential made anew on the LAN, and its reader restarted with it. */
+/** A built-in component whose credential is regenerated on the runner, after which its workload restarts. */
 const SITES = [
   ['flux', 'github'],
   ['argocd', 'gitlab'],
@@ -61,18 +61,18 @@ describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SI
   }, IN_ORDER.timeout)
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('is replaced by a merged pull', IN_ORDER, async () => {
-    expect(await replaced(undefined)).toBe(false)
+  test('is rotated by a merged pull request', IN_ORDER, async () => {
+    expect(await rotate(undefined)).toBe(false)
   })
 
-  // The runner keeps nothing of it.
+  // The runner stores no copy of it.
   const endings = endingsOn(SITES, engine, forge).filter(([, kind]) => kind !== 'keystore')
-  test.each(endings)('is replaced though %s', IN_ORDER, async (_, kind) => {
-    expect(await sweepPlaces(kind, replaced)).toBeGreaterThan(0)
+  test.each(endings)('is rotated even if %s', IN_ORDER, async (_, kind) => {
+    expect(await sweepPlaces(kind, rotate)).toBeGreaterThan(0)
   })
 
-  /** Replaces the credential to the end, and says whether a process ended at the place on the way. */
-  async function replaced(place: Place | undefined): Promise<boolean> {
+  /** Runs the rotation to its end and returns whether the crash point was reached. */
+  async function rotate(place: Place | undefined): Promise<boolean> {
     const before = await password()
     site.breaker.set(place)
     const { app, repo } = site
@@ -101,7 +101,7 @@ describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SI
     const after = await password()
     expect(after).not.toBe(before)
     expect(after).toMatch(/^[A-Za-z0-9_-]{43}$/)
-    expect(await sealedPassword()).toBe(after)
+    expect(await committedPassword()).toBe(after)
     expect(await available()).toBe(true)
     expect(await restartedFor()).toBe(offered.id)
     expect([before, after].filter((secret) => site.logs.some((line) => line.includes(secret!)))).toEqual([])
@@ -140,8 +140,8 @@ describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SI
     return deployment.spec.template.metadata.annotations?.['slipway.dev/credential-rotation']
   }
 
-  /** What the default branch holds, opened with the cluster's identity. */
-  async function sealedPassword(): Promise<string | undefined> {
+  /** The password on the default branch, decrypted with the cluster's key. */
+  async function committedPassword(): Promise<string | undefined> {
     const identities = parseIdentities(site.keys.read(`clusters/${site.repo.id}/home/age-key`)!, { file: 'age-key' })
     const text = (await site.forge.readFile(REPOSITORY, 'main', FILE))!
     const clear = parse(

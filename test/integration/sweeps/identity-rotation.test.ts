@@ -16,10 +16,10 @@ const REPOSITORY = 'house/homelab'
 const APPS = 'clusters/home/apps'
 const FILE = `${APPS}/db.sops.yaml`
 const PASSWORD = 'correct horse battery staple'
-/** A look opens a file, which is work: often enough to see each state. */
-const LOOK_MS = 20
+/** Each poll decrypts a file, which is expensive. This is frequent enough to observe every state. */
+const POLL_MS = 20
 
-/** The same secret in the form that an engine can take, and where the cluster's identities are. */
+/** The same secret in each engine's format, and where that engine stores the cluster's age keys. */
 const FORMS = {
   flux: {
     regex: '^(data|stringData)$',
@@ -43,14 +43,14 @@ const FORMS = {
   },
 } as const
 
-/** What is in the repository is opened at every instant, and at the end by the new identity alone. */
+/** The cluster can decrypt the repository at all times, and at the end only with the new key. */
 const SITES = [
   ['flux', 'gitlab'],
   ['argocd', 'github'],
   ['fleet', 'gitlab'],
   ['flux', 'github'],
 ] as const
-describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SIDE_BY_SIDE, (engine, forge) => {
+describe.each(swept(SITES, 1))('the age key of a cluster with %s on %s', SIDE_BY_SIDE, (engine, forge) => {
   let site: Awaited<ReturnType<typeof rotationSite>>
   let person: Awaited<ReturnType<typeof newAgeKey>>
   let folder: string
@@ -94,15 +94,15 @@ describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SI
   }, IN_ORDER.timeout)
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('is replaced by a merged pull', IN_ORDER, async () => {
+  test('is rotated by a merged pull request', IN_ORDER, async () => {
     expect(await replaced(undefined)).toBe(false)
   })
 
-  test.each(endingsOn(SITES, engine, forge))('is replaced though %s', IN_ORDER, async (_, kind) => {
+  test.each(endingsOn(SITES, engine, forge))('is rotated even if %s', IN_ORDER, async (_, kind) => {
     expect(await sweepPlaces(kind, replaced)).toBeGreaterThan(0)
   })
 
-  /** Replaces the identity to the end, and says whether a process ended at the place on the way. */
+  /** Runs the rotation to its end and returns whether the crash point was reached. */
   async function replaced(place: Place | undefined): Promise<boolean> {
     const [before] = await inCluster()
     site.breaker.set(place)
@@ -118,7 +118,7 @@ describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SI
       'the rotation to end',
       async () => {
         const now = await state()
-        // Whatever the default branch holds is opened by an identity of the cluster.
+        // One of the cluster's keys always decrypts the default branch.
         const head = await site.forge.readFile(REPOSITORY, 'main', FILE)
         const identities = parseIdentities((await inCluster()).join('\n'), { file: 'cluster' })
         await decryptFile(head!, { file: FILE, format: 'yaml', identities }).catch(() => gaps.push(now?.state ?? ''))
@@ -130,7 +130,7 @@ describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SI
         await site.goOn(now?.trouble)
         return now?.state === 'done' ? now : undefined
       },
-      LOOK_MS,
+      POLL_MS,
     )
     await site.rest()
     const { struck } = site.breaker
@@ -163,7 +163,7 @@ describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SI
     return (await identityRotationOf(site.app, site.repo, 'home'))?.rotation
   }
 
-  /** Identities that the cluster has at this moment. */
+  /** The age keys that the cluster has now. */
   async function inCluster(): Promise<readonly string[]> {
     const [namespace, field] = form.identities
     const { stdout } = await site.cluster.kubectl(['get', 'secret', 'sops-age', '-n', namespace, '-o', 'json'], '')
@@ -174,7 +174,7 @@ describe.each(swept(SITES, 1))('the age identity of a cluster with %s on %s', SI
       .filter((line) => line !== '')
   }
 
-  /** The secret is on the cluster, in clear. */
+  /** Waits until the decrypted secret is in the cluster. */
   async function opened(): Promise<void> {
     await site.until('the secret on the cluster', async () => {
       const { stdout } = await site.cluster.kubectl(['get', 'secret', 'db', '-n', 'default', '-o', 'json'], '')

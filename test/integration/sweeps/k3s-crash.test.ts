@@ -38,49 +38,55 @@ async function placesOnTailnet() {
 const { making, upgrade } = await placesOfLife()
 const tailnet = await placesOnTailnet()
 
-describe('K3s, made by a runner that is cut off', () => {
-  test.each(sampled(making.journal))('before its journal has %s: the next start finishes', async (...place) => {
+describe('creating a K3s cluster with an interrupted runner', () => {
+  test.each(sampled(making.journal))('resumes after a crash before the journal records %s', async (...place) => {
     await using site = await sweepSite({ distribution: 'k3s' })
     await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
     expect(await site.state()).toEqual(WHOLE)
   })
 
-  test.each(sampled(making.ssh))('when the answer to %s, time %i, is lost after its effect', async (...place) => {
-    await using site = await sweepSite({ distribution: 'k3s' })
-    const { scripts, missed } = trail(place)
-    site.setFaults({ hosts: { connectionResetAfter: scripts } })
-    await site.finish()
-    expect(missed()).toBe(false)
-    expect(await site.state()).toEqual(WHOLE)
-  })
+  test.each(sampled(making.ssh))(
+    'recovers when the response to %s, call %i, is lost after it took effect',
+    async (...place) => {
+      await using site = await sweepSite({ distribution: 'k3s' })
+      const { scripts, missed } = trail(place)
+      site.setFaults({ hosts: { connectionResetAfter: scripts } })
+      await site.finish()
+      expect(missed()).toBe(false)
+      expect(await site.state()).toEqual(WHOLE)
+    },
+  )
 })
 
 describe('three servers that join a tailnet', () => {
-  test.each(sampled(tailnet))('when the answer to %s, time %i, is lost after its effect', async (...place) => {
-    await using site = await onTailnet()
-    const { scripts, missed } = trail(place)
-    site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
-    await site.run(site.firstPlan(), withoutRepository)
-    expect(missed()).toBe(false)
-    site.world.setFaults({ hosts: {} })
-    const { plan } = await site.changed((text) => text).plan()
-    const then = await site.run(plan!, withoutRepository)
-    expect(then.outcome).toEqual({ outcome: 'succeeded' })
-    const etcd = site.world.kube.clusters[0]?.etcdMembers()
-    expect(etcd?.map(({ name, address, learner }) => [name, address.startsWith('100.'), learner])).toEqual(
-      SERVERS.map((name) => [name, true, false]),
-    )
-    expect(site.world.hosts.tailnet.names()).toEqual(SERVERS)
-    expect((await site.changed((text) => text).plan()).plan?.steps.map(({ step }) => step.kind)).toEqual([
-      'point-engine',
-      'await-cluster',
-    ])
-  })
+  test.each(sampled(tailnet))(
+    'recover when the response to %s, call %i, is lost after it took effect',
+    async (...place) => {
+      await using site = await onTailnet()
+      const { scripts, missed } = trail(place)
+      site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
+      await site.run(site.firstPlan(), withoutRepository)
+      expect(missed()).toBe(false)
+      site.world.setFaults({ hosts: {} })
+      const { plan } = await site.changed((text) => text).plan()
+      const then = await site.run(plan!, withoutRepository)
+      expect(then.outcome).toEqual({ outcome: 'succeeded' })
+      const etcd = site.world.kube.clusters[0]?.etcdMembers()
+      expect(etcd?.map(({ name, address, learner }) => [name, address.startsWith('100.'), learner])).toEqual(
+        SERVERS.map((name) => [name, true, false]),
+      )
+      expect(site.world.hosts.tailnet.names()).toEqual(SERVERS)
+      expect((await site.changed((text) => text).plan()).plan?.steps.map(({ step }) => step.kind)).toEqual([
+        'point-engine',
+        'await-cluster',
+      ])
+    },
+  )
 })
 
 test.each(sampled(upgrade.journal))(
-  'an upgrade of K3s, cut off before its journal has %s, is finished by the next start',
+  'a K3s upgrade resumes after a crash before the journal records %s',
   async (...place) => {
     await using site = await sweepSite({ distribution: 'k3s', version: OLD })
     await site.finish()

@@ -3,19 +3,19 @@ import type { JournalEntry } from '../../../runner/executor/journal.ts'
 import type { FaultRule } from '../../../sim/faults.ts'
 
 /**
- * Where a run can be cut off: at the nth time, from 1, that it does something. Steps go on side by side, so the number of a
- * call among all others would mean another call in each run.
+ * A crash point: the nth occurrence, from 1, of one operation. Steps run in parallel, so an index among all calls would
+ * mean a different call in each run.
  */
 export type Place = readonly [what: string, nth: number]
 
 export class Crash extends Error {}
 
-/** A script of the runner, after the variables that it is given. */
+/** Matches a runner script after its variable assignments. */
 const SCRIPT = /^slipway_main\(\) \{$.*/ms
 
 /**
- * Notes the places that a run comes to, and cuts it off at one of them. Without that one it only notes them: the places
- * of a sweep are those of a clean run.
+ * Records the crash points that a run passes, and crashes at the given one, if any. A sweep uses the points that a
+ * clean run records.
  */
 export function trail(cut?: Place) {
   const places: Place[] = []
@@ -30,25 +30,25 @@ export function trail(cut?: Place) {
   }
   return {
     places: places as readonly Place[],
-    /** For a run: its process ends before the journal keeps that entry. */
+    /** Journal hook: crashes before the entry is stored. */
     onEntry: ({ step, kind }: JournalEntry, stop: () => void): void => {
       if (!struck && !strikes(`${kind} of ${step}`)) return
       stop()
       throw new Crash('power loss')
     },
-    /** For a fault of hosts. */
+    /** Matcher for host faults. */
     scripts: { when: (call) => strikes(scriptName(call)) } satisfies FaultRule,
-    /** For a fault of an API: all requests that change something. */
+    /** Matcher for API faults: every request that changes something. */
     writes: { when: (call) => !call.startsWith('GET ') && strikes(requestName(call)) } satisfies FaultRule,
     /**
-     * Whether the run got past its place unharmed. How often it asks for something that it waits for is a matter of time:
-     * to have asked less often than the clean run is no miss, never to have asked is one.
+     * Whether the run missed its crash point. The number of polls depends on timing, so fewer polls than in the clean
+     * run is not a miss, but none at all is.
      */
     missed: (): boolean => !struck && times(cut?.[0] ?? '') === 0,
   }
 }
 
-/** The same in each run: variables hold keys and tokens, and are left out. */
+/** A name that is stable across runs. Variables hold keys and tokens, so they are omitted. */
 function scriptName(call: string): string {
   const [command = ''] = call.split('\n', 1)
   const digest = createHash('sha256').update(command + (SCRIPT.exec(call)?.[0] ?? ''))

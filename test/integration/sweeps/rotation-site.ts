@@ -52,23 +52,23 @@ import { Breaker, unlessEnded } from './breaker.ts'
 const REPOSITORY = 'house/homelab'
 const FILE = 'clusters/home/cluster.yaml'
 const ENDPOINT = '10.4.0.10:6443'
-/** Simulated seconds for each real one. */
+/** Simulated seconds per real second. */
 const SPEED = 500
-/** Waits of runner and app are this much shorter. */
-const HASTE = 50
-/** A rotation ends within a second or two; this is for machines that do ten things at once. */
-const PATIENCE_MS = 300_000
-const LOOK_MS = 5
-/** The app's own sweep, which goes on with what a crash left, comes four times a minute; here it is as hasty as the rest. */
-const SWEEP_MS = 15_000 / HASTE
-/** Between two looks at Secret and forge: often in each state, without keeping the process busy by itself. */
+/** The runner's and the app's waits are this many times shorter. */
+const SPEEDUP = 50
+/** A rotation takes a second or two. This timeout allows for a busy machine. */
+const TIMEOUT_MS = 300_000
+const POLL_MS = 5
+/** The app's sweep, which resumes work after a crash, runs every 15 s. Here it is sped up like everything else. */
+const SWEEP_MS = 15_000 / SPEEDUP
+/** The interval for polling the Secret and the forge: several times per state, without busy-waiting. */
 const WATCH_MS = 20
-/** More than the app waits between two tries of what did not go. */
+/** Longer than the app's retry delay. */
 const SKIP_MS = 31_000
 
 /**
- * GitHub's client keeps requests for an installation's token by its number, for the whole process: sites that are visited
- * side by side need numbers of their own.
+ * The GitHub client caches installation token requests by ID for the whole process, so concurrent environments need
+ * distinct IDs.
  */
 const SEED = { flux: 7, argocd: 9, fleet: 10 } as const
 
@@ -80,8 +80,8 @@ const SECRET = {
 } as const
 
 /**
- * A cluster that follows its repository with one engine, its runner and its app with a real forge's client, all in this
- * process and each ending where it is told to.
+ * A cluster with one engine, its runner, and the app with a real forge client. All run in this process and can crash at
+ * a chosen point.
  */
 export async function rotationSite(
   engine: EngineName,
@@ -94,7 +94,7 @@ export async function rotationSite(
   const { log, lines: logs } = collectedLog()
   let skippedMs = 0
   const now = (): number => Date.now() + skippedMs
-  const clock: Clock = { now, sleep: (ms, signal) => sleep(ms / HASTE, undefined, signal ? { signal } : {}) }
+  const clock: Clock = { now, sleep: (ms, signal) => sleep(ms / SPEEDUP, undefined, signal ? { signal } : {}) }
   const quiet: Clock = { now, sleep: (ms, signal) => clock.sleep(ms, signal).catch(() => undefined) }
 
   const forge = await { github: simGithub, gitlab: simGitlab }[kind]({ seed: SEED[engine] })
@@ -105,7 +105,7 @@ export async function rotationSite(
   const cluster = await world.kube.init(
     clusterInit({ node: node('cp-1', '10.4.0.11'), controlPlaneEndpoint: ENDPOINT }),
   )
-  // The network is not what this is about.
+  // The CNI is not under test.
   await cluster.kubectl(
     ['apply', '--server-side', '-f', '-'],
     ['{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"kube-flannel"}}', JSON.stringify(flannel())].join(
@@ -167,7 +167,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
   const plain = fileKeystore(runner.state)
   const keys: Keystore = {
     ...plain,
-    // Pairs are made through these too.
+    // Key pairs are generated through these too.
     write: (name, text) =>
       plain.read(name) === text ? undefined : breaker.around('keystore', () => plain.write(name, text)),
     remove: (name) =>
@@ -205,7 +205,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
     ...(await kubeFacts(lan)),
   })
   let appliedOnce = false
-  /** Plans from what is there now and performs what concerns the engine, as a job would. */
+  /** Plans from fresh facts and performs the engine's steps, as a job would. */
   const apply = async (): Promise<readonly string[]> => {
     await using lan = await openLan(runner, plain, input, clock)
     const seen = appliedOnce ? await gather(spec, lan) : noFacts('home')
@@ -232,7 +232,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
   await apply()
   await sweep(app, { forges: true })
 
-  /** What the runner does with its LAN, each call counted. */
+  /** The runner's LAN operations, with each call counted. */
   const counted = (lan: Lan): Lan => ({
     ...lan,
     kube: async () => {
@@ -245,7 +245,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
     },
   })
   const client = await appClient(identity, plain.read(SIGNING_KEY_FILE)!, clock)
-  /** How often the runner has asked for work. It does one thing after the other, so then it is through with the last. */
+  /** How often the runner has polled. It works sequentially, so a new poll means that the previous task is done. */
   let polls = 0
   const lossy: AppClient = {
     ...client,
@@ -280,8 +280,8 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
     stop.signal,
   )
 
-  const until = async <T>(what: string, look: () => Promise<T | undefined>, everyMs = LOOK_MS): Promise<T> => {
-    const end = Date.now() + PATIENCE_MS
+  const until = async <T>(what: string, look: () => Promise<T | undefined>, everyMs = POLL_MS): Promise<T> => {
+    const end = Date.now() + TIMEOUT_MS
     for (;;) {
       const found = await look()
       if (found !== undefined) return found
@@ -291,7 +291,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
   }
   let sweptAt = 0
   const registered = async (): Promise<readonly string[]> => (await forge.deployKeys(REPOSITORY)).map(({ key }) => key)
-  /** Public half of the key that the cluster's Secret holds at this moment. */
+  /** The public key for the private key now in the cluster's Secret. */
   const delivered = async (): Promise<string> => {
     const [namespace, name, field] = SECRET[engine]
     const { stdout } = await cluster.kubectl(['get', 'secret', name, '-n', namespace, '-o', 'json'], '')
@@ -320,30 +320,30 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
     delivered,
     registered,
     apply,
-    /** What the runner sees now. */
+    /** The facts that the runner observes now. */
     async facts(): Promise<Facts> {
       await using lan = await openLan(runner, plain, input, clock)
       return await gather(spec, lan)
     },
-    /** Merges a change of the cluster file, without a run: what is applied stays as it was. */
+    /** Merges a change to the cluster file without running it. */
     mergeSpec(change: (text: string) => string): Promise<string> {
       return forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files: { [FILE]: change(text) } })
     },
-    /** Lets the time pass that is waited after what did not go, and the app's sweep go on with what a crash left. */
+    /** Advances past the retry delay and lets the app's sweep resume after a crash. */
     async goOn(trouble: unknown): Promise<void> {
       if (trouble === undefined && (!breaker.struck || Date.now() < sweptAt + SWEEP_MS)) return
       if (trouble !== undefined) skippedMs += SKIP_MS
       await sweep(app).catch(() => undefined)
       sweptAt = Date.now()
     },
-    /** Waits until the runner has nothing left to tell of what it did. */
+    /** Waits until the runner has no pending reports. */
     async rest(): Promise<void> {
       const before = polls
       await until('the runner to ask for work', async () => (polls > before ? true : undefined))
     },
     /**
-     * Rotates the key to the end, whatever is broken on the way, and says at how many moments the cluster had a key that
-     * the forge let in, and whether there was one when it had none.
+     * Runs the rotation to its end despite any faults. Returns how often the cluster's key was seen to be valid, and
+     * whether it was ever invalid.
      */
     async rotate(cause: Cause = { kind: 'person', login: 'ada' }) {
       const gaps: string[] = []
@@ -383,7 +383,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
         await watching
       }
     },
-    /** What must be the same after every rotation. */
+    /** The state that must be the same after every rotation. */
     async end() {
       const inUse = await sshFingerprint(await delivered())
       const files = readdirSync(plain.path(`clusters/${repo.id}/home`))
@@ -412,7 +412,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
   return site
 }
 
-/** The app's forge, each call that changes something there counted. */
+/** The app's forge client, with each mutating call counted. */
 function countedForge(forge: Forge, breaker: Breaker): Forge {
   return {
     ...forge,
@@ -424,7 +424,7 @@ function countedForge(forge: Forge, breaker: Breaker): Forge {
   }
 }
 
-/** The end of every rotation. */
+/** The expected state after every rotation. */
 export const CLEAN = { theOneInUse: true, runnersOwn: 1, writable: 0, left: [] }
 
 const specText = (engine: EngineName, sops: boolean, components: string): string => `apiVersion: slipway.dev/v1alpha1

@@ -5,7 +5,7 @@ import { restoreKeys } from '../../../runner/backup/restore-keys.ts'
 import { endingsOn, IN_ORDER, SIDE_BY_SIDE, sweepPlaces } from './breaker.ts'
 import { CLEAN, rotationSite } from './rotation-site.ts'
 
-/** What of a list is tried on one site: all of it, or a part that is another one on the next site. */
+/** The items to try in one environment: all of them, or a sample that differs per environment. */
 function part<T>(list: readonly T[], site: number, size: number): readonly T[] {
   return ALL ? list : Array.from({ length: size }, (_, at) => list[(site * size + at) % list.length]!)
 }
@@ -31,13 +31,13 @@ const LOSSES = [
 const NUMBERED = swept(SITES, 3).map(([engine, forge], at) => [engine, forge, at] as const)
 
 /**
- * At every instant the forge lets the key in that the cluster's Secret holds, and at the end there is one key, wherever
- * app, runner, forge or network stop in between.
+ * The forge always accepts the key in the cluster's Secret, and one key remains at the end, wherever the app, runner,
+ * forge or network fails.
  */
 describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge, at) => {
   let site: Awaited<ReturnType<typeof rotationSite>>
   let undisturbed: Awaited<ReturnType<typeof site.rotate>>
-  /** What the place where it is cut off does not change is swept on one site, or on each. */
+  /** Tests that do not depend on the crash point run in one environment, or in all for an exhaustive sweep. */
   const once = swept([0, 1, 2, 3, 4, 5], 1).includes(at) ? [`${engine} on ${forge}`] : []
   beforeAll(async () => {
     site = await rotationSite(engine, forge)
@@ -45,13 +45,13 @@ describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge
   }, IN_ORDER.timeout)
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('nothing happens', IN_ORDER, async () => {
+  test('is rotated when nothing fails', IN_ORDER, async () => {
     expect(undisturbed.gaps).toEqual([])
     expect(undisturbed.looks).toBeGreaterThan(10)
     expect(await site.end()).toEqual(CLEAN)
   })
 
-  test.each(endingsOn(SITES, engine, forge))('%s', IN_ORDER, async (_, kind) => {
+  test.each(endingsOn(SITES, engine, forge))('is rotated even if %s', IN_ORDER, async (_, kind) => {
     const places = await sweepPlaces(kind, async (place) => {
       site.breaker.set(place)
       const { gaps, struck } = await site.rotate()
@@ -62,16 +62,20 @@ describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge
     expect(places).toBeGreaterThan(0)
   })
 
-  test.each(part(LOSSES, at, swept([1, 2], 1).length))('the answer to %s is lost', IN_ORDER, async (_, faults) => {
-    await site.setFaults(faults)
-    const { gaps } = await site.rotate()
-    await site.setFaults({})
-    expect(gaps).toEqual([])
-    expect(await site.end()).toEqual(CLEAN)
-  })
+  test.each(part(LOSSES, at, swept([1, 2], 1).length))(
+    'is rotated even if the response to %s is lost',
+    IN_ORDER,
+    async (_, faults) => {
+      await site.setFaults(faults)
+      const { gaps } = await site.rotate()
+      await site.setFaults({})
+      expect(gaps).toEqual([])
+      expect(await site.end()).toEqual(CLEAN)
+    },
+  )
 
   test.each(once)(
-    'of %s comes back from a backup of before a rotation, and is registered again by the next plan',
+    'of %s that is restored from a backup older than a rotation is registered again by the next plan',
     IN_ORDER,
     async () => {
       const folder = `clusters/${site.repo.id}/home`
@@ -83,7 +87,7 @@ describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge
       await site.rotate()
       expect(await site.delivered()).not.toBe(before)
 
-      // The runner's state is gone, and the cluster comes out of the same backup.
+      // The runner's state is lost, and the cluster is restored from the same backup.
       for (const name of names) site.keys.remove(`${folder}/${name}`)
       const manifest = { repository: site.repo.id, cluster: 'home' } as BackupContents['manifest']
       const contents: BackupContents = { manifest, keystore: saved, node: new Map() }
@@ -94,24 +98,20 @@ describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge
       expect((await site.facts()).gitops?.deployKey?.registered).toBe(true)
       expect(await site.registered()).toContain(before.split(' ').slice(0, 2).join(' '))
 
-      // The key from after the backup, whose private half is lost, goes with the next rotation.
+      // The next rotation removes the newer key, whose private key is lost.
       const { gaps } = await site.rotate()
       expect(gaps).toEqual([])
       expect(await site.end()).toEqual(CLEAN)
     },
   )
 
-  test.each(once)(
-    'of %s becomes one of RSA where the merged spec asks for it, although no job had to run',
-    IN_ORDER,
-    async () => {
-      expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
-      await site.mergeSpec((text) => text.replace('gitops: { ', 'gitops: { keyType: rsa-4096, '))
-      expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
-      const { gaps } = await site.rotate()
-      expect(gaps).toEqual([])
-      expect(await site.end()).toEqual(CLEAN)
-      expect(await site.delivered()).toMatch(/^ssh-rsa /)
-    },
-  )
+  test.each(once)('of %s becomes RSA when the merged spec requests it, even though no job ran', IN_ORDER, async () => {
+    expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
+    await site.mergeSpec((text) => text.replace('gitops: { ', 'gitops: { keyType: rsa-4096, '))
+    expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
+    const { gaps } = await site.rotate()
+    expect(gaps).toEqual([])
+    expect(await site.end()).toEqual(CLEAN)
+    expect(await site.delivered()).toMatch(/^ssh-rsa /)
+  })
 })

@@ -18,8 +18,8 @@ test('a clean run passes crash points of every kind', () => {
   for (const points of [places.journal, places.ssh, places.proxmox, places.kube]) expect(points).not.toEqual([])
 })
 
-describe('a runner whose process ends at a boundary', () => {
-  test.each(places.journal)('before its journal has %s: the next start finishes', async (...place) => {
+describe('a runner that crashes between steps', () => {
+  test.each(places.journal)('resumes after a crash before the journal records %s', async (...place) => {
     await using site = await sweepSite()
     await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
@@ -27,8 +27,8 @@ describe('a runner whose process ends at a boundary', () => {
   })
 })
 
-describe('an answer that is lost after its effect, over SSH, at Proxmox or at the Kubernetes API', () => {
-  test.each([...places.ssh, ...places.proxmox, ...places.kube])('of %s, time %i', async (...place) => {
+describe('a run recovers from a lost SSH, Proxmox or Kubernetes API response', () => {
+  test.each([...places.ssh, ...places.proxmox, ...places.kube])('to %s, call %i', async (...place) => {
     await using site = await sweepSite()
     const { scripts, writes, missed } = trail(place)
     site.setFaults({
@@ -42,7 +42,7 @@ describe('an answer that is lost after its effect, over SSH, at Proxmox or at th
   })
 })
 
-test('every step done twice is as good as once', async () => {
+test('every step is idempotent', async () => {
   await using site = await sweepSite()
   const outcome = await site.run({ actions: twice(actions) })
   expect(outcome).toEqual({ outcome: 'succeeded' })
@@ -51,7 +51,7 @@ test('every step done twice is as good as once', async () => {
   expect(await site.state()).toEqual(WHOLE)
 })
 
-/** Actions that apply a second time as soon as they have applied, as after an answer that was lost. */
+/** Wraps actions so that each applies twice, as after a lost response. */
 function twice(table: Actions<Lan>): Actions<Lan> {
   const doubled = Object.entries(table).map(([kind, action]) => {
     const once = action as unknown as Action<StepKind, Lan>

@@ -19,19 +19,19 @@ import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
 import { hastyClock } from '../../support/fast-clock.ts'
 import { trail } from './places.ts'
 
-/** Simulated seconds for each real one. */
+/** Simulated seconds per real second. */
 const SPEED = 1_000
-/** The runner's own waits are this much shorter. */
-const HASTE = 50
-/** Runs until a cluster must be whole: the one that is broken, and those after it. */
+/** The runner's waits are this many times shorter. */
+const SPEEDUP = 50
+/** The most runs until a cluster must be complete, including the interrupted one. */
 const MAX_RUNS = 4
 const NAME = 'house/homelab'
 
-const clock = hastyClock(HASTE)
+const clock = hastyClock(SPEEDUP)
 
 export interface RunOptions {
   readonly actions?: Actions<Lan>
-  /** Called before the journal keeps an entry; what it throws is a crash at that boundary. */
+  /** Called before the journal stores an entry. Throwing simulates a crash at that point. */
   readonly onEntry?: (entry: JournalEntry, stop: () => void) => void
 }
 
@@ -40,7 +40,7 @@ export interface SweepOptions {
   readonly distribution?: 'kubeadm' | 'k3s'
 }
 
-/** One control plane and one worker to be made on a simulated Proxmox, following a repository that answers. */
+/** An environment for one control plane and one worker on a simulated Proxmox, with a reachable repository. */
 export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: SweepOptions = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-sweep-'))
   const forge = await simGithub({ seed: 7 })
@@ -72,7 +72,7 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
     files: Object.fromEntries([...drawn.bundle, ...drawn.seed]),
   })
   let fence = 0
-  /** The LAN as a runner that has just started opens it. */
+  /** Opens the LAN as a newly started runner does. */
   const open = () =>
     openLan(
       config,
@@ -81,7 +81,7 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
         repository: 'local',
         spec,
         fence: ++fence,
-        // To the repository's server a key is a key, whoever is told of it.
+        // The Git server accepts the key regardless of who registered it.
         registerDeployKey: (_title, publicKey) => forge.addUserKey('ada', publicKey),
       },
       clock,
@@ -98,12 +98,12 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
       world.setFaults(faults)
       if (faults.proxmox !== undefined) world.proxmox.control.setFaults(faults.proxmox)
     },
-    /** Asks for another Kubernetes version from now on. */
+    /** Changes the desired Kubernetes version. */
     want(wanted: string): void {
       spec = specOf(wanted)
       drawn = blueprint(spec)
     },
-    /** A runner's start, look, plan and run; its end is that of the process. */
+    /** One runner process: it starts, gathers facts, plans, runs and exits. */
     async run({ actions = shipped, onEntry = () => undefined }: RunOptions = {}): Promise<RunOutcome> {
       await using lan = await open()
       const stop = new AbortController()
@@ -121,7 +121,7 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
         signal: stop.signal,
       })
     },
-    /** Runs as often as a person would ask for it, until nothing is left to do. */
+    /** Runs again, as a user would, until no steps remain. */
     async finish(): Promise<void> {
       const said: string[] = []
       for (let run = 1; run < MAX_RUNS; run++) {
@@ -131,7 +131,7 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
       }
       throw new Error(`not whole after ${MAX_RUNS} runs: ${said.join(' | ')}`)
     },
-    /** What must be the same however it came to be. */
+    /** The state that must be the same however the cluster was built. */
     async state() {
       await using lan = await open()
       const done = world.hosts.names().flatMap((name) => world.hosts.mutations(name))
@@ -148,7 +148,7 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
           .map(({ vmid, running }) => `${vmid} ${running ? 'runs' : 'is off'}`)
           .toSorted(),
         etcd: cluster?.etcdMembers().map(({ name, learner }) => ({ name, learner })),
-        // An init that was cut off in the middle is reset, and made again.
+        // An interrupted init is reset and run again.
         inits: done
           .slice(done.lastIndexOf('kubeadm reset') + 1)
           .filter((what) => what === 'kubeadm init' || what === 'k3s server').length,
@@ -166,7 +166,7 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
 
 export type SweepSite = Awaited<ReturnType<typeof sweepSite>>
 
-/** The places of the site's next run, which nothing disturbs. */
+/** The crash points of the next run, recorded without faults. */
 export async function cleanRun(site: SweepSite) {
   const [journal, ssh, proxmox, kube] = [trail(), trail(), trail(), trail()]
   site.setFaults({
@@ -180,7 +180,7 @@ export async function cleanRun(site: SweepSite) {
   return { journal: journal.places, ssh: ssh.places, proxmox: proxmox.places, kube: kube.places }
 }
 
-/** The one end of all. */
+/** The expected final state. */
 export const WHOLE = {
   left: [],
   nodes: ['cp-1 Ready', 'w-1 Ready'],

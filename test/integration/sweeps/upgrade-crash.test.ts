@@ -17,7 +17,7 @@ async function placesOfUpgrade() {
 
 const places = await placesOfUpgrade()
 
-/** Kubelets, cordons and drains as they must be in the end, however it came to it. */
+/** The final state of kubelets, cordons and drains, which must not depend on the faults. */
 async function upgraded(site: SweepSite) {
   const nodes = await site.world.kube
     .clusterAt('10.4.0.11:6443')
@@ -54,8 +54,8 @@ const UPGRADED = {
   applied: true,
 }
 
-describe('an upgrade that is cut off', () => {
-  test.each(sampled(places.journal))('before the journal has %s: the next start finishes', async (...place) => {
+describe('an interrupted upgrade', () => {
+  test.each(sampled(places.journal))('resumes after a crash before the journal records %s', async (...place) => {
     await using site = await running()
     await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
@@ -63,7 +63,7 @@ describe('an upgrade that is cut off', () => {
     expect(await site.state()).toEqual(WHOLE)
   })
 
-  test.each(sampled(places.ssh))('by the lost answer of %s, time %i', async (...place) => {
+  test.each(sampled(places.ssh))('recovers when the response to %s, call %i, is lost', async (...place) => {
     await using site = await running()
     const { scripts, missed } = trail(place)
     site.setFaults({ hosts: { connectionResetAfter: scripts } })
@@ -73,7 +73,7 @@ describe('an upgrade that is cut off', () => {
     expect(await site.state()).toEqual(WHOLE)
   })
 
-  test.each(swept(['cp-1', 'w-1'], 1))('by a reboot of %s in the middle of kubeadm', async (name) => {
+  test.each(swept(['cp-1', 'w-1'], 1))('recovers when %s reboots while kubeadm runs', async (name) => {
     await using site = await running()
     let lost = false
     const watch = setInterval(() => {

@@ -1,11 +1,11 @@
 /**
- * Cuts what `sim/github` serves out of GitHub's own description of its REST API and webhooks.
+ * Extracts the parts that `sim/github` serves from GitHub's OpenAPI description of its REST API and webhooks.
  *
  * ```sh
  * npm pack @octokit/openapi@23.0.2 && tar xzf octokit-openapi-23.0.2.tgz package/generated/api.github.com.json
  * node test/support/vectors/cut-github-openapi.ts package/generated/api.github.com.json
  * ```
- * Prose and examples are dropped, schemas are kept word for word.
+ * Descriptions and examples are dropped. Schemas are kept unchanged.
  */
 import { readFile, writeFile } from 'node:fs/promises'
 import { githubRoutes, githubWebhooks } from './github-served.ts'
@@ -15,7 +15,7 @@ type JsonObject = { [key: string]: Json }
 
 const SOURCE = '@octokit/openapi@23.0.2 generated/api.github.com.json'
 const PROSE = new Set(['description', 'summary', 'example', 'examples', 'externalDocs', 'x-github', 'x-displayName'])
-/** Keys below `properties` are names of the API, so `description` is not prose there. */
+/** Keys under `properties` are API field names, so `description` must be kept there. */
 function withoutProse(value: Json, insideProperties = false): Json {
   if (Array.isArray(value)) return value.map((item) => withoutProse(item))
   if (value === null || typeof value !== 'object') return value

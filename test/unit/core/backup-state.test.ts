@@ -19,7 +19,7 @@ const words = (takenAt: string, newest?: string) => {
   return state === undefined ? undefined : [state.overdue, describeBackup(state)]
 }
 
-test('a backup is late an hour after its time, and who reads it learns since when', () => {
+test('a backup is overdue an hour after its scheduled time', () => {
   expect(words('2026-11-21T12:30:00.000Z', '2026-11-21T00:00:10.000Z')).toEqual([
     false,
     'latest backup 2026-11-21 00:00 UTC',
@@ -35,9 +35,9 @@ test('a backup is late an hour after its time, and who reads it learns since whe
   expect(words('2026-11-21T13:30:00.000Z')).toEqual([true, 'no backup yet, overdue since 2026-11-21 12:00 UTC'])
 })
 
-test('a bucket that has none since the last time is told, as long as there is a backup that could be in it', () => {
+test('reports a backup that exists on the runner but was not uploaded', () => {
   const s3 = { endpoint: 'https://s3.example.org', bucket: 'home-etcd', secret: 'etcd-s3' }
-  const told = (newest: string, copied?: string) => {
+  const summarize = (newest: string, copied?: string) => {
     const seen = facts('2026-11-21T13:30:00.000Z', newest)
     const backup = { ...seen.backup!, ...(copied === undefined ? {} : { copied }) }
     const state = backupState({ backup: { etcd: { ...BACKUP.etcd, s3 } } }, { ...seen, backup })!
@@ -45,22 +45,22 @@ test('a bucket that has none since the last time is told, as long as there is a 
   }
   const taken = '2026-11-21T12:00:10.000Z'
   const last = 'latest backup 2026-11-21 12:00 UTC'
-  expect(told(taken, taken)).toEqual([false, false, last])
-  expect(told(taken)).toEqual([false, true, `${last}, not uploaded: the bucket has no backup`])
-  expect(told(taken, '2026-11-02T12:00:10.000Z')).toEqual([
+  expect(summarize(taken, taken)).toEqual([false, false, last])
+  expect(summarize(taken)).toEqual([false, true, `${last}, not uploaded: the bucket has no backup`])
+  expect(summarize(taken, '2026-11-02T12:00:10.000Z')).toEqual([
     false,
     true,
     `${last}, not uploaded: the latest in the bucket is from 2026-11-02 12:00 UTC`,
   ])
-  expect(told('2026-11-21T00:00:10.000Z').slice(0, 2)).toEqual([true, false])
+  expect(summarize('2026-11-21T00:00:10.000Z').slice(0, 2)).toEqual([true, false])
 })
 
-test('nothing is said of a cluster that is not there, or that nobody wants backed up', () => {
+test('reports nothing for a cluster that does not exist or has no backup schedule', () => {
   expect(backupState({}, facts('2026-11-21T13:30:00.000Z'))).toBeUndefined()
   expect(backupState({ backup: BACKUP }, noFacts('home'))).toBeUndefined()
 })
 
-test('a backup is due when none was taken since its last time', () => {
+test('a backup is due if none was taken since the last scheduled time', () => {
   const now = Date.parse('2026-11-21T13:30:00.000Z')
   expect(isBackupDue('0 */12 * * *', undefined, now)).toBe(true)
   expect(isBackupDue('0 */12 * * *', '2026-11-21T11:59:00.000Z', now)).toBe(true)
@@ -68,7 +68,7 @@ test('a backup is due when none was taken since its last time', () => {
   expect(isBackupDue('0 0 30 2 *', undefined, now)).toBe(false)
 })
 
-test('a plan comment names a backup that is late, before what to do next', () => {
+test('the plan comment warns of an overdue backup before the Next line', () => {
   const text = reportPlan({
     clusters: [
       {

@@ -25,7 +25,7 @@ const EVENTS = {
   forgotten: { kind: 'forgotten', at: AT },
 } as const satisfies Record<string, IdentityEvent>
 
-test('the repository is sealed anew whenever something is sealed to the old recipient again', () => {
+test('re-encrypts the repository again if a file is encrypted to the old recipient meanwhile', () => {
   const { delivered, offered, merged, applied, stale } = EVENTS
   for (const before of [
     [delivered, offered],
@@ -38,7 +38,7 @@ test('the repository is sealed anew whenever something is sealed to the old reci
   }
 })
 
-test('whatever comes late, twice or out of order, the old identity is dropped only after a look found nothing', () => {
+test('removes the old key only after no file is encrypted to it, in any order of events', () => {
   fc.assert(
     fc.property(fc.array(fc.constantFrom(...Object.values(EVENTS)), { maxLength: 30 }), (events) => {
       let rotation = ASKED as IdentityRotation

@@ -22,7 +22,7 @@ test.each([
   expect(state.open ? `until ${time(state.until)}` : `from ${time(state.from)}`).toBe(expected)
 })
 
-test('disturbed is only who works now', () => {
+test('only a plan that affects a healthy node counts as disruptive', () => {
   const spec = homeSpec()
   const newer = { ...spec, kubernetes: { ...spec.kubernetes, version: '1.36.4' } }
   const facts = applied(planOf(spec), noFacts('home'))

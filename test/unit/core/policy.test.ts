@@ -27,12 +27,12 @@ const plan = (
   destroys,
 })
 
-test('without a file the defaults hold, and the starter says just those', () => {
+test('uses the defaults without a file, and the starter policy equals them', () => {
   expect(parsePolicy(undefined, FILE)).toEqual({ policy: DEFAULT_POLICY, problems: [] })
   expect(parsePolicy(starterPolicy(), FILE)).toEqual({ policy: DEFAULT_POLICY, problems: [] })
 })
 
-describe('a policy with a mistake is no policy: never the defaults instead', () => {
+describe('an invalid policy is rejected without falling back to the defaults', () => {
   test.each([
     ['an unknown field', '  aply: {}', 'spec.unknown-field', 4],
     ['an unknown impact', '  apply: { onMerge: explode }', 'spec.unknown-value', 4],
@@ -43,7 +43,7 @@ describe('a policy with a mistake is no policy: never the defaults instead', () 
     expect(policy(spec).policy).toBeUndefined()
   })
 
-  test('a mistyped impact is told of every value, whichever way the schema has them', () => {
+  test('a misspelled impact lists every allowed value', () => {
     expect(policy('  apply: { onMerge: rebot }').problems).toMatchObject([
       {
         what: '"onMerge" in apply is "rebot"; did you mean "reboot"?',
@@ -57,23 +57,26 @@ describe('a policy with a mistake is no policy: never the defaults instead', () 
   })
 })
 
-describe('what merging alone may run', () => {
-  test.each(['nothing', 'live', 'restart', 'drain', 'reboot'] as const)('by default: %s', (impact) => {
-    expect(whyMergeWaits(DEFAULT_POLICY, plan(impact))).toBeUndefined()
-  })
+describe('applying on merge', () => {
+  test.each(['nothing', 'live', 'restart', 'drain', 'reboot'] as const)(
+    'is allowed by default for impact %s',
+    (impact) => {
+      expect(whyMergeWaits(DEFAULT_POLICY, plan(impact))).toBeUndefined()
+    },
+  )
 
-  test.each(['replace', 'data-loss'] as const)('by default not: %s', (impact) => {
+  test.each(['replace', 'data-loss'] as const)('is not allowed by default for impact %s', (impact) => {
     expect(whyMergeWaits(DEFAULT_POLICY, plan(impact))).toContain(impact)
   })
 
-  test('never a plan that destroys', () => {
+  test('is never allowed for a destructive plan', () => {
     const all = parsed('  apply: { onMerge: replace }')
     expect(whyMergeWaits(all, plan('live', [{ kind: 'machine', name: 'w-9', fingerprint: '', detail: '' }]))).toBe(
       'the plan is destructive',
     )
   })
 
-  test('nothing where the policy says so, and nothing on protected clusters', () => {
+  test('is not allowed with onMerge: never or on a protected cluster', () => {
     expect(whyMergeWaits(parsed('  apply: { onMerge: never }'), plan('nothing'))).toBeDefined()
     expect(whyMergeWaits(parsed('  apply: { protectedClusters: [home] }'), plan('nothing'))).toContain(
       'lists home in `spec.apply.protectedClusters`',
@@ -81,21 +84,21 @@ describe('what merging alone may run', () => {
     expect(whyMergeWaits(parsed('  apply: { protectedClusters: [prod] }'), plan('nothing'))).toBeUndefined()
   })
 
-  test('the impact of a step counts even when its machine says less', () => {
+  test("considers a step's impact even if its machine's is lower", () => {
     const step = { id: 'x/y', step: { kind: 'x' }, after: [], impact: 'replace', summary: '', uses: [] }
     const with_ = { ...plan('live'), steps: [step] } as unknown as Parameters<typeof whyMergeWaits>[1]
     expect(whyMergeWaits(DEFAULT_POLICY, with_)).toContain('replace')
   })
 })
 
-describe('who may ask for a run', () => {
-  test('by default everybody who may write', () => {
+describe('permission to start a run', () => {
+  test('defaults to every user with write access', () => {
     expect(['none', 'read', 'write', 'admin'].map((level) => mayApply(DEFAULT_POLICY, 'ann', level as 'read'))).toEqual(
       [false, false, true, true],
     )
   })
 
-  test('only the people named, and they need the permission too', () => {
+  test('can be limited to listed users, who still need the permission', () => {
     const few = parsed('  apply: { people: [Ann], permission: admin }')
     expect(mayApply(few, 'ann', 'admin')).toBe(true)
     expect(mayApply(few, 'ann', 'write')).toBe(false)
@@ -103,7 +106,7 @@ describe('who may ask for a run', () => {
   })
 })
 
-test('of two policies the stricter rule counts, whichever has it', () => {
+test('combining two policies keeps the stricter rule of each setting', () => {
   const one = parsed('  apply: { onMerge: never }\n  destroy: { approvals: 1, coolingOff: 1h }')
   const other = parsed(
     '  apply: { protectedClusters: [home] }\n  destroy: { allowed: false, approvals: 3, coolingOff: 20m }',
@@ -116,7 +119,7 @@ test('of two policies the stricter rule counts, whichever has it', () => {
   }
 })
 
-test('a protected cluster has to be one of the repository', () => {
+test('a protected cluster must exist in the repository', () => {
   const text = 'apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n  apply: { protectedClusters: [home, hoem] }\n'
   expect(parsePolicy(text, FILE, ['home', 'lab'])).toMatchObject({
     problems: [{ code: 'policy.no-cluster', line: 4, what: 'no cluster is named "hoem"; did you mean "home"?' }],
@@ -124,7 +127,7 @@ test('a protected cluster has to be one of the repository', () => {
   expect(parsePolicy(text, FILE, ['home', 'hoem']).policy?.apply.protectedClusters).toHaveLength(2)
 })
 
-test('a rule that stands twice makes no policy, and hides no other mistake', () => {
+test('a duplicate key invalidates the policy and hides no other problem', () => {
   const twice = '  destroy: { approvals: 2 }\n  destroy: { approvals: 1 }'
   expect(policy(twice)).toEqual({ problems: [expect.objectContaining({ code: 'spec.duplicate-field' })] })
   expect(policy(`${twice}\n  aply: {}`).problems.map(({ code }) => code)).toEqual([

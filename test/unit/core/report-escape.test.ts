@@ -2,8 +2,8 @@ import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { fenced, inlineCode, plainText, shorten, visible } from '../../../src/core/report/escape.ts'
 
-describe('text of others in a comment', () => {
-  test('is no markup, no HTML, no mention, no reference, no link', () => {
+describe('untrusted text in a comment', () => {
+  test('cannot create markup, HTML, mentions, references or links', () => {
     expect(plainText('**bold** _it_ `x @y` ` [a](b) <img src=x> a|b ~~no~~')).toBe(
       '\\*\\*bold\\*\\* \\_it\\_ `x @y` \\` \\[a\\](b) &lt;img src=x&gt; a\\|b \\~\\~no\\~\\~',
     )
@@ -23,12 +23,12 @@ describe('text of others in a comment', () => {
     expect(plainText('# title\n\n# title')).toBe('\\# title # title')
   })
 
-  test('shows what would not be seen', () => {
+  test('shows invisible characters as escapes', () => {
     expect(visible('a\u202eb\u200bc\u0007')).toBe('a\\u{202e}b\\u{200b}c\\u{7}')
     expect(inlineCode('w\u202e1')).toBe('`w\\u{202e}1`')
   })
 
-  test('cannot end the code it stands in', () => {
+  test('cannot close its inline code or code fence', () => {
     expect(inlineCode('a`b``c')).toBe('```a`b``c```')
     expect(inlineCode('`')).toBe('`` ` ``')
     expect(fenced('```\nrun', 'yaml')).toBe('````yaml\n```\nrun\n````')
@@ -42,7 +42,7 @@ describe('text of others in a comment', () => {
     )
   })
 
-  test('is never cut within a character', () => {
+  test('is never truncated inside a character', () => {
     expect(shorten('ab😀cd', 4)).toBe('ab…')
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), fc.integer({ min: 1, max: 20 }), (text, limit) => {

@@ -44,11 +44,11 @@ const grown = homeSpec({
 })
 
 describe('the plan comment', () => {
-  test('of a new cluster', async () => {
+  test('shows a new cluster', async () => {
     await expect(report([section(spec, noFacts('home'))])).toMatchFileSnapshot('../../golden/plan/new-cluster.md')
   })
 
-  test('says what was not compared, where nothing is left to do too', () => {
+  test('notes what was not compared, even when there are no steps', () => {
     const { 'w-1': silent, ...machines } = running.machines
     const unseen = { ...running, machines: { ...machines, 'w-1': { host: silent!.host! } } }
     const text = report([section(spec, unseen, spec)])
@@ -56,7 +56,7 @@ describe('the plan comment', () => {
     expect(text).toContain('⚠ Proxmox did not tell the size of w-1: ')
   })
 
-  test('of a new K3s cluster, and of its upgrade', async () => {
+  test('shows a new K3s cluster and its upgrade', async () => {
     const planes = ['cp-1', 'cp-2', 'cp-3'].map((name, i) =>
       vm(name, { role: 'control-plane', vmid: 401 + i, address: `10.4.0.${11 + i}`, cores: 4, diskGiB: 40 }),
     )
@@ -73,13 +73,13 @@ describe('the plan comment', () => {
     )
   })
 
-  test('of a cluster that is as it should be, with a node that is not ours', () => {
+  test('mentions an unmanaged node in a cluster that matches its spec', () => {
     const { plan, ...rest } = section(spec, running, spec)
     const text = report([{ ...rest, plan: { ...plan!, notes: ['Node `pi` stays as it is'] } }])
     expect(text).toContain('\n⚠ Node `pi` stays as it is.\n')
   })
 
-  test('of two workers that join, a label and a reboot', async () => {
+  test('shows two joining workers, a label and a reboot', async () => {
     const next = homeSpec({
       machines: [
         ...spec.machines.map((m) =>
@@ -96,7 +96,7 @@ describe('the plan comment', () => {
     await expect(report([section(next, running, spec)])).toMatchFileSnapshot('../../golden/plan/join-and-reboot.md')
   })
 
-  test('of a worker that leaves: what is lost comes first', async () => {
+  test('lists the data loss first when a worker leaves', async () => {
     const full = { ...applied(planOf(grown), noFacts('home')), ...SEEN }
     const disks = [{ volume: 'local-zfs:vm-413-disk-0', sizeGiB: 100 }]
     const { 'w-3': _, ...machines } = full.machines
@@ -119,13 +119,13 @@ describe('the plan comment', () => {
     expect(text.indexOf('Destroys')).toBeLessThan(text.indexOf('Estimated time'))
   })
 
-  test('of another Kubernetes version: every machine, and what of it is one at a time', async () => {
+  test('shows a Kubernetes upgrade and explains its order', async () => {
     const older = homeSpec({ kubernetes: { ...spec.kubernetes, version: '1.35.4' } as typeof spec.kubernetes })
     const facts = { ...applied(planOf(older), noFacts('home')), ...SEEN }
     await expect(report([section(spec, facts, older)])).toMatchFileSnapshot('../../golden/plan/upgrade.md')
   })
 
-  test('of updates that wait: on whom, and what they cost', async () => {
+  test('shows pending OS updates and their impact', async () => {
     const upgrades = { ...spec.upgrades, osPackages: 'security' as const }
     const wanted = homeSpec({ upgrades })
     const seen = applied(planOf(wanted), noFacts('home'))
@@ -135,7 +135,7 @@ describe('the plan comment', () => {
     await expect(report([section(wanted, facts, wanted)])).toMatchFileSnapshot('../../golden/plan/updates.md')
   })
 
-  test('of the end of a cluster: what is lost, and which word it takes', async () => {
+  test('shows what destroying a cluster loses and which command approves it', async () => {
     const end = homeSpec({ lifecycle: 'destroy' })
     const why = 'the plan is destructive'
     const text = report([{ ...section(end, running, spec), next: { kind: 'merge-then-apply', why } }])
@@ -143,17 +143,17 @@ describe('the plan comment', () => {
     expect(text).toContain('`/slipway destroy home`')
   })
 
-  test('of nothing to change', async () => {
+  test('says when there is nothing to change', async () => {
     await expect(report([section(spec, running, spec)])).toMatchFileSnapshot('../../golden/plan/nothing.md')
   })
 
-  test('from a fork tells nothing of the machines', async () => {
+  test('reveals nothing about the machines to a fork', async () => {
     const text = report([{ ...section(spec, noFacts('home')), next: { kind: 'fork' } }])
     expect(text).toContain('planned from its files alone')
     expect(text).not.toContain('runner `')
   })
 
-  test('of problems: all of them, with place and remedy', async () => {
+  test('lists every problem with its location and remedy', async () => {
     const problems = [
       {
         code: 'spec.address-taken',
@@ -176,7 +176,7 @@ describe('the plan comment', () => {
     await expect(text).toMatchFileSnapshot('../../golden/plan/problems.md')
   })
 
-  test('problems alone make the summary of a check, bounded in number and length', () => {
+  test('limits the number and length of problems in a check summary', () => {
     const problem = {
       code: 'spec.x',
       what: 'a "b" @admin',
@@ -195,7 +195,7 @@ describe('the plan comment', () => {
     expect(reportProblems({ problems: [], limit: 500 })).toBe('No problems.')
   })
 
-  test('has a section for each cluster, and says when one is given up', () => {
+  test('has a section per cluster, including one whose file is deleted', () => {
     const text = report([
       section(spec, running, spec),
       { cluster: 'old', problems: [], removed: true, next: { kind: 'merge' } },
@@ -209,7 +209,7 @@ describe('the plan comment', () => {
   })
 })
 
-describe('the limit of the forge', () => {
+describe('the comment size limit', () => {
   const big = homeSpec({
     machines: [
       ...spec.machines,
@@ -220,12 +220,15 @@ describe('the limit of the forge', () => {
   })
   const section1 = section(big, noFacts('home'))
 
-  test.each([40_000, 16_000, 8_000, 3_000, 600])('%i characters are kept, and the text stays whole', (limit) => {
-    const text = report([section1, { ...section1, cluster: 'other' }], { limit })
-    expect(text.length).toBeLessThanOrEqual(limit)
-    expect(text).toMatch(/^### `home`: a new cluster of 123 machines, nothing is destroyed/)
-    expect(text.match(/<details>/g)?.length ?? 0).toBe(text.match(/<\/details>/g)?.length ?? 0)
-    expect((text.match(/^`{3,}/gm)?.length ?? 0) % 2).toBe(0)
-    expect(text).toMatch(/Omitted to fit|Truncated to fit/)
-  })
+  test.each([40_000, 16_000, 8_000, 3_000, 600])(
+    'of %i characters is respected, and the Markdown stays valid',
+    (limit) => {
+      const text = report([section1, { ...section1, cluster: 'other' }], { limit })
+      expect(text.length).toBeLessThanOrEqual(limit)
+      expect(text).toMatch(/^### `home`: a new cluster of 123 machines, nothing is destroyed/)
+      expect(text.match(/<details>/g)?.length ?? 0).toBe(text.match(/<\/details>/g)?.length ?? 0)
+      expect((text.match(/^`{3,}/gm)?.length ?? 0) % 2).toBe(0)
+      expect(text).toMatch(/Omitted to fit|Truncated to fit/)
+    },
+  )
 })

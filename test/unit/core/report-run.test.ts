@@ -21,7 +21,7 @@ const order: JobRequest = {
   expiresAt: at(86_400),
 }
 
-/** Progress after the first steps are done, 20 seconds each, and one more has begun. */
+/** Progress after the first steps took 20 seconds each and one more has started. */
 function progress(done: number, of: Plan = plan): Progress {
   let now = noProgress
   let seq = 0
@@ -66,7 +66,7 @@ function comment(job: Job, change: Partial<ClusterRunReport> = {}, seconds = 200
 }
 
 describe('the run comment', () => {
-  test('while it runs', async () => {
+  test('shows the progress of a running job', async () => {
     const job: Job = {
       order,
       state: 'running',
@@ -79,7 +79,7 @@ describe('the run comment', () => {
     await expect(comment(job)).toMatchFileSnapshot('../../golden/run/running.md')
   })
 
-  test('when a step failed: what stopped, what stands, how to go on', async () => {
+  test('shows what failed, what is kept and how to resume', async () => {
     const problem = {
       code: 'kubeadm.swap-on',
       what: 'joining "w-1": kubeadm preflight: swap is on (`/dev/sda3`)',
@@ -101,7 +101,7 @@ describe('the run comment', () => {
     )
   })
 
-  test('when it is done: what exists now', async () => {
+  test("shows the cluster's state after a successful run", async () => {
     const seen = applied(plan, noFacts('home'))
     const facts: Facts = {
       ...seen,
@@ -124,7 +124,7 @@ describe('the run comment', () => {
     )
   })
 
-  test('says why nothing moves', () => {
+  test('explains why a job is not running', () => {
     const queued: Job = { order, state: 'queued' }
     expect(comment(queued, { runnerSeen: at(120) })).toContain('### `home`: queued: no runner online since 14:02 UTC')
     expect(comment(queued, { runnerSeen: at(195) })).toContain('Waiting for the next available runner.')
@@ -133,14 +133,14 @@ describe('the run comment', () => {
     expect(comment({ order, state: 'waiting', why })).toMatch(/the plan moved: w-1 reboots\.[^]*\/slipway apply/)
   })
 
-  test('after a cancel, and when a newer plan took over', () => {
+  test('reports cancelled and superseded runs', () => {
     expect(comment({ order, state: 'cancelled', by: 'ann', progress: progress(3) })).toContain(
       'cancelled after 3 of 22 steps',
     )
     expect(comment({ order, state: 'superseded', byJob: 'job-2' })).toContain('superseded by a newer plan')
   })
 
-  test('keeps the limit with a thousand steps', () => {
+  test('stays within the size limit with a thousand steps', () => {
     const steps = Array.from({ length: 1000 }, (_, n) => ({
       step: `prepare-host/n-${n}`,
       outcome: 'applied' as const,
@@ -158,13 +158,13 @@ describe('the run comment', () => {
   })
 })
 
-test('an answer says when it was given, and to whom: sections above it tell how things are now', () => {
+test('shows the time and recipient of a command reply', () => {
   const answer = { text: '`home`: has begun on `closet`.', at: at(0), to: 'ada' }
   const text = reportRun({ runs: [], answer, mark: '#', now: START + 60_000, limit: 4000 })
   expect(text).toBe('Reply to `ada` at 14:00 UTC:\n\n`home`: has begun on `closet`.\n')
 })
 
-test('a step of a kind that nobody knows is named without being markup', () => {
+test('escapes the name of an unknown step kind', () => {
   const step = '<b>@ada[x](www.evil.example)'
   const begun = advance(progress(2), { seq: 90, at: at(50), kind: 'step-started', step })
   const failed = advance(begun, {
@@ -179,7 +179,7 @@ test('a step of a kind that nobody knows is named without being markup', () => {
   const base = { order, runner: 'closet', fence: 1, leaseUntil: at(900), cancelAsked: false }
   for (const now of [begun, failed, done]) {
     const text = comment({ ...base, state: 'running', progress: now })
-    // Outside of code nothing of it is left that does anything.
+    // No active markup remains outside inline code.
     const bare = text.replaceAll(/`[^`]*`/g, '')
     expect(bare).not.toMatch(/<b>|@ada|x\]\(|www\.evil/)
   }

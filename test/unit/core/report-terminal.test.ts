@@ -6,7 +6,7 @@ import { applied, homeSpec, planOf, vm } from './plan-spec.ts'
 const spec = homeSpec()
 const file = 'clusters/home/cluster.yaml'
 
-test('a plan in the terminal', async () => {
+test('prints a plan as aligned text', async () => {
   const facts = applied(planOf(spec), noFacts('home'))
   const next = homeSpec({
     machines: [
@@ -23,7 +23,7 @@ test('a plan in the terminal', async () => {
   expect(terminalPlan(noted, { steps: false })).toBe('home: nothing to change\n\n  · Node `pi` stays as it is.\n')
 })
 
-test('problems in the terminal: all at once, each with place, code and remedy', async () => {
+test('prints every problem with its location, code and remedy', async () => {
   const text = terminalProblems([
     {
       file,

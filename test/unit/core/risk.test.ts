@@ -10,7 +10,7 @@ const larger = homeSpec({
 })
 const running = applied(planOf(spec), noFacts('home'))
 
-test('the same plan, or one with less to do, is no risk', () => {
+test('the same plan, or a smaller one, adds no risk', () => {
   const reviewed = planOf(grown, running)
   expect(addedRisk(reviewed, reviewed)).toEqual([])
   const first = reviewed.steps
@@ -21,7 +21,7 @@ test('the same plan, or one with less to do, is no risk', () => {
   expect(addedRisk(reviewed, later)).toEqual([])
 })
 
-test('a plan for new machines is no plan for a cluster with an older Kubernetes', () => {
+test('a plan reviewed for new machines does not cover upgrading existing nodes', () => {
   const older = homeSpec({ kubernetes: { ...spec.kubernetes, version: '1.35.4' } as typeof spec.kubernetes })
   const living = applied(planOf(older), noFacts('home'))
   expect(addedRisk(planOf(spec), planOf(spec, living))).toEqual([
@@ -31,7 +31,7 @@ test('a plan for new machines is no plan for a cluster with an older Kubernetes'
   ])
 })
 
-test('another machine under a name that was to go is named', () => {
+test('destroying a different machine with the reviewed name is reported', () => {
   const old = { connection: 'lab', node: 'pve1', vmid: 413, name: 'w-3', disks: [{ volume: 'a', sizeGiB: 40 }] }
   const restored = { ...old, vmid: 499, disks: [{ volume: 'b', sizeGiB: 900 }] }
   const reviewed = planOf(spec, { ...running, strays: [old] })
@@ -41,7 +41,7 @@ test('another machine under a name that was to go is named', () => {
   ])
 })
 
-test('a machine that goes is the same loss whatever pods keep on it, and when its Node has gone before it', () => {
+test("a reviewed destruction still applies when the machine's volumes change or its Node is gone", () => {
   const member = applied(planOf(grown, running), running)
   const { 'w-3': _, ...machines } = member.machines
   const { 'w-3': node, ...nodes } = member.kubernetes!.nodes
@@ -54,7 +54,7 @@ test('a machine that goes is the same loss whatever pods keep on it, and when it
   expect(addedRisk(seen({ 'w-3': node! }), reviewed)).toEqual([])
 })
 
-test('a machine that reboots, leaves or is destroyed where nobody reviewed that is named', () => {
+test('an unreviewed reboot, removal or destruction is reported', () => {
   expect(addedRisk(planOf(grown, running), planOf(larger, running))).toEqual([
     'w-1: the reviewed impact was nothing, but it is now reboot',
   ])

@@ -46,8 +46,8 @@ function after(events: readonly RotationEvent[], from: Rotation = asked): Rotati
   return events.reduce<Rotation>(advanceRotation, from)
 }
 
-describe('the states of a rotation', () => {
-  test('are passed one by one, app and runner in turn', () => {
+describe('a deploy key rotation', () => {
+  test('passes through each state, alternating between app and runner', () => {
     const moves = EVENTS.map((_, at) => {
       const rotation = after(EVENTS.slice(0, at))
       const move = nextAction(rotation)
@@ -65,7 +65,7 @@ describe('the states of a rotation', () => {
     expect(nextAction(after(EVENTS))).toEqual({ by: 'nobody' })
   })
 
-  test('whatever comes late, twice or out of order, the old key goes only after a fetch with the new one', () => {
+  test('removes the old key only after a fetch with the new one, in any order of events', () => {
     const others: readonly RotationEvent[] = [
       { kind: 'verified', fingerprint: 'SHA256:key-3', at: AT },
       { kind: 'delivered', fingerprint: 'SHA256:key-1', stamp: AT, at: AT },
@@ -91,7 +91,7 @@ describe('the states of a rotation', () => {
     )
   })
 
-  test('a key in wrong hands goes first, in whatever state it is said, and the rest goes on', () => {
+  test('removes a compromised key first in any state, then continues', () => {
     for (let at = 0; at < 4; at += 1) {
       const hurried = after([
         ...EVENTS.slice(0, at),
@@ -104,7 +104,7 @@ describe('the states of a rotation', () => {
     }
   })
 
-  test('trouble is told once, with its beginning, and ends with the next step forward', () => {
+  test('records a failure once, with its start time, and clears it on progress', () => {
     const problem = { code: 'forge.unavailable', what: 'the forge is silent', remedy: 'Wait.', retry: 'later' } as const
     const first = advanceRotation(after(EVENTS.slice(0, 3)), { kind: 'trouble', problem, at: AT })
     const again = advanceRotation(first, { kind: 'trouble', problem, at: '2026-11-21T12:05:00.000Z' })
@@ -115,7 +115,7 @@ describe('the states of a rotation', () => {
   })
 })
 
-test('the comment shows what is done and what is next', () => {
+test('shows completed and next stages in the comment', () => {
   expect(rotationSection(after(EVENTS.slice(0, 3)))).toMatchInlineSnapshot(`
     "### \`home\`: rotating the deploy key
 
@@ -130,7 +130,7 @@ test('the comment shows what is done and what is next', () => {
   `)
 })
 
-test('the board names both keys while one is replaced, and when the one in use is due', () => {
+test('lists both keys in the key table, with the due date of the one in use', () => {
   const rotation = after(EVENTS.slice(0, 3))
   const rows = deployKeyRows('home', [key('1'), { ...key('2'), registeredAt: AT }], rotation, '90d')
   expect(rows.map(({ key: id, state, due }) => [id, state, due])).toEqual([
@@ -143,12 +143,12 @@ test('the board names both keys while one is replaced, and when the one in use i
   expect(dueAt(AT, '1d')).toBe('2026-11-22T12:00:00.000Z')
 })
 
-/** Status of the object that each engine is asked by, as its controllers write it. */
-describe('an engine has fetched', () => {
+/** The statuses in these tests are as the real controllers write them. */
+describe('a fetch is confirmed', () => {
   const stamp = '2026-11-21T12:00:00.123Z'
   const ready = (status: string) => [{ type: 'Ready', status, reason: 'R', message: 'words' }]
 
-  test('Flux: when it has handled the request and is ready, not while an earlier one is', () => {
+  test('for Flux once it has handled this request, not an earlier one, and is ready', () => {
     const source = (status: object): KubeObject => ({
       apiVersion: 'source.toolkit.fluxcd.io/v1',
       kind: 'GitRepository',
@@ -169,8 +169,8 @@ describe('an engine has fetched', () => {
     expect(flux.readFetch([], stamp)).toEqual({ state: 'waiting' })
   })
 
-  test('Flux: when it has handled a request that took the place of ours, whatever its text', () => {
-    // As source-controller 1.9.3 left it, asked by a person with `kubectl annotate`.
+  test('for Flux once it has handled a later request that replaced ours, whatever its value', () => {
+    // The status that source-controller 1.9.3 wrote after a manual `kubectl annotate`.
     const theirs = '1795256928.330180472'
     const source = (asked: string | undefined, handled: string | undefined, ready = 'True'): KubeObject => ({
       apiVersion: 'source.toolkit.fluxcd.io/v1',
@@ -190,16 +190,16 @@ describe('an engine has fetched', () => {
     const state = (...given: Parameters<typeof source>) => flux.readFetch([source(...given)], stamp).state
     expect(state(theirs, theirs)).toBe('fetched')
     expect(state(theirs, theirs, 'False')).toBe('failed')
-    // Ours was handled, and the next one waits.
+    // Our request was handled, and the next one is pending.
     expect(state(theirs, stamp)).toBe('fetched')
-    // Handled before ours was made, although its text is later.
+    // Handled before our request, although its value sorts later.
     expect(state(stamp, '2099-01-01T00:00:00Z')).toBe('waiting')
     expect(state(theirs, '2026-11-21T12:00:00.100Z')).toBe('waiting')
     expect(state(undefined, theirs)).toBe('waiting')
     expect(state(undefined, undefined)).toBe('waiting')
   })
 
-  test('Argo CD: when the request is gone and the comparison knows its commit', () => {
+  test('for Argo CD once the refresh annotation is gone and the comparison has a commit', () => {
     const application = (annotations: Record<string, string>, status: object): KubeObject => ({
       apiVersion: 'argoproj.io/v1alpha1',
       kind: 'Application',
@@ -218,7 +218,7 @@ describe('an engine has fetched', () => {
     expect(argocd.readFetch([application({}, { sync: { status: 'Unknown' } })], stamp)).toEqual({ state: 'waiting' })
   })
 
-  test('Fleet: when the server was polled since, and its commit has a job', () => {
+  test('for Fleet once it has polled since the request and the commit has a job', () => {
     const [{ patch } = { patch: undefined }] = fleet.nudge(sampleSpec('fleet'), stamp)
     const commit = 'a'.repeat(40)
     const repo = (status: object): KubeObject => ({

@@ -27,7 +27,7 @@ Steps that need nothing from each other run side by side.
 **Next:** comment \`/slipway apply\` to run it, since merging alone is not enough for \`slipway.policy.yaml\`.
 `
 
-/** What a terminal of this width shows. */
+/** The output on a terminal of this width. */
 function shownAt(columns: number, isTTY: boolean, lines: readonly string[]): string {
   let text = ''
   const screen = openScreen({ isTTY, columns, write: (part: string) => (text += part) }, false)
@@ -55,7 +55,7 @@ test('a comment fits a narrow terminal, and long cells stay in their column', ()
 
 afterEach(() => void vi.unstubAllEnvs())
 
-test('colours change nothing of the text', () => {
+test('colors do not change the text', () => {
   vi.stubEnv('TERM', 'xterm')
   vi.stubEnv('NO_COLOR', undefined)
   const coloured = shownAt(60, true, commentLines(COMMENT))
@@ -63,11 +63,11 @@ test('colours change nothing of the text', () => {
   expect(stripVTControlCharacters(coloured)).toBe(shownAt(60, false, commentLines(COMMENT)))
 })
 
-test('one folded part can be shown open', () => {
+test('a collapsed section can be expanded', () => {
   expect(commentLines(COMMENT, 'Why this order')).toContain('Steps that need nothing from each other run side by side.')
 })
 
-test('a wrong option is named', () => {
+test('an invalid option is named in the error', () => {
   expect(() => parseOptions(['--forge', 'bitbucket'])).toThrow('--forge bitbucket: must be github or gitlab')
   expect(() => parseOptions(['--port', '70000'])).toThrow('--port 70000')
   expect(() => parseOptions(['--kepe'])).toThrow('--kepe')
