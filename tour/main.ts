@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseOptions, USAGE, type TourOptions } from './choices.ts'
+import { parseOptions, USAGE, type TourOptions } from './options.ts'
 import { openScreen, type Screen } from './screen.ts'
-import { freePort, openSite, REPOSITORY, type Site, SPEED } from './site.ts'
-import { initialFiles, runChapters } from './story.ts'
+import { freePort, openSite, REPOSITORY, type Site, SPEED } from './environment.ts'
+import { initialFiles, runChapters } from './chapters.ts'
 
 const FORGES = { github: 'GitHub', gitlab: 'GitLab' } as const
 

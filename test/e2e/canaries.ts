@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { promisify } from 'node:util'
 import { gitKeyFile } from '../../runner/state/identity.ts'
-import { REPOSITORY, type StorySite } from './site.ts'
+import { REPOSITORY, type StorySite } from './environment.ts'
 
 /** A secret that must not leak. One line of a key is enough to detect it. */
 export interface Canary {

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { JobDocument } from '../../src/app/state/documents.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { type Canary, canariesOf, leaks, placesOf } from './canaries.ts'
-import { kindsOf } from './kinds.ts'
-import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from './site.ts'
+import { kindsOf } from './step-coverage.ts'
+import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from './environment.ts'
 
 const more = (spec: string, workers: number): string => spec.replace('w-{1..2} #', `w-{1..${workers}} #`)
 const labelled = (spec: string): string =>

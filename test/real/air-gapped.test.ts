@@ -25,8 +25,8 @@ import { digest } from '../../src/core/canonical.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import type { Step } from '../../src/core/model/step.ts'
-import { KEPT } from './kept.ts'
-import { blocksOf } from './page.ts'
+import { KEPT } from './artifact-cache.ts'
+import { blocksOf } from './guide.ts'
 
 const PAGE = 'air-gapped.md'
 const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const

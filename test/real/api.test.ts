@@ -10,7 +10,7 @@ import { etcd } from '../../lab/artifacts/etcd.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { ensureArtifacts } from '../../lab/artifacts/artifact.ts'
 import { startedCluster } from '../unit/sim/kube-fixture.ts'
-import { KEPT } from './kept.ts'
+import { KEPT } from './artifact-cache.ts'
 
 const lacking = missingForLab() ?? missingForArtifacts()
 

@@ -1,5 +1,5 @@
 import type { SimPullRequest } from '../../sim/forge.ts'
-import { REPOSITORY, type StorySite } from './story-site.ts'
+import { REPOSITORY, type StorySite } from './environment.ts'
 
 /**
  * Comments `/slipway plan` and then `/slipway apply` on the last applied pull request, as the guides instruct.

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { openMachine, type Machine } from '../../lab/machine.ts'
 import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
-import { KEPT } from './kept.ts'
-import type { StorySite } from './story-site.ts'
+import { KEPT } from './artifact-cache.ts'
+import type { StorySite } from './environment.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** Above the numbers of the machines that the hypervisor creates. */

@@ -7,8 +7,8 @@ import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
-import { KEPT } from './kept.ts'
-import { REPOSITORY, type StorySite } from './story-site.ts'
+import { KEPT } from './artifact-cache.ts'
+import { REPOSITORY, type StorySite } from './environment.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PERSON = 'lin'

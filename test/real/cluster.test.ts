@@ -3,9 +3,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { localPath } from '../../lab/artifacts/local-path.ts'
 import { openCheckout } from './checkout.ts'
-import { missingForCi } from './kept.ts'
-import { measured } from './measured.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './story-site.ts'
+import { missingForCi } from './artifact-cache.ts'
+import { measured } from './step-timings.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()

@@ -27,7 +27,7 @@ import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import type { Step } from '../../src/core/model/step.ts'
-import { KEPT } from './kept.ts'
+import { KEPT } from './artifact-cache.ts'
 
 const WITHIN = { timeoutMs: 60_000 }
 const REPOSITORY = {

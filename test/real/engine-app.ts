@@ -12,7 +12,7 @@ import { readConfig } from '../../src/entry/config.ts'
 import { serve } from '../../src/entry/node.ts'
 import { appEnvironment } from '../support/app-environment.ts'
 import { collectedLog } from '../support/collected-log.ts'
-import { CLUSTER, REPO, type EngineSite } from './engine-site.ts'
+import { CLUSTER, REPO, type EngineSite } from './engine-environment.ts'
 
 /** This cluster's node is only a set of processes and cannot be prepared, so no merge may start a run. */
 const WAITING = `apiVersion: slipway.dev/v1alpha1

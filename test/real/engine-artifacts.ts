@@ -8,8 +8,8 @@ import { gitopsProgram, type GitopsProgram } from '../../lab/artifacts/gitops.ts
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { ensureArtifacts, type Artifact } from '../../lab/artifacts/artifact.ts'
 import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
-import type { EngineSiteOptions } from './engine-site.ts'
-import { KEPT, lacking, missingForCi } from './kept.ts'
+import type { EngineSiteOptions } from './engine-environment.ts'
+import { KEPT, lacking, missingForCi } from './artifact-cache.ts'
 
 const NEEDED: Readonly<Record<EngineName, readonly GitopsProgram[]>> = {
   flux: ['source-controller', 'kustomize-controller', 'helm-controller', 'notification-controller'],

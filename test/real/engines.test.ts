@@ -10,10 +10,10 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { encryptFile, KUBERNETES_SELECTION } from '../../src/secrets/sops/index.ts'
-import { CLUSTER, engineSite, missingForEngines, type EngineSite } from './engine-site.ts'
+import { CLUSTER, engineSite, missingForEngines, type EngineSite } from './engine-environment.ts'
 import { engineArtifacts } from './engine-artifacts.ts'
-import { replaceDeployKey } from './replace-deploy-key.ts'
-import { replaceIdentity } from './replace-identity.ts'
+import { replaceDeployKey } from './rotate-deploy-key.ts'
+import { replaceIdentity } from './rotate-age-key.ts'
 
 const lacking = missingForEngines()
 const APPS = `clusters/${CLUSTER}/apps`

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { seeded } from '../../sim/random.ts'
 import { faultName, watchFor, type Fault } from './faults.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './story-site.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()

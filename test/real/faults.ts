@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { StepId } from '../../src/core/model/step.ts'
-import type { StorySite } from './story-site.ts'
+import type { StorySite } from './environment.ts'
 
 /** The journal's poll interval, far shorter than any step that a fault interrupts. */
 const POLL_MS = 20

@@ -19,7 +19,7 @@ import { noFacts } from '../../src/core/model/facts.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import { hostContract, type HostUnderTest } from '../contract/host-contract.ts'
-import { KEPT } from './kept.ts'
+import { KEPT } from './artifact-cache.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
 const TIMEOUT_MS = 300_000

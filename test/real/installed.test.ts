@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { installFromTarball, snapshotRepository } from '../support/installed-package.ts'
-import { FILE, REPOSITORY, storySite } from './story-site.ts'
+import { FILE, REPOSITORY, storySite } from './environment.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const FLUX_OBJECTS = 'gitrepositories.source.toolkit.fluxcd.io,kustomizations.kustomize.toolkit.fluxcd.io'

@@ -27,7 +27,7 @@ import { planCluster } from '../../src/core/planner/plan-cluster.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import type { Step, StepKind } from '../../src/core/model/step.ts'
 import { caller } from '../unit/sim/proxmox-call.ts'
-import { KEPT } from './kept.ts'
+import { KEPT } from './artifact-cache.ts'
 
 const missing = missingForLab() ?? missingForVirtualMachines()
 /** The timeout for one emulated boot, which takes 30 s on an idle machine and ten times that on a busy one. */

@@ -3,7 +3,7 @@ import { openBackup } from '../../../runner/backup/archive.ts'
 import { fileBackups, fileStream } from '../../../runner/backup/backup-directory.ts'
 import { keys, type FactsDocument } from '../../../src/app/state/documents.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import { FILE, storySite, type StorySite } from '../../e2e/site.ts'
+import { FILE, storySite, type StorySite } from '../../e2e/environment.ts'
 
 describe.each(['github', 'gitlab'] as const)('cluster backups on %s', (forge) => {
   let site: StorySite

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { FILE, REPOSITORY, storySite } from '../../e2e/site.ts'
+import { FILE, REPOSITORY, storySite } from '../../e2e/environment.ts'
 
 /** The starter spec with Cilium and the other features under test. */
 const withCilium = (spec: string): string =>

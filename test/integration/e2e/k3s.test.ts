@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimPullRequest } from '../../../sim/forge.ts'
-import { kindsOf } from '../../e2e/kinds.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+import { kindsOf } from '../../e2e/step-coverage.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
 
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'

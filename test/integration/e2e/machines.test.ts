@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { kindsOf } from '../../e2e/kinds.ts'
-import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from '../../e2e/site.ts'
+import { kindsOf } from '../../e2e/step-coverage.ts'
+import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from '../../e2e/environment.ts'
 
 const POLICY = `apiVersion: slipway.dev/v1alpha1
 kind: Policy

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { canariesOf, leaks, placesOf } from '../../e2e/canaries.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
 
 /** The titles of the cluster's deploy keys, without the runner's own key. */
 async function clusterKeys(site: StorySite) {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { encryptFile } from '../../../src/secrets/sops/index.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
-import { FILE, REPOSITORY, storySite } from '../../e2e/site.ts'
+import { FILE, REPOSITORY, storySite } from '../../e2e/environment.ts'
 
 const APPS = 'clusters/home/apps'
 const PASSWORD = 'correct horse battery staple'

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { kindsOf } from '../../e2e/kinds.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+import { kindsOf } from '../../e2e/step-coverage.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
 
 describe.each(['github', 'gitlab'] as const)('a Kubernetes upgrade on %s', (forge) => {
   let site: StorySite

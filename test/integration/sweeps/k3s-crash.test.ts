@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { sampled } from '../breadth.ts'
 import { bareSite, withoutRepository } from '../../unit/runner/bare-site.ts'
-import { Crash, trail } from './places.ts'
-import { cleanRun, sweepSite, WHOLE } from './sweep-site.ts'
+import { Crash, trail } from './crash-points.ts'
+import { cleanRun, sweepSite, WHOLE } from './sweep-environment.ts'
 
 const SERVERS = ['cp-1', 'cp-2', 'cp-3']
 const OLD = '1.35.7+k3s1'

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ALL, swept } from '../breadth.ts'
 import type { BackupContents } from '../../../runner/backup/archive.ts'
 import { restoreKeys } from '../../../runner/backup/restore-keys.ts'
-import { endingsOn, IN_ORDER, SIDE_BY_SIDE, sweepPlaces } from './breaker.ts'
-import { CLEAN, rotationSite } from './rotation-site.ts'
+import { endingsOn, IN_ORDER, SIDE_BY_SIDE, sweepPlaces } from './crash-injector.ts'
+import { CLEAN, rotationSite } from './rotation-environment.ts'
 
 /** The items to try in one environment: all of them, or a sample that differs per environment. */
 function part<T>(list: readonly T[], site: number, size: number): readonly T[] {

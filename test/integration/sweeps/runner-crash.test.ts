@@ -3,8 +3,8 @@ import { actions } from '../../../runner/executor/actions.ts'
 import type { Action, Actions } from '../../../runner/executor/action.ts'
 import type { Lan } from '../../../runner/clients/lan.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
-import { Crash, trail } from './places.ts'
-import { cleanRun, sweepSite, WHOLE } from './sweep-site.ts'
+import { Crash, trail } from './crash-points.ts'
+import { cleanRun, sweepSite, WHOLE } from './sweep-environment.ts'
 
 async function placesOfMaking() {
   await using site = await sweepSite()

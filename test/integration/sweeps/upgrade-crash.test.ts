@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { sampled, swept } from '../breadth.ts'
-import { Crash, trail } from './places.ts'
-import { cleanRun, sweepSite, WHOLE, type SweepSite } from './sweep-site.ts'
+import { Crash, trail } from './crash-points.ts'
+import { cleanRun, sweepSite, WHOLE, type SweepSite } from './sweep-environment.ts'
 
 async function running() {
   const site = await sweepSite({ version: '1.35.4' })

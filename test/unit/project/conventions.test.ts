@@ -105,7 +105,7 @@ test('every kind of step has an action', async () => {
 })
 
 test('every kind of step has a story that says so', async () => {
-  const { STORY_OF } = (await import('../../e2e/kinds.ts')) as { readonly STORY_OF: Readonly<Record<string, string>> }
+  const { STORY_OF } = (await import('../../e2e/step-coverage.ts')) as { readonly STORY_OF: Readonly<Record<string, string>> }
   const { actions } = (await import('../../../runner/executor/actions.ts')) as {
     readonly actions: Readonly<Record<string, unknown>>
   }

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util'
 import { afterEach, expect, test, vi } from 'vitest'
-import { parseOptions } from '../../../tour/choices.ts'
+import { parseOptions } from '../../../tour/options.ts'
 import { commentLines } from '../../../tour/comment.ts'
 import { openScreen } from '../../../tour/screen.ts'
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { gatherFacts } from '../../../../runner/facts/gather.ts'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
-import { kindsOf } from '../../../e2e/kinds.ts'
+import { kindsOf } from '../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../../../unit/runner/bare-site.ts'
 
 const W_2 = { name: 'w-2', address: '10.4.0.22', role: 'worker' as const }

@@ -6,7 +6,7 @@ import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
 import type { Plan } from '../../../../src/core/model/plan.ts'
 import type { PlannedStep, Step } from '../../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../../src/secrets/age.ts'
-import { kindsOf } from '../../../e2e/kinds.ts'
+import { kindsOf } from '../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only } from '../bare-site.ts'
 
 test('a backup before something dangerous is taken once for one reason, of one cluster and for the same people', async () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
 import type { Plan } from '../../../../src/core/model/plan.ts'
-import { kindsOf } from '../../../e2e/kinds.ts'
+import { kindsOf } from '../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only, type Site } from '../bare-site.ts'
 
 const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>

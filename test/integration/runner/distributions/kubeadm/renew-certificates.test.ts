@@ -4,7 +4,7 @@ import { gatherFacts } from '../../../../../runner/facts/gather.ts'
 import { createCa, issue, readCa } from '../../../../../sim/kube/pki.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
-import { kindsOf } from '../../../../e2e/kinds.ts'
+import { kindsOf } from '../../../../e2e/step-coverage.ts'
 import { CP_1, bareSite, only, withoutRepository, type Site } from '../../../../unit/runner/bare-site.ts'
 
 const DAY_MS = 86_400_000

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { Plan } from '../../../../../src/core/model/plan.ts'
 import { plainText } from '../../../../../src/core/report/escape.ts'
 import type { PlannedStep } from '../../../../../src/core/model/step.ts'
-import { kindsOf } from '../../../../e2e/kinds.ts'
+import { kindsOf } from '../../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, impatient, W_1, withoutRepository, type Site } from '../../../../unit/runner/bare-site.ts'
 
 const THREE = [

@@ -11,7 +11,7 @@ import { systemClock } from '../../../../../runner/clients/system-clock.ts'
 import type { Component, KubeObject } from '../../../../../src/core/model/component.ts'
 import type { Step } from '../../../../../src/core/model/step.ts'
 import { clusterInit, startedCluster } from '../../../sim/kube-fixture.ts'
-import { kindsOf } from '../../../../e2e/kinds.ts'
+import { kindsOf } from '../../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only } from '../../bare-site.ts'
 
 const PART_OF = 'app.kubernetes.io/part-of'

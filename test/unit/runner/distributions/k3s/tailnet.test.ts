@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { kindsOf } from '../../../../e2e/kinds.ts'
+import { kindsOf } from '../../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only, W_1, withoutRepository, type Site } from '../../bare-site.ts'
 
 const K3S = '{ distribution: k3s, version: 1.36, tailnet: { connection: home-tailnet } }'

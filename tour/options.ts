@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import type { EngineName } from './story.ts'
+import type { EngineName } from './chapters.ts'
 
 export const USAGE = `Usage: npm run tour -- [options]
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { estimate } from '../../src/core/planner/estimate.ts'
-import type { StorySite } from './story-site.ts'
+import type { StorySite } from './environment.ts'
 
 /**
  * The longest measured duration of each step kind next to the plan's estimate, in seconds. Control planes are listed

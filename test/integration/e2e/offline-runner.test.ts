@@ -3,7 +3,7 @@ import { updateDocument } from '../../../src/app/state/update-document.ts'
 import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { pullRequestPrefix } from '../../../src/core/report/pull-request-prefix.ts'
-import { FILE, storySite, type StorySite } from '../../e2e/site.ts'
+import { FILE, storySite, type StorySite } from '../../e2e/environment.ts'
 
 const LONG_AGO = '2026-01-02T03:04:05.000Z'
 

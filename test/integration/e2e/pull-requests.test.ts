@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { keys, type RunnerDocument } from '../../../src/app/state/documents.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/site.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
 
 const ATTIC = 'clusters/attic/cluster.yaml'
 /** Typical mistakes: a misspelled field, an unknown version and an overlapping network. */

@@ -14,9 +14,9 @@ import {
   parseIdentities,
   ruleFor,
 } from '../../src/secrets/sops/index.ts'
-import { type Arrivals, arrivals, until } from './arrivals.ts'
+import { type Arrivals, arrivals, until } from './commit-stream.ts'
 import { engineApp } from './engine-app.ts'
-import { CLUSTER, REPO, type EngineSite } from './engine-site.ts'
+import { CLUSTER, REPO, type EngineSite } from './engine-environment.ts'
 
 const APPS = `clusters/${CLUSTER}/apps`
 /** Changed by periodic commits throughout the test. */

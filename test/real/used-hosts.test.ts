@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import { openBareHosts, type BareHosts } from './bare-hosts.ts'
-import { measured } from './measured.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './story-site.ts'
+import { measured } from './step-timings.ts'
+import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()

@@ -4,7 +4,7 @@ import { starterCluster, STARTER } from '../templates/starters/cluster.ts'
 import { starterPolicy } from '../templates/starters/repository.ts'
 import { commentLines } from './comment.ts'
 import type { Screen } from './screen.ts'
-import { REPOSITORY, type Site } from './site.ts'
+import { REPOSITORY, type Site } from './environment.ts'
 
 export type EngineName = 'flux' | 'argocd' | 'fleet'
 

@@ -47,7 +47,7 @@ import { readAnySshKey } from '../../../src/secrets/ssh-key-of-type.ts'
 import { memoryStore } from '../../support/memory-store.ts'
 import { clusterInit, flannel, node } from '../../unit/sim/kube-fixture.ts'
 import { collectedLog } from '../../support/collected-log.ts'
-import { Breaker, unlessEnded } from './breaker.ts'
+import { Breaker, unlessEnded } from './crash-injector.ts'
 
 const REPOSITORY = 'house/homelab'
 const FILE = 'clusters/home/cluster.yaml'

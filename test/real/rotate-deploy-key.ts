@@ -17,8 +17,8 @@ import {
 } from '../../src/core/rotation/deploy-key.ts'
 import type { RunnerAction, RotationEvent } from '../../src/core/rotation/deploy-key.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
-import { type Arrivals, arrivals } from './arrivals.ts'
-import { CLUSTER, type EngineSite } from './engine-site.ts'
+import { type Arrivals, arrivals } from './commit-stream.ts'
+import { CLUSTER, type EngineSite } from './engine-environment.ts'
 
 const APPS = `clusters/${CLUSTER}/apps`
 const APP = '/api/v1/namespaces/default/configmaps/commits'

@@ -17,7 +17,7 @@ import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
 import { hastyClock } from '../../support/fast-clock.ts'
-import { trail } from './places.ts'
+import { trail } from './crash-points.ts'
 
 /** Simulated seconds per real second. */
 const SPEED = 1_000

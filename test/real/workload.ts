@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { conditionOf } from '../../src/core/model/conditions.ts'
-import type { StorySite } from './story-site.ts'
+import type { StorySite } from './environment.ts'
 import { SERVE } from './traffic.ts'
 
 const KUBECTL = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'

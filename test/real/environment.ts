@@ -38,7 +38,7 @@ import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import { appEnvironment } from '../support/app-environment.ts'
 import { starterPolicy } from '../../templates/starters/repository.ts'
 import { checkoutCommand, startChild, type Child, type Command } from '../../tour/child.ts'
-import { KEPT } from './kept.ts'
+import { KEPT } from './artifact-cache.ts'
 
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
