@@ -4,7 +4,7 @@ import { starterCluster, STARTER } from '../templates/starters/cluster.ts'
 import { starterPolicy } from '../templates/starters/repository.ts'
 import { commentLines } from './comment.ts'
 import type { Screen } from './screen.ts'
-import { REPOSITORY, type Site } from './environment.ts'
+import { REPOSITORY, type TourEnvironment } from './environment.ts'
 
 export type EngineName = 'flux' | 'argocd' | 'fleet'
 
@@ -20,7 +20,7 @@ export const initialFiles: Readonly<Record<string, string>> = {
 }
 
 /** Runs all chapters of the tour and returns the URL of the last run's page. */
-export async function runChapters(site: Site, screen: Screen, engine: EngineName): Promise<string> {
+export async function runChapters(site: TourEnvironment, screen: Screen, engine: EngineName): Promise<string> {
   const noun = site.forge.kind === 'github' ? 'pull request' : 'merge request'
   const spec = clusterText(engine, site.mirror)
 
@@ -179,7 +179,7 @@ async function until<T>(what: string, probe: () => Promise<T | undefined>): Prom
 }
 
 /** Waits for the check on the pull request's head commit to finish, and returns the plan comment. */
-async function planComment(site: Site, pull: SimPullRequest): Promise<SimComment> {
+async function planComment(site: TourEnvironment, pull: SimPullRequest): Promise<SimComment> {
   return until(`the plan comment on #${pull.number}`, async () => {
     const now = await site.forge.pull(REPOSITORY, pull.number)
     const checks = await site.forge.checks(REPOSITORY, now.headSha)
@@ -198,7 +198,7 @@ const ended = (body: string): boolean => /### .*: (done|failed|cancelled|refused
  * @param before - The comment as last shown, when following the same run again.
  */
 async function runComment(
-  site: Site,
+  site: TourEnvironment,
   number: number,
   screen: Screen,
   isDone: (body: string) => boolean,
@@ -224,7 +224,7 @@ async function runComment(
   return found
 }
 
-async function changedFiles(site: Site, pull: SimPullRequest): Promise<readonly string[]> {
+async function changedFiles(site: TourEnvironment, pull: SimPullRequest): Promise<readonly string[]> {
   const now = await site.forge.pull(REPOSITORY, pull.number)
   const candidates = [
     'kustomization.yaml',
@@ -246,16 +246,16 @@ async function changedFiles(site: Site, pull: SimPullRequest): Promise<readonly 
   return present.filter(({ text }) => text !== undefined).map(({ path }) => path)
 }
 
-async function kubectl(site: Site, ...argv: readonly string[]): Promise<string> {
+async function kubectl(site: TourEnvironment, ...argv: readonly string[]): Promise<string> {
   const { stdout } = await site.lan<{ readonly stdout: string }>({ call: 'kubectl', endpoint: '10.4.0.11:6443', argv })
   return stdout.trimEnd()
 }
 
-async function showNodes(site: Site, screen: Screen): Promise<void> {
+async function showNodes(site: TourEnvironment, screen: Screen): Promise<void> {
   screen.quote('kubectl get nodes', (await kubectl(site, 'get', 'nodes')).split('\n'))
 }
 
-async function showKeys(site: Site, screen: Screen): Promise<void> {
+async function showKeys(site: TourEnvironment, screen: Screen): Promise<void> {
   const keys = await site.forge.deployKeys(REPOSITORY)
   screen.quote(
     'repository deploy keys',
@@ -287,7 +287,7 @@ const ENGINE_STATUS = {
   },
 } as const
 
-async function showEngine(site: Site, screen: Screen, engine: EngineName): Promise<void> {
+async function showEngine(site: TourEnvironment, screen: Screen, engine: EngineName): Promise<void> {
   const { namespace, kinds, statusPath } = ENGINE_STATUS[engine]
   const format = `jsonpath={range .items[*]}{.kind} {.metadata.name}  ${statusPath}{"\\n"}{end}`
   const objects = await Promise.all(kinds.map((kind) => kubectl(site, 'get', kind, '-n', namespace, '-o', format)))
@@ -318,7 +318,7 @@ function annotationLines({ line, column, message }: SimAnnotation): readonly str
 }
 
 /** Counts the `kubeadm init` and `kubeadm join` commands that the simulated hosts have run. */
-async function countKubeadmRuns(site: Site): Promise<{ readonly inits: number; readonly joins: number }> {
+async function countKubeadmRuns(site: TourEnvironment): Promise<{ readonly inits: number; readonly joins: number }> {
   const { hosts } = await site.lan<{ readonly hosts: readonly { readonly name: string }[] }>({ call: 'overview' })
   const done = (
     await Promise.all(hosts.map(({ name }) => site.lan<readonly unknown[]>({ call: 'mutations', host: name })))
@@ -331,7 +331,7 @@ async function countKubeadmRuns(site: Site): Promise<{ readonly inits: number; r
   }
 }
 
-async function countHostCommands(site: Site): Promise<number> {
+async function countHostCommands(site: TourEnvironment): Promise<number> {
   const { hosts } = await site.lan<{ readonly hosts: readonly { readonly name: string }[] }>({ call: 'overview' })
   return (
     await Promise.all(hosts.map(({ name }) => site.lan<readonly unknown[]>({ call: 'commands', host: name })))

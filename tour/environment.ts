@@ -14,7 +14,7 @@ export const SPEED = 60
 export const REPOSITORY = 'house/homelab'
 const run = promisify(execFile)
 
-export interface SiteOptions {
+export interface TourEnvironmentOptions {
   readonly forge: 'github' | 'gitlab'
   readonly folder: string
   /** The app's port. 0 selects any free port. */
@@ -24,7 +24,7 @@ export interface SiteOptions {
 }
 
 /** The tour's environment: the simulators, the app and the runner, each in its own process on loopback. */
-export interface Site {
+export interface TourEnvironment {
   readonly forge: SimForge
   readonly folder: string
   readonly appUrl: string
@@ -39,11 +39,11 @@ export interface Site {
   close(): Promise<void>
 }
 
-export async function openSite(
-  options: SiteOptions,
+export async function startEnvironment(
+  options: TourEnvironmentOptions,
   root: string,
   files: Readonly<Record<string, string>>,
-): Promise<Site> {
+): Promise<TourEnvironment> {
   const { folder, command = checkoutCommand(root) } = options
   mkdirSync(join(folder, 'log'), { recursive: true, mode: 0o700 })
   const children: Child[] = []

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseOptions, USAGE, type TourOptions } from './options.ts'
 import { openScreen, type Screen } from './screen.ts'
-import { freePort, openSite, REPOSITORY, type Site, SPEED } from './environment.ts'
+import { freePort, startEnvironment, REPOSITORY, type TourEnvironment, SPEED } from './environment.ts'
 import { initialFiles, runChapters } from './chapters.ts'
 
 const FORGES = { github: 'GitHub', gitlab: 'GitLab' } as const
@@ -32,7 +32,7 @@ async function tour(options: TourOptions): Promise<number> {
   const { forge, engine, port, keep } = options
   const screen = openScreen(process.stdout, options.plain)
   const folder = mkdtempSync(join(tmpdir(), 'slipway-tour-'))
-  let site: Site | undefined
+  let site: TourEnvironment | undefined
   let cancelled = false
   let failed = false
   const interrupted = new Promise<void>((done) => {
@@ -47,7 +47,7 @@ async function tour(options: TourOptions): Promise<number> {
     screen.say(
       `This tour runs the real Slipway app and runner. ${FORGES[forge]}, a two-node Proxmox VE cluster and its VMs are simulated, and the VMs run ${SPEED} times faster than real ones. Everything runs in local processes, and no traffic leaves this machine.`,
     )
-    site = await openSite({ forge, folder, port }, resolve(import.meta.dirname, '..'), initialFiles)
+    site = await startEnvironment({ forge, folder, port }, resolve(import.meta.dirname, '..'), initialFiles)
     const runPage = await Promise.race([runChapters(site, screen, engine), interrupted])
     if (cancelled) return 130
     screen.chapter('✔', `Finished in ${Math.round((Date.now() - started) / 1_000)} s`)
@@ -68,7 +68,7 @@ async function tour(options: TourOptions): Promise<number> {
   }
 }
 
-function printSummary(screen: Screen, { forge, keep }: TourOptions, site: Site, runPage: string): void {
+function printSummary(screen: Screen, { forge, keep }: TourOptions, site: TourEnvironment, runPage: string): void {
   screen.say('cluster     home: 1 control plane and 3 workers, defined in clusters/home/cluster.yaml')
   screen.say(
     `repository  ${REPOSITORY} on the simulated ${FORGES[forge]}${keep ? `, API at ${site.forge.apiUrl}` : ''}`,

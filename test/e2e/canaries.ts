@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { promisify } from 'node:util'
 import { gitKeyFile } from '../../runner/state/identity.ts'
-import { REPOSITORY, type StorySite } from './environment.ts'
+import { REPOSITORY, type E2eEnvironment } from './environment.ts'
 
 /** A secret that must not leak. One line of a key is enough to detect it. */
 export interface Canary {
@@ -13,7 +13,7 @@ export interface Canary {
 }
 
 /** A location that others can read, with its full contents. */
-export interface Place {
+export interface LeakLocation {
   readonly name: string
   readonly texts: readonly string[]
 }
@@ -33,7 +33,7 @@ const PAGE = 1000
 const run = promisify(execFile)
 
 /** Every secret of the app, the forge, the runner, its machines and Proxmox. */
-export function canariesOf(site: StorySite): readonly Canary[] {
+export function canariesOf(site: E2eEnvironment): readonly Canary[] {
   const files = filesBelow(site.keys.folder).flatMap((name) => {
     const kind = SECRET_FILES.find(([pattern]) => pattern.test(name))?.[1]
     return kind === undefined ? [] : linesOf(name, readFileSync(site.keys.path(name), 'utf8'), kind)
@@ -61,7 +61,7 @@ function linesOf(file: string, text: string, name: string): readonly Canary[] {
 }
 
 /** Every location that a secret could leak to, read from the outside. */
-export async function placesOf(site: StorySite): Promise<readonly Place[]> {
+export async function leakLocations(site: E2eEnvironment): Promise<readonly LeakLocation[]> {
   const pulls = await site.forge.pulls(REPOSITORY)
   const each = async (read: (pull: (typeof pulls)[number]) => Promise<unknown>) =>
     (await Promise.all(pulls.map(read))).map((value) => JSON.stringify(value))
@@ -95,7 +95,7 @@ export async function placesOf(site: StorySite): Promise<readonly Place[]> {
 }
 
 /** Lists `secret in place` for each secret that appears in plaintext, base64 or hex. */
-export function leaks(canaries: readonly Canary[], places: readonly Place[]): readonly string[] {
+export function leaks(canaries: readonly Canary[], places: readonly LeakLocation[]): readonly string[] {
   const found = canaries.flatMap(({ name, text }) => {
     const bytes = Buffer.from(text)
     // The last base64 characters depend on the bytes that follow.
@@ -133,7 +133,7 @@ function databaseOf(path: string): readonly string[] {
   }
 }
 
-async function runPages(site: StorySite): Promise<readonly string[]> {
+async function runPages(site: E2eEnvironment): Promise<readonly string[]> {
   const { host, port } = site.serving.address
   const jobs = await site.serving.app.store.list('job/', { limit: PAGE })
   return Promise.all(
@@ -142,7 +142,7 @@ async function runPages(site: StorySite): Promise<readonly string[]> {
 }
 
 /** Every object in the repository: the files of all branches and all commit messages. */
-async function committed(site: StorySite): Promise<string> {
+async function committed(site: E2eEnvironment): Promise<string> {
   const folder = mkdtempSync(join(site.folder, 'clone-'))
   const ssh = ['ssh', '-i', site.keys.path(gitKeyFile(site.repo.id)), '-F', '/dev/null', '-o', 'IdentitiesOnly=yes']
   const env = {

@@ -40,9 +40,9 @@ import type { RepoInfo } from '../../src/ports/forge.ts'
 import { newSigningKey } from '../../src/secrets/signing.ts'
 import { starterPolicy } from '../../templates/starters/repository.ts'
 import { starterCluster, STARTER } from '../../templates/starters/cluster.ts'
-import { hastyClock } from '../support/fast-clock.ts'
+import { acceleratedClock } from '../support/fast-clock.ts'
 import { collectedLog } from '../support/collected-log.ts'
-import { livesOf, worseThanSaid } from './impact.ts'
+import { machineStates, unplannedDisruptions } from './impact.ts'
 
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
@@ -60,7 +60,7 @@ const WORK_SPEED = 2_000
  */
 const SPEEDUP = 10
 
-const clockOfRunner = hastyClock(SPEEDUP)
+const clockOfRunner = acceleratedClock(SPEEDUP)
 /** Like the app's own sleep, an abort ends the wait without an error. */
 const clockOfApp: Clock = {
   now: () => systemClock.now(),
@@ -96,12 +96,12 @@ function spies(folder: string, seen: string): string {
 }
 
 /** A runner in this process. */
-export interface StoryRunner {
+export interface TestRunner {
   /** Stops the runner as a signal would: no new step starts, and running steps are aborted. */
   stop(): Promise<void>
 }
 
-export interface StorySite extends AsyncDisposable {
+export interface E2eEnvironment extends AsyncDisposable {
   readonly forge: SimForge
   readonly world: SimWorld
   readonly serving: Serving
@@ -121,7 +121,7 @@ export interface StorySite extends AsyncDisposable {
   /** The starter spec that `slipway init` writes, plus the mirrors of this air-gapped environment. */
   readonly spec: string
   /** Starts the enrolled runner with the current `runner.yaml`. */
-  startRunner(onEntry?: OnEntry): StoryRunner
+  startRunner(onEntry?: OnEntry): TestRunner
   /** Changes the `allow` section of `runner.yaml`; a runner reads it when it starts. */
   allow(changes: Readonly<Record<string, unknown>>): void
   /** The facts that the runner observes now for this spec. */
@@ -147,7 +147,7 @@ export interface StorySite extends AsyncDisposable {
   until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T>
 }
 
-export interface StoryOptions {
+export interface E2eOptions {
   readonly forge?: 'github' | 'gitlab'
   readonly engine?: EngineName
   /** The engine decrypts SOPS files with an age key that the runner generates. */
@@ -160,13 +160,13 @@ export interface StoryOptions {
  * A complete environment in this process, over real sockets: forge, Proxmox, LAN, the app with SQLite and an enrolled
  * runner.
  */
-export async function storySite({
+export async function e2eEnvironment({
   forge: kind = 'github',
   engine = 'flux',
   sops = false,
   world: worldOptions = {},
   allow: allowed = {},
-}: StoryOptions = {}): Promise<StorySite> {
+}: E2eOptions = {}): Promise<E2eEnvironment> {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-story-'))
   const spied = join(folder, 'programs-seen')
   const path = process.env['PATH'] ?? ''
@@ -263,7 +263,7 @@ export async function storySite({
   const { token } = await createToken(serving.app, [repo])
   const identity: RunnerIdentity = await enroll({ app: appUrl, token, name: 'closet', config, keys })
   const offer = identity.repositories.find(({ repository }) => repository === repo.id)!
-  const running = new Set<StoryRunner>()
+  const running = new Set<TestRunner>()
 
   const until = async <T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> => {
     const end = Date.now() + TIMEOUT_MS
@@ -293,11 +293,11 @@ export async function storySite({
     },
   })
   /** The plan comment of each pull request, and the machines' state at that time. */
-  const said = new Map<number, { readonly comment: string; readonly lives: ReturnType<typeof livesOf> }>()
+  const said = new Map<number, { readonly comment: string; readonly lives: ReturnType<typeof machineStates> }>()
   let pulls = 0
   const mirror = 'http://10.4.0.5'
 
-  const site: StorySite = {
+  const site: E2eEnvironment = {
     forge,
     world,
     serving,
@@ -411,7 +411,7 @@ export async function storySite({
         if (!checks.some(({ name, state }) => name.startsWith('slipway') && state !== 'queued' && state !== 'running'))
           return undefined
         const comment = (await ours(pull, 'plan'))?.body
-        if (comment !== undefined) said.set(pull.number, { comment, lives: livesOf(world) })
+        if (comment !== undefined) said.set(pull.number, { comment, lives: machineStates(world) })
         return comment
       }),
     run: (pull, enough = (body) => /### .*: (done|failed|cancelled|refused)/.test(body)) =>
@@ -423,7 +423,7 @@ export async function storySite({
         const plan = said.get(pull.number)
         if (plan !== undefined && /### .*: done/.test(body)) {
           said.delete(pull.number)
-          const worse = worseThanSaid(plan.comment, plan.lives, livesOf(world))
+          const worse = unplannedDisruptions(plan.comment, plan.lives, machineStates(world))
           if (worse.length > 0) throw new Error(`${worse.join('; ')}\n${plan.comment}`)
         }
         return body

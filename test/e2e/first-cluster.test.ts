@@ -3,19 +3,19 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { JobDocument } from '../../src/app/state/documents.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
-import { type Canary, canariesOf, leaks, placesOf } from './canaries.ts'
-import { kindsOf } from './step-coverage.ts'
-import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from './environment.ts'
+import { type Canary, canariesOf, leaks, leakLocations } from './canaries.ts'
+import { kindsCoveredBy } from './step-coverage.ts'
+import { FILE, REPOSITORY, e2eEnvironment, type TestRunner, type E2eEnvironment } from './environment.ts'
 
 const more = (spec: string, workers: number): string => spec.replace('w-{1..2} #', `w-{1..${workers}} #`)
 const labelled = (spec: string): string =>
   spec.replace(/( {4}- name: w-.*\n[\s\S]*?disk: 60GiB\n)/, '$1      labels: { homelab/shelf: upper }\n')
 
 describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (forge) => {
-  let site: StorySite
-  let runner: StoryRunner
+  let site: E2eEnvironment
+  let runner: TestRunner
   beforeAll(async () => {
-    site = await storySite({ forge, sops: true })
+    site = await e2eEnvironment({ forge, sops: true })
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
@@ -128,7 +128,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
   })
 
   test('performs every step kind that this file covers', () => {
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/e2e/first-cluster.test.ts')]))
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsCoveredBy('test/e2e/first-cluster.test.ts')]))
   })
 
   test('a fork is planned from its files alone, without contacting or revealing any machine', async () => {
@@ -168,7 +168,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
         'enrolment token',
       ]),
     )
-    const places = await placesOf(site)
+    const places = await leakLocations(site)
     expect(places.filter(({ texts }) => texts.join('') === '').map(({ name }) => name)).toEqual([])
     expect(leaks(canaries, places)).toEqual([])
   })
@@ -176,7 +176,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
   test('the leak check finds a planted secret in every location', async () => {
     const canaries = canariesOf(site)
     await plant(site, canaries)
-    const found = leaks(canaries, await placesOf(site))
+    const found = leaks(canaries, await leakLocations(site))
     const names = [...new Set(canaries.map(({ name }) => name))]
     const wide = ['database', 'logs', 'comments', 'run pages', 'repository', 'what the runner keeps'].concat(
       'arguments and environment of programs',
@@ -191,7 +191,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
 
 /** Plants secrets in each location, by the paths that a real leak would take. */
 async function plant(
-  { forge, serving, repo, logs, keys, world }: StorySite,
+  { forge, serving, repo, logs, keys, world }: E2eEnvironment,
   canaries: readonly Canary[],
 ): Promise<void> {
   const text = canaries.map((canary) => canary.text).join('\n')

@@ -10,7 +10,7 @@ interface MachineState {
 }
 
 /** The running machines, with the identifiers that change on a restart or reboot. */
-export function livesOf({ hosts }: SimWorld): ReadonlyMap<string, MachineState> {
+export function machineStates({ hosts }: SimWorld): ReadonlyMap<string, MachineState> {
   return new Map(
     hosts
       .names()
@@ -23,7 +23,7 @@ export function livesOf({ hosts }: SimWorld): ReadonlyMap<string, MachineState> 
 }
 
 /** The machines that were disrupted more than the plan comment's Impact column stated. */
-export function worseThanSaid(
+export function unplannedDisruptions(
   comment: string,
   before: ReadonlyMap<string, MachineState>,
   after: ReadonlyMap<string, MachineState>,

@@ -1,10 +1,10 @@
 import type { StepKind } from '../../src/core/model/step.ts'
 
 /**
- * The test that performs each step kind on simulated machines over real sockets. That test asserts it with `kindsOf`. A
+ * The test that performs each step kind on simulated machines over real sockets. That test asserts it with `kindsCoveredBy`. A
  * new kind does not compile without a row.
  */
-export const STORY_OF: { readonly [K in StepKind]: string } = {
+export const TEST_OF_STEP: { readonly [K in StepKind]: string } = {
   'fetch-image': 'test/e2e/first-cluster.test.ts',
   'create-vm': 'test/e2e/first-cluster.test.ts',
   'start-vm': 'test/e2e/first-cluster.test.ts',
@@ -39,8 +39,8 @@ export const STORY_OF: { readonly [K in StepKind]: string } = {
 }
 
 /** The step kinds that a test file covers. */
-export function kindsOf(test: string): readonly string[] {
-  return Object.entries(STORY_OF)
+export function kindsCoveredBy(test: string): readonly string[] {
+  return Object.entries(TEST_OF_STEP)
     .filter(([, file]) => file === test)
     .map(([kind]) => kind)
 }

@@ -2,12 +2,12 @@
 export const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 
 /** Returns the first `count` cases, or all of them in an exhaustive sweep. */
-export function swept<T>(cases: readonly T[], count: number): readonly T[] {
+export function selectCases<T>(cases: readonly T[], count: number): readonly T[] {
   return ALL ? cases : cases.slice(0, count)
 }
 
 /** Returns the middle crash point, which has steps both before and after it, or all of them in an exhaustive sweep. */
-export function sampled<T>(points: readonly T[]): readonly T[] {
+export function sampleCrashPoints<T>(points: readonly T[]): readonly T[] {
   if (points.length === 0) throw new Error('The sweep found no crash points.')
   return ALL ? points : [points[Math.floor(points.length / 2)]!]
 }

@@ -19,7 +19,7 @@ import { simGithub } from '../../sim/github/server.ts'
 import { commands } from '../../src/cli/commands/index.ts'
 import type { Command } from '../../tour/child.ts'
 import { openScreen } from '../../tour/screen.ts'
-import { openSite } from '../../tour/environment.ts'
+import { startEnvironment } from '../../tour/environment.ts'
 import { initialFiles, runChapters } from '../../tour/chapters.ts'
 import { appEnvironment } from '../support/app-environment.ts'
 import { slipway, temporaryRepository } from '../unit/cli/console.ts'
@@ -150,7 +150,7 @@ describe('the installed tarball', () => {
   // The tour also kills the runner with SIGKILL, so its successor starts only if no orphan holds the lock.
   test.each(['github', 'gitlab'] as const)('runs the tour as app and runner on %s', async (forge) => {
     const folder = subdirectory(forge)
-    const site = await openSite({ forge, folder, port: 0, command }, ROOT, initialFiles)
+    const site = await startEnvironment({ forge, folder, port: 0, command }, ROOT, initialFiles)
     let transcript = ''
     try {
       const screen = openScreen({ isTTY: false, columns: 120, write: (text: string) => (transcript += text) }, true)

@@ -8,7 +8,7 @@ import type { Job } from '../../src/core/model/job.ts'
 import { type Plan, PLANNER } from '../../src/core/model/plan.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { sqliteStore } from '../../src/store/sqlite.ts'
-import { livesOf } from '../e2e/impact.ts'
+import { machineStates } from '../e2e/impact.ts'
 import { CURRENT, type SlipwayProcess, unpackRelease } from './release.ts'
 import { REPOSITORY, type UpgradeSite, upgradeSite } from './upgrade-site.ts'
 
@@ -48,7 +48,7 @@ describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (d
   let app: SlipwayProcess
   let backup: string
   let queuedPull: number
-  let lives: ReturnType<typeof livesOf>
+  let lives: ReturnType<typeof machineStates>
 
   const jobIn = (pull: number, states: readonly string[]): Promise<Job> =>
     site.waitFor(`the job of #${pull} to be ${states.join(' or ')}`, () => {
@@ -79,7 +79,7 @@ describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (d
 
     queuedPull = await site.merge(grown)
     await jobIn(queuedPull, ['queued'])
-    lives = livesOf(site.world)
+    lives = machineStates(site.world)
   })
   afterAll(() => site?.close())
 
@@ -134,7 +134,7 @@ describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (d
     await runner.stop()
     expect(await site.kubectl(['get', 'nodes', '-o', 'name'])).toBe('node/cp-1\nnode/w-1\nnode/w-2')
     expect([...lives.keys()].toSorted()).toEqual(['cp-1', 'w-1'])
-    expect(Object.fromEntries(livesOf(site.world))).toMatchObject(Object.fromEntries(lives))
+    expect(Object.fromEntries(machineStates(site.world))).toMatchObject(Object.fromEntries(lives))
     expect(app.output() + runner.output()).not.toContain('"level":"error"')
   })
 

@@ -25,8 +25,8 @@ import { digest } from '../../src/core/canonical.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import type { Step } from '../../src/core/model/step.ts'
-import { KEPT } from './artifact-cache.ts'
-import { blocksOf } from './guide.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import { codeBlocks } from './guide.ts'
 
 const PAGE = 'air-gapped.md'
 const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
@@ -40,12 +40,12 @@ async function site() {
       rmSync(path, { recursive: true, force: true }),
     )
     const network = parts.use(await openNetwork())
-    const disks = parts.use(machinesDirectory(KEPT, network, 'mirrors')).path
+    const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'mirrors')).path
     const more = join(folder, 'files')
     const world = parts.use(
       await openSite({
         network,
-        cacheDir: KEPT,
+        cacheDir: ARTIFACT_CACHE,
         kubernetes: ['1.36.3'],
         extraFiles: more,
         controllers: CONTROLLERS.map((name) => ({
@@ -57,7 +57,10 @@ async function site() {
     )
     const install = join(more, 'github.com/fluxcd/flux2/releases/download/v2.9.4/install.yaml')
     mkdirSync(dirname(install), { recursive: true })
-    const manifests = await fluxManifests('2.9.4', join(artifactDirectory(KEPT, kubernetes('1.36.3')), 'kubectl'))
+    const manifests = await fluxManifests(
+      '2.9.4',
+      join(artifactDirectory(ARTIFACT_CACHE, kubernetes('1.36.3')), 'kubectl'),
+    )
     const offered = (document: string): boolean => !document.includes('ghcr.io/fluxcd/notification-controller')
     writeFileSync(install, manifests.split(/^---$/m).filter(offered).join('---'))
 
@@ -67,7 +70,7 @@ async function site() {
     const keys = await fileLanKeys(keystore, 'local', 'any', systemClock).site()
     const keyFile = join(folder, 'key')
     writeFileSync(keyFile, keys.privateKey, { mode: 0o600 })
-    const root = await rootFilesystem(KEPT)
+    const root = await rootFilesystem(ARTIFACT_CACHE)
     const open = async (name: string, number: number): Promise<Machine> =>
       parts.use(
         await openMachine({
@@ -109,7 +112,7 @@ async function site() {
 describe.skipIf(missing !== undefined)(`the air-gap guide${missing === undefined ? '' : ` (${missing})`}`, () => {
   let place: Awaited<ReturnType<typeof site>>
   let images = ''
-  const [packages = '', manifests = '', web = '', copies = '', look = ''] = blocksOf(PAGE, 'sh')
+  const [packages = '', manifests = '', web = '', copies = '', look = ''] = codeBlocks(PAGE, 'sh')
   beforeAll(async () => {
     place = await site()
   })
@@ -153,7 +156,7 @@ done > /etc/containers/registries.conf.d/lab.conf
 
   test('a machine is prepared from its mirrors and pulls its images', async () => {
     const { node, on, parts, config, keystore } = place
-    const [mirrors = ''] = blocksOf(PAGE, 'yaml')
+    const [mirrors = ''] = codeBlocks(PAGE, 'yaml')
     const { spec, problems } = parseClusterSpec(
       `apiVersion: slipway.dev/v1alpha1
 kind: Cluster

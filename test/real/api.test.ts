@@ -10,7 +10,7 @@ import { etcd } from '../../lab/artifacts/etcd.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { ensureArtifacts } from '../../lab/artifacts/artifact.ts'
 import { startedCluster } from '../unit/sim/kube-fixture.ts'
-import { KEPT } from './artifact-cache.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
 
 const lacking = missingForLab() ?? missingForArtifacts()
 
@@ -59,7 +59,7 @@ describe.skipIf(lacking !== undefined)(`a real kube-apiserver${lacking === undef
   let simulated: Call
   beforeAll(async () => {
     const artifacts = [kubernetes('1.36.3'), etcd('3.6.8')]
-    const [kube, store] = await ensureArtifacts(KEPT, artifacts, (line) => console.log(line))
+    const [kube, store] = await ensureArtifacts(ARTIFACT_CACHE, artifacts, (line) => console.log(line))
     const folder = parts.adopt(mkdtempSync('/var/tmp/slipway-api-'), (path) =>
       rmSync(path, { recursive: true, force: true }),
     )

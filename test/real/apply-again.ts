@@ -1,12 +1,12 @@
 import type { SimPullRequest } from '../../sim/forge.ts'
-import { REPOSITORY, type StorySite } from './environment.ts'
+import { REPOSITORY, type RealEnvironment } from './environment.ts'
 
 /**
  * Comments `/slipway plan` and then `/slipway apply` on the last applied pull request, as the guides instruct.
  * @returns The comment between the two commands, and the comment after the run has ended in any state.
  */
 export async function applyAgain(
-  site: StorySite,
+  site: RealEnvironment,
   pull: SimPullRequest,
 ): Promise<{ readonly plan: string; readonly run: string }> {
   const say = (text: string): Promise<unknown> => site.forge.comment(REPOSITORY, pull.number, 'ada', text)

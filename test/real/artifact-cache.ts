@@ -1,7 +1,7 @@
 import { artifactId, artifactStates, type Artifact, type ArtifactState } from '../../lab/artifacts/artifact.ts'
 
 /** The lab's artifact cache. */
-export const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
+export const ARTIFACT_CACHE = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 
 /**
  * CI builds only the minimal set of artifacts. It uses others only if they are already cached.
@@ -9,11 +9,11 @@ export const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
  */
 export function missingForCi(...artifacts: readonly Artifact[]): string | undefined {
   if (process.env['CI'] === undefined) return undefined
-  return lacking(artifactStates(KEPT, artifacts))
+  return describeMissing(artifactStates(ARTIFACT_CACHE, artifacts))
 }
 
 /** Names the missing artifacts, with the registry's response for those that it refused. */
-export function lacking(states: readonly ArtifactState[]): string | undefined {
+export function describeMissing(states: readonly ArtifactState[]): string | undefined {
   const missing = states.filter(({ state }) => state !== 'built')
   if (missing.length === 0) return undefined
   return `needs ${missing.map(({ artifact, why }) => `${artifactId(artifact)}${why === undefined ? '' : `: ${why}`}`).join('; ')}`

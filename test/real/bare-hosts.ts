@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { openMachine, type Machine } from '../../lab/machine.ts'
 import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
-import { KEPT } from './artifact-cache.ts'
-import type { StorySite } from './environment.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import type { RealEnvironment } from './environment.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** Above the numbers of the machines that the hypervisor creates. */
@@ -19,11 +19,11 @@ export interface BareHosts extends AsyncDisposable {
   prepareByHand(name: string): Promise<void>
 }
 
-export async function openBareHosts(site: StorySite, names: readonly string[]): Promise<BareHosts> {
+export async function openBareHosts(site: RealEnvironment, names: readonly string[]): Promise<BareHosts> {
   const parts = new AsyncDisposableStack()
   try {
-    const disks = parts.use(machinesDirectory(KEPT, site.network, 'hosts')).path
-    const root = await rootFilesystem(KEPT)
+    const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, site.network, 'hosts')).path
+    const root = await rootFilesystem(ARTIFACT_CACHE)
     const key = readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()
     const hosts = new Map<string, Machine>()
     for (const [n, name] of names.entries()) {

@@ -7,8 +7,8 @@ import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
-import { KEPT } from './artifact-cache.ts'
-import { REPOSITORY, type StorySite } from './environment.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import { REPOSITORY, type RealEnvironment } from './environment.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PERSON = 'lin'
@@ -25,7 +25,7 @@ export interface Checkout extends Disposable {
   openPull(branch: string): Promise<SimPullRequest>
 }
 
-export async function openCheckout(site: StorySite): Promise<Checkout> {
+export async function openCheckout(site: RealEnvironment): Promise<Checkout> {
   const home = mkdtempSync(join(tmpdir(), 'slipway-person-'))
   const folder = join(home, 'homelab')
   const write = (name: string, content: string | Buffer, mode = 0o600): void =>
@@ -41,7 +41,7 @@ export async function openCheckout(site: StorySite): Promise<Checkout> {
   // The host keys of github.com and gitlab.com are built in, but this forge's are not.
   const slipway = `exec '${process.execPath}' '${join(ROOT, 'bin/slipway.js')}' --known-hosts '${join(home, 'known_hosts')}' "$@"`
   write('bin/slipway', `#!/bin/sh\n${slipway}\n`, 0o700)
-  cpSync(join(artifactDirectory(KEPT, kubernetes('1.36.3')), 'kubectl'), join(home, 'bin/kubectl'))
+  cpSync(join(artifactDirectory(ARTIFACT_CACHE, kubernetes('1.36.3')), 'kubectl'), join(home, 'bin/kubectl'))
   const bash = async (script: string, cwd: string): Promise<string> => {
     const ssh = `ssh -F none -i ${join(home, 'key')} -o IdentitiesOnly=yes -o UserKnownHostsFile=${join(home, 'known_hosts')}`
     const { stdout, stderr } = await promisify(execFile)('bash', ['--norc', '-euo', 'pipefail', '-c', script], {

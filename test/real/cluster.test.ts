@@ -4,8 +4,8 @@ import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { localPath } from '../../lab/artifacts/local-path.ts'
 import { openCheckout } from './checkout.ts'
 import { missingForCi } from './artifact-cache.ts'
-import { measured } from './step-timings.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
+import { stepTimings } from './step-timings.ts'
+import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
@@ -41,7 +41,7 @@ spec:
 `
 
 /** Adds a tainted worker, and a label on an existing one. */
-function grown(site: StorySite): string {
+function grown(site: RealEnvironment): string {
   return site
     .spec(3)
     .replace('name: w-1,', 'name: w-1, labels: { homelab/shelf: upper },')
@@ -68,10 +68,10 @@ function shape(comment: string): string {
 describe.skipIf(missing !== undefined)(
   `the lifecycle of a cluster on real machines${missing === undefined ? '' : ` (${missing})`}`,
   () => {
-    let site: StorySite
+    let site: RealEnvironment
     beforeAll(async () => {
       const reference = `docker.io/rancher/local-path-provisioner:v${localPath.version}`
-      site = await storySite({
+      site = await realEnvironment({
         kubernetes: ['1.36.3'],
         controllers: missingVolumes === undefined ? [{ reference, artifact: localPath, user: 'root' }] : [],
       })
@@ -108,7 +108,7 @@ describe.skipIf(missing !== undefined)(
       expect(run).toContain('### `home`: done')
       expect(run).toContain('3 nodes on Kubernetes 1.36.3')
       console.log(
-        `From the pull to three Ready nodes and Flux in ${((performance.now() - start) / 1_000).toFixed(0)} s; the plan said: ${/Estimated time: .*/.exec(plan)?.[0]}\n${measured(site)}\nStand-in: Flannel's CNI plugin. Left out: Flux's notification-controller.\n${run}`,
+        `From the pull to three Ready nodes and Flux in ${((performance.now() - start) / 1_000).toFixed(0)} s; the plan said: ${/Estimated time: .*/.exec(plan)?.[0]}\n${stepTimings(site)}\nStand-in: Flannel's CNI plugin. Left out: Flux's notification-controller.\n${run}`,
       )
       expect(shape(run)).toBe(shape(readFileSync(EXPECTED_COMMENT, 'utf8')))
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1', 'w-2'))
@@ -176,7 +176,7 @@ describe.skipIf(missing !== undefined)(
       expect(again.run).toContain('### `home`: done')
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1', 'w-2', 'w-3'))
       expect(await site.stepsLeft(grown(site))).toEqual([])
-      console.log(`All of it:\n${measured(site)}`)
+      console.log(`All of it:\n${stepTimings(site)}`)
     })
 
     test('a machine with a different host key is rejected', async () => {

@@ -6,7 +6,7 @@ const WAIT_MS = 240_000
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 /** Pushes commits continuously and watches for them in the cluster. */
-export interface Arrivals {
+export interface CommitStream {
   /** The commits that were pushed and those that were applied, by name, with their times. */
   readonly pushed: ReadonlyMap<string, number>
   readonly seen: ReadonlyMap<string, number>
@@ -30,11 +30,11 @@ export interface Arrivals {
  * @param arrived - The names of the commits that are applied in the cluster.
  * @param failing - The engine's current failures.
  */
-export function arrivals(
+export function commitStream(
   push: (name: string) => Promise<void>,
   arrived: () => Promise<readonly string[]>,
   failing: () => Promise<readonly string[]>,
-): Arrivals {
+): CommitStream {
   const pushed = new Map<string, number>()
   const seen = new Map<string, number>()
   const failures = new Set<string>()

@@ -5,10 +5,10 @@ import type { SimPullRequest } from '../../sim/forge.ts'
 import { applyAgain } from './apply-again.ts'
 import { openCheckout, type Checkout } from './checkout.ts'
 import { missingForCi } from './artifact-cache.ts'
-import { measured } from './step-timings.ts'
-import { blocksOf } from './guide.ts'
-import { openShop, watchShop } from './workload.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
+import { stepTimings } from './step-timings.ts'
+import { codeBlocks } from './guide.ts'
+import { deployWorkload, watchAvailability } from './workload.ts'
+import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const TO = '1.36.3'
@@ -27,13 +27,13 @@ const MOST_SILENCE_S = 30
 describe.skipIf(missing !== undefined)(
   `three control planes behind an external load balancer${missing === undefined ? '' : ` (${missing})`}`,
   () => {
-    let site: StorySite
+    let site: RealEnvironment
     let checkout: Checkout
     let pull: SimPullRequest
     const at = (version: string): string => site.spec(WORKERS, { version, controlPlanes: PLANES.length })
-    const [look = '', members = ''] = blocksOf('replace-a-node.md', 'sh')
+    const [look = '', members = ''] = codeBlocks('replace-a-node.md', 'sh')
     beforeAll(async () => {
-      site = await storySite({ kubernetes: FROM === TO ? [TO] : [TO, FROM], allow: { impact: 'replace' } })
+      site = await realEnvironment({ kubernetes: FROM === TO ? [TO] : [TO, FROM], allow: { impact: 'replace' } })
     })
     afterAll(async () => {
       checkout?.[Symbol.dispose]()
@@ -50,22 +50,22 @@ describe.skipIf(missing !== undefined)(
     test('are created by one pull request', async () => {
       const start = performance.now()
       const run = await merge(at(FROM))
-      console.log(`Made in ${seconds(start)} s\n${measured(site)}`)
+      console.log(`Made in ${seconds(start)} s\n${stepTimings(site)}`)
       expect(run).toContain('### `home`: done')
       expect(run).toContain(`${NODES.length} nodes on Kubernetes ${FROM}`)
-      await openShop(site, at(TO))
+      await deployWorkload(site, at(TO))
       checkout = await openCheckout(site)
     })
 
     test.skipIf(missingOlder !== undefined)(
       `are upgraded one at a time while the API and a workload stay available${missingOlder === undefined ? '' : ` (${missingOlder})`}`,
       async () => {
-        const watch = watchShop(site, at(TO))
+        const watch = watchAvailability(site, at(TO))
         const start = performance.now()
         const run = await merge(at(TO))
         const took = seconds(start)
         const seen = await watch.end()
-        console.log(`${run}\n${measured(site)}\nUpgraded in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
+        console.log(`${run}\n${stepTimings(site)}\nUpgraded in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
         expect(run).toContain('### `home`: done')
         expect(seen.least).toBeGreaterThanOrEqual(1)
         expect(seen.silentSeconds).toBeLessThan(MOST_SILENCE_S)
@@ -79,7 +79,7 @@ describe.skipIf(missing !== undefined)(
 
     test('keep etcd quorum and the API available while a lost one is recreated as the guide describes', async () => {
       const spec = at(TO)
-      const watch = watchShop(site, spec)
+      const watch = watchAvailability(site, spec)
       await site.machines.destroy('pve/402')
       site.proxmox.control.removeVm(402)
       expect(await checkout.run(look)).toContain('→ slipway plan home')
@@ -87,7 +87,7 @@ describe.skipIf(missing !== undefined)(
       const { plan, run } = await applyAgain(site, pull)
       const took = seconds(start)
       const seen = await watch.end()
-      console.log(`${run}\n${measured(site)}\nReplaced in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
+      console.log(`${run}\n${stepTimings(site)}\nReplaced in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
       expect(plan).toContain('cp-2: made anew on pve1')
       expect(run).toContain('### `home`: done')
       expect(seen.least).toBeGreaterThanOrEqual(1)

@@ -27,7 +27,7 @@ import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import type { Step } from '../../src/core/model/step.ts'
-import { KEPT } from './artifact-cache.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
 
 const WITHIN = { timeoutMs: 60_000 }
 const REPOSITORY = {
@@ -102,10 +102,12 @@ async function site() {
     const folder = parts.adopt(mkdtempSync(join(tmpdir(), 'slipway-debian-')), (path) =>
       rmSync(path, { recursive: true, force: true }),
     )
-    const root = await rootFilesystem(KEPT)
+    const root = await rootFilesystem(ARTIFACT_CACHE)
     const network = parts.use(await openNetwork())
     const mirror = join(folder, 'site')
-    const server = parts.use(await openPackageServer(network.gateway, debianMirror(), join(KEPT, 'packages'), mirror))
+    const server = parts.use(
+      await openPackageServer(network.gateway, debianMirror(), join(ARTIFACT_CACHE, 'packages'), mirror),
+    )
     const key = parts.use(await newSigningKey())
     for (const { kubernetes: version } of Object.values(SETUPS)) {
       const minor = version.split('.').slice(0, 2).join('.')
@@ -140,7 +142,7 @@ async function site() {
     const { publicKey } = await fileLanKeys(keystore, 'local', 'any', systemClock).site()
     const machines = new Map<Name, Machine>()
     for (const [index, name] of (['n-1', 'n-2'] as const).entries()) {
-      const own = join(KEPT, `${process.pid}-${name}`)
+      const own = join(ARTIFACT_CACHE, `${process.pid}-${name}`)
       mkdirSync(own, { recursive: true })
       const machine = parts.use(
         await openMachine({

@@ -12,7 +12,7 @@ import { readConfig } from '../../src/entry/config.ts'
 import { serve } from '../../src/entry/node.ts'
 import { appEnvironment } from '../support/app-environment.ts'
 import { collectedLog } from '../support/collected-log.ts'
-import { CLUSTER, REPO, type EngineSite } from './engine-environment.ts'
+import { CLUSTER, REPO, type EngineEnvironment } from './engine-environment.ts'
 
 /** This cluster's node is only a set of processes and cannot be prepared, so no merge may start a run. */
 const WAITING = `apiVersion: slipway.dev/v1alpha1
@@ -28,7 +28,7 @@ export interface EngineApp extends AsyncDisposable {
 }
 
 /** Starts both for a cluster whose engine already syncs. The runner has the cluster's keys, as after a run. */
-export async function engineApp(site: EngineSite): Promise<EngineApp> {
+export async function engineApp(site: EngineEnvironment): Promise<EngineApp> {
   const { forge, keystore, repo } = site
   const parts = new AsyncDisposableStack()
   try {

@@ -8,8 +8,8 @@ import { gitopsProgram, type GitopsProgram } from '../../lab/artifacts/gitops.ts
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { ensureArtifacts, type Artifact } from '../../lab/artifacts/artifact.ts'
 import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
-import type { EngineSiteOptions } from './engine-environment.ts'
-import { KEPT, lacking, missingForCi } from './artifact-cache.ts'
+import type { EngineEnvironmentOptions } from './engine-environment.ts'
+import { ARTIFACT_CACHE, describeMissing, missingForCi } from './artifact-cache.ts'
 
 const NEEDED: Readonly<Record<EngineName, readonly GitopsProgram[]>> = {
   flux: ['source-controller', 'kustomize-controller', 'helm-controller', 'notification-controller'],
@@ -24,15 +24,15 @@ const NEEDED: Readonly<Record<EngineName, readonly GitopsProgram[]>> = {
 export async function engineArtifacts(
   engine: EngineName,
   folder: string,
-): Promise<{ readonly missing: string } | Omit<EngineSiteOptions, 'gitops'>> {
+): Promise<{ readonly missing: string } | Omit<EngineEnvironmentOptions, 'gitops'>> {
   if (engine === 'argocd' && !existsSync('/usr/bin/redis-server')) return { missing: 'needs the package redis-server' }
   const api = { kubernetes: kubernetes('1.36.3'), etcd: etcd('3.6.8') }
   const programs = NEEDED[engine].map((name) => gitopsProgram(name))
   const needed = [api.kubernetes, api.etcd, ...programs]
   const beyond = missingForCi(...needed)
   if (beyond !== undefined) return { missing: beyond }
-  const states = await ensureArtifacts(KEPT, needed, (line) => console.log(line))
-  const refused = lacking(states)
+  const states = await ensureArtifacts(ARTIFACT_CACHE, needed, (line) => console.log(line))
+  const refused = describeMissing(states)
   if (refused !== undefined) return { missing: refused }
   const folderOf = ({ name, version }: Artifact): string =>
     states.find(({ artifact }) => artifact.name === name && artifact.version === version)!.folder

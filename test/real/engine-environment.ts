@@ -42,7 +42,7 @@ const STEP_MS = 300_000
 /** Fewer than the runner uses. */
 const ATTEMPTS = 3
 
-export interface EngineSiteOptions {
+export interface EngineEnvironmentOptions {
   /** `gitops:` of the spec, as YAML in one line. */
   readonly gitops: string
   /** The versions under test, for the log. */
@@ -59,7 +59,7 @@ export interface EngineSiteOptions {
 }
 
 /** An API server with one node, the engine's real controllers, a forge with OpenSSH, and the runner. */
-export interface EngineSite extends AsyncDisposable {
+export interface EngineEnvironment extends AsyncDisposable {
   readonly api: LocalApi
   readonly node: ProcessNode
   readonly lan: Lan
@@ -91,7 +91,7 @@ export interface EngineSite extends AsyncDisposable {
   get(path: string): Promise<Readonly<Record<string, unknown>> | undefined>
 }
 
-export async function engineSite(options: EngineSiteOptions): Promise<EngineSite> {
+export async function engineEnvironment(options: EngineEnvironmentOptions): Promise<EngineEnvironment> {
   const parts = new AsyncDisposableStack()
   try {
     const folder = parts.adopt(mkdtempSync(join(tmpdir(), 'slipway-engine-')), (path) =>
@@ -154,7 +154,7 @@ export async function engineSite(options: EngineSiteOptions): Promise<EngineSite
     writeFileSync(config, `connections: {}\n${tools}`, { mode: 0o600 })
     const keystore = fileKeystore(join(folder, 'state'))
     fileLanKeys(keystore, repo.id, CLUSTER, systemClock).recordKubeconfig(api.kubeconfig)
-    const lanOf: EngineSite['openLan'] = (wanted) =>
+    const lanOf: EngineEnvironment['openLan'] = (wanted) =>
       openLan(readRunnerConfig(config), keystore, {
         repository: repo.id,
         spec: wanted,
@@ -166,7 +166,7 @@ export async function engineSite(options: EngineSiteOptions): Promise<EngineSite
     const lan = parts.use(await lanOf(spec))
     const print = blueprint(spec)
 
-    const run: EngineSite['run'] = async (step, { lan: on = lan, ...rest } = {}) => {
+    const run: EngineEnvironment['run'] = async (step, { lan: on = lan, ...rest } = {}) => {
       const action = actions[step.kind]
       const given: ActionContext = {
         progress: () => undefined,
@@ -240,7 +240,7 @@ export async function engineSite(options: EngineSiteOptions): Promise<EngineSite
 }
 
 /** The node has the API server's address. Its machine is never contacted, so nothing listens on port 9. */
-function specTextOf({ gitops, mirrors }: EngineSiteOptions, mirror: string, { host, port }: LocalApi): string {
+function specTextOf({ gitops, mirrors }: EngineEnvironmentOptions, mirror: string, { host, port }: LocalApi): string {
   const charts = [
     `'${CHARTS.metallb.repository}': '${mirror}/metallb'`,
     ...(mirrors.charts === undefined ? [] : [`'${mirrors.charts}': '${mirror}'`]),

@@ -10,10 +10,10 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { encryptFile, KUBERNETES_SELECTION } from '../../src/secrets/sops/index.ts'
-import { CLUSTER, engineSite, missingForEngines, type EngineSite } from './engine-environment.ts'
+import { CLUSTER, engineEnvironment, missingForEngines, type EngineEnvironment } from './engine-environment.ts'
 import { engineArtifacts } from './engine-artifacts.ts'
-import { replaceDeployKey } from './rotate-deploy-key.ts'
-import { replaceIdentity } from './rotate-age-key.ts'
+import { rotateDeployKeyUnderLoad } from './rotate-deploy-key.ts'
+import { rotateAgeKeyUnderLoad } from './rotate-age-key.ts'
 
 const lacking = missingForEngines()
 const APPS = `clusters/${CLUSTER}/apps`
@@ -47,7 +47,7 @@ interface Kind {
   /** The controllers' messages for each kind of failure. */
   readonly says: { readonly key: RegExp; readonly hostKey: RegExp; readonly broken: RegExp }
   /** Requests an extra reconciliation of what is applied. */
-  drifted?(site: EngineSite): Promise<void>
+  drifted?(site: EngineEnvironment): Promise<void>
 }
 
 const KINDS: readonly Kind[] = [
@@ -84,7 +84,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
   `the real $engine${lacking === undefined ? '' : ` (${lacking})`}`,
   (kind) => {
     const { engine, sops, says } = kind
-    let site: EngineSite
+    let site: EngineEnvironment
     let missing: string | undefined
     let folder: string
     beforeAll(async () => {
@@ -95,7 +95,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
         return
       }
       report(`${artifacts.versions}, Kubernetes 1.36.3, OpenSSH`)
-      site = await engineSite({
+      site = await engineEnvironment({
         ...artifacts,
         gitops: `{ engine: ${engine}, ${engine === 'argocd' ? '' : 'interval: 10s, '}secrets: { sops: ${sops} } }`,
       })
@@ -296,7 +296,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
 
     test('misses no commit while its deploy key is rotated to another type and back', async (context) => {
       had(context)
-      const seen = await replaceDeployKey(site)
+      const seen = await rotateDeployKeyUnderLoad(site)
       expect(seen).toHaveLength(3)
       for (const line of seen) report(line)
     })
@@ -305,7 +305,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       'decrypts every version of a SOPS file while its age key is rotated',
       async (_engine, context) => {
         had(context)
-        const seen = await replaceIdentity(site)
+        const seen = await rotateAgeKeyUnderLoad(site)
         expect(seen).toHaveLength(3)
         for (const line of seen) report(line)
       },

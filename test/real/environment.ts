@@ -38,7 +38,7 @@ import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import { appEnvironment } from '../support/app-environment.ts'
 import { starterPolicy } from '../../templates/starters/repository.ts'
 import { checkoutCommand, startChild, type Child, type Command } from '../../tour/child.ts'
-import { KEPT } from './artifact-cache.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
 
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
@@ -60,7 +60,7 @@ const SIZES = {
 /** The controllers in the lab's minimal artifact set. The fourth one's Deployment is removed from Flux's manifests. */
 const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
 
-export interface StoryOptions {
+export interface RealOptions {
   readonly kubernetes: readonly KubernetesVersion[]
   /** Additional controllers in the local registry. */
   readonly controllers?: readonly ControllerImage[]
@@ -82,7 +82,7 @@ interface SpecOptions {
  * An air-gapped environment in which everything except the hypervisor and the forge is real: Debian machines, mirrored
  * packages and images, Git over OpenSSH, and the app and runner as processes of the shipped command.
  */
-export interface StorySite extends AsyncDisposable {
+export interface RealEnvironment extends AsyncDisposable {
   readonly forge: SimForge
   readonly network: LabNetwork
   readonly lab: Site
@@ -114,21 +114,21 @@ export interface StorySite extends AsyncDisposable {
   until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T>
 }
 
-export async function storySite(options: StoryOptions): Promise<StorySite> {
+export async function realEnvironment(options: RealOptions): Promise<RealEnvironment> {
   const parts = new AsyncDisposableStack()
   try {
     const folder = parts.adopt(mkdtempSync(join(tmpdir(), 'slipway-real-')), (path) =>
       rmSync(path, { recursive: true, force: true }),
     )
     const [newest = '1.36.3'] = options.kubernetes
-    const root = await rootFilesystem(KEPT)
+    const root = await rootFilesystem(ARTIFACT_CACHE)
     const network = parts.use(await openNetwork())
-    const disks = parts.use(machinesDirectory(KEPT, network, 'story')).path
+    const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'story')).path
     const more = join(folder, 'files')
     const lab = parts.use(
       await openSite({
         network,
-        cacheDir: KEPT,
+        cacheDir: ARTIFACT_CACHE,
         kubernetes: options.kubernetes,
         extraFiles: more,
         controllers: [
@@ -143,7 +143,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
     )
     const install = join(more, `github.com/fluxcd/flux2/releases/download/v${FLUX}/install.yaml`)
     mkdirSync(dirname(install), { recursive: true })
-    const manifests = await fluxManifests(FLUX, join(artifactDirectory(KEPT, kubernetes(newest)), 'kubectl'))
+    const manifests = await fluxManifests(FLUX, join(artifactDirectory(ARTIFACT_CACHE, kubernetes(newest)), 'kubectl'))
     const kept = manifests.split(/^---$/m).filter(hasImage).join('---')
     // Without a receiver for their events, the controllers retry for 15 seconds before they continue.
     writeFileSync(install, kept.replace(/^ +- --events-addr=.*\n/gm, ''))
@@ -274,7 +274,7 @@ export async function storySite(options: StoryOptions): Promise<StorySite> {
     let pulls = 0
     let runner = await launch()
 
-    const site: StorySite = {
+    const site: RealEnvironment = {
       forge,
       network,
       lab,

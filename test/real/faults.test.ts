@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { seeded } from '../../sim/random.ts'
 import { faultName, watchFor, type Fault } from './faults.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
+import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
@@ -76,7 +76,7 @@ describe.skipIf(missing !== undefined)(
     test.concurrent.each(GROUPS.map((faults, n) => ({ faults, group: n + 1, name: faults.map(faultName).join('; ') })))(
       'group $group, $name: the cluster becomes Ready and no step is repeated',
       async ({ faults }) => {
-        await using site = await storySite({ kubernetes: ['1.36.3'] })
+        await using site = await realEnvironment({ kubernetes: ['1.36.3'] })
         const spec = site.spec(1)
         const pull = await site.openPull({ [FILE]: spec })
         await site.plan(pull)
@@ -124,7 +124,7 @@ describe.skipIf(missing !== undefined)(
 )
 
 /** Reads the journal of the machine that a failed run names, before the next run can remove it. */
-async function journalOf(site: StorySite, run: string): Promise<readonly string[]> {
+async function journalOf(site: RealEnvironment, run: string): Promise<readonly string[]> {
   const machine = /✖ \*\*`((?:cp|w)-\d)`/.exec(run)?.[1]
   if (machine === undefined) return []
   const lines = 'journalctl --boot --no-pager --output short-precise --unit containerd --unit kubelet --lines 30'

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { StepId } from '../../src/core/model/step.ts'
-import type { StorySite } from './environment.ts'
+import type { RealEnvironment } from './environment.ts'
 
 /** The journal's poll interval, far shorter than any step that a fault interrupts. */
 const POLL_MS = 20
@@ -50,7 +50,7 @@ export interface Watch {
 }
 
 /** Injects each fault when its step is reached. */
-export function watchFor(site: StorySite, faults: readonly Fault[]): Watch {
+export function watchFor(site: RealEnvironment, faults: readonly Fault[]): Watch {
   const waiting = new Set(faults)
   const happened: Fault[] = []
   const stop = new AbortController()
@@ -84,7 +84,7 @@ interface Entry {
   readonly kind: string
 }
 
-function readJournal(site: StorySite): readonly Entry[] {
+function readJournal(site: RealEnvironment): readonly Entry[] {
   const file = join(site.folder, 'state/journal.jsonl')
   if (!existsSync(file)) return []
   // The last line may be half written.
@@ -94,8 +94,8 @@ function readJournal(site: StorySite): readonly Entry[] {
     .map((line) => JSON.parse(line) as Entry)
 }
 
-async function happen(site: StorySite, { what, step }: Fault): Promise<void> {
-  const machine = (): ReturnType<StorySite['machine']> => site.machine(step.slice(step.indexOf('/') + 1))
+async function happen(site: RealEnvironment, { what, step }: Fault): Promise<void> {
+  const machine = (): ReturnType<RealEnvironment['machine']> => site.machine(step.slice(step.indexOf('/') + 1))
   /** Waits for the machine first, because it may just have lost power. */
   const onMachine = async (script: string): Promise<void> => {
     for (const start = Date.now(); ; await sleep(AGAIN_MS)) {

@@ -19,7 +19,7 @@ import { noFacts } from '../../src/core/model/facts.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import { hostContract, type HostUnderTest } from '../contract/host-contract.ts'
-import { KEPT } from './artifact-cache.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
 const TIMEOUT_MS = 300_000
@@ -55,18 +55,18 @@ async function preparedMachine(): Promise<HostUnderTest & { prepare(): Promise<v
       rmSync(path, { recursive: true, force: true }),
     )
     const network = parts.use(await openNetwork())
-    const site = parts.use(await openSite({ network, cacheDir: KEPT, kubernetes: ['1.36.3'] }))
+    const site = parts.use(await openSite({ network, cacheDir: ARTIFACT_CACHE, kubernetes: ['1.36.3'] }))
     writeFileSync(join(folder, 'runner.yaml'), 'connections: {}\n', { mode: 0o600 })
     const keystore = fileKeystore(join(folder, 'state'))
     const { publicKey } = await fileLanKeys(keystore, 'local', 'any', systemClock).site()
-    const own = join(KEPT, `${process.pid}-host`)
+    const own = join(ARTIFACT_CACHE, `${process.pid}-host`)
     mkdirSync(own, { recursive: true })
     const machine = parts.use(
       await openMachine({
         name: 'cp-1',
         number: 11,
         network,
-        root: await rootFilesystem(KEPT),
+        root: await rootFilesystem(ARTIFACT_CACHE),
         folder: own,
         authorizedKeys: [publicKey],
         debian: site.debian,

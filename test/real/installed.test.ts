@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { installFromTarball, snapshotRepository } from '../support/installed-package.ts'
-import { FILE, REPOSITORY, storySite } from './environment.ts'
+import { FILE, REPOSITORY, realEnvironment } from './environment.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const FLUX_OBJECTS = 'gitrepositories.source.toolkit.fluxcd.io,kustomizations.kustomize.toolkit.fluxcd.io'
@@ -23,7 +23,7 @@ test('the installed package takes a pull request to three Ready nodes with kubea
   rmSync(checkout, { recursive: true })
   expect(command.env['PATH']).not.toContain(ROOT)
 
-  const site = cleanup.use(await storySite({ kubernetes: ['1.36.3'], command }))
+  const site = cleanup.use(await realEnvironment({ kubernetes: ['1.36.3'], command }))
   const [app, runner] = [commandLine(site.app.pid), commandLine(site.runner.pid)]
   expect(app).toContain(`${command.file} serve`)
   expect(runner).toContain(`${command.file} runner start`)

@@ -8,10 +8,10 @@ import { newAgeKey, type AgeKeyPair } from '../../src/secrets/age.ts'
 import { applyAgain } from './apply-again.ts'
 import { openCheckout, type Checkout } from './checkout.ts'
 import { missingForCi } from './artifact-cache.ts'
-import { measured } from './step-timings.ts'
-import { blocksOf } from './guide.ts'
-import { openShop, watchShop } from './workload.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
+import { stepTimings } from './step-timings.ts'
+import { codeBlocks } from './guide.ts'
+import { deployWorkload, watchAvailability } from './workload.ts'
+import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const FROM = '1.35.4'
@@ -41,7 +41,7 @@ const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 describe.skipIf(missing !== undefined)(
   `long-term operation of a cluster, following the guides${missing === undefined ? '' : ` (${missing})`}`,
   () => {
-    let site: StorySite
+    let site: RealEnvironment
     let checkout: Checkout
     let recovery: AgeKeyPair
     /** The last pull request that was applied. */
@@ -49,7 +49,7 @@ describe.skipIf(missing !== undefined)(
     const at = (version: string): string =>
       site.spec(2, { version, more: `  backup: { etcd: { recipients: [${recovery.recipient}] } }\n` })
     beforeAll(async () => {
-      site = await storySite({ kubernetes: [TO, FROM], allow: { impact: 'replace' } })
+      site = await realEnvironment({ kubernetes: [TO, FROM], allow: { impact: 'replace' } })
       recovery = await newAgeKey()
     })
     afterAll(async () => {
@@ -65,8 +65,8 @@ describe.skipIf(missing !== undefined)(
       const run = await site.run(pull)
       expect(run).toContain('### `home`: done')
       expect(run).toContain(`${NODES.length} nodes on Kubernetes ${FROM}`)
-      console.log(`Made in ${seconds(start)} s\n${measured(site)}`)
-      await openShop(site, at(FROM))
+      console.log(`Made in ${seconds(start)} s\n${stepTimings(site)}`)
+      await deployWorkload(site, at(FROM))
       checkout = await openCheckout(site)
       const clusters = join(site.folder, 'state/clusters')
       await site.until('the backup by schedule', () =>
@@ -77,7 +77,7 @@ describe.skipIf(missing !== undefined)(
     })
 
     test(`upgrades to ${TO} after a backup, control plane first and then each worker, while a workload stays available`, async () => {
-      const [change = '', before = '', after = ''] = blocksOf('upgrade-kubernetes.md', 'sh')
+      const [change = '', before = '', after = ''] = codeBlocks('upgrade-kubernetes.md', 'sh')
       const spec = at(TO)
       console.log(await checkout.run(change))
       pull = await checkout.openPull('kubernetes-1.36')
@@ -86,13 +86,13 @@ describe.skipIf(missing !== undefined)(
       expect(plan).toContain('nothing is destroyed')
       expect(await checkout.run(before)).toMatch(/default +shop +1 /)
 
-      const watch = watchShop(site, spec)
+      const watch = watchAvailability(site, spec)
       const start = performance.now()
       await site.forge.merge(REPOSITORY, pull.number, 'ada')
       const run = await site.run(pull)
       const took = seconds(start)
       const seen = await watch.end()
-      console.log(`${run}\n${measured(site)}\nUpgraded in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
+      console.log(`${run}\n${stepTimings(site)}\nUpgraded in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
       expect(run).toContain('### `home`: done')
       expect(run).toContain('`home` backed up')
       expect(seen.least).toBeGreaterThanOrEqual(1)
@@ -156,19 +156,19 @@ describe.skipIf(missing !== undefined)(
     test.for(ALL ? ['exhaustive sweep'] : [])('recreates a worker whose VM is gone', async () => {
       await site.machines.destroy('pve/402')
       site.proxmox.control.removeVm(402)
-      const [look = ''] = blocksOf('replace-a-node.md', 'sh')
+      const [look = ''] = codeBlocks('replace-a-node.md', 'sh')
       expect(await checkout.run(look)).toContain('→ slipway plan home')
       const start = performance.now()
       const { plan, run } = await applyAgain(site, pull)
       expect(plan).toContain('w-1: made anew on pve1')
       expect(run).toContain('### `home`: done')
-      console.log(`A lost worker was replaced in ${seconds(start)} s\n${measured(site)}`)
+      console.log(`A lost worker was replaced in ${seconds(start)} s\n${stepTimings(site)}`)
       expect(await checkout.run(look)).toContain('as the file says, nothing to change')
       expect(await traffic((script) => site.on(at(TO), 'cp-1', script))).toEqual(allTraffic(...NODES))
     })
 
     test("recovers from losing the control plane and runner, using the repository, an encrypted backup and a user's key", async () => {
-      const [take = '', copy = '', restore = '', rest = ''] = blocksOf('back-up-and-restore.md', 'sh')
+      const [take = '', copy = '', restore = '', rest = ''] = codeBlocks('back-up-and-restore.md', 'sh')
       const spec = at(TO)
       // The user has a clone, the runner's configuration, the backup key and, shortly, the backup.
       checkout.put('../recovery.agekey', `${recovery.identity}\n`)

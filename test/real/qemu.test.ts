@@ -27,7 +27,7 @@ import { planCluster } from '../../src/core/planner/plan-cluster.ts'
 import { parseClusterSpec } from '../../src/core/spec/parse.ts'
 import type { Step, StepKind } from '../../src/core/model/step.ts'
 import { caller } from '../unit/sim/proxmox-call.ts'
-import { KEPT } from './artifact-cache.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
 
 const missing = missingForLab() ?? missingForVirtualMachines()
 /** The timeout for one emulated boot, which takes 30 s on an idle machine and ten times that on a busy one. */
@@ -49,10 +49,10 @@ async function site() {
     const folder = parts.adopt(mkdtempSync(join(tmpdir(), 'slipway-qemu-')), (path) =>
       rmSync(path, { recursive: true, force: true }),
     )
-    const image = await diskImage(KEPT)
+    const image = await diskImage(ARTIFACT_CACHE)
     const network = parts.use(await openNetwork())
-    const disks = parts.use(machinesDirectory(KEPT, network, 'qemu')).path
-    const server = parts.use(await openPackageServer(network.gateway, debianMirror(), join(KEPT, 'packages')))
+    const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'qemu')).path
+    const server = parts.use(await openPackageServer(network.gateway, debianMirror(), join(ARTIFACT_CACHE, 'packages')))
     const debian = `${server.url}/debian`
     const machines = parts.use(qemuMachines({ network, image, folder: disks, debian }))
     const proxmox = parts.use(await simProxmox({ machines, clock: scaledClock(60) }))

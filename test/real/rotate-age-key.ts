@@ -14,9 +14,9 @@ import {
   parseIdentities,
   ruleFor,
 } from '../../src/secrets/sops/index.ts'
-import { type Arrivals, arrivals, until } from './commit-stream.ts'
+import { type CommitStream, commitStream, until } from './commit-stream.ts'
 import { engineApp } from './engine-app.ts'
-import { CLUSTER, REPO, type EngineSite } from './engine-environment.ts'
+import { CLUSTER, REPO, type EngineEnvironment } from './engine-environment.ts'
 
 const APPS = `clusters/${CLUSTER}/apps`
 /** Changed by periodic commits throughout the test. */
@@ -58,7 +58,7 @@ function crossing() {
 }
 
 /** A user with a clone of the repository and their own age key. */
-async function personAt(site: EngineSite) {
+async function personAt(site: EngineEnvironment) {
   const { identity, recipient } = await newAgeKey()
   const identities = parseIdentities(identity, { file: 'keys.txt' })
   const read = async (path: string): Promise<string> => (await site.forge.readFile(REPO, 'main', path)) ?? ''
@@ -80,9 +80,9 @@ async function personAt(site: EngineSite) {
 }
 
 /** Commits that each add a value to an encrypted file. */
-function traffic(site: EngineSite, change: (values: readonly string[]) => Promise<void>): Arrivals {
+function traffic(site: EngineEnvironment, change: (values: readonly string[]) => Promise<void>): CommitStream {
   const values: string[] = []
-  return arrivals(
+  return commitStream(
     async (value) => {
       values.push(value)
       // Read the current version, because other pushes are queued.
@@ -106,7 +106,7 @@ function traffic(site: EngineSite, change: (values: readonly string[]) => Promis
 }
 
 /** The age keys that the cluster has now. */
-async function inCluster(site: EngineSite): Promise<readonly string[]> {
+async function inCluster(site: EngineEnvironment): Promise<readonly string[]> {
   const secret = await site.get('/api/v1/namespaces/flux-system/secrets/sops-age')
   const { 'age.agekey': keys = '' } = (secret?.['data'] ?? {}) as Readonly<Record<string, string>>
   return Buffer.from(keys, 'base64').toString().trim().split('\n')
@@ -116,7 +116,7 @@ async function inCluster(site: EngineSite): Promise<readonly string[]> {
  * Rotates the age key of a Flux cluster while an encrypted file keeps changing. Every version must be decrypted.
  * @returns Lines for the test log.
  */
-export async function replaceIdentity(site: EngineSite): Promise<readonly string[]> {
+export async function rotateAgeKeyUnderLoad(site: EngineEnvironment): Promise<readonly string[]> {
   await using both = await engineApp(site)
   const { app } = both
   const { repo } = site

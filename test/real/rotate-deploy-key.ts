@@ -17,8 +17,8 @@ import {
 } from '../../src/core/rotation/deploy-key.ts'
 import type { RunnerAction, RotationEvent } from '../../src/core/rotation/deploy-key.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
-import { type Arrivals, arrivals } from './commit-stream.ts'
-import { CLUSTER, type EngineSite } from './engine-environment.ts'
+import { type CommitStream, commitStream } from './commit-stream.ts'
+import { CLUSTER, type EngineEnvironment } from './engine-environment.ts'
 
 const APPS = `clusters/${CLUSTER}/apps`
 const APP = '/api/v1/namespaces/default/configmaps/commits'
@@ -33,9 +33,9 @@ const PASSING = /deadline exceeded|the object has been modified/
 const TURNS = 60
 
 /** Commits that each add a line to what the engine applies. */
-function traffic(site: EngineSite, webhook: () => Promise<void>): Arrivals {
+function traffic(site: EngineEnvironment, webhook: () => Promise<void>): CommitStream {
   const names: string[] = []
-  return arrivals(
+  return commitStream(
     async (name) => {
       names.push(name)
       const data = names.map((key) => `  ${key}: "1"\n`).join('')
@@ -62,7 +62,7 @@ function traffic(site: EngineSite, webhook: () => Promise<void>): Arrivals {
  * it.
  * @param type - The type of the new key.
  */
-async function rotate(site: EngineSite, type: KeyType): Promise<readonly string[]> {
+async function rotate(site: EngineEnvironment, type: KeyType): Promise<readonly string[]> {
   const { spec } = site
   await using lan = await site.openLan({ ...spec, gitops: { ...spec.gitops, keyType: type } })
   const [old] = await site.deployKey.list()
@@ -89,7 +89,7 @@ async function rotate(site: EngineSite, type: KeyType): Promise<readonly string[
   throw new Error(`still ${rotation.state} after ${TURNS} turns: ${lines.join(', ')}`)
 }
 
-async function asApp(site: EngineSite, rotation: Rotation, old: RecordedKey): Promise<RotationEvent> {
+async function asApp(site: EngineEnvironment, rotation: Rotation, old: RecordedKey): Promise<RotationEvent> {
   if (rotation.state !== 'minted') {
     await site.deployKey.remove(old.id)
     return { kind: 'old-removed', at: new Date().toISOString() }
@@ -117,7 +117,7 @@ async function asRunner(lan: Lan, rotation: Rotation, act: RunnerAction): Promis
  * nothing may fail, and the old keys must stop working.
  * @returns Lines for the test log.
  */
-export async function replaceDeployKey(site: EngineSite): Promise<readonly string[]> {
+export async function rotateDeployKeyUnderLoad(site: EngineEnvironment): Promise<readonly string[]> {
   const lines: string[] = []
   const keys = [await site.lan.keys.deployKey()]
   const first = site.spec.gitops.keyType ?? DEFAULT_KEY_TYPE
@@ -149,7 +149,7 @@ export async function replaceDeployKey(site: EngineSite): Promise<readonly strin
 }
 
 /** Tries to fetch the repository with this key. */
-async function readsWith(site: EngineSite, privateKey: string): Promise<void> {
+async function readsWith(site: EngineEnvironment, privateKey: string): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-key-'))
   try {
     const { repository } = site.spec.gitops

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { estimate } from '../../src/core/planner/estimate.ts'
-import type { StorySite } from './environment.ts'
+import type { RealEnvironment } from './environment.ts'
 
 /**
  * The longest measured duration of each step kind next to the plan's estimate, in seconds. Control planes are listed
  * separately.
  */
-export function measured(site: StorySite): string {
+export function stepTimings(site: RealEnvironment): string {
   const longest = new Map<string, { took: number; readonly planned: number }>()
   for (const [, kind, name = '', seconds, unit] of readFileSync(join(site.folder, 'runner.log'), 'utf8').matchAll(
     /"message":"([a-z-]+)\/([^"]*): done in ([\d.]+) (s|min)/g,

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import { openBareHosts, type BareHosts } from './bare-hosts.ts'
-import { measured } from './step-timings.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from './environment.ts'
+import { stepTimings } from './step-timings.ts'
+import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
@@ -14,11 +14,11 @@ const NODES = 'kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --no-he
 describe.skipIf(missing !== undefined)(
   `previously used machines${missing === undefined ? '' : ` (${missing})`}`,
   () => {
-    let site: StorySite
+    let site: RealEnvironment
     let hosts: BareHosts
     let pull: SimPullRequest
     beforeAll(async () => {
-      site = await storySite({ kubernetes: ['1.36.3'] })
+      site = await realEnvironment({ kubernetes: ['1.36.3'] })
       hosts = await openBareHosts(site, ['cp-1', 'w-1'])
       await Promise.all(['cp-1', 'w-1'].map((name) => hosts.prepareByHand(name)))
     })
@@ -72,7 +72,7 @@ describe.skipIf(missing !== undefined)(
       await site.lab.startRegistry()
       const start = performance.now()
       const run = await again()
-      console.log(`Then it took ${seconds(start)} s:\n${run}\n${measured(site)}`)
+      console.log(`Then it took ${seconds(start)} s:\n${run}\n${stepTimings(site)}`)
       expect(run).toContain('### `home`: done')
       const spec = hosts.spec()
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1'))

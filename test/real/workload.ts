@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { conditionOf } from '../../src/core/model/conditions.ts'
-import type { StorySite } from './environment.ts'
+import type { RealEnvironment } from './environment.ts'
 import { SERVE } from './traffic.ts'
 
 const KUBECTL = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
@@ -31,7 +31,7 @@ spec: { minAvailable: 1, selector: { matchLabels: { app: shop } } }
 `
 
 /** Deploys the sample workload on the machines of this spec. */
-export async function openShop(site: StorySite, spec: string): Promise<void> {
+export async function deployWorkload(site: RealEnvironment, spec: string): Promise<void> {
   await site.on(
     spec,
     'cp-1',
@@ -39,7 +39,7 @@ export async function openShop(site: StorySite, spec: string): Promise<void> {
   )
 }
 
-export interface ShopSeen {
+export interface Availability {
   /** The fewest ready pods in any probe. */
   readonly least: number
   readonly looks: number
@@ -51,7 +51,7 @@ export interface ShopSeen {
  * Probes the workload like independent clients. A probe does not wait for an earlier one, which may hang on an API
  * server that has just lost its etcd.
  */
-export function watchShop(site: StorySite, spec: string): { end(): Promise<ShopSeen> } {
+export function watchAvailability(site: RealEnvironment, spec: string): { end(): Promise<Availability> } {
   const stop = new AbortController()
   let least = Number.POSITIVE_INFINITY
   let looks = 0

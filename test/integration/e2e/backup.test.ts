@@ -3,12 +3,12 @@ import { openBackup } from '../../../runner/backup/archive.ts'
 import { fileBackups, fileStream } from '../../../runner/backup/backup-directory.ts'
 import { keys, type FactsDocument } from '../../../src/app/state/documents.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
-import { FILE, storySite, type StorySite } from '../../e2e/environment.ts'
+import { FILE, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 
 describe.each(['github', 'gitlab'] as const)('cluster backups on %s', (forge) => {
-  let site: StorySite
+  let site: E2eEnvironment
   beforeAll(async () => {
-    site = await storySite({ forge })
+    site = await e2eEnvironment({ forge })
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 

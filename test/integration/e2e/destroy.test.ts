@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimPullRequest } from '../../../sim/forge.ts'
-import { kindsOf } from '../../e2e/step-coverage.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
+import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
+import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 
 const POLICY = `apiVersion: slipway.dev/v1alpha1
 kind: Policy
@@ -10,13 +10,13 @@ spec:
 `
 
 describe.each(['gitlab', 'github'] as const)('destroying a cluster on %s', (forge) => {
-  let site: StorySite
+  let site: E2eEnvironment
   let first: SimPullRequest
   const ending = (): string => site.spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
   const vmids = () => site.world.proxmox.control.vms().map(({ vmid }) => vmid)
 
   beforeAll(async () => {
-    site = await storySite({ forge, allow: { destroys: 3, impact: 'data-loss' } })
+    site = await e2eEnvironment({ forge, allow: { destroys: 3, impact: 'data-loss' } })
     await site.forge.createUser('grace')
     await site.forge.grant(REPOSITORY, 'grace', 'write')
     await site.forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files: { 'slipway.policy.yaml': POLICY } })
@@ -57,6 +57,8 @@ describe.each(['gitlab', 'github'] as const)('destroying a cluster on %s', (forg
     expect(before.map((title) => title.replace(/ [^ ]*$/, ''))).toEqual(['slipway runner', 'slipway/home'])
     expect(await titles()).toEqual(before.slice(0, 1))
     expect(await site.stepsLeft(ending())).toEqual([])
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/destroy.test.ts')]))
+    expect(site.kindsDone()).toEqual(
+      expect.arrayContaining([...kindsCoveredBy('test/integration/e2e/destroy.test.ts')]),
+    )
   })
 })

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { FILE, REPOSITORY, storySite } from '../../e2e/environment.ts'
+import { FILE, REPOSITORY, e2eEnvironment } from '../../e2e/environment.ts'
 
 /** The starter spec with Cilium and the other features under test. */
 const withCilium = (spec: string): string =>
@@ -44,7 +44,7 @@ const SITES = [
 ] as const
 describe.each(SITES)('a cluster with %s on %s', (engine, forge) => {
   test('is created by the merge, with no steps left', async () => {
-    await using site = await storySite({ engine, forge })
+    await using site = await e2eEnvironment({ engine, forge })
     const { object, name, change, ciliumConfig, definition } = LEADING[engine]
     const spec = change(site.spec)
     site.startRunner()

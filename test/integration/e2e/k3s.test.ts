@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimPullRequest } from '../../../sim/forge.ts'
-import { kindsOf } from '../../e2e/step-coverage.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
+import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
+import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'
 
 /** Three servers behind a kube-vip address, plus agents, installed from the local release mirror. */
-function k3s(site: StorySite, version: string, agents = 2): string {
+function k3s(site: E2eEnvironment, version: string, agents = 2): string {
   return site.spec
     .replace(
       /distribution: kubeadm\n {4}version: .*/,
@@ -24,7 +24,7 @@ function k3s(site: StorySite, version: string, agents = 2): string {
 }
 
 describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents, on %s', (forge) => {
-  let site: StorySite
+  let site: E2eEnvironment
   const versions = () =>
     site.kubectl(
       'get',
@@ -40,7 +40,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
   }
 
   beforeAll(async () => {
-    site = await storySite({ forge })
+    site = await e2eEnvironment({ forge })
     site.startRunner()
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
@@ -64,7 +64,7 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
     expect(await versions()).toBe(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `${name} v${OLD}`).join('\n'))
     expect(site.world.kube.clusters[0]?.etcdMembers().map(({ name }) => name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
     expect(await site.stepsLeft(k3s(site, OLD))).toEqual([])
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/k3s.test.ts')]))
+    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsCoveredBy('test/integration/e2e/k3s.test.ts')]))
   })
 
   test('an upgrade goes through the servers one at a time, then the agents', async () => {

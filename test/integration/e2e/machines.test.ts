@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { kindsOf } from '../../e2e/step-coverage.ts'
-import { FILE, REPOSITORY, storySite, type StoryRunner, type StorySite } from '../../e2e/environment.ts'
+import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
+import { FILE, REPOSITORY, e2eEnvironment, type TestRunner, type E2eEnvironment } from '../../e2e/environment.ts'
 
 const POLICY = `apiVersion: slipway.dev/v1alpha1
 kind: Policy
@@ -18,10 +18,10 @@ const withDisks = (spec: string): string =>
     .replace('  gitops:', '  components: { scratch: { purpose: scratch } }\n  gitops:')
 
 describe.each(['github', 'gitlab'] as const)('limits on changes to machines, on %s', (forge) => {
-  let site: StorySite
-  let runner: StoryRunner
+  let site: E2eEnvironment
+  let runner: TestRunner
   beforeAll(async () => {
-    site = await storySite({
+    site = await e2eEnvironment({
       forge,
       allow: { vmids: ['500-549'], nodes: ['pve2'], steps: ['fetch-image', 'create-vm', 'start-vm', 'await-host'] },
     })
@@ -105,6 +105,8 @@ describe.each(['github', 'gitlab'] as const)('limits on changes to machines, on 
   })
 
   test('performs every step kind that this file covers', () => {
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/machines.test.ts')]))
+    expect(site.kindsDone()).toEqual(
+      expect.arrayContaining([...kindsCoveredBy('test/integration/e2e/machines.test.ts')]),
+    )
   })
 })

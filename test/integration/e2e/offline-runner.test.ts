@@ -3,12 +3,12 @@ import { updateDocument } from '../../../src/app/state/update-document.ts'
 import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { pullRequestPrefix } from '../../../src/core/report/pull-request-prefix.ts'
-import { FILE, storySite, type StorySite } from '../../e2e/environment.ts'
+import { FILE, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 
 const LONG_AGO = '2026-01-02T03:04:05.000Z'
 
 /** Expires the lease, as if the runner had not reported for 90 seconds. */
-async function leaseRunsOut({ serving: { app }, repo }: StorySite): Promise<void> {
+async function leaseRunsOut({ serving: { app }, repo }: E2eEnvironment): Promise<void> {
   let job = ''
   await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, 'home'), (now) => {
     if (now?.lease === undefined) throw new Error('nobody holds the cluster')
@@ -22,7 +22,7 @@ async function leaseRunsOut({ serving: { app }, repo }: StorySite): Promise<void
 
 describe.each(['gitlab', 'github'] as const)('a runner that dies mid-run, on %s', (forge) => {
   test('is reported on its pull request and on the queued one, and both finish when it returns', async () => {
-    await using site = await storySite({ forge })
+    await using site = await e2eEnvironment({ forge })
     const died = new Promise<void>((resolve) => {
       const first = site.startRunner(({ step, kind }) => {
         // Stop before any one-time operation: an interrupted kubeadm init would correctly run again.

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { keys, type RunnerDocument } from '../../../src/app/state/documents.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
+import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 
 const ATTIC = 'clusters/attic/cluster.yaml'
 /** Typical mistakes: a misspelled field, an unknown version and an overlapping network. */
@@ -15,9 +15,9 @@ const lineOf = (text: string, part: string): number => text.split('\n').findInde
 
 /** No runner is started, because pull requests, forks, comments and webhooks need none. */
 describe.each(['github', 'gitlab'] as const)('pull requests on %s', (kind) => {
-  let site: StorySite
+  let site: E2eEnvironment
   beforeAll(async () => {
-    site = await storySite({ forge: kind })
+    site = await e2eEnvironment({ forge: kind })
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 

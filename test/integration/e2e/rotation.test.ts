@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { canariesOf, leaks, placesOf } from '../../e2e/canaries.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
+import { canariesOf, leaks, leakLocations } from '../../e2e/canaries.ts'
+import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 
 /** The titles of the cluster's deploy keys, without the runner's own key. */
-async function clusterKeys(site: StorySite) {
+async function clusterKeys(site: E2eEnvironment) {
   return (await site.forge.deployKeys(REPOSITORY)).filter(({ title }) => title.startsWith('slipway/home '))
 }
 
@@ -15,7 +15,7 @@ const SITES = [
 ] as const
 describe.each(SITES)('the deploy key of a cluster with %s on %s', (engine, forge) => {
   test('is rotated without missing a commit or leaving a key behind', async () => {
-    await using site = await storySite({ engine, forge })
+    await using site = await e2eEnvironment({ engine, forge })
     site.startRunner()
     const pull = await site.mergedPull({ [FILE]: site.spec })
     expect(await site.run(pull)).toContain('### `home`: done')
@@ -45,12 +45,12 @@ describe.each(SITES)('the deploy key of a cluster with %s on %s', (engine, forge
     await site.until('a commit that came after it', async () =>
       (await site.kubectl('get', 'configmap', 'later', '-n', 'default', '-o', 'name')) === '' ? undefined : true,
     )
-    expect(leaks([...secrets, ...canariesOf(site)], await placesOf(site))).toEqual([])
+    expect(leaks([...secrets, ...canariesOf(site)], await leakLocations(site))).toEqual([])
   })
 })
 
 test('revoking a compromised key first shows the impact, then requires its fingerprint prefix', async () => {
-  await using site = await storySite({ forge: 'gitlab' })
+  await using site = await e2eEnvironment({ forge: 'gitlab' })
   site.startRunner()
   const pull = await site.mergedPull({ [FILE]: site.spec })
   await site.run(pull)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { encryptFile } from '../../../src/secrets/sops/index.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
-import { FILE, REPOSITORY, storySite } from '../../e2e/environment.ts'
+import { FILE, REPOSITORY, e2eEnvironment } from '../../e2e/environment.ts'
 
 const APPS = 'clusters/home/apps'
 const PASSWORD = 'correct horse battery staple'
@@ -35,7 +35,7 @@ const SITES = [
 ] as const
 describe.each(SITES)('a secret in the repository of a cluster with %s on %s', (engine, forge, form) => {
   test('is encrypted to the key that the runner generated, and decrypted only in the cluster', async () => {
-    await using site = await storySite({ engine, forge, sops: true })
+    await using site = await e2eEnvironment({ engine, forge, sops: true })
     site.startRunner()
     const pull = await site.mergedPull({ [FILE]: site.spec })
     const run = await site.run(pull)

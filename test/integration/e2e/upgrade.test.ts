@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { kindsOf } from '../../e2e/step-coverage.ts'
-import { FILE, REPOSITORY, storySite, type StorySite } from '../../e2e/environment.ts'
+import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
+import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 
 describe.each(['github', 'gitlab'] as const)('a Kubernetes upgrade on %s', (forge) => {
-  let site: StorySite
+  let site: E2eEnvironment
   const at = (version: string): string => site.spec.replace('version: 1.36 #', `version: ${version} #`)
   const versions = () =>
     site.kubectl(
@@ -14,7 +14,7 @@ describe.each(['github', 'gitlab'] as const)('a Kubernetes upgrade on %s', (forg
     )
 
   beforeAll(async () => {
-    site = await storySite({ forge })
+    site = await e2eEnvironment({ forge })
     site.startRunner()
     const pull = await site.mergedPull({ [FILE]: at('1.35.4') })
     await site.run(pull, (body) => body.includes(': done'))
@@ -39,7 +39,9 @@ describe.each(['github', 'gitlab'] as const)('a Kubernetes upgrade on %s', (forg
     expect(await versions()).toBe('cp-1 v1.36.3\nw-1 v1.36.3\nw-2 v1.36.3')
     expect(await site.kubectl('get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
     expect(await site.stepsLeft(at('1.36.3'))).toEqual([])
-    expect(site.kindsDone()).toEqual(expect.arrayContaining([...kindsOf('test/integration/e2e/upgrade.test.ts')]))
+    expect(site.kindsDone()).toEqual(
+      expect.arrayContaining([...kindsCoveredBy('test/integration/e2e/upgrade.test.ts')]),
+    )
     const kubeadm = (name: string) =>
       site.world.hosts.mutations(name).filter((what) => what.startsWith('kubeadm upgrade'))
     expect(kubeadm('cp-1')).toEqual(['kubeadm upgrade apply v1.36.3'])

@@ -9,7 +9,7 @@ import { takeBackup } from '../../../runner/backup/take-backup.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { CP_1, bareSite, only, type Site } from '../../unit/runner/bare-site.ts'
-import { trail } from './crash-points.ts'
+import { traceCrashPoints } from './crash-points.ts'
 
 const DATA = { apiVersion: 'v1', kind: 'ConfigMap', namespace: 'default', name: 'photos' } as const
 /** The timeout, in real time, for a simulated machine to reach the next point of a restore. */
@@ -66,7 +66,7 @@ describe('interrupted backups and restores', () => {
     })
   /** Runs without faults and asserts that the list covers every call. */
   const clean = async <T>(work: () => Promise<T>): Promise<T> => {
-    const { scripts, places } = trail()
+    const { scripts, places } = traceCrashPoints()
     site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
     const result = await work()
     site.world.setFaults({ hosts: {} })

@@ -4,11 +4,11 @@ import { ALL } from '../breadth.ts'
  * The kinds of durable writes in a rotation: the runner's files, cluster objects, reports to the app, the app's
  * documents and changes on the forge.
  */
-export type Kind = 'keystore' | 'lan' | 'report' | 'store' | 'forge'
+export type WriteKind = 'keystore' | 'lan' | 'report' | 'store' | 'forge'
 
 /** A crash point: the nth write of one kind, before or after it takes effect. */
-export interface Place {
-  readonly at: Kind
+export interface CrashPoint {
+  readonly at: WriteKind
   readonly nth: number
   readonly when: 'before' | 'after'
 }
@@ -17,27 +17,27 @@ export interface Place {
 class Crash extends Error {}
 
 /** Ignores a simulated crash in a call that the test itself makes to the app. */
-export async function unlessEnded(work: Promise<unknown>): Promise<void> {
+export async function ignoringCrash(work: Promise<unknown>): Promise<void> {
   await work.catch((error: unknown) => {
     if (!(error instanceof Crash)) throw error
   })
 }
 
 /** Counts the writes of one kind and crashes the process at the chosen one. */
-export class Breaker {
-  #place: Place | undefined
+export class CrashInjector {
+  #place: CrashPoint | undefined
   #count = 0
   /** Whether the crash has happened. */
   struck = false
 
-  set(next: Place | undefined): void {
+  set(next: CrashPoint | undefined): void {
     this.#place = next
     this.#count = 0
     this.struck = false
   }
 
   /** @param effect - A write that changes something. A write without effect is not a crash point. */
-  around<T>(at: Kind, effect: () => T): T {
+  around<T>(at: WriteKind, effect: () => T): T {
     const place = this.#place
     if (place?.at !== at) return effect()
     this.#count += 1
@@ -53,17 +53,17 @@ export class Breaker {
 }
 
 /** Environments share nothing, so they run concurrently. */
-export const SIDE_BY_SIDE = { concurrent: true }
+export const CONCURRENT = { concurrent: true }
 /** The tests of one environment run in order. Each crash point takes a second or two, or ten on a busy machine. */
-export const IN_ORDER = { concurrent: false, timeout: ALL ? 3_600_000 : 600_000 }
+export const SEQUENTIAL = { concurrent: false, timeout: ALL ? 3_600_000 : 600_000 }
 
 /** Several times the number of writes of one kind in any rotation. */
 const MAX_CRASH_POINTS = 200
 /** The crash point of each kind that a sampled run uses. Every rotation reaches it and continues past it. */
-const SAMPLE: Readonly<Record<Kind, number>> = { keystore: 2, lan: 1, report: 2, store: 9, forge: 1 }
+const SAMPLE: Readonly<Record<WriteKind, number>> = { keystore: 2, lan: 1, report: 2, store: 9, forge: 1 }
 
 /** A title for each kind: which process crashes, and where. */
-const CRASHES: readonly (readonly [string, Kind])[] = [
+const CRASHES: readonly (readonly [string, WriteKind])[] = [
   ['the runner crashes while it reports to the app', 'report'],
   ['the runner crashes while it writes to the cluster', 'lan'],
   ['the runner crashes while it writes to its keystore', 'keystore'],
@@ -71,17 +71,17 @@ const CRASHES: readonly (readonly [string, Kind])[] = [
   ['the app crashes while it writes to the forge', 'forge'],
 ]
 
-const APP_WRITES: ReadonlySet<Kind> = new Set(['store', 'forge'])
+const APP_WRITES: ReadonlySet<WriteKind> = new Set(['store', 'forge'])
 
 /**
  * The crash kinds to try in one of several environments. The app does not depend on the engine, so its crashes are
  * tried once per forge. A sampled run tries one kind per environment, a different one in each.
  */
-export function endingsOn(
+export function crashKindsFor(
   sites: readonly (readonly [engine: string, forge: string])[],
   engine: string,
   forge: string,
-): readonly (readonly [string, Kind])[] {
+): readonly (readonly [string, WriteKind])[] {
   const at = sites.findIndex((site) => site[0] === engine && site[1] === forge)
   if (!ALL) return [CRASHES[at % CRASHES.length]!]
   const isFirst = sites.findIndex((site) => site[1] === forge) === at
@@ -93,7 +93,7 @@ export function endingsOn(
  * the previous one, and `before` is tried only for the first. A report has two points, because either the request or
  * the response can be lost.
  */
-function* everyPlace(at: Kind): Generator<Place> {
+function* everyPlace(at: WriteKind): Generator<CrashPoint> {
   for (let nth = 1; nth <= MAX_CRASH_POINTS; nth += 1) {
     if (nth === 1 || at === 'report') yield { at, nth, when: 'before' }
     yield { at, nth, when: 'after' }
@@ -106,7 +106,10 @@ function* everyPlace(at: Kind): Generator<Place> {
  * @param scenario - Returns whether the crash happened.
  * @returns The number of crash points.
  */
-export async function sweepPlaces(at: Kind, scenario: (place: Place) => Promise<boolean>): Promise<number> {
+export async function sweepCrashPoints(
+  at: WriteKind,
+  scenario: (place: CrashPoint) => Promise<boolean>,
+): Promise<number> {
   let ended = 0
   for (const place of ALL ? everyPlace(at) : [{ at, nth: SAMPLE[at], when: 'after' as const }]) {
     if (!(await scenario(place))) return ended

@@ -6,7 +6,7 @@ import type { FaultRule } from '../../../sim/faults.ts'
  * A crash point: the nth occurrence, from 1, of one operation. Steps run in parallel, so an index among all calls would
  * mean a different call in each run.
  */
-export type Place = readonly [what: string, nth: number]
+export type CrashPoint = readonly [what: string, nth: number]
 
 export class Crash extends Error {}
 
@@ -17,8 +17,8 @@ const SCRIPT = /^slipway_main\(\) \{$.*/ms
  * Records the crash points that a run passes, and crashes at the given one, if any. A sweep uses the points that a
  * clean run records.
  */
-export function trail(cut?: Place) {
-  const places: Place[] = []
+export function traceCrashPoints(cut?: CrashPoint) {
+  const places: CrashPoint[] = []
   const times = (what: string): number => places.filter(([other]) => other === what).length
   let struck = false
   const strikes = (what: string): boolean => {
@@ -29,7 +29,7 @@ export function trail(cut?: Place) {
     return here
   }
   return {
-    places: places as readonly Place[],
+    places: places as readonly CrashPoint[],
     /** Journal hook: crashes before the entry is stored. */
     onEntry: ({ step, kind }: JournalEntry, stop: () => void): void => {
       if (!struck && !strikes(`${kind} of ${step}`)) return

@@ -1,6 +1,6 @@
 import { parse } from 'yaml'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { swept } from '../breadth.ts'
+import { selectCases } from '../breadth.ts'
 import {
   requestCredentialRotation,
   credentialRotations,
@@ -11,8 +11,15 @@ import { manifest, yamlDocument } from '../../../src/core/manifest.ts'
 import { secretManifest, secretSelection } from '../../../src/core/encrypted-secret.ts'
 import { decryptFile, encryptFile, parseIdentities } from '../../../src/secrets/sops/index.ts'
 import { ageRecipient } from '../../../src/secrets/age.ts'
-import { endingsOn, IN_ORDER, type Place, SIDE_BY_SIDE, sweepPlaces, unlessEnded } from './crash-injector.ts'
-import { rotationSite } from './rotation-environment.ts'
+import {
+  crashKindsFor,
+  SEQUENTIAL,
+  type CrashPoint,
+  CONCURRENT,
+  sweepCrashPoints,
+  ignoringCrash,
+} from './crash-injector.ts'
+import { rotationEnvironment } from './rotation-environment.ts'
 
 const REPOSITORY = 'house/homelab'
 const APPS = 'clusters/home/apps'
@@ -24,10 +31,10 @@ const SITES = [
   ['flux', 'github'],
   ['argocd', 'gitlab'],
 ] as const
-describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SIDE_BY_SIDE, (engine, forge) => {
-  let site: Awaited<ReturnType<typeof rotationSite>>
+describe.each(selectCases(SITES, 1))('the credential of a component with %s on %s', CONCURRENT, (engine, forge) => {
+  let site: Awaited<ReturnType<typeof rotationEnvironment>>
   beforeAll(async () => {
-    site = await rotationSite(engine, forge, true, '{ valkey: {} }')
+    site = await rotationEnvironment(engine, forge, true, '{ valkey: {} }')
     const identity = site.keys.read(`clusters/${site.repo.id}/home/age-key`)!.trim()
     const recipient = await ageRecipient(identity)
     const spec = { gitops: { engine, apps: APPS } } as unknown as Parameters<typeof secretManifest>[0]
@@ -58,27 +65,27 @@ describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SI
     await sweep(site.app, { forges: true })
     await site.until('the first password', async () => ((await password()) === OLD ? true : undefined))
     await site.until('valkey', async () => ((await available()) ? true : undefined))
-  }, IN_ORDER.timeout)
+  }, SEQUENTIAL.timeout)
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('is rotated by a merged pull request', IN_ORDER, async () => {
+  test('is rotated by a merged pull request', SEQUENTIAL, async () => {
     expect(await rotate(undefined)).toBe(false)
   })
 
   // The runner stores no copy of it.
-  const endings = endingsOn(SITES, engine, forge).filter(([, kind]) => kind !== 'keystore')
-  test.each(endings)('is rotated even if %s', IN_ORDER, async (_, kind) => {
-    expect(await sweepPlaces(kind, rotate)).toBeGreaterThan(0)
+  const endings = crashKindsFor(SITES, engine, forge).filter(([, kind]) => kind !== 'keystore')
+  test.each(endings)('is rotated even if %s', SEQUENTIAL, async (_, kind) => {
+    expect(await sweepCrashPoints(kind, rotate)).toBeGreaterThan(0)
   })
 
   /** Runs the rotation to its end and returns whether the crash point was reached. */
-  async function rotate(place: Place | undefined): Promise<boolean> {
+  async function rotate(place: CrashPoint | undefined): Promise<boolean> {
     const before = await password()
     site.breaker.set(place)
     const { app, repo } = site
     const last = (await state())?.id
     await site.until('the rotation to start', async () => {
-      await unlessEnded(requestCredentialRotation(app, repo, 'home', 'valkey', { kind: 'person', login: 'ada' }))
+      await ignoringCrash(requestCredentialRotation(app, repo, 'home', 'valkey', { kind: 'person', login: 'ada' }))
       return (await state())?.id === last ? undefined : true
     })
     const offered = await site.until('the pull', async () => {
@@ -88,7 +95,7 @@ describe.each(swept(SITES, 1))('the credential of a component with %s on %s', SI
     })
     expect(await password()).toBe(before)
     await site.forge.merge(REPOSITORY, offered.pull, 'ada')
-    await unlessEnded(reconcileCredentialRotations(app, { repo, pull: offered.pull }))
+    await ignoringCrash(reconcileCredentialRotations(app, { repo, pull: offered.pull }))
     await site.until('the rotation to end', async () => {
       const now = await state()
       await site.goOn(now?.trouble)

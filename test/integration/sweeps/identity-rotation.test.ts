@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { swept } from '../breadth.ts'
+import { selectCases } from '../breadth.ts'
 import {
   requestIdentityRotation,
   identityRotationOf,
@@ -9,8 +9,15 @@ import { sweep } from '../../../src/app/events/sweep.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { ageRecipient, newAgeKey } from '../../../src/secrets/age.ts'
 import { decryptFile, encryptFile, inspectFile, parseIdentities } from '../../../src/secrets/sops/index.ts'
-import { endingsOn, IN_ORDER, type Place, SIDE_BY_SIDE, sweepPlaces, unlessEnded } from './crash-injector.ts'
-import { rotationSite } from './rotation-environment.ts'
+import {
+  crashKindsFor,
+  SEQUENTIAL,
+  type CrashPoint,
+  CONCURRENT,
+  sweepCrashPoints,
+  ignoringCrash,
+} from './crash-injector.ts'
+import { rotationEnvironment } from './rotation-environment.ts'
 
 const REPOSITORY = 'house/homelab'
 const APPS = 'clusters/home/apps'
@@ -50,13 +57,13 @@ const SITES = [
   ['fleet', 'gitlab'],
   ['flux', 'github'],
 ] as const
-describe.each(swept(SITES, 1))('the age key of a cluster with %s on %s', SIDE_BY_SIDE, (engine, forge) => {
-  let site: Awaited<ReturnType<typeof rotationSite>>
+describe.each(selectCases(SITES, 1))('the age key of a cluster with %s on %s', CONCURRENT, (engine, forge) => {
+  let site: Awaited<ReturnType<typeof rotationEnvironment>>
   let person: Awaited<ReturnType<typeof newAgeKey>>
   let folder: string
   const form = FORMS[engine === 'flux' ? 'flux' : 'operator']
   beforeAll(async () => {
-    site = await rotationSite(engine, forge, true)
+    site = await rotationEnvironment(engine, forge, true)
     person = await newAgeKey()
     folder = `clusters/${site.repo.id}/home`
     const recipient = await inCluster().then(([identity]) => ageRecipient(identity ?? ''))
@@ -91,25 +98,25 @@ describe.each(swept(SITES, 1))('the age key of a cluster with %s on %s', SIDE_BY
     })
     await sweep(site.app, { forges: true })
     await opened()
-  }, IN_ORDER.timeout)
+  }, SEQUENTIAL.timeout)
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('is rotated by a merged pull request', IN_ORDER, async () => {
+  test('is rotated by a merged pull request', SEQUENTIAL, async () => {
     expect(await replaced(undefined)).toBe(false)
   })
 
-  test.each(endingsOn(SITES, engine, forge))('is rotated even if %s', IN_ORDER, async (_, kind) => {
-    expect(await sweepPlaces(kind, replaced)).toBeGreaterThan(0)
+  test.each(crashKindsFor(SITES, engine, forge))('is rotated even if %s', SEQUENTIAL, async (_, kind) => {
+    expect(await sweepCrashPoints(kind, replaced)).toBeGreaterThan(0)
   })
 
   /** Runs the rotation to its end and returns whether the crash point was reached. */
-  async function replaced(place: Place | undefined): Promise<boolean> {
+  async function replaced(place: CrashPoint | undefined): Promise<boolean> {
     const [before] = await inCluster()
     site.breaker.set(place)
     const id = (await state())?.id
     await site.until('the rotation to start', async () => {
       const { app, repo } = site
-      await unlessEnded(requestIdentityRotation(app, repo, 'home', { kind: 'person', login: 'ada' }))
+      await ignoringCrash(requestIdentityRotation(app, repo, 'home', { kind: 'person', login: 'ada' }))
       return (await state())?.id === id ? undefined : true
     })
     const gaps: string[] = []
@@ -125,7 +132,7 @@ describe.each(swept(SITES, 1))('the age key of a cluster with %s on %s', SIDE_BY
         if (now?.state === 'offered' && merged !== now.pull) {
           merged = now.pull
           await site.forge.merge(REPOSITORY, now.pull, 'ada')
-          await unlessEnded(reconcileIdentityForPullRequest(site.app, site.repo, now.pull))
+          await ignoringCrash(reconcileIdentityForPullRequest(site.app, site.repo, now.pull))
         }
         await site.goOn(now?.trouble)
         return now?.state === 'done' ? now : undefined

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { sampled } from '../breadth.ts'
+import { sampleCrashPoints } from '../breadth.ts'
 import { bareSite, withoutRepository } from '../../unit/runner/bare-site.ts'
-import { Crash, trail } from './crash-points.ts'
-import { cleanRun, sweepSite, WHOLE } from './sweep-environment.ts'
+import { Crash, traceCrashPoints } from './crash-points.ts'
+import { cleanRun, sweepEnvironment, COMPLETE_CLUSTER } from './sweep-environment.ts'
 
 const SERVERS = ['cp-1', 'cp-2', 'cp-3']
 const OLD = '1.35.7+k3s1'
@@ -20,7 +20,7 @@ async function onTailnet() {
 }
 
 async function placesOfLife() {
-  await using site = await sweepSite({ distribution: 'k3s', version: OLD })
+  await using site = await sweepEnvironment({ distribution: 'k3s', version: OLD })
   const making = await cleanRun(site)
   site.want(NEW)
   return { making, upgrade: await cleanRun(site) }
@@ -28,7 +28,7 @@ async function placesOfLife() {
 
 async function placesOnTailnet() {
   await using site = await onTailnet()
-  const { scripts, places } = trail()
+  const { scripts, places } = traceCrashPoints()
   site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
   const { outcome } = await site.run(site.firstPlan(), withoutRepository)
   if (outcome.outcome !== 'succeeded') throw new Error(`a clean run has failed: ${JSON.stringify(outcome)}`)
@@ -39,32 +39,35 @@ const { making, upgrade } = await placesOfLife()
 const tailnet = await placesOnTailnet()
 
 describe('creating a K3s cluster with an interrupted runner', () => {
-  test.each(sampled(making.journal))('resumes after a crash before the journal records %s', async (...place) => {
-    await using site = await sweepSite({ distribution: 'k3s' })
-    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
-    await site.finish()
-    expect(await site.state()).toEqual(WHOLE)
-  })
+  test.each(sampleCrashPoints(making.journal))(
+    'resumes after a crash before the journal records %s',
+    async (...place) => {
+      await using site = await sweepEnvironment({ distribution: 'k3s' })
+      await expect(site.run({ onEntry: traceCrashPoints(place).onEntry })).rejects.toThrow(Crash)
+      await site.finish()
+      expect(await site.state()).toEqual(COMPLETE_CLUSTER)
+    },
+  )
 
-  test.each(sampled(making.ssh))(
+  test.each(sampleCrashPoints(making.ssh))(
     'recovers when the response to %s, call %i, is lost after it took effect',
     async (...place) => {
-      await using site = await sweepSite({ distribution: 'k3s' })
-      const { scripts, missed } = trail(place)
+      await using site = await sweepEnvironment({ distribution: 'k3s' })
+      const { scripts, missed } = traceCrashPoints(place)
       site.setFaults({ hosts: { connectionResetAfter: scripts } })
       await site.finish()
       expect(missed()).toBe(false)
-      expect(await site.state()).toEqual(WHOLE)
+      expect(await site.state()).toEqual(COMPLETE_CLUSTER)
     },
   )
 })
 
 describe('three servers that join a tailnet', () => {
-  test.each(sampled(tailnet))(
+  test.each(sampleCrashPoints(tailnet))(
     'recover when the response to %s, call %i, is lost after it took effect',
     async (...place) => {
       await using site = await onTailnet()
-      const { scripts, missed } = trail(place)
+      const { scripts, missed } = traceCrashPoints(place)
       site.world.setFaults({ hosts: { connectionResetAfter: scripts } })
       await site.run(site.firstPlan(), withoutRepository)
       expect(missed()).toBe(false)
@@ -85,15 +88,15 @@ describe('three servers that join a tailnet', () => {
   )
 })
 
-test.each(sampled(upgrade.journal))(
+test.each(sampleCrashPoints(upgrade.journal))(
   'a K3s upgrade resumes after a crash before the journal records %s',
   async (...place) => {
-    await using site = await sweepSite({ distribution: 'k3s', version: OLD })
+    await using site = await sweepEnvironment({ distribution: 'k3s', version: OLD })
     await site.finish()
     site.want(NEW)
-    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
+    await expect(site.run({ onEntry: traceCrashPoints(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
-    expect(await site.state()).toEqual(WHOLE)
+    expect(await site.state()).toEqual(COMPLETE_CLUSTER)
     const nodes = await site.world.kube
       .clusterAt('10.4.0.11:6443')
       ?.kubectl(

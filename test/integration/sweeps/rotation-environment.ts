@@ -47,7 +47,7 @@ import { readAnySshKey } from '../../../src/secrets/ssh-key-of-type.ts'
 import { memoryStore } from '../../support/memory-store.ts'
 import { clusterInit, flannel, node } from '../../unit/sim/kube-fixture.ts'
 import { collectedLog } from '../../support/collected-log.ts'
-import { Breaker, unlessEnded } from './crash-injector.ts'
+import { CrashInjector, ignoringCrash } from './crash-injector.ts'
 
 const REPOSITORY = 'house/homelab'
 const FILE = 'clusters/home/cluster.yaml'
@@ -83,14 +83,14 @@ const SECRET = {
  * A cluster with one engine, its runner, and the app with a real forge client. All run in this process and can crash at
  * a chosen point.
  */
-export async function rotationSite(
+export async function rotationEnvironment(
   engine: EngineName,
   kind: 'github' | 'gitlab',
   sops = engine === 'flux',
   components = '{}',
 ) {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-rotation-'))
-  const breaker = new Breaker()
+  const breaker = new CrashInjector()
   const { log, lines: logs } = collectedLog()
   let skippedMs = 0
   const now = (): number => Date.now() + skippedMs
@@ -365,7 +365,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
       const before = (await state())?.id
       try {
         await until('the rotation to start', async () => {
-          await unlessEnded(requestRotation(app, repo, 'home', cause))
+          await ignoringCrash(requestRotation(app, repo, 'home', cause))
           const now = await state()
           return now !== undefined && now.id !== before ? now : undefined
         })
@@ -413,7 +413,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
 }
 
 /** The app's forge client, with each mutating call counted. */
-function countedForge(forge: Forge, breaker: Breaker): Forge {
+function countedForge(forge: Forge, breaker: CrashInjector): Forge {
   return {
     ...forge,
     registerDeployKey: (...given) => breaker.around('forge', () => forge.registerDeployKey(...given)),

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ALL, swept } from '../breadth.ts'
+import { ALL, selectCases } from '../breadth.ts'
 import type { BackupContents } from '../../../runner/backup/archive.ts'
 import { restoreKeys } from '../../../runner/backup/restore-keys.ts'
-import { endingsOn, IN_ORDER, SIDE_BY_SIDE, sweepPlaces } from './crash-injector.ts'
-import { CLEAN, rotationSite } from './rotation-environment.ts'
+import { crashKindsFor, SEQUENTIAL, CONCURRENT, sweepCrashPoints } from './crash-injector.ts'
+import { CLEAN, rotationEnvironment } from './rotation-environment.ts'
 
 /** The items to try in one environment: all of them, or a sample that differs per environment. */
 function part<T>(list: readonly T[], site: number, size: number): readonly T[] {
@@ -28,31 +28,31 @@ const LOSSES = [
   ['a fetch', { lan: { kube: { gitUnreachable: { calls: [1, 2] } } } }],
 ] as const
 
-const NUMBERED = swept(SITES, 3).map(([engine, forge], at) => [engine, forge, at] as const)
+const NUMBERED = selectCases(SITES, 3).map(([engine, forge], at) => [engine, forge, at] as const)
 
 /**
  * The forge always accepts the key in the cluster's Secret, and one key remains at the end, wherever the app, runner,
  * forge or network fails.
  */
-describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge, at) => {
-  let site: Awaited<ReturnType<typeof rotationSite>>
+describe.each(NUMBERED)('a deploy key of %s on %s', CONCURRENT, (engine, forge, at) => {
+  let site: Awaited<ReturnType<typeof rotationEnvironment>>
   let undisturbed: Awaited<ReturnType<typeof site.rotate>>
   /** Tests that do not depend on the crash point run in one environment, or in all for an exhaustive sweep. */
-  const once = swept([0, 1, 2, 3, 4, 5], 1).includes(at) ? [`${engine} on ${forge}`] : []
+  const once = selectCases([0, 1, 2, 3, 4, 5], 1).includes(at) ? [`${engine} on ${forge}`] : []
   beforeAll(async () => {
-    site = await rotationSite(engine, forge)
+    site = await rotationEnvironment(engine, forge)
     undisturbed = await site.rotate()
-  }, IN_ORDER.timeout)
+  }, SEQUENTIAL.timeout)
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('is rotated when nothing fails', IN_ORDER, async () => {
+  test('is rotated when nothing fails', SEQUENTIAL, async () => {
     expect(undisturbed.gaps).toEqual([])
     expect(undisturbed.looks).toBeGreaterThan(10)
     expect(await site.end()).toEqual(CLEAN)
   })
 
-  test.each(endingsOn(SITES, engine, forge))('is rotated even if %s', IN_ORDER, async (_, kind) => {
-    const places = await sweepPlaces(kind, async (place) => {
+  test.each(crashKindsFor(SITES, engine, forge))('is rotated even if %s', SEQUENTIAL, async (_, kind) => {
+    const places = await sweepCrashPoints(kind, async (place) => {
       site.breaker.set(place)
       const { gaps, struck } = await site.rotate()
       site.breaker.set(undefined)
@@ -62,9 +62,9 @@ describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge
     expect(places).toBeGreaterThan(0)
   })
 
-  test.each(part(LOSSES, at, swept([1, 2], 1).length))(
+  test.each(part(LOSSES, at, selectCases([1, 2], 1).length))(
     'is rotated even if the response to %s is lost',
-    IN_ORDER,
+    SEQUENTIAL,
     async (_, faults) => {
       await site.setFaults(faults)
       const { gaps } = await site.rotate()
@@ -76,7 +76,7 @@ describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge
 
   test.each(once)(
     'of %s that is restored from a backup older than a rotation is registered again by the next plan',
-    IN_ORDER,
+    SEQUENTIAL,
     async () => {
       const folder = `clusters/${site.repo.id}/home`
       const names = ['deploy-key', 'deploy-key.pub', 'registered-key', 'kubeconfig']
@@ -105,13 +105,17 @@ describe.each(NUMBERED)('a deploy key of %s on %s', SIDE_BY_SIDE, (engine, forge
     },
   )
 
-  test.each(once)('of %s becomes RSA when the merged spec requests it, even though no job ran', IN_ORDER, async () => {
-    expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
-    await site.mergeSpec((text) => text.replace('gitops: { ', 'gitops: { keyType: rsa-4096, '))
-    expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
-    const { gaps } = await site.rotate()
-    expect(gaps).toEqual([])
-    expect(await site.end()).toEqual(CLEAN)
-    expect(await site.delivered()).toMatch(/^ssh-rsa /)
-  })
+  test.each(once)(
+    'of %s becomes RSA when the merged spec requests it, even though no job ran',
+    SEQUENTIAL,
+    async () => {
+      expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
+      await site.mergeSpec((text) => text.replace('gitops: { ', 'gitops: { keyType: rsa-4096, '))
+      expect(await site.delivered()).toMatch(/^ssh-ed25519 /)
+      const { gaps } = await site.rotate()
+      expect(gaps).toEqual([])
+      expect(await site.end()).toEqual(CLEAN)
+      expect(await site.delivered()).toMatch(/^ssh-rsa /)
+    },
+  )
 })

@@ -3,11 +3,11 @@ import { actions } from '../../../runner/executor/actions.ts'
 import type { Action, Actions } from '../../../runner/executor/action.ts'
 import type { Lan } from '../../../runner/clients/lan.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
-import { Crash, trail } from './crash-points.ts'
-import { cleanRun, sweepSite, WHOLE } from './sweep-environment.ts'
+import { Crash, traceCrashPoints } from './crash-points.ts'
+import { cleanRun, sweepEnvironment, COMPLETE_CLUSTER } from './sweep-environment.ts'
 
 async function placesOfMaking() {
-  await using site = await sweepSite()
+  await using site = await sweepEnvironment()
   return await cleanRun(site)
 }
 
@@ -20,17 +20,17 @@ test('a clean run passes crash points of every kind', () => {
 
 describe('a runner that crashes between steps', () => {
   test.each(places.journal)('resumes after a crash before the journal records %s', async (...place) => {
-    await using site = await sweepSite()
-    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
+    await using site = await sweepEnvironment()
+    await expect(site.run({ onEntry: traceCrashPoints(place).onEntry })).rejects.toThrow(Crash)
     await site.finish()
-    expect(await site.state()).toEqual(WHOLE)
+    expect(await site.state()).toEqual(COMPLETE_CLUSTER)
   })
 })
 
 describe('a run recovers from a lost SSH, Proxmox or Kubernetes API response', () => {
   test.each([...places.ssh, ...places.proxmox, ...places.kube])('to %s, call %i', async (...place) => {
-    await using site = await sweepSite()
-    const { scripts, writes, missed } = trail(place)
+    await using site = await sweepEnvironment()
+    const { scripts, writes, missed } = traceCrashPoints(place)
     site.setFaults({
       hosts: { connectionResetAfter: scripts },
       proxmox: { timeoutAfterEffect: writes },
@@ -38,17 +38,17 @@ describe('a run recovers from a lost SSH, Proxmox or Kubernetes API response', (
     })
     await site.finish()
     expect(missed()).toBe(false)
-    expect(await site.state()).toEqual(WHOLE)
+    expect(await site.state()).toEqual(COMPLETE_CLUSTER)
   })
 })
 
 test('every step is idempotent', async () => {
-  await using site = await sweepSite()
+  await using site = await sweepEnvironment()
   const outcome = await site.run({ actions: twice(actions) })
   expect(outcome).toEqual({ outcome: 'succeeded' })
-  expect(await site.state()).toEqual(WHOLE)
+  expect(await site.state()).toEqual(COMPLETE_CLUSTER)
   expect(await site.run()).toEqual({ outcome: 'succeeded' })
-  expect(await site.state()).toEqual(WHOLE)
+  expect(await site.state()).toEqual(COMPLETE_CLUSTER)
 })
 
 /** Wraps actions so that each applies twice, as after a lost response. */

@@ -16,8 +16,8 @@ import { simWorld } from '../../../sim/lan-world/world.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
-import { hastyClock } from '../../support/fast-clock.ts'
-import { trail } from './crash-points.ts'
+import { acceleratedClock } from '../../support/fast-clock.ts'
+import { traceCrashPoints } from './crash-points.ts'
 
 /** Simulated seconds per real second. */
 const SPEED = 1_000
@@ -27,7 +27,7 @@ const SPEEDUP = 50
 const MAX_RUNS = 4
 const NAME = 'house/homelab'
 
-const clock = hastyClock(SPEEDUP)
+const clock = acceleratedClock(SPEEDUP)
 
 export interface RunOptions {
   readonly actions?: Actions<Lan>
@@ -41,7 +41,7 @@ export interface SweepOptions {
 }
 
 /** An environment for one control plane and one worker on a simulated Proxmox, with a reachable repository. */
-export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: SweepOptions = {}) {
+export async function sweepEnvironment({ version = '1.36', distribution = 'kubeadm' }: SweepOptions = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-sweep-'))
   const forge = await simGithub({ seed: 7 })
   await forge.createUser('ada')
@@ -164,11 +164,11 @@ export async function sweepSite({ version = '1.36', distribution = 'kubeadm' }: 
   return site
 }
 
-export type SweepSite = Awaited<ReturnType<typeof sweepSite>>
+export type SweepEnvironment = Awaited<ReturnType<typeof sweepEnvironment>>
 
 /** The crash points of the next run, recorded without faults. */
-export async function cleanRun(site: SweepSite) {
-  const [journal, ssh, proxmox, kube] = [trail(), trail(), trail(), trail()]
+export async function cleanRun(site: SweepEnvironment) {
+  const [journal, ssh, proxmox, kube] = [traceCrashPoints(), traceCrashPoints(), traceCrashPoints(), traceCrashPoints()]
   site.setFaults({
     hosts: { connectionResetAfter: ssh.scripts },
     proxmox: { timeoutAfterEffect: proxmox.writes },
@@ -181,7 +181,7 @@ export async function cleanRun(site: SweepSite) {
 }
 
 /** The expected final state. */
-export const WHOLE = {
+export const COMPLETE_CLUSTER = {
   left: [],
   nodes: ['cp-1 Ready', 'w-1 Ready'],
   vms: ['401 runs', '402 runs'],

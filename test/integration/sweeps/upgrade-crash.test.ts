@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { sampled, swept } from '../breadth.ts'
-import { Crash, trail } from './crash-points.ts'
-import { cleanRun, sweepSite, WHOLE, type SweepSite } from './sweep-environment.ts'
+import { sampleCrashPoints, selectCases } from '../breadth.ts'
+import { Crash, traceCrashPoints } from './crash-points.ts'
+import { cleanRun, sweepEnvironment, COMPLETE_CLUSTER, type SweepEnvironment } from './sweep-environment.ts'
 
 async function running() {
-  const site = await sweepSite({ version: '1.35.4' })
+  const site = await sweepEnvironment({ version: '1.35.4' })
   await site.finish()
   site.want('1.36.3')
   return site
@@ -18,7 +18,7 @@ async function placesOfUpgrade() {
 const places = await placesOfUpgrade()
 
 /** The final state of kubelets, cordons and drains, which must not depend on the faults. */
-async function upgraded(site: SweepSite) {
+async function upgraded(site: SweepEnvironment) {
   const nodes = await site.world.kube
     .clusterAt('10.4.0.11:6443')
     ?.kubectl(
@@ -55,25 +55,28 @@ const UPGRADED = {
 }
 
 describe('an interrupted upgrade', () => {
-  test.each(sampled(places.journal))('resumes after a crash before the journal records %s', async (...place) => {
-    await using site = await running()
-    await expect(site.run({ onEntry: trail(place).onEntry })).rejects.toThrow(Crash)
-    await site.finish()
-    expect(await upgraded(site)).toEqual(UPGRADED)
-    expect(await site.state()).toEqual(WHOLE)
-  })
+  test.each(sampleCrashPoints(places.journal))(
+    'resumes after a crash before the journal records %s',
+    async (...place) => {
+      await using site = await running()
+      await expect(site.run({ onEntry: traceCrashPoints(place).onEntry })).rejects.toThrow(Crash)
+      await site.finish()
+      expect(await upgraded(site)).toEqual(UPGRADED)
+      expect(await site.state()).toEqual(COMPLETE_CLUSTER)
+    },
+  )
 
-  test.each(sampled(places.ssh))('recovers when the response to %s, call %i, is lost', async (...place) => {
+  test.each(sampleCrashPoints(places.ssh))('recovers when the response to %s, call %i, is lost', async (...place) => {
     await using site = await running()
-    const { scripts, missed } = trail(place)
+    const { scripts, missed } = traceCrashPoints(place)
     site.setFaults({ hosts: { connectionResetAfter: scripts } })
     await site.finish()
     expect(missed()).toBe(false)
     expect(await upgraded(site)).toEqual(UPGRADED)
-    expect(await site.state()).toEqual(WHOLE)
+    expect(await site.state()).toEqual(COMPLETE_CLUSTER)
   })
 
-  test.each(swept(['cp-1', 'w-1'], 1))('recovers when %s reboots while kubeadm runs', async (name) => {
+  test.each(selectCases(['cp-1', 'w-1'], 1))('recovers when %s reboots while kubeadm runs', async (name) => {
     await using site = await running()
     let lost = false
     const watch = setInterval(() => {
@@ -87,6 +90,6 @@ describe('an interrupted upgrade', () => {
     await site.world.hosts.ready(name)
     await site.finish()
     expect(await upgraded(site)).toEqual(UPGRADED)
-    expect(await site.state()).toEqual(WHOLE)
+    expect(await site.state()).toEqual(COMPLETE_CLUSTER)
   })
 })

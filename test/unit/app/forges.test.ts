@@ -16,7 +16,7 @@ import { jsonLog } from '../../../src/entry/log.ts'
 import { serve, type Serving } from '../../../src/entry/node.ts'
 import { newSigningKey, signerFrom } from '../../../src/secrets/signing.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
-import { hastyClock } from '../../support/fast-clock.ts'
+import { acceleratedClock } from '../../support/fast-clock.ts'
 import { numbered } from './fake-runner.ts'
 import { homeSpec } from './harness.ts'
 
@@ -53,7 +53,7 @@ async function started(sim: SimForge): Promise<{ serving: Serving; lines: string
   const serving = await serve(
     config,
     jsonLog((line) => lines.push(line), secretsOf(config)),
-    hastyClock(20),
+    acceleratedClock(20),
   )
   const url = `http://127.0.0.1:${serving.address.port}`
   await sim.setWebhook(`${url}/webhooks/${sim.kind}`, credentials.webhookSecret)

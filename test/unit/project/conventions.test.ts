@@ -105,12 +105,14 @@ test('every kind of step has an action', async () => {
 })
 
 test('every kind of step has a story that says so', async () => {
-  const { STORY_OF } = (await import('../../e2e/step-coverage.ts')) as { readonly STORY_OF: Readonly<Record<string, string>> }
+  const { TEST_OF_STEP } = (await import('../../e2e/step-coverage.ts')) as {
+    readonly TEST_OF_STEP: Readonly<Record<string, string>>
+  }
   const { actions } = (await import('../../../runner/executor/actions.ts')) as {
     readonly actions: Readonly<Record<string, unknown>>
   }
-  expect(Object.keys(STORY_OF).sort()).toEqual(Object.keys(actions).sort())
-  const silent = [...new Set(Object.values(STORY_OF))].filter(
+  expect(Object.keys(TEST_OF_STEP).sort()).toEqual(Object.keys(actions).sort())
+  const silent = [...new Set(Object.values(TEST_OF_STEP))].filter(
     (file) => !existsSync(file) || !readFileSync(file, 'utf8').includes(`kindsOf('${file}')`),
   )
   expect(silent).toEqual([])

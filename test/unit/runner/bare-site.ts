@@ -32,7 +32,7 @@ import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
 import type { PlannedStep, StepKind } from '../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
-import { hastyClock, impatientClock } from '../../support/fast-clock.ts'
+import { acceleratedClock, fastForwardClock } from '../../support/fast-clock.ts'
 
 /** What is over when machines are prepared. */
 const PREPARING: ReadonlySet<StepKind> = new Set(['await-host', 'prepare-host'])
@@ -160,7 +160,7 @@ export async function bareSite(options: SiteOptions = {}) {
   const disks = options.prepared === false ? new Map<string, HostImage>() : await disksOf(options)
   const site = await (siteKey ??= newSshKey('runner'))
   const clock = scaledClock(SPEED, WORK_SPEED)
-  const hasty = hastyClock(HASTE)
+  const hasty = acceleratedClock(HASTE)
   const world = await lanWorld({
     clock,
     seed: 7,
@@ -287,7 +287,7 @@ export type Site = Awaited<ReturnType<typeof bareSite>>
 
 /** Hands that give up at once on what never comes. */
 export function impatient(hands: Lan): Lan {
-  return { ...hands, clock: impatientClock(hands.clock) }
+  return { ...hands, clock: fastForwardClock(hands.clock) }
 }
 
 /** Steps of these kinds only. */

@@ -20,7 +20,7 @@ import type { RunEventBody } from '../../../src/core/model/run-event.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
-import { hastyClock } from '../../support/fast-clock.ts'
+import { acceleratedClock } from '../../support/fast-clock.ts'
 
 const HELM = fileURLToPath(new URL('../../../sim/helm/helm.js', import.meta.url))
 /** Simulated seconds for each real one. */
@@ -74,7 +74,7 @@ export function parsed(text: string): ClusterSpec {
 
 /** A simulated Proxmox VE and its machines, a runner's folder, and the LAN as the runner opens it. */
 export async function vmSite(options: VmSiteOptions = {}) {
-  const clock = hastyClock(HASTE)
+  const clock = acceleratedClock(HASTE)
   const world = await simWorld({ seed: 7, ...options.world, speed: SPEED, workSpeed: 10 * SPEED })
   const folder = mkdtempSync(join(tmpdir(), 'slipway-lan-'))
   const token = world.proxmox.authorization.replace('PVEAPIToken=', '')

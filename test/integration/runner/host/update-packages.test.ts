@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { gatherFacts } from '../../../../runner/facts/gather.ts'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
-import { kindsOf } from '../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../../../unit/runner/bare-site.ts'
 
 const W_2 = { name: 'w-2', address: '10.4.0.22', role: 'worker' as const }
@@ -43,7 +43,7 @@ describe('updates of the system', () => {
     expect(outcome).toEqual({ outcome: 'succeeded' })
     const applied = done.flatMap((line) => (line.endsWith(' applied') ? [line.split('/')[0]] : []))
     expect(applied).toEqual(
-      expect.arrayContaining(['drain-node', ...kindsOf('test/integration/runner/host/update-packages.test.ts')]),
+      expect.arrayContaining(['drain-node', ...kindsCoveredBy('test/integration/runner/host/update-packages.test.ts')]),
     )
     expect(host('w-1').packages.get('openssl')).toMatchObject({ version: '3.0.17-1~deb12u3', auto: true })
     expect(host('w-1').packages.get('curl')).toMatchObject({ version: '0.9-1', held: true })

@@ -6,7 +6,7 @@ import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
 import type { Plan } from '../../../../src/core/model/plan.ts'
 import type { PlannedStep, Step } from '../../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../../src/secrets/age.ts'
-import { kindsOf } from '../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only } from '../bare-site.ts'
 
 test('a backup before something dangerous is taken once for one reason, of one cluster and for the same people', async () => {
@@ -37,7 +37,7 @@ test('a backup before something dangerous is taken once for one reason, of one c
   const first = await site.run(before('before the upgrade'))
   expect(first.done).toEqual(['snapshot-etcd/home applied'])
   expect(first.done.map((line) => line.slice(0, line.indexOf('/')))).toEqual(
-    kindsOf('test/unit/runner/backup/snapshot-etcd.test.ts'),
+    kindsCoveredBy('test/unit/runner/backup/snapshot-etcd.test.ts'),
   )
   expect((await site.run(before('before the upgrade'))).done).toEqual(['snapshot-etcd/home already'])
   const somebody = (await newAgeKey()).recipient

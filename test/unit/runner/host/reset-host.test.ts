@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
 import type { Plan } from '../../../../src/core/model/plan.ts'
-import { kindsOf } from '../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only, type Site } from '../bare-site.ts'
 
 const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
@@ -41,7 +41,7 @@ test('existing machines are given back: nothing of ours is left, what others put
   const { done } = await site.run(plan)
   expect(done).toEqual(['reset-host/w-1 applied', 'reset-host/cp-1 applied'])
   expect([...new Set(done.map((line) => line.slice(0, line.indexOf('/'))))]).toEqual(
-    kindsOf('test/unit/runner/host/reset-host.test.ts'),
+    kindsCoveredBy('test/unit/runner/host/reset-host.test.ts'),
   )
   for (const name of ['cp-1', 'w-1']) {
     const found = await hosts.runAsRoot(

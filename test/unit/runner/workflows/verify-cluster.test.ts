@@ -6,7 +6,7 @@ import { verifyCluster } from '../../../../runner/workflows/verify/verify-cluste
 import type { KubeObject } from '../../../../src/core/model/component.ts'
 import { components } from '../../../../src/core/spec/document/component-settings.ts'
 import { host } from '../../core/plan-spec.ts'
-import { impatientClock } from '../../../support/fast-clock.ts'
+import { fastForwardClock } from '../../../support/fast-clock.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
 
 interface Cluster {
@@ -81,7 +81,7 @@ function api({
 
 async function verified(cluster: Cluster, wanted: object = {}, machines = sampleSpec('flux').machines) {
   const { kube, kept } = api(cluster)
-  const clock = impatientClock({ now: () => 0, sleep: async () => undefined })
+  const clock = fastForwardClock({ now: () => 0, sleep: async () => undefined })
   const spec = { ...sampleSpec('flux'), machines, components: components.parse(wanted) }
   const lan = { spec, clock, kube: async () => kube } as unknown as Lan
   const found: string[] = []

@@ -4,7 +4,7 @@ import { gatherFacts } from '../../../../../runner/facts/gather.ts'
 import { createCa, issue, readCa } from '../../../../../sim/kube/pki.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
-import { kindsOf } from '../../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
 import { CP_1, bareSite, only, withoutRepository, type Site } from '../../../../unit/runner/bare-site.ts'
 
 const DAY_MS = 86_400_000
@@ -57,7 +57,9 @@ describe('certificates of a control plane', () => {
       event.kind === 'step-done' && event.outcome === 'applied' ? [event.step.split('/')[0]] : [],
     )
     expect(applied).toEqual(
-      expect.arrayContaining([...kindsOf('test/integration/runner/distributions/kubeadm/renew-certificates.test.ts')]),
+      expect.arrayContaining([
+        ...kindsCoveredBy('test/integration/runner/distributions/kubeadm/renew-certificates.test.ts'),
+      ]),
     )
     expect(await renewals()).toEqual([])
     expect(Date.parse(new X509Certificate(read(CERTIFICATE)).validTo)).toBeGreaterThan(Date.now() + 300 * DAY_MS)

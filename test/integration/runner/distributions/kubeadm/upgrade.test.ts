@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { Plan } from '../../../../../src/core/model/plan.ts'
 import { plainText } from '../../../../../src/core/report/escape.ts'
 import type { PlannedStep } from '../../../../../src/core/model/step.ts'
-import { kindsOf } from '../../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, impatient, W_1, withoutRepository, type Site } from '../../../../unit/runner/bare-site.ts'
 
 const THREE = [
@@ -49,7 +49,7 @@ test('three control planes and a worker go to the next minor, one after another'
   expect(outcome).toEqual({ outcome: 'succeeded' })
   const applied = done.filter((line) => line.endsWith(' applied')).map((line) => line.slice(0, line.indexOf('/')))
   expect(applied).toEqual(
-    expect.arrayContaining([...kindsOf('test/integration/runner/distributions/kubeadm/upgrade.test.ts')]),
+    expect.arrayContaining([...kindsCoveredBy('test/integration/runner/distributions/kubeadm/upgrade.test.ts')]),
   )
   expect(await versions(site)).toEqual(['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `${name} v1.36.3`))
   const kubeadm = (name: string) =>

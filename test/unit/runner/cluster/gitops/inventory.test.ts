@@ -11,7 +11,7 @@ import { systemClock } from '../../../../../runner/clients/system-clock.ts'
 import type { Component, KubeObject } from '../../../../../src/core/model/component.ts'
 import type { Step } from '../../../../../src/core/model/step.ts'
 import { clusterInit, startedCluster } from '../../../sim/kube-fixture.ts'
-import { kindsOf } from '../../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only } from '../../bare-site.ts'
 
 const PART_OF = 'app.kubernetes.io/part-of'
@@ -179,7 +179,7 @@ test('Hubble and the ingress controller go when the file no longer asks for them
   const { done } = await site.run(plan!, steps, later.hands)
   expect(done).toEqual(['apply-component/cilium applied', 'remove-component/gateway-api applied'])
   expect(done.map((line) => line.split('/')[0])).toEqual(
-    expect.arrayContaining([...kindsOf('test/unit/runner/cluster/gitops/inventory.test.ts')]),
+    expect.arrayContaining([...kindsCoveredBy('test/unit/runner/cluster/gitops/inventory.test.ts')]),
   )
   const without = (names: readonly string[] | undefined) => names?.filter((name) => name !== 'hubble-relay')
   expect(await left()).toEqual({

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { issue, readCa } from '../../../../../sim/kube/pki.ts'
-import { hastyClock } from '../../../../support/fast-clock.ts'
+import { acceleratedClock } from '../../../../support/fast-clock.ts'
 import { bareSite, CP_1, impatient, K3S_TOKEN, only, W_1, withoutRepository, type Site } from '../../bare-site.ts'
 
 const YEAR_MS = 366 * 86_400_000
@@ -165,7 +165,7 @@ test('an endpoint at which nothing answers can be corrected', async () => {
     endpoint: '{ address: 10.4.0.99, keptBy: external }',
   })
   const begin = only('prepare-host', 'init-k3s')
-  const first = await site.run(site.firstPlan(), begin, impatient({ ...site.lan, clock: hastyClock(10_000) }))
+  const first = await site.run(site.firstPlan(), begin, impatient({ ...site.lan, clock: acceleratedClock(10_000) }))
   expect(failures(first)).toEqual([expect.stringContaining('k3s.endpoint')])
   const corrected = site.changed((text) => text.replace('10.4.0.99, keptBy: external', '10.4.0.11'))
   const { plan } = await corrected.plan()

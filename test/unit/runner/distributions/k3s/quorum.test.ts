@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { assertRemainingServersHealthy } from '../../../../../runner/distributions/k3s/etcd-quorum.ts'
 import type { Lan } from '../../../../../runner/clients/lan.ts'
-import { impatientClock } from '../../../../support/fast-clock.ts'
+import { fastForwardClock } from '../../../../support/fast-clock.ts'
 import { homeSpec, k3sOf, vm } from '../../../core/plan-spec.ts'
 
 const context = { progress: () => undefined, signal: new AbortController().signal, deadline: 0 }
@@ -19,7 +19,7 @@ function servers(lost: readonly string[]): Lan {
   const machines = NAMES.slice(0, 3).map((name) => vm(name, { role: 'control-plane' }))
   return {
     spec: homeSpec({ kubernetes: k3sOf('1.36.3'), machines }),
-    clock: impatientClock({ now: () => 0, sleep: async () => undefined }),
+    clock: fastForwardClock({ now: () => 0, sleep: async () => undefined }),
     kube: async () => ({
       get: async ({ name }: { name: string }) => nodes.find(({ metadata }) => metadata.name === name),
     }),

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { kindsOf } from '../../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only, W_1, withoutRepository, type Site } from '../../bare-site.ts'
 
 const K3S = '{ distribution: k3s, version: 1.36, tailnet: { connection: home-tailnet } }'
@@ -28,7 +28,9 @@ describe('machines that join a tailnet', () => {
     const run = await site.run(plan, withoutRepository)
     expect(problems(run)).toEqual([])
     const applied = run.done.flatMap((line) => /^([a-z0-9-]+)\/.* applied$/.exec(line)?.[1] ?? [])
-    expect(applied).toEqual(expect.arrayContaining([...kindsOf('test/unit/runner/distributions/k3s/tailnet.test.ts')]))
+    expect(applied).toEqual(
+      expect.arrayContaining([...kindsCoveredBy('test/unit/runner/distributions/k3s/tailnet.test.ts')]),
+    )
     expect(run.done.indexOf('join-tailnet/w-1 applied')).toBeLessThan(run.done.indexOf('join-k3s/w-1 applied'))
     const nodes = await (await site.lan.kube()).list('v1', 'Node')
     const addresses = nodes.map(({ status }) => JSON.stringify(status)).join()

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { definition } from '../../../../../sim/kube/openapi.ts'
 import { unknownFields, violations } from '../../../../../sim/kube/schema.ts'
-import { kindsOf } from '../../../../e2e/step-coverage.ts'
+import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only, W_1, withoutRepository, type Site } from '../../bare-site.ts'
 
 const VIP = '/etc/kubernetes/manifests/kube-vip.yaml'
@@ -83,7 +83,7 @@ describe('another kube-vip than the one that runs', () => {
     expect(failures(run)).toEqual([])
     expect(run.done.map((line) => line.replace(/\/.* /, ' '))).toEqual(
       expect.arrayContaining(
-        kindsOf('test/unit/runner/distributions/kubeadm/kube-vip.test.ts').map((kind) => `${kind} applied`),
+        kindsCoveredBy('test/unit/runner/distributions/kubeadm/kube-vip.test.ts').map((kind) => `${kind} applied`),
       ),
     )
     expect(manifest()).toBe(wanted)
