@@ -104,7 +104,7 @@ test('every kind of step has an action', async () => {
   expect(Object.keys(actions).sort()).toEqual(kinds.sort())
 })
 
-test('every kind of step has a story that says so', async () => {
+test('every step kind is covered by a test that asserts it', async () => {
   const { TEST_OF_STEP } = (await import('../../e2e/step-coverage.ts')) as {
     readonly TEST_OF_STEP: Readonly<Record<string, string>>
   }
@@ -113,7 +113,7 @@ test('every kind of step has a story that says so', async () => {
   }
   expect(Object.keys(TEST_OF_STEP).sort()).toEqual(Object.keys(actions).sort())
   const silent = [...new Set(Object.values(TEST_OF_STEP))].filter(
-    (file) => !existsSync(file) || !readFileSync(file, 'utf8').includes(`kindsOf('${file}')`),
+    (file) => !existsSync(file) || !readFileSync(file, 'utf8').includes(`kindsCoveredBy('${file}')`),
   )
   expect(silent).toEqual([])
 })
