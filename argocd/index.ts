@@ -32,11 +32,14 @@ export const argocd: GitopsEngine = {
   watchedComponents,
   readStatus: readArgocdStatus,
   readFetch: readArgocdFetch,
-  openers: [{ apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', read: readArgocdOpened }, sopsOperatorDecryptor],
+  decryptors: [
+    { apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', read: readArgocdOpened },
+    sopsOperatorDecryptor,
+  ],
   // A hard refresh: an ordinary one may be answered from the repository server's cache. The value is the controller's.
-  nudge: (spec) => watched(spec).map(refreshed),
+  requestFetch: (spec) => watched(spec).map(refreshed),
   // Each Application looks at the repository by itself, every two to three minutes.
-  nudgeComponents: (components) => watchedComponents(components).map(refreshed),
+  requestComponentFetches: (components) => watchedComponents(components).map(refreshed),
 }
 
 function watchedComponents(components: readonly Component[]): readonly WatchedObject[] {
@@ -48,7 +51,7 @@ function watchedComponents(components: readonly Component[]): readonly WatchedOb
 const refreshed = (target: WatchedObject): FetchRequest => ({
   target,
   patch: { metadata: { annotations: { [REFRESH]: 'hard' } } },
-  takenOff: REFRESH,
+  pendingAnnotation: REFRESH,
 })
 
 function credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[] {

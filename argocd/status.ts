@@ -83,12 +83,12 @@ export function readArgocdOpened(application: KubeObject, { gitops }: ClusterSpe
   const { sshUrl, branch } = gitops.repository
   if (sealed.length === 0 || repoURL !== sshUrl || ![branch, 'HEAD'].includes(text(targetRevision))) return undefined
   const message = errorOf(application)
-  if (message !== undefined) return { opened: false, message }
+  if (message !== undefined) return { decrypted: false, message }
   const commit = text(record(status['sync'])['revision'])
-  if (!COMMIT.test(commit)) return { opened: false }
+  if (!COMMIT.test(commit)) return { decrypted: false }
   const operation = record(status['operationState'])
   const isSynced = operation['phase'] === 'Succeeded' && record(operation['syncResult'])['revision'] === commit
-  return { opened: isSynced || sealed.every((each) => each['status'] === 'Synced'), commit }
+  return { decrypted: isSynced || sealed.every((each) => each['status'] === 'Synced'), commit }
 }
 
 /**

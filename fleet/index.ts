@@ -37,10 +37,10 @@ export const fleet: GitopsEngine = {
       })),
   readStatus: readFleetStatus,
   readFetch: readFleetFetch,
-  openers: [sopsOperatorDecryptor],
+  decryptors: [sopsOperatorDecryptor],
   // Bundles are made anew by what the GitRepo's fetch starts.
-  nudgeComponents: () => [],
-  nudge: (spec, stamp) =>
+  requestComponentFetches: () => [],
+  requestFetch: (spec, stamp) =>
     watched(spec).map((target) => ({
       target,
       patch: (live) => fetchNow(spec, stamp, live),

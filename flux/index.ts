@@ -27,10 +27,10 @@ export const flux: GitopsEngine = {
       ]),
   readStatus: readFluxStatus,
   readFetch: readFluxFetch,
-  openers: [{ apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization', read: readFluxOpened }],
+  decryptors: [{ apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization', read: readFluxOpened }],
   // Kustomizations are woken by their source.
-  nudgeComponents: () => [],
-  nudge: (spec, stamp) =>
+  requestComponentFetches: () => [],
+  requestFetch: (spec, stamp) =>
     watched(spec).map((target) => ({
       target,
       patch: { metadata: { annotations: { [REQUESTED]: stamp } } },

@@ -70,7 +70,7 @@ export function readFluxOpened(kustomization: KubeObject): DecryptionStatus | un
   const commit = commitOf(kustomization)
   const ready = conditionOf(kustomization, 'Ready')
   return {
-    opened: isSettled(kustomization),
+    decrypted: isSettled(kustomization),
     ...(commit === undefined ? {} : { commit }),
     ...(ready?.status === 'False' ? { message: shortMessage(`${ready.reason}: ${ready.message}`) } : {}),
   }

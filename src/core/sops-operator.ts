@@ -41,6 +41,6 @@ export const sopsOperatorDecryptor = {
   ...SOPS_OPERATOR_KIND,
   read(object: KubeObject): DecryptionStatus {
     const said = text(statusOf(object)['message'])
-    return said === 'Healthy' ? { opened: true } : { opened: false, ...(said && { message: shortMessage(said) }) }
+    return said === 'Healthy' ? { decrypted: true } : { decrypted: false, ...(said && { message: shortMessage(said) }) }
   },
 } as const

@@ -98,7 +98,7 @@ function traffic(site: EngineEnvironment, change: (values: readonly string[]) =>
       const kube = await site.lan.kube()
       const status = await engineStatus(site.lan, kube)
       const shut = (await kube.list('kustomize.toolkit.fluxcd.io/v1', 'Kustomization')).flatMap(
-        (object) => site.lan.engine.openers[0]?.read(object, site.lan.spec)?.message ?? [],
+        (object) => site.lan.engine.decryptors[0]?.read(object, site.lan.spec)?.message ?? [],
       )
       return status.state === 'failed' ? [...shut, status.message ?? ''] : shut
     },
@@ -238,7 +238,7 @@ export async function rotateAgeKeyUnderLoad(site: EngineEnvironment): Promise<re
     'the refusal',
     async () => {
       for (const object of await kube.list('kustomize.toolkit.fluxcd.io/v1', 'Kustomization')) {
-        const message = site.lan.engine.openers[0]?.read(object, site.lan.spec)?.message
+        const message = site.lan.engine.decryptors[0]?.read(object, site.lan.spec)?.message
         if (message !== undefined && /decrypt|identity did not match/.test(message)) return message
       }
       return undefined

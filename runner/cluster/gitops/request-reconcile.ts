@@ -11,9 +11,9 @@ const SECOND_MS = 1_000
 /** Asks the engine, and those of its components that are there already, to look at the repository now. */
 export async function requestReconcile(lan: Lan, kube: KubeApi, stamp: string, signal?: AbortSignal): Promise<void> {
   const { engine, spec } = lan
-  await sendFetchRequests(engine.nudge(spec, stamp), lan, kube, signal)
+  await sendFetchRequests(engine.requestFetch(spec, stamp), lan, kube, signal)
   const components: FetchRequest[] = []
-  for (const request of engine.nudgeComponents(componentsOf(spec)))
+  for (const request of engine.requestComponentFetches(componentsOf(spec)))
     if ((await kube.get(request.target)) !== undefined) components.push(request)
   await sendFetchRequests(components, lan, kube, signal)
 }
@@ -26,9 +26,10 @@ export async function sendFetchRequests(
   signal?: AbortSignal,
 ): Promise<void> {
   const until = clock.now() + ANSWERED_MS
-  for (const { target, patch, takenOff } of requests) {
+  for (const { target, patch, pendingAnnotation } of requests) {
     const stands = async (): Promise<boolean> =>
-      takenOff !== undefined && (await kube.get(target))?.metadata.annotations?.[takenOff] !== undefined
+      pendingAnnotation !== undefined &&
+      (await kube.get(target))?.metadata.annotations?.[pendingAnnotation] !== undefined
     while ((await stands()) && clock.now() < until) await clock.sleep(LOOK_AGAIN_MS, signal)
     if (typeof patch === 'function') {
       const live = await kube.get(target)

@@ -74,7 +74,7 @@ async function deliver(fingerprint: string, signal: AbortSignal, lan: Lan): Prom
   await applyEngineCredentials(lan, kube, { sops: lan.spec.gitops.secrets.sops, signal })
   await writeRecord(kube, { 'engine.key': fingerprint })
   const stamp = new Date(lan.clock.now()).toISOString()
-  await sendFetchRequests(lan.engine.nudge(lan.spec, stamp), lan, kube, signal)
+  await sendFetchRequests(lan.engine.requestFetch(lan.spec, stamp), lan, kube, signal)
   return { kind: 'delivered', stamp }
 }
 
@@ -83,7 +83,7 @@ async function verify(fingerprint: string, stamp: string, signal: AbortSignal, l
   const kube = await lan.kube()
   const until = lan.clock.now() + LOOK_FOR_MS
   if (lan.clock.now() > Date.parse(stamp) + ASK_AGAIN_MS)
-    await sendFetchRequests(lan.engine.nudge(lan.spec, stamp), lan, kube, signal)
+    await sendFetchRequests(lan.engine.requestFetch(lan.spec, stamp), lan, kube, signal)
   for (;;) {
     const objects = await Promise.all(lan.engine.watched(lan.spec).map((ref) => kube.get(ref)))
     const fetch = lan.engine.readFetch(

@@ -193,12 +193,12 @@ export async function checkApplied(commit: string, mirror: GitMirror, lan: Lan):
   if (status.state !== 'ready' || status.commit === undefined) return { missing: '' }
   const applied = status.commit
   if (!(await isIn(applied, commit, mirror))) return { missing: '' }
-  for (const { apiVersion, kind, read } of lan.engine.openers)
+  for (const { apiVersion, kind, read } of lan.engine.decryptors)
     for (const object of await kube.list(apiVersion, kind)) {
       const found = read(object, lan.spec)
       if (found === undefined) continue
       if (found.message !== undefined) return { missing: `${kind} ${object.metadata.name}: ${found.message}` }
-      if (!found.opened) return { missing: '' }
+      if (!found.decrypted) return { missing: '' }
       if (found.commit !== undefined && !(await isIn(found.commit, commit, mirror))) return { missing: '' }
     }
   return { applied }

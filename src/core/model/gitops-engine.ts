@@ -30,7 +30,7 @@ export interface FetchRequest {
    * An annotation that the controller removes when it finishes, even if it was set again in the meantime. A new request
    * must therefore wait until the annotation is gone.
    */
-  readonly takenOff?: string
+  readonly pendingAnnotation?: string
 }
 
 /** Whether the engine has fetched since the request, with its message if the fetch failed. */
@@ -41,7 +41,7 @@ export type EngineFetch =
 
 /** Whether an object has decrypted its SOPS files, and for which commit if it reports one. */
 export interface DecryptionStatus {
-  readonly opened: boolean
+  readonly decrypted: boolean
   readonly commit?: string
   readonly message?: string
 }
@@ -79,15 +79,15 @@ export interface GitopsEngine {
    */
   keepsFailure(failed: EngineStatus): boolean
   /** Requests an immediate fetch, with one patch per watched object. `stamp` must be unique. */
-  nudge(spec: ClusterSpec, stamp: string): readonly FetchRequest[]
+  requestFetch(spec: ClusterSpec, stamp: string): readonly FetchRequest[]
   /** The same for components that do not refresh when the watched objects fetch. It applies to those that exist. */
-  nudgeComponents(components: readonly Component[]): readonly FetchRequest[]
+  requestComponentFetches(components: readonly Component[]): readonly FetchRequest[]
   /**
-   * Whether the engine has fetched since `nudge(spec, stamp)`. The objects must have been read after that call. A fetch
-   * that was already in progress does not count, nor does one without a response from the server. A later fetch that
-   * another client requested does count.
+   * Whether the engine has fetched since `requestFetch(spec, stamp)`. The objects must have been read after that call.
+   * A fetch that was already in progress does not count, nor does one without a response from the server. A later fetch
+   * that another client requested does count.
    */
   readFetch(objects: readonly KubeObject[], stamp: string): EngineFetch
   /** The kinds of objects that apply and decrypt the repository's SOPS files. */
-  readonly openers: readonly Decryptor[]
+  readonly decryptors: readonly Decryptor[]
 }

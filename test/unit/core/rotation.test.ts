@@ -219,7 +219,7 @@ describe('a fetch is confirmed', () => {
   })
 
   test('for Fleet once it has polled since the request and the commit has a job', () => {
-    const [{ patch } = { patch: undefined }] = fleet.nudge(sampleSpec('fleet'), stamp)
+    const [{ patch } = { patch: undefined }] = fleet.requestFetch(sampleSpec('fleet'), stamp)
     const commit = 'a'.repeat(40)
     const repo = (status: object): KubeObject => ({
       apiVersion: 'fleet.cattle.io/v1alpha1',
