@@ -3,7 +3,7 @@ import { bundle, bundleChanges } from '../src/core/model/bundle.ts'
 import { noFacts } from '../src/core/model/facts.ts'
 import { planCluster } from '../src/core/planner/plan-cluster.ts'
 import { reportPlan } from '../src/core/report/plan.ts'
-import { parseClusterSpec } from '../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../src/blueprint/spec.ts'
 import { clusterText } from './cluster-text.ts'
 
 /** Each size is measured for about this long, and at least {@link MIN_ROUNDS} times. */

@@ -5,7 +5,7 @@ import { bundle, bundleChanges } from '../src/core/model/bundle.ts'
 import { noFacts } from '../src/core/model/facts.ts'
 import { planCluster } from '../src/core/planner/plan-cluster.ts'
 import { reportPlan } from '../src/core/report/plan.ts'
-import { parseClusterSpec } from '../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../src/blueprint/spec.ts'
 import { starterCluster } from '../templates/starters/cluster.ts'
 
 const ROOT = join(import.meta.dirname, '..')

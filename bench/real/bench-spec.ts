@@ -1,7 +1,7 @@
 import type { Machine } from '../../lab/machine.ts'
 import type { Site } from '../../lab/site.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 
 /** The spec of a cluster on existing hosts. The first host is the control plane. */
 export function benchSpec(name: string, hosts: readonly Machine[], site: Site): string {

@@ -5,7 +5,7 @@ import { PLANNER } from '../../src/core/model/plan.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { RunEventBody } from '../../src/core/model/run-event.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import {
   WIRE,
   type PollResponse,

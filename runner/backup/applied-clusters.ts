@@ -1,6 +1,6 @@
 import { clusterFile } from '../../src/core/layout.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { appliedCommit } from '../agent/verification/accept-job.ts'

@@ -1,8 +1,63 @@
+import type * as z from 'zod'
 import type { Component } from '../../src/core/model/component.ts'
+import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { dnsLabel, hostName, secretName } from '../../src/core/spec/notation.ts'
 import { engineChart } from './engine-component.ts'
-import { hostRoute } from './gateway.ts'
 import { database } from './postgresql.ts'
+import type { Chart } from './shared/chart.ts'
+import {
+  ALL_SETTINGS,
+  at,
+  checkVolumeClass,
+  defineComponent,
+  incompatible,
+  type ValidationContext,
+} from './shared/definition.ts'
+import { componentSchema, volume } from './shared/fields.ts'
+import { hostRoute } from './shared/routing.ts'
+
+// Authentik's database migrations cannot skip a release (such as 2026.8) or go back, so raise this one release at a time.
+const CHART: Chart = { name: 'authentik', repository: 'https://charts.goauthentik.io', version: '2026.8.0' }
+
+const schema = componentSchema('Authentik for single sign-on, with its own PostgreSQL database.', {
+  host: hostName.describe('Host name.'),
+  namespace: dnsLabel.default('authentik').describe('Namespace of Authentik and its database.'),
+  storage: volume.optional().describe('Database volume. Defaults to the `storage` settings of `postgresql`.'),
+  secret: secretName
+    .default('authentik')
+    .describe('Secret with `AUTHENTIK_SECRET_KEY`, the initial password and any other Authentik settings.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly authentik?: Settings | undefined
+  }
+}
+
+export const authentik = defineComponent('authentik', {
+  schema,
+  chart: CHART,
+  supported: ALL_SETTINGS,
+  hostName: (_spec, { host }) => host,
+  validate,
+  render,
+})
+
+function validate(context: ValidationContext, { storage }: Settings): readonly FileProblem[] {
+  if ((storage ?? context.spec.components.postgresql?.storage) !== undefined)
+    return checkVolumeClass(context, at('authentik', 'storage'), storage)
+  return [
+    incompatible(
+      context,
+      at('authentik'),
+      "Authentik's database needs a volume",
+      'Add a volume, for example `storage: { size: 5Gi }`.',
+    ),
+  ]
+}
 
 const NAME = 'authentik'
 const DATABASE = `${NAME}-postgresql`
@@ -12,16 +67,13 @@ const DATABASE = `${NAME}-postgresql`
  * of the same namespace read. It keeps sessions, tasks and caches there too, for which it needs more connections than others.
  * @see https://docs.goauthentik.io/install-config/cloudnative-pg/
  */
-export function authentik(
-  spec: ClusterSpec,
-  wanted: NonNullable<ClusterSpec['components']['authentik']>,
-): readonly Component[] {
-  const { namespace, secret, host } = wanted
+function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
+  const { namespace, secret, host } = settings
   const servers = database({
     name: DATABASE,
     namespace,
     instances: spec.components.postgresql?.instances ?? 1,
-    storage: wanted.storage ?? spec.components.postgresql?.storage,
+    storage: settings.storage ?? spec.components.postgresql?.storage,
     initdb: { database: NAME, owner: NAME },
     parameters: { max_connections: '500' },
   })
@@ -29,10 +81,10 @@ export function authentik(
     name: `AUTHENTIK_POSTGRESQL__${setting}`,
     valueFrom: { secretKeyRef: { name: `${DATABASE}-app`, key } },
   })
-  const chart = engineChart(spec, 'authentik', {
+  const chart = engineChart(spec, CHART, {
     name: NAME,
     namespace,
-    version: wanted.version,
+    version: settings.version,
     values: {
       // Each key of it is a setting. The chart would write one of its own, with secrets out of these values.
       authentik: { existingSecret: { secretName: secret } },

@@ -1,5 +1,6 @@
+import { environmentOf } from '../../src/core/distributions/registry.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
-import type { Cilium, ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { ClusterSpec, Cilium } from '../../src/core/spec/cluster-spec.ts'
 import { gatewayApiVersion } from './gateway-api.ts'
 
 /**
@@ -26,12 +27,14 @@ export function cilium(spec: ClusterSpec, cni: Cilium): Component {
 
 function values(spec: ClusterSpec, cni: Cilium): Readonly<Record<string, unknown>> {
   const l2 = cni.loadBalancer !== undefined
-  const overTailnet = spec.kubernetes.distribution === 'k3s' && spec.kubernetes.tailnet !== undefined
+  const environment = environmentOf(spec)
+  const apiServer = environment.localApiServer ?? spec.endpoint
   // Cilium would take that of the LAN, and packets of full size would be lost without a word.
-  const mtu = cni.mtu ?? (overTailnet ? TAILSCALE_MTU : undefined)
+  const mtu = cni.mtu ?? environment.nodeMtu
   return {
     kubeProxyReplacement: true,
-    ...apiServer(spec),
+    k8sServiceHost: apiServer.host,
+    k8sServicePort: apiServer.port,
     ipam: { mode: 'kubernetes' },
     ...(cni.routing === 'tunnel'
       ? { routingMode: 'tunnel', tunnelProtocol: 'vxlan' }
@@ -68,21 +71,8 @@ function values(spec: ClusterSpec, cni: Cilium): Readonly<Record<string, unknown
   }
 }
 
-/** @see https://github.com/tailscale/tailscale/issues/246 */
-const TAILSCALE_MTU = 1280
-
 /** Between Hubble's own parts; a cluster may run for years without a change of Cilium. */
 const CERTIFICATE_DAYS = 3_650
-
-/** K3s keeps a balancer over its servers on every node; with it the pod network outlives the endpoint. */
-function apiServer({ kubernetes, endpoint }: ClusterSpec): Readonly<Record<string, unknown>> {
-  return kubernetes.distribution === 'k3s'
-    ? { k8sServiceHost: '127.0.0.1', k8sServicePort: K3S_BALANCER_PORT }
-    : { k8sServiceHost: endpoint.host, k8sServicePort: endpoint.port }
-}
-
-/** @see https://docs.k3s.io/cli/agent (`lb-server-port`) */
-const K3S_BALANCER_PORT = 6444
 
 /** Address pool and L2 announcement; their definitions are made by Cilium's operator, so the engine applies them later. */
 export function ciliumLoadBalancer(cni: Cilium): Component | undefined {

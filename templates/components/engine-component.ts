@@ -1,7 +1,7 @@
-import { CHARTS, type ChartName, chartVersion } from '../../src/core/catalog/catalog.ts'
-import type { Component, Credential, KubeObject } from '../../src/core/model/component.ts'
 import { mirrored } from '../../src/core/mirror.ts'
+import type { Component, KubeObject, Credential } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { type Chart, chartVersion } from './shared/chart.ts'
 
 interface Part {
   readonly name: string
@@ -15,14 +15,14 @@ interface Part {
 /** A chart that the GitOps engine installs, from the site's mirror where it has one. */
 export function engineChart(
   { mirrors }: Pick<ClusterSpec, 'mirrors'>,
-  chart: ChartName,
+  chart: Chart,
   part: Part & { readonly version: string | undefined; readonly values: Readonly<Record<string, unknown>> },
 ): Component {
   return component(part, {
     from: 'chart',
-    repository: mirrored(CHARTS[chart].repository, mirrors.charts),
-    chart,
-    version: chartVersion(chart, part.version) ?? CHARTS[chart].version,
+    repository: mirrored(chart.repository, mirrors.charts),
+    chart: chart.name,
+    version: chartVersion(chart, part.version) ?? chart.version,
     values: part.values,
   })
 }

@@ -1,21 +1,66 @@
+import * as z from 'zod'
 import type { Component } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { hostName, ipAddress, secretName } from '../../src/core/spec/notation.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
+import type { Chart } from './shared/chart.ts'
+import { defineComponent } from './shared/definition.ts'
+import { componentSchema } from './shared/fields.ts'
+
+const CHART: Chart = {
+  name: 'external-dns',
+  repository: 'https://kubernetes-sigs.github.io/external-dns/',
+  version: '1.21.1',
+}
+
+const schema = componentSchema('external-dns, which manages DNS records for Services, Ingresses and routes.', {
+  provider: z.literal('cloudflare').describe('DNS provider.'),
+  zones: z.array(hostName).min(1).max(20).describe('Zones that external-dns may edit.'),
+  tokenSecret: secretName.default('cloudflare-api-token').describe('Secret with the key `api-token`.'),
+  records: z
+    .array(z.strictObject({ name: hostName.describe('DNS name.'), address: ipAddress.describe('IPv4 address.') }))
+    .max(100)
+    .default([])
+    .describe('Static A records.'),
+  mode: z
+    .enum(['api', 'printed'])
+    .default('api')
+    .describe('`printed` only lists the records for you to create by hand.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly 'external-dns'?: Settings | undefined
+  }
+}
+
+export const externalDns = defineComponent('external-dns', {
+  schema,
+  chart: CHART,
+  supported: {
+    provider: 'any',
+    'records.**': 'any',
+    tokenSecret: 'any',
+    version: 'any',
+    'zones.**': 'any',
+    mode: ['api'],
+  },
+  render,
+})
 
 const NAMESPACE = 'external-dns'
 
 /** Records at the DNS provider for Services and Ingresses, and those that the spec lists. */
-export function externalDns(
-  spec: ClusterSpec,
-  wanted: NonNullable<ClusterSpec['components']['external-dns']>,
-): readonly Component[] {
-  const { zones, tokenSecret, records } = wanted
-  const chart = engineChart(spec, 'external-dns', {
+function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
+  const { zones, tokenSecret, records } = settings
+  const chart = engineChart(spec, CHART, {
     name: 'external-dns',
     namespace: NAMESPACE,
-    version: wanted.version,
+    version: settings.version,
     values: {
-      provider: { name: wanted.provider },
+      provider: { name: settings.provider },
       env: [{ name: 'CF_API_TOKEN', valueFrom: { secretKeyRef: { name: tokenSecret, key: 'api-token' } } }],
       domainFilters: zones,
       sources: [

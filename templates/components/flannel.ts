@@ -1,4 +1,5 @@
 import { digest } from '../../src/core/canonical.ts'
+import { environmentOf } from '../../src/core/distributions/registry.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec, Flannel } from '../../src/core/spec/cluster-spec.ts'
 
@@ -24,7 +25,7 @@ function objects(spec: ClusterSpec, cni: Flannel): readonly KubeObject[] {
   const backend = { vxlan: { Type: 'vxlan' }, 'host-gw': { Type: 'host-gw' }, wireguard: { Type: 'wireguard' } }[
     cni.backend
   ]
-  const nftables = spec.kubernetes.distribution !== 'k3s' && spec.kubernetes.proxyMode === 'nftables'
+  const nftables = environmentOf(spec).proxyMode === 'nftables'
   const config = {
     'cni-conf.json': json({
       name: 'cbr0',

@@ -1,36 +1,86 @@
+import * as z from 'zod'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
+import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { loadBalancerProvider, ingressProvider, ingressIssuer, issuersOf } from '../../src/core/spec/exposure.ts'
+import { loadBalancerProvider } from '../../src/core/spec/exposure.ts'
+import { dnsLabel, ipAddress } from '../../src/core/spec/notation.ts'
 import { engineObjects } from './engine-component.ts'
+import { at, defineComponent, incompatible, type ValidationContext } from './shared/definition.ts'
+import { componentSchema, wildcardHostName } from './shared/fields.ts'
+import { GATEWAY, GATEWAY_API, issuersOf } from './shared/routing.ts'
 
-const NAMESPACE = 'gateway'
-const GATEWAY = 'default'
-const API = 'gateway.networking.k8s.io/v1'
+const schema = componentSchema('A shared Gateway that components and apps attach routes to.', {
+  class: dnsLabel.default('cilium').describe('GatewayClass.'),
+  address: ipAddress.optional().describe('LoadBalancer address.'),
+  hosts: z.array(wildcardHostName).max(50).default([]).describe('Host names to serve over HTTPS.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly gateway?: Settings | undefined
+  }
+}
+
+export const gateway = defineComponent('gateway', {
+  schema,
+  supported: { address: 'any', 'hosts.**': 'any', class: ['cilium'] },
+  loadBalancerService: (spec, { address }) =>
+    hasGatewayController(spec) ? { name: 'the Gateway', path: at('gateway'), address } : undefined,
+  validate,
+  render: (spec, settings) => [renderComponent(spec, settings)],
+})
+
+function hasGatewayController({ network: { cni } }: ClusterSpec): boolean {
+  return cni.kind === 'cilium' && cni.gatewayApi
+}
+
+function validate(context: ValidationContext, { hosts }: Settings): readonly FileProblem[] {
+  const problems: FileProblem[] = []
+  if (!hasGatewayController(context.spec))
+    problems.push(
+      incompatible(
+        context,
+        at('gateway'),
+        "the Gateway needs Cilium's Gateway API support, which is not enabled",
+        'Set `kind: cilium` and `gatewayApi: true` under `network.cni`.',
+      ),
+    )
+  if (hosts.length > 0 && issuersOf(context.spec).length === 0)
+    problems.push(
+      incompatible(
+        context,
+        at('gateway', 'hosts'),
+        'no issuer can sign a certificate for these host names',
+        'Add `cert-manager` with an `issuer`, or remove `hosts` to serve HTTP only.',
+      ),
+    )
+  return problems
+}
+
 /** Secret with the certificate of the Gateway's names. */
 const CERTIFICATE = 'gateway-tls'
 
 /** One Gateway for all namespaces, and a certificate for its names. */
-export function gateway(
-  spec: ClusterSpec,
-  { class: gatewayClassName, address, hosts }: NonNullable<ClusterSpec['components']['gateway']>,
-): Component {
+function renderComponent(spec: ClusterSpec, { class: gatewayClassName, address, hosts }: Settings): Component {
   const [issuer] = issuersOf(spec)
   const allowedRoutes = { namespaces: { from: 'All' } }
   const certificate: KubeObject = {
     apiVersion: 'cert-manager.io/v1',
     kind: 'Certificate',
-    metadata: { name: CERTIFICATE, namespace: NAMESPACE },
+    metadata: { name: CERTIFICATE, namespace: GATEWAY.namespace },
     spec: { secretName: CERTIFICATE, dnsNames: hosts, issuerRef: { kind: 'ClusterIssuer', name: issuer } },
   }
   return engineObjects({
     name: 'gateway',
-    namespace: NAMESPACE,
+    namespace: GATEWAY.namespace,
     version: '1',
     objects: [
       {
-        apiVersion: API,
+        apiVersion: GATEWAY_API,
         kind: 'Gateway',
-        metadata: { name: GATEWAY, namespace: NAMESPACE },
+        metadata: { name: GATEWAY.name, namespace: GATEWAY.namespace },
         spec: {
           gatewayClassName,
           ...(address === undefined ? {} : askedAddress(spec, address)),
@@ -58,68 +108,4 @@ function askedAddress(spec: ClusterSpec, address: string): Readonly<Record<strin
   const giver = loadBalancerProvider(spec)
   if (giver === 'metallb') return { infrastructure: { annotations: { 'metallb.io/loadBalancerIPs': address } } }
   return giver === 'cilium' ? { addresses: [{ type: 'IPAddress', value: address }] } : {}
-}
-
-interface Served {
-  readonly name: string
-  readonly namespace: string
-  readonly host: string
-  readonly service: string
-  readonly port: number
-}
-
-/** Leads a host name to a Service of a component, by the Gateway or by an Ingress with a certificate of its own. */
-export function hostRoute(spec: ClusterSpec, { name, namespace, host, service, port }: Served): readonly Component[] {
-  const server = ingressProvider(spec)
-  if (server === undefined) return []
-  const metadata = { name, namespace }
-  const issuer = ingressIssuer(spec)
-  const route: KubeObject =
-    server === 'gateway'
-      ? {
-          apiVersion: API,
-          kind: 'HTTPRoute',
-          metadata,
-          spec: {
-            parentRefs: [{ group: 'gateway.networking.k8s.io', kind: 'Gateway', name: GATEWAY, namespace: NAMESPACE }],
-            hostnames: [host],
-            rules: [
-              {
-                matches: [{ path: { type: 'PathPrefix', value: '/' } }],
-                backendRefs: [{ group: '', kind: 'Service', name: service, port, weight: 1 }],
-              },
-            ],
-          },
-        }
-      : {
-          apiVersion: 'networking.k8s.io/v1',
-          kind: 'Ingress',
-          metadata: {
-            ...metadata,
-            ...(issuer === undefined ? {} : { annotations: { 'cert-manager.io/cluster-issuer': issuer } }),
-          },
-          spec: {
-            ingressClassName: server.ingress,
-            rules: [
-              {
-                host,
-                http: {
-                  paths: [
-                    { path: '/', pathType: 'Prefix', backend: { service: { name: service, port: { number: port } } } },
-                  ],
-                },
-              },
-            ],
-            ...(issuer === undefined ? {} : { tls: [{ hosts: [host], secretName: `${name}-tls` }] }),
-          },
-        }
-  return [
-    engineObjects({
-      name: `${name}-route`,
-      namespace,
-      version: '1',
-      objects: [route],
-      waitsFor: [name, ...(server === 'gateway' ? ['gateway'] : [])],
-    }),
-  ]
 }

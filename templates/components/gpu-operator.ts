@@ -1,8 +1,39 @@
+import * as z from 'zod'
 import { gpuDriver } from '../../src/core/catalog/catalog.ts'
+import { sharingName, usesOperatorDriver } from '../../src/core/gpus.ts'
 import type { Component } from '../../src/core/model/component.ts'
-import { usesOperatorDriver, sharingName } from '../../src/core/gpus.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { engineChart } from './engine-component.ts'
+import type { Chart } from './shared/chart.ts'
+import { defineComponent } from './shared/definition.ts'
+import { componentSchema } from './shared/fields.ts'
+
+const CHART: Chart = { name: 'gpu-operator', repository: 'https://helm.ngc.nvidia.com/nvidia', version: 'v26.7.0' }
+
+const schema = componentSchema('The NVIDIA GPU operator.', {
+  toolkit: z.boolean().default(true).describe('Let the operator install the container toolkit.'),
+  dcgm: z
+    .boolean()
+    .default(true)
+    .describe('Export GPU metrics. Their ServiceMonitor is created only with `monitoring`.'),
+  mig: z.enum(['none', 'single', 'mixed']).default('none').describe('MIG strategy for partitioning GPUs.'),
+  timeSlicing: z.int().min(2).max(64).optional().describe('Pods per GPU on machines that do not set `gpus.sharing`.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly 'gpu-operator'?: Settings | undefined
+  }
+}
+
+export const gpuOperator = defineComponent('gpu-operator', {
+  schema,
+  chart: CHART,
+  supported: { dcgm: 'any', timeSlicing: 'any', toolkit: 'any', version: 'any', mig: ['none'] },
+  render: (spec, settings) => [renderComponent(spec, settings)],
+})
 
 const CONFIGURATIONS = 'gpu-sharing'
 const WHOLE = 'whole'
@@ -12,28 +43,25 @@ const everywhere = [{ operator: 'Exists' }]
  * NVIDIA's operator: driver, container toolkit, device plugin and metrics on every node that has a GPU. It finds them by itself,
  * and leaves a driver alone that is there already.
  */
-export function gpuOperator(
-  spec: ClusterSpec,
-  wanted: NonNullable<ClusterSpec['components']['gpu-operator']>,
-): Component {
+function renderComponent(spec: ClusterSpec, settings: Settings): Component {
   const driver = spec.machines.find(usesOperatorDriver)?.gpus.driverBranch
-  return engineChart(spec, 'gpu-operator', {
+  return engineChart(spec, CHART, {
     name: 'gpu-operator',
     namespace: 'gpu-operator',
-    version: wanted.version,
+    version: settings.version,
     waitsFor: spec.components.monitoring === undefined ? [] : ['monitoring'],
     values: {
       driver: driver === undefined ? { enabled: false } : { enabled: true, version: gpuDriver(driver) },
-      toolkit: { enabled: wanted.toolkit },
+      toolkit: { enabled: settings.toolkit },
       // Its toolkit would write into the container runtime's own files, which are ours, and are elsewhere in K3s.
-      cdi: { enabled: true, nriPluginEnabled: wanted.toolkit },
+      cdi: { enabled: true, nriPluginEnabled: settings.toolkit },
       mig: { strategy: 'none' },
       migManager: { enabled: false },
       dcgmExporter: {
-        enabled: wanted.dcgm,
-        serviceMonitor: { enabled: wanted.dcgm && spec.components.monitoring !== undefined },
+        enabled: settings.dcgm,
+        serviceMonitor: { enabled: settings.dcgm && spec.components.monitoring !== undefined },
       },
-      ...sharing(spec, wanted.timeSlicing),
+      ...sharing(spec, settings.timeSlicing),
       // Nodes with GPUs often have a taint that keeps other pods away.
       daemonsets: { tolerations: everywhere },
       'node-feature-discovery': { worker: { tolerations: everywhere } },

@@ -1,43 +1,93 @@
+import * as z from 'zod'
+import { isBundled } from '../../src/core/distributions/registry.ts'
 import type { Component } from '../../src/core/model/component.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { ComponentRegistry } from '../../src/core/spec/component-registry.ts'
+import type { ComponentSettings } from '../../src/core/spec/component-settings.ts'
 import { apps } from './apps.ts'
 import { authentik } from './authentik.ts'
 import { cephfs } from './cephfs.ts'
-import { certificates, certManager } from './cert-manager.ts'
+import { certManager } from './cert-manager.ts'
 import { cilium, ciliumLoadBalancer } from './cilium.ts'
 import { externalDns } from './external-dns.ts'
 import { flannel } from './flannel.ts'
 import { gatewayApi } from './gateway-api.ts'
 import { gateway } from './gateway.ts'
 import { gpuOperator } from './gpu-operator.ts'
+import { ingress } from './ingress.ts'
 import { jupyterhub } from './jupyterhub.ts'
-import { localPath } from './local-path.ts'
+import { localPath, scratch } from './local-path.ts'
 import { metallb } from './metallb.ts'
+import { metricsServer } from './metrics-server.ts'
 import { monitoring } from './monitoring.ts'
-import { metricsServer, tailscaleOperator } from './operators.ts'
 import { NAMESPACES, withNamespaces } from './namespaces.ts'
-import { databaseOperator, postgresql } from './postgresql.ts'
+import { nfs } from './nfs.ts'
+import { postgresql } from './postgresql.ts'
 import { quotas } from './quotas.ts'
 import { rancher } from './rancher.ts'
+import type { ComponentDefinition } from './shared/definition.ts'
+import { validateComponents } from './shared/validate.ts'
 import { sopsOperator } from './sops-operator.ts'
-import { nfs, storageClasses } from './storage.ts'
-import { tcpRoutes, traefik } from './traefik.ts'
+import { storageClasses } from './storage-classes.ts'
+import { tailscaleOperator } from './tailscale-operator.ts'
+import { traefik } from './traefik.ts'
+import { unsupportedComponents } from './unsupported.ts'
 import { valkey } from './valkey.ts'
+
+/** Every key of `spec.components`, in install order: a component comes after the ones that it waits for. */
+const DEFINITIONS: readonly ComponentDefinition[] = [
+  certManager,
+  metallb,
+  cephfs,
+  nfs,
+  localPath,
+  scratch,
+  storageClasses,
+  quotas,
+  metricsServer,
+  tailscaleOperator,
+  traefik,
+  gateway,
+  ingress,
+  externalDns,
+  monitoring,
+  rancher,
+  gpuOperator,
+  jupyterhub,
+  postgresql,
+  valkey,
+  authentik,
+  ...unsupportedComponents,
+]
+
+/** The schema of `spec.components`. `defineComponent` has checked the type of each entry. */
+export const componentSettings = z
+  .strictObject(Object.fromEntries(DEFINITIONS.map(({ name, schema }) => [name, schema])))
+  .prefault({})
+  .describe(
+    'Add-ons that the GitOps engine installs next to your own manifests, by name.',
+  ) as z.ZodType<ComponentSettings>
+
+export const componentRegistry: ComponentRegistry = {
+  schema: componentSettings,
+  support: DEFINITIONS,
+  check: (draft) => validateComponents(DEFINITIONS, draft),
+}
 
 /** Everything that runs on the cluster of a spec, each after what it waits for. */
 export function componentsOf(spec: ClusterSpec): readonly Component[] {
   const network = networkOf(spec)
-  const platform = platformOf(spec)
+  const requested = renderDefinitions(spec)
   const before = [
     ...network.filter(({ owner }) => owner === 'engine'),
-    ...platform.filter(({ name }) => name === NAMESPACES),
+    ...requested.filter(({ name }) => name === NAMESPACES),
   ]
   return [
     ...network,
     // Flux decrypts by itself.
     ...(spec.gitops.secrets.sops && spec.gitops.engine !== 'flux' ? [sopsOperator()] : []),
-    ...platform,
+    ...requested,
     apps(
       spec,
       before.map(({ name }) => name),
@@ -45,40 +95,24 @@ export function componentsOf(spec: ClusterSpec): readonly Component[] {
   ]
 }
 
-/** What the spec asks for by name. Who needs what another one brings comes after it, and waits for it. */
-function platformOf(spec: ClusterSpec): readonly Component[] {
-  const wanted = spec.components
-  const parts = [
-    ...(wanted['cert-manager'] === undefined ? [] : certManager(spec, wanted['cert-manager'])),
-    ...(wanted.metallb === undefined ? [] : metallb(spec, wanted.metallb)),
-    ...(wanted.cephfs === undefined ? [] : cephfs(spec, wanted.cephfs)),
-    ...(wanted.nfs === undefined ? [] : nfs(spec, wanted.nfs)),
-    ...localPath(spec),
-    ...storageClasses(wanted['storage-classes'] ?? []),
-    ...quotas(wanted.quotas ?? {}),
-    ...(wanted['metrics-server'] === undefined ? [] : [metricsServer(spec, wanted['metrics-server'])]),
-    ...(wanted['tailscale-operator'] === undefined ? [] : [tailscaleOperator(spec, wanted['tailscale-operator'])]),
-    ...(wanted.traefik === undefined ? [] : [traefik(spec, wanted.traefik)]),
-    ...(wanted.gateway === undefined ? [] : [gateway(spec, wanted.gateway)]),
-    ...(wanted['external-dns'] === undefined ? [] : externalDns(spec, wanted['external-dns'])),
-    ...(wanted.monitoring === undefined ? [] : monitoring(spec, wanted.monitoring)),
-    ...(wanted.rancher === undefined ? [] : rancher(spec, wanted.rancher)),
-    ...(wanted['gpu-operator'] === undefined ? [] : [gpuOperator(spec, wanted['gpu-operator'])]),
-    ...(wanted.jupyterhub === undefined ? [] : jupyterhub(spec, wanted.jupyterhub)),
-    ...(wanted.postgresql === undefined && wanted.authentik === undefined ? [] : [databaseOperator(spec)]),
-    ...(wanted.postgresql === undefined ? [] : [postgresql(wanted.postgresql)]),
-    ...(wanted.valkey === undefined ? [] : [valkey(wanted.valkey)]),
-    ...(wanted.authentik === undefined ? [] : authentik(spec, wanted.authentik)),
-  ]
-  return withNamespaces([...parts, ...certificates(spec), ...tcpRoutes(spec)])
+function renderDefinitions(spec: ClusterSpec): readonly Component[] {
+  const components: Component[] = []
+  const last: Component[] = []
+  for (const definition of DEFINITIONS) {
+    components.push(...(definition.renderShared?.(spec) ?? []))
+    const settings = spec.components[definition.name]
+    if (settings === undefined) continue
+    components.push(...(definition.render?.(spec, settings) ?? []))
+    last.push(...(definition.renderLast?.(spec, settings) ?? []))
+  }
+  return withNamespaces([...components, ...last])
 }
 
 function networkOf(spec: ClusterSpec): readonly Component[] {
   const cni = spec.network.cni
   switch (cni.kind) {
     case 'flannel':
-      // K3s has it inside.
-      return spec.kubernetes.distribution === 'k3s' ? [] : [flannel(spec, cni)]
+      return isBundled(spec, 'flannel') ? [] : [flannel(spec, cni)]
     case 'cilium': {
       const balancer = ciliumLoadBalancer(cni)
       return [

@@ -1,11 +1,135 @@
+import * as z from 'zod'
 import type { Component } from '../../src/core/model/component.ts'
+import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { hasCertificate, jupyterHost } from '../../src/core/spec/exposure.ts'
-import { durationSeconds } from '../../src/core/spec/notation.ts'
+import {
+  cpuQuantity,
+  duration,
+  durationSeconds,
+  hostName,
+  httpUrl,
+  memoryQuantity,
+  secretName,
+  volumeSize,
+} from '../../src/core/spec/notation.ts'
+import type { Path } from '../../src/core/spec/source-text.ts'
 import { engineChart } from './engine-component.ts'
-import { hostRoute } from './gateway.ts'
+import type { Chart } from './shared/chart.ts'
+import { at, defineComponent, incompatible, type ValidationContext } from './shared/definition.ts'
+import { componentSchema, storageClassName } from './shared/fields.ts'
+import { defaultHostName, hasCertificate, hostRoute, ingressProvider } from './shared/routing.ts'
 
-type Settings = NonNullable<ClusterSpec['components']['jupyterhub']>
+const CHART: Chart = { name: 'jupyterhub', repository: 'https://hub.jupyter.org/helm-chart/', version: '4.4.0' }
+
+const oauthSchema = z.strictObject({
+  clientId: z.string().min(1).max(300).describe('ID of the OAuth client for JupyterHub.'),
+  authorizeUrl: httpUrl.describe('Authorization endpoint.'),
+  tokenUrl: httpUrl.describe('Token endpoint.'),
+  userUrl: httpUrl.describe('User info endpoint.'),
+  nameClaim: z.string().min(1).max(100).default('preferred_username').describe('Claim that holds the user name.'),
+  scopes: z
+    .array(z.string().regex(/^\S{1,100}$/, 'must be one scope'))
+    .max(20)
+    .default(['openid', 'profile'])
+    .describe('Scopes to request.'),
+  users: z
+    .array(z.string().min(1).max(100))
+    .min(1)
+    .max(5_000)
+    .describe('Users who may sign in. `*` allows every user of the provider.'),
+})
+
+const userVolume = z.strictObject({ class: storageClassName, size: volumeSize.describe('Volume size.') })
+
+const schema = componentSchema('JupyterHub with a list of server profiles.', {
+  host: hostName.optional().describe('Host name. Defaults to `jupyter` under `ingress.domain`.'),
+  profiles: z
+    .array(
+      z.strictObject({
+        name: z.string().min(1).max(60).describe('Display name.'),
+        image: z.string().min(1).max(300).describe('Container image with its tag. It must include JupyterHub.'),
+        gpus: z.int().min(0).max(16).default(0).describe('Number of GPUs.'),
+        cpu: cpuQuantity.optional().describe('CPU limit.'),
+        memory: memoryQuantity.optional().describe('Memory limit.'),
+      }),
+    )
+    .max(50)
+    .default([])
+    .describe('Profiles that users choose from.'),
+  home: userVolume
+    .optional()
+    .describe('Persistent home volume for each user. Without it, files are lost when the session ends.'),
+  scratch: userVolume.optional().describe('Ephemeral volume for each session, mounted at `/scratch`.'),
+  cullAfter: duration.default('1h').describe('Stop servers that have been idle for this long.'),
+  auth: z
+    .enum(['dummy', 'ldap', 'oauth'])
+    .describe('Authenticator. `dummy` accepts any user name with one shared password, so use it only in a closed lab.'),
+  oauth: oauthSchema.optional().describe('OAuth provider for `auth: oauth`.'),
+  authSecret: secretName
+    .optional()
+    .describe('Secret with `password` or `client-secret`. Defaults to `jupyterhub-dummy` or `jupyterhub-oauth`.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly jupyterhub?: Settings | undefined
+  }
+}
+
+export const jupyterhub = defineComponent('jupyterhub', {
+  schema,
+  chart: CHART,
+  supported: {
+    authSecret: 'any',
+    cullAfter: 'any',
+    'home.**': 'any',
+    host: 'any',
+    'oauth.**': 'any',
+    'profiles.**': 'any',
+    'scratch.**': 'any',
+    version: 'any',
+    auth: ['dummy', 'oauth'],
+  },
+  hostName: hubHost,
+  worksWithoutHostName: true,
+  validate,
+  render,
+})
+
+function hubHost(spec: ClusterSpec, { host }: Settings): string | undefined {
+  return host ?? defaultHostName(spec, 'jupyter')
+}
+
+function validate(context: ValidationContext, settings: Settings): readonly FileProblem[] {
+  const { spec } = context
+  const { auth, oauth } = settings
+  const problems: FileProblem[] = []
+  const report = (path: Path, what: string, remedy: string) =>
+    problems.push(incompatible(context, at('jupyterhub', ...path), what, remedy))
+  // The chart looks up its existing token in the cluster, and Argo CD renders charts without cluster access.
+  if (spec.gitops.engine === 'argocd')
+    report([], "Argo CD would keep regenerating JupyterHub's token and restarting the hub", 'Use Flux or Fleet.')
+  if (auth === 'oauth' && oauth === undefined)
+    report(['auth'], '`auth: oauth` needs an OAuth provider', "Add `oauth` with the provider's endpoints.")
+  if (auth !== 'oauth' && oauth !== undefined)
+    report(['oauth'], `\`oauth\` has no effect with \`auth: ${auth}\``, 'Set `auth: oauth`, or remove `oauth`.')
+  if (oauth !== undefined && (hubHost(spec, settings) === undefined || ingressProvider(spec) === undefined))
+    report(
+      ['oauth'],
+      'the OAuth callback needs a host name, and none is served for JupyterHub',
+      'Add `host` and an ingress controller such as `traefik`.',
+    )
+  if (!context.hasDefaultStorageClass)
+    report(
+      [],
+      "there is no default storage class, so the hub's volume would stay pending",
+      'Set `default: true` on one storage class.',
+    )
+  return problems
+}
+
 type Profile = Settings['profiles'][number]
 
 /** Where images have the home of their user; one that has it elsewhere is told. */
@@ -37,22 +161,22 @@ const CREDENTIALS = {
  * @see https://z2jh.jupyter.org/en/stable/resources/reference.html
  * @see https://github.com/jupyterhub/zero-to-jupyterhub-k8s/issues/3202 for its network policy with Cilium
  */
-export function jupyterhub(spec: ClusterSpec, wanted: Settings): readonly Component[] {
-  const { auth, authSecret = `jupyterhub-${auth}`, profiles } = wanted
+function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
+  const { auth, authSecret = `jupyterhub-${auth}`, profiles } = settings
   const credential = CREDENTIALS[auth === 'oauth' ? 'oauth' : 'dummy']
-  const idleSeconds = durationSeconds(wanted.cullAfter)
-  const host = jupyterHost(spec)
-  const chart = engineChart(spec, 'jupyterhub', {
+  const idleSeconds = durationSeconds(settings.cullAfter)
+  const host = hubHost(spec, settings)
+  const chart = engineChart(spec, CHART, {
     name: 'jupyterhub',
     namespace: 'jupyter',
-    version: wanted.version,
+    version: settings.version,
     values: {
       hub: {
         existingSecret: authSecret,
         config: {
-          ...authenticator(spec, wanted),
+          ...authenticator(spec, settings),
           // Homes outlive people whom the hub forgets. Images that begin elsewhere would write where nothing is kept.
-          ...(wanted.home === undefined ? {} : { KubeSpawner: { delete_pvc: false, working_dir: HOME } }),
+          ...(settings.home === undefined ? {} : { KubeSpawner: { delete_pvc: false, working_dir: HOME } }),
         },
         // The chart allows every address, and Cilium counts none of a node among them: not even that of the API server.
         networkPolicy: { egress: [{}] },
@@ -65,7 +189,7 @@ export function jupyterhub(spec: ClusterSpec, wanted: Settings): readonly Compon
         // Its network policy does the same without a privileged container.
         cloudMetadata: { blockWithIptables: false },
         profileList: profiles.map((profile) => choice(spec, profile)),
-        ...volumes(wanted),
+        ...volumes(settings),
       },
       cull: { timeout: idleSeconds, every: Math.min(CULL_EVERY_S, idleSeconds) },
       // Every node would fetch every image, before anything else happens.
@@ -85,9 +209,10 @@ export function jupyterhub(spec: ClusterSpec, wanted: Settings): readonly Compon
 }
 
 /** Settings of the class that says who comes in. */
-function authenticator(spec: ClusterSpec, { oauth }: Settings): Readonly<Record<string, object>> {
+function authenticator(spec: ClusterSpec, settings: Settings): Readonly<Record<string, object>> {
+  const { oauth } = settings
   if (oauth === undefined) return { JupyterHub: { authenticator_class: 'dummy' } }
-  const host = jupyterHost(spec) ?? 'localhost'
+  const host = hubHost(spec, settings) ?? 'localhost'
   return {
     JupyterHub: { authenticator_class: 'generic-oauth' },
     GenericOAuthenticator: {

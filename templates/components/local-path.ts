@@ -1,11 +1,61 @@
-import type { Component, KubeObject } from '../../src/core/model/component.ts'
+import * as z from 'zod'
 import { extraDisks } from '../../src/core/extra-disk.ts'
+import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
+import { diskPurpose } from '../../src/core/spec/notation.ts'
 import { BUSYBOX } from './busybox.ts'
 import { engineObjects } from './engine-component.ts'
-import { storageClass } from './storage.ts'
+import { at, defineComponent } from './shared/definition.ts'
+import { componentSchema, storageClassName } from './shared/fields.ts'
+import { storageClass } from './shared/storage.ts'
 
-type Settings = NonNullable<ClusterSpec['components']['local-path']> & {
+function directorySchema(description: string, name: string) {
+  return componentSchema(description, {
+    class: storageClassName.default(name).describe('Name of the storage class.'),
+    default: z.boolean().default(false).describe('Make it the default storage class.'),
+    path: z
+      .string()
+      .regex(/^\/\S*[^/\s]$/, 'must be an absolute path below the root')
+      .default(`/var/lib/${name}`)
+      .describe('Directory on the nodes.'),
+    purpose: diskPurpose
+      .optional()
+      .describe(
+        'Use the extra disk with this `purpose`. It is formatted once, if it is empty, and mounted at `path`. Volumes are then created only on machines that have such a disk.',
+      ),
+  })
+}
+
+const schema = directorySchema(
+  'Volumes in a directory on the node. They are fast, but tie their pods to that node.',
+  'local-path',
+)
+const supported = { class: 'any', default: 'any', path: 'any', purpose: 'any' } as const
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly 'local-path'?: Settings | undefined
+    readonly scratch?: Settings | undefined
+  }
+}
+
+export const localPath = defineComponent('local-path', {
+  schema,
+  supported,
+  storageClasses: (settings) => [{ name: settings.class, default: settings.default, path: at('local-path') }],
+  renderShared,
+})
+
+/** A second class of the same provisioner, which `local-path` renders. */
+export const scratch = defineComponent('scratch', {
+  schema: directorySchema('Like `local-path`, in a second directory for disposable data.', 'scratch'),
+  supported,
+  storageClasses: (settings) => [{ name: settings.class, default: settings.default, path: at('scratch') }],
+})
+
+type Directory = Settings & {
   /** Machines with the further disk that its directory is on; absent when it is on the system disk of each. */
   readonly on?: readonly string[]
 }
@@ -23,17 +73,17 @@ const PROVISIONER = 'slipway.dev/local-path'
  * no repository.
  * @see https://github.com/rancher/local-path-provisioner
  */
-export function localPath({ components, machines }: ClusterSpec): readonly Component[] {
-  const wanted = [components['local-path'], components.scratch].flatMap((one): readonly Settings[] => {
+function renderShared({ components, machines }: ClusterSpec): readonly Component[] {
+  const directories = [components['local-path'], components.scratch].flatMap((one): readonly Directory[] => {
     if (one?.purpose === undefined) return one === undefined ? [] : [one]
     const has = (machine: Machine) => extraDisks(machine).some(({ purpose }) => purpose === one.purpose)
     return [{ ...one, on: machines.filter(has).map(({ name }) => name) }]
   })
-  if (wanted.length === 0) return []
-  return [engineObjects({ name: 'local-path', namespace: NAMESPACE, version: VERSION, objects: objects(wanted) })]
+  if (directories.length === 0) return []
+  return [engineObjects({ name: 'local-path', namespace: NAMESPACE, version: VERSION, objects: objects(directories) })]
 }
 
-function objects(wanted: readonly Settings[]): readonly KubeObject[] {
+function objects(directories: readonly Directory[]): readonly KubeObject[] {
   const labels = { 'app.kubernetes.io/name': NAME }
   const metadata = { name: NAME, namespace: NAMESPACE }
   const subjects = [{ kind: 'ServiceAccount', ...metadata }]
@@ -84,11 +134,11 @@ function objects(wanted: readonly Settings[]): readonly KubeObject[] {
       data: {
         'config.json': JSON.stringify({
           nodePathMap: [
-            { node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [...new Set(wanted.map(({ path }) => path))] },
+            { node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [...new Set(directories.map(({ path }) => path))] },
           ],
         }),
-        setup: `#!/bin/sh\nset -eu\n${onItsDisk(wanted)}mkdir -m 0777 -p "$VOL_DIR"\n`,
-        teardown: `#!/bin/sh\nset -eu\n${onItsDisk(wanted)}rm -rf "$VOL_DIR"\n`,
+        setup: `#!/bin/sh\nset -eu\n${onItsDisk(directories)}mkdir -m 0777 -p "$VOL_DIR"\n`,
+        teardown: `#!/bin/sh\nset -eu\n${onItsDisk(directories)}rm -rf "$VOL_DIR"\n`,
         // With a full disk, deleting volumes is what helps.
         'helperPod.yaml': JSON.stringify({
           apiVersion: 'v1',
@@ -112,7 +162,7 @@ function objects(wanted: readonly Settings[]): readonly KubeObject[] {
         template: { metadata: { labels }, spec: podSpec() },
       },
     },
-    ...wanted.map((one) => ({
+    ...directories.map((one) => ({
       ...storageClass({
         name: one.class,
         provisioner: PROVISIONER,
@@ -132,8 +182,8 @@ function objects(wanted: readonly Settings[]): readonly KubeObject[] {
  * from before there was a disk.
  * @see https://man7.org/linux/man-pages/man5/proc_pid_mountinfo.5.html
  */
-function onItsDisk(wanted: readonly Settings[]): string {
-  const paths = wanted.filter(({ on }) => on !== undefined).map(({ path }) => path)
+function onItsDisk(directories: readonly Directory[]): string {
+  const paths = directories.filter(({ on }) => on !== undefined).map(({ path }) => path)
   if (paths.length === 0) return ''
   return `folder=\${VOL_DIR%/*}
 [ -e "$VOL_DIR" ] || case "$folder" in ${paths.join(' | ')})

@@ -1,10 +1,13 @@
-import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import { yamlDocument } from '../../src/core/manifest.ts'
+import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
-import { claim } from './storage.ts'
+import type { Chart } from './shared/chart.ts'
+import { claim } from './shared/storage.ts'
 
 type Settings = NonNullable<ClusterSpec['components']['monitoring']>
+
+const ALLOY_CHART: Chart = { name: 'alloy', repository: 'https://grafana.github.io/helm-charts', version: '1.16.0' }
 
 const VERSION = '3.7.8'
 const IMAGE = `docker.io/grafana/loki:${VERSION}`
@@ -19,8 +22,8 @@ const WITHOUT_VOLUME = '5Gi'
 export const LOKI = `http://loki:${PORT}`
 
 /** What containers print: Alloy on every node reads it, one Loki keeps it for as long as metrics are kept. */
-export function logs(spec: ClusterSpec, namespace: string, wanted: Settings): readonly Component[] {
-  const loki = engineObjects({ name: 'loki', namespace, version: VERSION, objects: lokiObjects(namespace, wanted) })
+export function logs(spec: ClusterSpec, namespace: string, settings: Settings): readonly Component[] {
+  const loki = engineObjects({ name: 'loki', namespace, version: VERSION, objects: lokiObjects(namespace, settings) })
   return [loki, alloy(spec, namespace, loki.name)]
 }
 
@@ -133,7 +136,7 @@ const SETTINGS = yamlDocument({
 const POSITIONS = '/var/lib/alloy-logs'
 
 function alloy(spec: ClusterSpec, namespace: string, loki: string): Component {
-  return engineChart(spec, 'alloy', {
+  return engineChart(spec, ALLOY_CHART, {
     name: 'alloy',
     namespace,
     version: undefined,

@@ -1,21 +1,59 @@
+import * as z from 'zod'
+import { environmentOf } from '../../src/core/distributions/registry.ts'
 import type { Component } from '../../src/core/model/component.ts'
+import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { servicePool } from '../../src/core/spec/exposure.ts'
+import { addressRange } from '../../src/core/spec/notation.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
+import type { Chart } from './shared/chart.ts'
+import { ALL_SETTINGS, at, defineComponent, incompatible, type ValidationContext } from './shared/definition.ts'
+import { componentSchema } from './shared/fields.ts'
+
+export const CHART: Chart = { name: 'metallb', repository: 'https://metallb.github.io/metallb', version: '0.16.1' }
+
+const schema = componentSchema('MetalLB, which assigns addresses to Services of type LoadBalancer.', {
+  addresses: z.array(addressRange).min(1).max(32).describe('Address ranges inside the LAN and outside its DHCP range.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly metallb?: Settings | undefined
+  }
+}
+
+export const metallb = defineComponent('metallb', {
+  schema,
+  chart: CHART,
+  supported: ALL_SETTINGS,
+  validate,
+  render,
+})
+
+function validate(context: ValidationContext): readonly FileProblem[] {
+  if (environmentOf(context.spec).proxyMode !== 'ipvs') return []
+  return [
+    incompatible(
+      context,
+      at('metallb'),
+      "with kube-proxy in ipvs mode, every node answers ARP requests for MetalLB's addresses",
+      'Set `proxyMode: nftables` under `kubernetes`.',
+    ),
+  ]
+}
 
 const NAMESPACE = 'metallb-system'
 const API = 'metallb.io/v1beta1'
 
 /** MetalLB with one pool that it announces on the LAN by ARP. */
-export function metallb(
-  spec: ClusterSpec,
-  wanted: NonNullable<ClusterSpec['components']['metallb']>,
-): readonly Component[] {
+function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   return [
-    engineChart(spec, 'metallb', {
+    engineChart(spec, CHART, {
       name: 'metallb',
       namespace: NAMESPACE,
-      version: wanted.version,
+      version: settings.version,
       values: {
         // Both are for BGP.
         frrk8s: { enabled: false },

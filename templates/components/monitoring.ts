@@ -1,21 +1,59 @@
+import * as z from 'zod'
 import type { Component } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { grafanaHost } from '../../src/core/spec/exposure.ts'
+import { duration, hostName } from '../../src/core/spec/notation.ts'
 import { engineChart } from './engine-component.ts'
-import { hostRoute } from './gateway.ts'
 import { LOKI, logs } from './logs.ts'
-import { claim } from './storage.ts'
+import type { Chart } from './shared/chart.ts'
+import { at, checkVolumeClass, defineComponent } from './shared/definition.ts'
+import { componentSchema, volume } from './shared/fields.ts'
+import { defaultHostName, hostRoute } from './shared/routing.ts'
+import { claim } from './shared/storage.ts'
+
+const CHART: Chart = {
+  name: 'kube-prometheus-stack',
+  repository: 'https://prometheus-community.github.io/helm-charts',
+  version: '88.5.3',
+}
+
+const schema = componentSchema('Prometheus, Alertmanager and Grafana.', {
+  retention: duration.default('360h').describe('How long to retain metrics and logs.'),
+  storage: volume
+    .optional()
+    .describe('Volume for metrics. Logs get a second one of the same size. By default neither is persisted.'),
+  host: hostName.optional().describe("Grafana's host name."),
+  logs: z.enum(['none', 'loki']).default('none').describe('Also collect container logs.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly monitoring?: Settings | undefined
+  }
+}
+
+export const monitoring = defineComponent('monitoring', {
+  schema,
+  chart: CHART,
+  supported: { host: 'any', logs: 'any', retention: 'any', 'storage.**': 'any', version: 'any' },
+  hostName: grafanaHost,
+  worksWithoutHostName: true,
+  validate: (context, { storage }) => checkVolumeClass(context, at('monitoring', 'storage'), storage),
+  render,
+})
+
+function grafanaHost(spec: ClusterSpec, { host }: Settings): string | undefined {
+  return host ?? defaultHostName(spec, 'grafana')
+}
 
 const NAMESPACE = 'monitoring'
 const SECRET = 'grafana'
 
 /** Prometheus, Alertmanager and Grafana by their common chart, and logs beside them. */
-export function monitoring(
-  spec: ClusterSpec,
-  wanted: NonNullable<ClusterSpec['components']['monitoring']>,
-): readonly Component[] {
-  const { storage, retention } = wanted
-  const collected = wanted.logs === 'none' ? [] : logs(spec, NAMESPACE, wanted)
+function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
+  const { storage, retention } = settings
+  const collected = settings.logs === 'none' ? [] : logs(spec, NAMESPACE, settings)
   // Everybody's monitors are read, not only those that come with this chart.
   const ofAll = Object.fromEntries(
     ['serviceMonitor', 'podMonitor', 'rule', 'probe', 'scrapeConfig'].map((kind) => [
@@ -23,10 +61,10 @@ export function monitoring(
       false,
     ]),
   )
-  const chart = engineChart(spec, 'kube-prometheus-stack', {
+  const chart = engineChart(spec, CHART, {
     name: 'monitoring',
     namespace: NAMESPACE,
-    version: wanted.version,
+    version: settings.version,
     values: {
       // They answer on their own host only, and an alarm would say for ever that they are down.
       ...Object.fromEntries(
@@ -58,7 +96,7 @@ export function monitoring(
       },
     ],
   })
-  const host = grafanaHost(spec)
+  const host = grafanaHost(spec, settings)
   if (host === undefined) return [chart, ...collected]
   const grafana = { name: chart.name, namespace: chart.namespace, host, service: `${chart.name}-grafana`, port: 80 }
   return [chart, ...hostRoute(spec, grafana), ...collected]

@@ -1,16 +1,62 @@
+import * as z from 'zod'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
+import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
+import type { Chart } from './shared/chart.ts'
+import { at, checkVolumeClass, defineComponent, incompatible, type ValidationContext } from './shared/definition.ts'
+import { componentSchema, databaseFields, EXPOSE_WITH_TCP_ROUTE, volume } from './shared/fields.ts'
 
-type Settings = NonNullable<ClusterSpec['components']['postgresql']>
+const CHART: Chart = {
+  name: 'cloudnative-pg',
+  repository: 'https://cloudnative-pg.github.io/charts',
+  version: '0.29.0',
+}
+
+const schema = componentSchema('PostgreSQL, managed by the CloudNativePG operator.', {
+  ...databaseFields,
+  storage: volume.optional().describe('Data volume. A spec without one is rejected.'),
+  instances: z.int().min(1).max(9).default(1).describe('Number of instances, including the primary.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly postgresql?: Settings | undefined
+  }
+}
+
+export const postgresql = defineComponent('postgresql', {
+  schema,
+  chart: CHART,
+  supported: { instances: 'any', namespace: 'any', secret: 'any', 'storage.**': 'any', version: 'any' },
+  alternatives: { host: EXPOSE_WITH_TCP_ROUTE },
+  validate,
+  renderShared: (spec) =>
+    spec.components.postgresql === undefined && spec.components.authentik === undefined ? [] : [databaseOperator(spec)],
+  render: (_spec, settings) => [renderDatabase(settings)],
+})
+
+function validate(context: ValidationContext, { storage }: Settings): readonly FileProblem[] {
+  if (storage !== undefined) return checkVolumeClass(context, at('postgresql', 'storage'), storage)
+  return [
+    incompatible(
+      context,
+      at('postgresql'),
+      'PostgreSQL needs a volume',
+      'Add a volume, for example `storage: { size: 20Gi }`.',
+    ),
+  ]
+}
 
 /** The role and database that are made for applications. */
 const APP = 'app'
 const OPERATOR = 'cloudnative-pg'
 
 /** The operator that looks after every database of the cluster. */
-export function databaseOperator(spec: ClusterSpec): Component {
-  return engineChart(spec, 'cloudnative-pg', {
+function databaseOperator(spec: ClusterSpec): Component {
+  return engineChart(spec, CHART, {
     name: OPERATOR,
     namespace: 'cnpg-system',
     version: spec.components.postgresql?.version,
@@ -24,8 +70,8 @@ export function databaseOperator(spec: ClusterSpec): Component {
  * PostgreSQL by the CloudNativePG operator, in a namespace of its own. Applications reach it as `postgresql-rw`. Without a
  * Secret of the spec's the operator makes a password, in the Secret `postgresql-app`.
  */
-export function postgresql(wanted: Settings): Component {
-  const { namespace = 'postgresql', secret, storage, instances } = wanted
+function renderDatabase(settings: Settings): Component {
+  const { namespace = 'postgresql', secret, storage, instances } = settings
   return database({
     name: 'postgresql',
     namespace,
@@ -57,8 +103,8 @@ interface Database extends Pick<Component, 'name' | 'namespace' | 'credentials'>
 }
 
 /** Servers of one database, kept when the component goes. */
-export function database({ name, namespace, credentials = [], ...wanted }: Database): Component {
-  const { instances, storage, initdb, parameters } = wanted
+export function database({ name, namespace, credentials = [], ...settings }: Database): Component {
+  const { instances, storage, initdb, parameters } = settings
   const cluster: KubeObject = {
     apiVersion: 'postgresql.cnpg.io/v1',
     kind: 'Cluster',

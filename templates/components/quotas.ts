@@ -1,16 +1,51 @@
+import * as z from 'zod'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { cpuQuantity, dnsLabel, memoryQuantity } from '../../src/core/spec/notation.ts'
 import { engineObjects } from './engine-component.ts'
+import { ALL_SETTINGS, defineComponent } from './shared/definition.ts'
 
-type Quotas = NonNullable<ClusterSpec['components']['quotas']>
+const schema = z
+  .record(
+    dnsLabel,
+    z.strictObject({
+      cpu: cpuQuantity.optional().describe('Total CPU requests.'),
+      memory: memoryQuantity.optional().describe('Total memory requests.'),
+      gpus: z.int().min(0).max(1000).optional().describe('Total number of GPUs.'),
+      pods: z.int().min(0).max(10_000).optional().describe('Number of pods.'),
+      defaults: z
+        .strictObject({
+          cpu: cpuQuantity.optional().describe('CPU limit for containers that set none.'),
+          memory: memoryQuantity.optional().describe('Memory limit for containers that set none.'),
+        })
+        .optional()
+        .describe('Container defaults, as a LimitRange.'),
+    }),
+  )
+  .optional()
+  .describe('A ResourceQuota and a LimitRange per namespace.')
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly quotas?: Settings | undefined
+  }
+}
+
+export const quotas = defineComponent('quotas', {
+  schema,
+  supported: ALL_SETTINGS,
+  render,
+})
 
 /** What the pods of a namespace may ask for together, and what one gets that asks for nothing. */
-export function quotas(wanted: Quotas): readonly Component[] {
-  const objects = Object.entries(wanted).flatMap(([namespace, quota]) => limits(namespace, quota))
+function render(_spec: ClusterSpec, settings: Settings): readonly Component[] {
+  const objects = Object.entries(settings).flatMap(([namespace, quota]) => limits(namespace, quota))
   return objects.length === 0 ? [] : [engineObjects({ name: 'quotas', namespace: 'default', version: '1', objects })]
 }
 
-function limits(namespace: string, { cpu, memory, gpus, pods, defaults }: Quotas[string]): readonly KubeObject[] {
+function limits(namespace: string, { cpu, memory, gpus, pods, defaults }: Settings[string]): readonly KubeObject[] {
   const metadata = { name: 'slipway', namespace }
   const hard = present({
     'requests.cpu': cpu,

@@ -1,24 +1,88 @@
+import * as z from 'zod'
 import type { Component } from '../../src/core/model/component.ts'
+import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { loadBalancerProvider } from '../../src/core/spec/exposure.ts'
+import { dnsLabel, hostName, ipAddress, port } from '../../src/core/spec/notation.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
+import type { Chart } from './shared/chart.ts'
+import { at, defineComponent, incompatible, type ValidationContext } from './shared/definition.ts'
+import { componentSchema } from './shared/fields.ts'
 
-type Settings = NonNullable<ClusterSpec['components']['traefik']>
+const CHART: Chart = { name: 'traefik', repository: 'https://traefik.github.io/charts', version: '41.3.0' }
+
+const tcpEntry = z.strictObject({
+  name: dnsLabel.describe('Name of the entry point.'),
+  port: port.describe('Port to listen on.'),
+  service: dnsLabel.describe('Backend Service.'),
+  namespace: dnsLabel.describe('Namespace of the Service.'),
+  servicePort: port.optional().describe('Port of the Service. Defaults to `port`.'),
+  host: hostName.optional().describe('Match only this TLS server name (SNI). By default, all connections match.'),
+})
+
+const schema = componentSchema('Traefik as ingress and gateway controller.', {
+  replicas: z.int().min(1).max(20).default(1).describe('Replicas.'),
+  address: ipAddress.optional().describe('LoadBalancer address.'),
+  tcp: z.array(tcpEntry).max(50).default([]).describe('TCP entry points, each with an IngressRouteTCP.'),
+  gatewayApi: z.boolean().default(false).describe('Also serve the Gateway API.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly traefik?: Settings | undefined
+  }
+}
+
+export const traefik = defineComponent('traefik', {
+  schema,
+  chart: CHART,
+  supported: { address: 'any', replicas: 'any', 'tcp.**': 'any', version: 'any', gatewayApi: [false] },
+  loadBalancerService: (_spec, { address }) => ({ name: 'Traefik', path: at('traefik'), address }),
+  validate,
+  renderLast: tcpRoutes,
+  render: (spec, settings) => [renderComponent(spec, settings)],
+})
+
+/** The chart's default entry points. */
+const BUILT_IN = { names: ['web', 'websecure', 'traefik', 'metrics'], ports: [80, 443] }
+/** Kubernetes' limit for the name of a port. */
+const MAX_PORT_NAME_LENGTH = 15
+
+function validate(context: ValidationContext, { tcp }: Settings): readonly FileProblem[] {
+  return tcp.flatMap((entry, i) => {
+    const earlier = tcp.slice(0, i)
+    const report = (what: string, remedy: string) => [
+      incompatible(context, at('traefik', 'tcp', i), what, remedy, 'value'),
+    ]
+    if (BUILT_IN.names.includes(entry.name) || earlier.some((other) => other.name === entry.name))
+      return report(`an entry point named "${entry.name}" already exists`, 'Choose another `name`.')
+    if (entry.name.length > MAX_PORT_NAME_LENGTH)
+      return report(
+        `"${entry.name}" is longer than ${MAX_PORT_NAME_LENGTH} characters, the limit for a port name`,
+        'Choose a shorter `name`.',
+      )
+    if (BUILT_IN.ports.includes(entry.port) || earlier.some((other) => other.port === entry.port))
+      return report(`port ${entry.port} is already used by another entry point`, 'Choose another `port`.')
+    return []
+  })
+}
 
 const NAMESPACE = 'traefik'
 /** Ports inside the pod, where Traefik may not open those below 1024, and has some for itself. */
 const FIRST_INNER_PORT = 20_000
 
 /** Traefik by its chart, as the class of Ingresses that name none. */
-export function traefik(spec: ClusterSpec, wanted: Settings): Component {
-  const { address, tcp } = wanted
+function renderComponent(spec: ClusterSpec, settings: Settings): Component {
+  const { address, tcp } = settings
   const giver = loadBalancerProvider(spec)
-  return engineChart(spec, 'traefik', {
+  return engineChart(spec, CHART, {
     name: 'traefik',
     namespace: NAMESPACE,
-    version: wanted.version,
+    version: settings.version,
     values: {
-      deployment: { replicas: wanted.replicas },
+      deployment: { replicas: settings.replicas },
       ingressClass: { enabled: true, isDefaultClass: true },
       ...(address === undefined ? {} : { service: { annotations: askedAddress(giver, address) } }),
       ...(tcp.length === 0
@@ -37,7 +101,7 @@ export function traefik(spec: ClusterSpec, wanted: Settings): Component {
 }
 
 /** Routes of the TCP entry points, each beside the Service that it leads to. */
-export function tcpRoutes(spec: ClusterSpec): readonly Component[] {
+function tcpRoutes(spec: ClusterSpec): readonly Component[] {
   const entries = spec.components.traefik?.tcp ?? []
   if (entries.length === 0) return []
   return [

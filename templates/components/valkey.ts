@@ -1,10 +1,35 @@
+import type * as z from 'zod'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { memoryMebibytes } from '../../src/core/spec/quantity.ts'
 import { engineObjects } from './engine-component.ts'
-import { claim } from './storage.ts'
+import { at, checkVolumeClass, defineComponent } from './shared/definition.ts'
+import { componentSchema, databaseFields, EXPOSE_WITH_TCP_ROUTE, volume } from './shared/fields.ts'
+import { claim } from './shared/storage.ts'
 
-type Settings = NonNullable<ClusterSpec['components']['valkey']>
+const schema = componentSchema('Valkey, a Redis-compatible key-value store.', {
+  ...databaseFields,
+  storage: volume
+    .optional()
+    .describe(
+      'Data volume. Data is limited to a quarter of its size. Without it, Valkey is a cache that is empty after a restart.',
+    ),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly valkey?: Settings | undefined
+  }
+}
+
+export const valkey = defineComponent('valkey', {
+  schema,
+  supported: { namespace: 'any', secret: 'any', 'storage.**': 'any' },
+  alternatives: { host: EXPOSE_WITH_TCP_ROUTE },
+  validate: (context, { storage }) => checkVolumeClass(context, at('valkey', 'storage'), storage),
+  render: (_spec, settings) => [renderServer(settings)],
+})
 
 const VERSION = '8.1.4'
 const IMAGE = `docker.io/valkey/valkey:${VERSION}-alpine`
@@ -20,8 +45,8 @@ const DATA = '/data'
  * in a Secret that the repository holds sealed; the server reads it when it starts, from a file, so that it is in no argument
  * and no environment.
  */
-export function valkey(wanted: Settings): Component {
-  const { namespace = 'valkey', secret = 'valkey', storage } = wanted
+function renderServer(settings: Settings): Component {
+  const { namespace = 'valkey', secret = 'valkey', storage } = settings
   return engineObjects({
     name: 'valkey',
     namespace,

@@ -25,7 +25,7 @@ import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { digest } from '../../src/core/canonical.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 

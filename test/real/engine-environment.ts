@@ -20,13 +20,13 @@ import { systemClock } from '../../runner/clients/system-clock.ts'
 import type { OpensshControl } from '../../sim/git/git-server.ts'
 import { type SimGithub, simGithub } from '../../sim/github/server.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
-import { CHARTS } from '../../src/core/catalog/catalog.ts'
+import { CHART as METALLB_CHART } from '../../templates/components/metallb.ts'
 import type { Facts } from '../../src/core/model/facts.ts'
 import { noFacts } from '../../src/core/model/facts.ts'
 import { clusterFile } from '../../src/core/layout.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import type { PlannedStep, Step, StepKind } from '../../src/core/model/step.ts'
 import type { RecordedKey } from '../../src/core/rotation/deploy-key.ts'
 import { githubForge } from '../../src/forge/github/index.ts'
@@ -242,7 +242,7 @@ export async function engineEnvironment(options: EngineEnvironmentOptions): Prom
 /** The node has the API server's address. Its machine is never contacted, so nothing listens on port 9. */
 function specTextOf({ gitops, mirrors }: EngineEnvironmentOptions, mirror: string, { host, port }: LocalApi): string {
   const charts = [
-    `'${CHARTS.metallb.repository}': '${mirror}/metallb'`,
+    `'${METALLB_CHART.repository}': '${mirror}/metallb'`,
     ...(mirrors.charts === undefined ? [] : [`'${mirrors.charts}': '${mirror}'`]),
   ]
   const manifests = mirrors.manifests === undefined ? '' : `    manifests: { '${mirrors.manifests}': '${mirror}' }\n`

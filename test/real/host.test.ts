@@ -17,7 +17,7 @@ import { systemClock } from '../../runner/clients/system-clock.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { noFacts } from '../../src/core/model/facts.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
-import { parseClusterSpec } from '../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import { hostContract, type HostUnderTest } from '../contract/host-contract.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 

@@ -1,7 +1,7 @@
 import { pack } from '../../sim/mirror/archive.ts'
-import { CHARTS } from '../../src/core/catalog/catalog.ts'
+import { CHART as METALLB_CHART } from '../../templates/components/metallb.ts'
 
-const { version } = CHARTS.metallb
+const { version } = METALLB_CHART
 const definition = (kind: string, plural: string): string => `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: { name: ${plural}.metallb.io }

@@ -1,7 +1,7 @@
 import { clusterFile } from '../../../src/core/layout.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { RotationTaskRequest, type SignedRotation } from '../../../src/core/model/wire.ts'
 import { rotationText, verifySignature } from '../../../src/secrets/signing.ts'
 import { appliedCommit, type Acceptance } from './accept-job.ts'

@@ -26,8 +26,8 @@ import {
   parseInterface,
   subnetOf,
 } from '../../core/spec/ipv4.ts'
-import { schemaFiles } from '../../core/spec/json-schema.ts'
-import { parseClusterSpec } from '../../core/spec/parse.ts'
+import { schemaFiles } from '../../blueprint/schemas.ts'
+import { parseClusterSpec } from '../../blueprint/spec.ts'
 import { placeOnDisk } from '../../forge/local/working-copy.ts'
 import { newAgeKey } from '../../secrets/age.ts'
 import { parseConfigFile, findRule } from '../../secrets/sops/index.ts'

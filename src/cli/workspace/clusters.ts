@@ -5,7 +5,7 @@ import { clusterFile, clusterMisnamed, clusterOfFile } from '../../core/layout.t
 import { type FileProblem, Problem } from '../../core/model/problem.ts'
 import type { ClusterSpec, Repository } from '../../core/spec/cluster-spec.ts'
 import { collisions, type ClusterText } from '../../core/spec/collisions.ts'
-import { parseClusterSpec } from '../../core/spec/parse.ts'
+import { parseClusterSpec } from '../../blueprint/spec.ts'
 import { localForge, LOCAL } from '../../forge/local/index.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import { openWorkingCopy, pathsOnDisk, type WorkingCopy } from '../../forge/local/working-copy.ts'

@@ -165,53 +165,6 @@ export const IMAGES: Readonly<Record<string, Image>> = {
   },
 }
 
-interface Chart {
-  readonly repository: string
-  readonly version: string
-}
-
-/** Charts that components are made of, under their own names; newest releases whose values the templates know. */
-export const CHARTS = {
-  alloy: { repository: 'https://grafana.github.io/helm-charts', version: '1.16.0' },
-  // Its database takes each release (2026.8) after the one before, and none again: the next one here is the next one there.
-  authentik: { repository: 'https://charts.goauthentik.io', version: '2026.8.0' },
-  'ceph-csi-cephfs': { repository: 'https://ceph.github.io/csi-charts', version: '3.17.1' },
-  'cert-manager': { repository: 'https://charts.jetstack.io', version: 'v1.21.1' },
-  'cloudnative-pg': { repository: 'https://cloudnative-pg.github.io/charts', version: '0.29.0' },
-  'csi-driver-nfs': { repository: 'https://kubernetes-csi.github.io/csi-driver-nfs', version: '4.13.6' },
-  'external-dns': { repository: 'https://kubernetes-sigs.github.io/external-dns/', version: '1.21.1' },
-  'gpu-operator': { repository: 'https://helm.ngc.nvidia.com/nvidia', version: 'v26.7.0' },
-  jupyterhub: { repository: 'https://hub.jupyter.org/helm-chart/', version: '4.4.0' },
-  'kube-prometheus-stack': { repository: 'https://prometheus-community.github.io/helm-charts', version: '88.5.3' },
-  metallb: { repository: 'https://metallb.github.io/metallb', version: '0.16.1' },
-  'metrics-server': { repository: 'https://kubernetes-sigs.github.io/metrics-server/', version: '3.13.1' },
-  rancher: { repository: 'https://releases.rancher.com/server-charts/stable', version: '2.15.0' },
-  'tailscale-operator': { repository: 'https://pkgs.tailscale.com/helmcharts', version: '1.102.3' },
-  traefik: { repository: 'https://traefik.github.io/charts', version: '41.3.0' },
-} as const satisfies Readonly<Record<string, Chart>>
-
-/** The newest Kubernetes minor that `kubeVersion` in Rancher's chart allows, by Rancher minor. */
-export const RANCHER_NEWEST_KUBERNETES: Readonly<Record<string, string>> = { '2.15': '1.36' }
-
-export type ChartName = keyof typeof CHARTS
-
-/**
- * The version of a chart that a spec means: the known one when it names none, and its own when the values of the known one
- * fit it too, which they do within a major, and below 1.0 within a minor. `undefined` when they may not.
- */
-export function chartVersion(chart: ChartName, asked: string | undefined): string | undefined {
-  const known = CHARTS[chart].version
-  if (asked === undefined) return known
-  const plain = asked.replace(/^v/, '')
-  if (seriesOf(plain) !== seriesOf(known.replace(/^v/, '')) || plain.split('.').length !== 3) return undefined
-  return known.startsWith('v') ? `v${plain}` : plain
-}
-
-function seriesOf(version: string): string {
-  const [major = '', minor = ''] = version.split('.')
-  return major === '0' ? `0.${minor}` : major
-}
-
 /**
  * Drivers that the GPU operator of this release has containers of, newest first. 580 is the last branch for Maxwell, Pascal and
  * Volta.

@@ -21,6 +21,8 @@ export interface Distribution<K extends Kubernetes = Kubernetes> {
   matchesKubelet(kubeletVersion: string): boolean
   /** True if the distribution ships the add-on and the spec does not disable it. */
   bundles(kubernetes: K, addon: BundledAddon): boolean
+  /** Properties of the cluster that components adapt to. */
+  environment(kubernetes: K): ClusterEnvironment
 
   /** Errors that prevent a plan. Called only if all nodes run this distribution. */
   preflight(context: PlanContext<K>): readonly ProblemFields[]
@@ -49,6 +51,17 @@ export interface Distribution<K extends Kubernetes = Kubernetes> {
 
   readonly certificates: CertificateRules
   readonly removal: RemovalRules<K>
+}
+
+export interface ClusterEnvironment {
+  /** kube-proxy's mode. Absent if the spec cannot choose it. */
+  readonly proxyMode?: 'iptables' | 'nftables' | 'ipvs'
+  /** True if the kubelets' serving certificates are known to be self-signed. */
+  readonly selfSignedKubeletCertificates?: boolean
+  /** A proxy to the API servers on every node. Pods that use it keep working while the API endpoint is down. */
+  readonly localApiServer?: { readonly host: string; readonly port: number }
+  /** MTU of the network between nodes, if that is not the LAN. */
+  readonly nodeMtu?: number
 }
 
 /** Fields that the init steps of all distributions share. */

@@ -1,5 +1,5 @@
 import type { ClusterSpec, Kubernetes } from '../spec/cluster-spec.ts'
-import type { Distribution } from './distribution.ts'
+import type { BundledAddon, ClusterEnvironment, Distribution } from './distribution.ts'
 import { k3s } from './k3s/index.ts'
 import { kubeadm } from './kubeadm/index.ts'
 import { kubespray } from './kubespray/index.ts'
@@ -13,4 +13,13 @@ export const distributions: {
 /** The distribution of a spec. Pass its methods only that spec, or a context built from it. */
 export function distributionOf({ kubernetes }: Pick<ClusterSpec, 'kubernetes'>): Distribution {
   return distributions[kubernetes.distribution]
+}
+
+/** True if the spec's distribution ships the add-on and the spec does not disable it. */
+export function isBundled(spec: Pick<ClusterSpec, 'kubernetes'>, addon: BundledAddon): boolean {
+  return distributionOf(spec).bundles(spec.kubernetes, addon)
+}
+
+export function environmentOf(spec: Pick<ClusterSpec, 'kubernetes'>): ClusterEnvironment {
+  return distributionOf(spec).environment(spec.kubernetes)
 }

@@ -1,5 +1,5 @@
 import type { KeyType } from '../rotation/key-type.ts'
-import type { ComponentSettings } from './document/component-settings.ts'
+import type { ComponentSettings } from './component-settings.ts'
 
 /**
  * What a cluster file asks for, after parsing: ranges and lists expanded, defaults filled in, units turned into

@@ -1,7 +1,5 @@
 import * as z from 'zod'
-import { CLUSTER_SCHEMA_FILE, POLICY_SCHEMA_FILE } from '../layout.ts'
 import { policyDocument } from '../policy/policy.ts'
-import { clusterDocument } from './cluster-document.ts'
 
 /** Names the schemas; nothing is fetched from there. */
 const ID = 'https://slipway.dev/schema/v1alpha1'
@@ -26,31 +24,18 @@ export interface JsonSchema {
   readonly oneOf?: readonly JsonSchema[]
 }
 
-/** The JSON schema (draft 2020-12) of what a person writes in `cluster.yaml`: for editors, and for the reference page. */
-export function clusterJsonSchema(): JsonSchema {
-  return published('cluster', 'Slipway cluster', clusterDocument)
-}
-
-/** Likewise of `slipway.policy.yaml`. */
+/** The JSON schema of `slipway.policy.yaml`. */
 export function policyJsonSchema(): JsonSchema {
-  return published('policy', 'Slipway policy', policyDocument)
+  return publishSchema('policy', 'Slipway policy', policyDocument)
 }
 
-/** Both as files, by their path in a repository. */
-export function schemaFiles(): ReadonlyMap<string, string> {
-  const text = (schema: JsonSchema): string => `${JSON.stringify(schema, null, 1)}\n`
-  return new Map([
-    [CLUSTER_SCHEMA_FILE, text(clusterJsonSchema())],
-    [POLICY_SCHEMA_FILE, text(policyJsonSchema())],
-  ])
-}
-
-/** Whether a text is one of {@link schemaFiles}, of whichever release. */
+/** Whether a text is a schema file that Slipway wrote, of whichever release. */
 export function isSchemaOfOurs(text: string): boolean {
   return text.includes(`"${ID}/`)
 }
 
-function published(name: string, title: string, document: z.ZodType): JsonSchema {
+/** Converts a document schema to JSON Schema (draft 2020-12). */
+export function publishSchema(name: string, title: string, document: z.ZodType): JsonSchema {
   const { $schema, ...schema } = z.toJSONSchema(document, { io: 'input', reused: 'inline' })
   return { $schema, $id: `${ID}/${name}.schema.json`, title, ...schema } as JsonSchema
 }

@@ -3,11 +3,12 @@ import type { FileProblem } from '../model/problem.ts'
 import { checks } from './check/index.ts'
 import { type ClusterDocument, clusterDocument } from './cluster-document.ts'
 import type { ClusterSpec } from './cluster-spec.ts'
-import type { Assumed } from './draft.ts'
+import type { ComponentRegistry } from './component-registry.ts'
+import type { Assumed, Check } from './draft.ts'
 import { resolve, type SpecContext } from './resolve.ts'
 import { closestChoice, flatten, type FlatIssue, formProblems, nameKnownFields, valueAt } from './schema-problem.ts'
 import { type Path, readSource } from './source-text.ts'
-import { unsupported } from './support.ts'
+import { type SupportTable, supportTable, unsupported } from './support.ts'
 
 /** More are not read by anybody; the number of the rest is said. */
 export const MAX_PROBLEMS = 100
@@ -19,7 +20,6 @@ const LATER_CHECKS: ReadonlySet<string> = new Set(['compat.gateway-api', 'compat
 
 /** Results that are kept, the latest; a pull is read a dozen times, and most of its clusters are as they were. */
 const MAX_READ = 16
-const readBefore = new Map<string, Read>()
 
 interface Read {
   readonly spec?: ClusterSpec
@@ -32,21 +32,38 @@ interface Read {
  * @param file - Path in the repository, e.g. `clusters/home/cluster.yaml`; its folder must bear the cluster's name.
  * @returns The spec, only when there is no problem at all; the same value for the same text.
  */
-export function parseClusterSpec(text: string, file: string, context: SpecContext): Read {
-  const key = JSON.stringify([file, context, text])
-  const read = readBefore.get(key) ?? parse(text, file, context)
-  readBefore.delete(key)
-  readBefore.set(key, read)
-  const [oldest] = readBefore.keys()
-  if (readBefore.size > MAX_READ && oldest !== undefined) readBefore.delete(oldest)
-  return read
+export type SpecParser = (text: string, file: string, context: SpecContext) => Read
+
+interface Rules {
+  readonly schema: ReturnType<typeof clusterDocument>
+  readonly checks: readonly Check[]
+  readonly support: SupportTable
 }
 
-function parse(text: string, file: string, context: SpecContext): Read {
+/** Creates a parser that accepts the given components. */
+export function createSpecParser(components: ComponentRegistry): SpecParser {
+  const rules = {
+    schema: clusterDocument(components.schema),
+    checks: checks(components.check),
+    support: supportTable(components.support),
+  }
+  const cache = new Map<string, Read>()
+  return (text, file, context) => {
+    const key = JSON.stringify([file, context, text])
+    const read = cache.get(key) ?? parse(rules, text, file, context)
+    cache.delete(key)
+    cache.set(key, read)
+    const [oldest] = cache.keys()
+    if (cache.size > MAX_READ && oldest !== undefined) cache.delete(oldest)
+    return read
+  }
+}
+
+function parse(rules: Rules, text: string, file: string, context: SpecContext): Read {
   const read = readSource(text, file)
   if (!('source' in read)) return { problems: read.problems }
   const { source } = read
-  const { document, issues, origins, assumed } = parseLeniently(source.value)
+  const { document, issues, origins, assumed } = parseLeniently(rules, source.value)
   const problems = [...formProblems(issues, source)]
   if (document === undefined) return { problems: inOrder(problems) }
   const resolved = resolve(document, context, source, origins)
@@ -54,9 +71,13 @@ function parse(text: string, file: string, context: SpecContext): Read {
   const draft = { ...resolved.draft, complete: resolved.draft.complete && !dropped, assumed }
   problems.push(...resolved.problems)
   const applies = ({ code }: FileProblem): boolean => context.applied !== true || !LATER_CHECKS.has(code)
-  for (const check of checks) problems.push(...check(draft).filter(applies))
+  for (const check of rules.checks) problems.push(...check(draft).filter(applies))
   const places = new Set(problems.map(placeOf))
-  problems.push(...unsupported(draft, issues.flatMap(brokenPaths)).filter((problem) => !places.has(placeOf(problem))))
+  problems.push(
+    ...unsupported(rules.support, draft, issues.flatMap(brokenPaths)).filter(
+      (problem) => !places.has(placeOf(problem)),
+    ),
+  )
   return problems.length === 0 ? { spec: draft.spec, problems } : { problems: inOrder(problems) }
 }
 
@@ -96,14 +117,14 @@ interface Lenient {
  * The document, and the issues of the file as it is. Where there are some, the document is what remains after the broken
  * parts have been left out, so that one typo does not hide the other problems; `undefined` when too little remains.
  */
-function parseLeniently(value: unknown): Lenient {
+function parseLeniently({ schema }: Rules, value: unknown): Lenient {
   const rest = structuredClone(value)
   const origins = Array.from({ length: machineCount(value) }, (_, i) => i)
   const assumed = new Set<Assumed>()
   const misspelt: FlatIssue[] = []
   let first: readonly FlatIssue[] | undefined
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
-    const result = clusterDocument.safeParse(rest, { error: nameKnownFields })
+    const result = schema.safeParse(rest, { error: nameKnownFields })
     if (result.success) {
       const { data } = result
       const document = assumed.has('machines') ? { ...data, spec: { ...data.spec, machines: [] } } : data

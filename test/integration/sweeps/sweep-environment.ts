@@ -15,7 +15,7 @@ import { MIRROR_ADDRESS, type LanFaults } from '../../../sim/lan-world/lan-world
 import { simWorld } from '../../../sim/lan-world/world.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { acceleratedClock } from '../../support/fast-clock.ts'
 import { traceCrashPoints } from './crash-points.ts'
 

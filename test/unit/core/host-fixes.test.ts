@@ -4,7 +4,7 @@ import { digest } from '../../../src/core/canonical.ts'
 import { noFacts, type Facts, type HostFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
+import { componentSettings } from '../../../templates/components/index.ts'
 import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
 import { ALL_HOST_FIXES, earlierRecipes } from '../../../templates/machines/host-fixes.ts'
 import RELEASED from '../../golden/machines/recipe-digests-v1.json' with { type: 'json' }
@@ -92,7 +92,7 @@ describe('a fix that changes the containerd configuration', () => {
 
   test('does not turn a live change into a restart', () => {
     const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'] }
-    const changed = homeSpec({ components: components.parse({ cephfs }) })
+    const changed = homeSpec({ components: componentSettings.parse({ cephfs }) })
     expect(prepared(changed, facts)).toEqual(['cp-1', 'w-1', 'w-2'].map((name) => [name, 'live', 'unfixed']))
   })
 

@@ -6,7 +6,7 @@ import { addedRisk } from '../../../src/core/policy/risk.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { terminalPlan } from '../../../src/core/report/terminal.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
+import { componentSettings } from '../../../templates/components/index.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { applied, homeSpec, host, planOf, vm } from './plan-spec.ts'
 
@@ -231,7 +231,7 @@ describe('a running cluster', () => {
 
   test('a kernel module, as CephFS asks for, comes without a restart', () => {
     const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'] }
-    const plan = planOf(homeSpec({ components: components.parse({ cephfs }) }), facts)
+    const plan = planOf(homeSpec({ components: componentSettings.parse({ cephfs }) }), facts)
     expect(plan.machines.map(({ impact }) => impact)).toEqual(['live', 'live', 'live'])
   })
 

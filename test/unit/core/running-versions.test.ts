@@ -8,7 +8,7 @@ import { type Facts, type KubernetesFacts, noFacts } from '../../../src/core/mod
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { runningVersions, withBackupVersion, withBundleVersions } from '../../../src/core/catalog/running-versions.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { applied, homeSpec } from './plan-spec.ts'
 
 interface Written {

@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { storageClassWarnings } from '../../../src/core/storage-class.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
 import { homeSpec } from './plan-spec.ts'
 
 const classes = (wanted: object) => {
   const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'], ...wanted }
-  return componentsOf(homeSpec({ components: components.parse({ cephfs }) }))
+  return componentsOf(homeSpec({ components: componentSettings.parse({ cephfs }) }))
 }
 const words = (wanted: object) => storageClassWarnings({ before: classes({}), now: classes(wanted) })
 

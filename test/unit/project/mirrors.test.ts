@@ -4,7 +4,7 @@ import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import { mirrored } from '../../../src/core/mirror.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 
 /** The mirrors that the page names. */
 const MIRRORS = /^```yaml\n(spec:\n {2}mirrors:\n[\s\S]*?)^```/m.exec(

@@ -1,5 +1,5 @@
 import type { ClusterSpec, Cni, EngineName } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
+import { componentSettings } from '../../../templates/components/index.ts'
 
 /** A resolved spec of one control plane and two workers, for tests that start behind the parser. */
 export function sampleSpec(
@@ -89,7 +89,7 @@ export const ciliumWithEverything: Cni = {
 }
 
 /** Everything that a cluster can ask for by name, with every setting that changes what is rendered. */
-export const everyComponent = components.parse({
+export const everyComponent = componentSettings.parse({
   authentik: { host: 'auth.home.example.org' },
   cephfs: {
     fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11',

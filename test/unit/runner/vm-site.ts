@@ -18,7 +18,7 @@ import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import type { RunEventBody } from '../../../src/core/model/run-event.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
 import { acceleratedClock } from '../../support/fast-clock.ts'
 

@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 const host = 'auth.example.org'
 const componentsFor = (wanted: object) => {
-  const spec: ClusterSpec = { ...sampleSpec('flux'), components: components.parse({ traefik: {}, ...wanted }) }
+  const spec: ClusterSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ traefik: {}, ...wanted }) }
   return new Map(componentsOf(spec).map((component) => [component.name, component]))
 }
 const serversOf = (wanted: object) => {

@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Component, KubeObject } from '../../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
@@ -13,7 +12,7 @@ const specOf = (wanted: object, workers = 2): ClusterSpec => {
   return {
     ...spec,
     machines: spec.machines.slice(0, workers + 1),
-    components: components.parse({ cephfs: { ...CEPH, ...wanted } }),
+    components: componentSettings.parse({ cephfs: { ...CEPH, ...wanted } }),
   }
 }
 const driverOf = (spec: ClusterSpec): Component => componentsOf(spec).find(({ name }) => name === 'cephfs')!

@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { ciliumWithEverything, sampleSpec } from '../renderers/sample.ts'
 
 const objectsOf = (wanted: object) => {
-  const spec: ClusterSpec = { ...sampleSpec('flux', ciliumWithEverything), components: components.parse(wanted) }
+  const spec: ClusterSpec = { ...sampleSpec('flux', ciliumWithEverything), components: componentSettings.parse(wanted) }
   return componentsOf(spec).flatMap(({ source }) => (source.from === 'objects' ? source.objects : []))
 }
 

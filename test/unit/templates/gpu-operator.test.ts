@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import { parse as parseYaml } from 'yaml'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { host } from '../core/plan-spec.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
@@ -11,7 +10,7 @@ const GPUS: Gpus = { vendor: 'nvidia', count: 'all', driver: 'operator', driverB
 
 function valuesOf(wanted: object, ...gpus: readonly Partial<Gpus>[]) {
   const machines = gpus.map((change, at) => host(`gpu-${at}`, { gpus: { ...GPUS, ...change } }))
-  const spec: ClusterSpec = { ...sampleSpec('flux'), machines, components: components.parse(wanted) }
+  const spec: ClusterSpec = { ...sampleSpec('flux'), machines, components: componentSettings.parse(wanted) }
   const operator = componentsOf(spec).find(({ name }) => name === 'gpu-operator')
   return operator?.source.from === 'chart' ? operator.source.values : undefined
 }

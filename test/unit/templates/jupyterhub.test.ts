@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 const OAUTH = {
@@ -13,7 +12,11 @@ const OAUTH = {
 }
 
 const hubOf = (wanted: object, others: object = {}, change: Partial<ClusterSpec> = {}) => {
-  const spec = { ...sampleSpec('flux'), ...change, components: components.parse({ jupyterhub: wanted, ...others }) }
+  const spec = {
+    ...sampleSpec('flux'),
+    ...change,
+    components: componentSettings.parse({ jupyterhub: wanted, ...others }),
+  }
   const hub = componentsOf(spec).find(({ name }) => name === 'jupyterhub')!
   return { ...hub, values: hub.source.from === 'chart' ? hub.source.values : {} }
 }

@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 const componentsWith = (monitoring: object) => {
-  const spec: ClusterSpec = { ...sampleSpec('flux'), components: components.parse({ monitoring }) }
+  const spec: ClusterSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ monitoring }) }
   return new Map(componentsOf(spec).map((component) => [component.name, component]))
 }
 

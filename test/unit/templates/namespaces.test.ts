@@ -4,8 +4,7 @@ import { fleet } from '../../../fleet/index.ts'
 import { flux } from '../../../flux/index.ts'
 import type { Component } from '../../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { everyComponent, sampleSpec } from '../renderers/sample.ts'
 
 const made = (list: readonly Component[]): readonly string[] =>
@@ -26,7 +25,7 @@ test('each namespace is made once, before the sealed Secrets that stand among th
 })
 
 test('two components may share a namespace, and one that every cluster has is left alone', () => {
-  const shared = components.parse({
+  const shared = componentSettings.parse({
     postgresql: { namespace: 'databases' },
     valkey: { namespace: 'databases' },
     quotas: { default: { pods: 10 } },
@@ -36,7 +35,10 @@ test('two components may share a namespace, and one that every cluster has is le
 
 test('a namespace that somebody else has described keeps what they say of it', () => {
   const rendered = [flux, argocd, fleet].map((engine) => {
-    const spec = { ...sampleSpec(engine.name), components: components.parse({ quotas: { students: { pods: 10 } } }) }
+    const spec = {
+      ...sampleSpec(engine.name),
+      components: componentSettings.parse({ quotas: { students: { pods: 10 } } }),
+    }
     return [...engine.render(spec, componentsOf(spec))].map(([path, text]) => `${path}\n${text}`).join('\n')
   })
   expect(rendered[0]).toContain('kustomize.toolkit.fluxcd.io/ssa: IfNotPresent')

@@ -1,13 +1,12 @@
 import { expect, test } from 'vitest'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { components } from '../../../src/core/spec/document/component-settings.ts'
-import { componentsOf } from '../../../templates/components/index.ts'
+import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 test('Rancher takes its first password from the sealed Secret, has no more servers than machines, and stays', () => {
   const spec: ClusterSpec = {
     ...sampleSpec('flux'),
-    components: components.parse({ traefik: {}, rancher: { host: 'rancher.example.org' } }),
+    components: componentSettings.parse({ traefik: {}, rancher: { host: 'rancher.example.org' } }),
   }
   const of = (machines: number) =>
     componentsOf({ ...spec, machines: spec.machines.slice(0, machines) }).filter(({ name }) =>

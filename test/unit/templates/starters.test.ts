@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { parseClusterSpec } from '../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { parseConfigFile } from '../../../src/secrets/sops/index.ts'
 import { STARTER, starterCluster } from '../../../templates/starters/cluster.ts'
 import { starterIgnore, starterSops } from '../../../templates/starters/repository.ts'

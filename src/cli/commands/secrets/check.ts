@@ -157,7 +157,7 @@ async function checkFiles(files: RepositoryFiles, identities: readonly Identity[
 async function clustersOf(files: RepositoryFiles): Promise<readonly ClusterSpec[]> {
   const specs: ClusterSpec[] = []
   if (files.clusters.length === 0) return specs
-  const { parseClusterSpec } = await import('../../../core/spec/parse.ts')
+  const { parseClusterSpec } = await import('../../../blueprint/spec.ts')
   const { NO_ORIGIN } = await import('../../workspace/clusters.ts')
   for await (const [path, content] of files.read(files.clusters)) {
     const { spec } = parseClusterSpec(Buffer.from(content).toString('utf8'), path, { repository: NO_ORIGIN })

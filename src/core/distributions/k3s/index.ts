@@ -9,11 +9,20 @@ import { checkDatastore, checkImmutableSettings } from './immutable-settings.ts'
 import { checkNodeAddress, keyExpiryNotes, planTailnet } from './plan-tailnet.ts'
 import { joinedTailnet } from './tailnet.ts'
 
+/** @see https://docs.k3s.io/cli/agent (`lb-server-port`) */
+const API_PROXY_PORT = 6444
+/** @see https://github.com/tailscale/tailscale/issues/246 */
+const TAILSCALE_MTU = 1280
+
 export const k3s: Distribution<K3s> = {
   title: 'K3s',
   resolveVersion: k3sVersion,
   matchesKubelet: (version) => version.includes('+k3s'),
   bundles: ({ disable }, addon) => addon === 'flannel' || !disable.includes(addon),
+  environment: ({ tailnet }) => ({
+    localApiServer: { host: '127.0.0.1', port: API_PROXY_PORT },
+    ...(tailnet === undefined ? {} : { nodeMtu: TAILSCALE_MTU }),
+  }),
   preflight: checkDatastore,
   checkImmutableSettings,
   checkNodeAddress,

@@ -8,6 +8,7 @@ import { kubeadmLifecycle } from './lifecycle.ts'
 export const kubeadm: Distribution<Kubeadm> = {
   ...kubeadmLifecycle,
   title: 'kubeadm',
+  environment: ({ proxyMode }) => ({ proxyMode, selfSignedKubeletCertificates: true }),
   preflight: () => [],
   checkImmutableSettings: checkRuntime,
   notes: ignoredSettingNotes,

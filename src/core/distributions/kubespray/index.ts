@@ -7,6 +7,7 @@ import { kubeadmLifecycle } from '../kubeadm/lifecycle.ts'
 export const kubespray: Distribution<Extract<Kubernetes, { distribution: 'kubespray' }>> = {
   ...kubeadmLifecycle,
   title: 'Kubespray',
+  environment: ({ proxyMode }) => ({ proxyMode }),
   preflight: () => [notSupported('distribution "kubespray"', 'Use "kubeadm" or "k3s".')],
   checkImmutableSettings: () => [],
   notes: () => [],

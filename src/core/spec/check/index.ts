@@ -3,7 +3,6 @@ import { addresses } from './addresses.ts'
 import { apps } from './apps.ts'
 import { backup } from './backup.ts'
 import { combinations } from './combinations.ts'
-import { components } from './components.ts'
 import { disks } from './disks.ts'
 import { endpoint } from './endpoint.ts'
 import { gpus } from './gpus.ts'
@@ -14,7 +13,7 @@ import { reserved } from './reserved.ts'
 import { versions } from './versions.ts'
 
 /** Every rule that a schema cannot say, family by family. */
-export const checks: readonly Check[] = [
+export const checks = (components: Check): readonly Check[] => [
   names,
   machines,
   addresses,

@@ -3,7 +3,6 @@ import {
   ADDON_NAMES,
   addonRelease,
   ADDONS,
-  chartVersion,
   containerdFits,
   containerdSeries,
   crioFits,
@@ -14,7 +13,6 @@ import {
   kubernetesVersion,
   KUBESPRAY,
   minorOf,
-  RANCHER_NEWEST_KUBERNETES,
   runsOn,
 } from '../../catalog/catalog.ts'
 import { invalidGates } from '../../catalog/feature-gates.ts'
@@ -27,7 +25,7 @@ import type { Path } from '../source-text.ts'
 export const versions: Check = (draft) => {
   const certain = !draft.assumed.has('kubernetes')
   return [
-    ...(certain ? [...kubernetes(draft), ...runtime(draft), ...featureGates(draft), ...rancher(draft)] : []),
+    ...(certain ? [...kubernetes(draft), ...runtime(draft), ...featureGates(draft)] : []),
     ...(certain && !draft.assumed.has('cni') ? [...cni(draft), ...proxy(draft)] : []),
     ...engine(draft),
   ]
@@ -178,22 +176,6 @@ function proxy(draft: Draft): readonly FileProblem[] {
       ['spec.unused-field', 'proxyMode has no effect with Cilium, which replaces kube-proxy', 'Leave it out.'],
       'key',
     ),
-  ]
-}
-
-function rancher(draft: Draft): readonly FileProblem[] {
-  const settings = draft.spec.components.rancher
-  if (settings === undefined) return []
-  const { version } = draft.spec.kubernetes
-  const minor = minorOf(chartVersion('rancher', settings.version) ?? '')
-  const newest = RANCHER_NEWEST_KUBERNETES[minor]
-  if (newest === undefined || compare(minorOf(version), newest) <= 0) return []
-  return [
-    problemAt(draft, VERSION, [
-      'compat.rancher',
-      `the chart of Rancher ${minor} refuses Kubernetes ${minorOf(version)}`,
-      `Stay on Kubernetes ${newest}, or first set a newer Rancher in \`components.rancher.version\`.`,
-    ]),
   ]
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseClusterSpec } from '../../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../../src/blueprint/spec.ts'
 import { FILE } from './home.ts'
 
 const repository = { sshUrl: 'ssh://git@git.example/me/infra.git', branch: 'main', knownHosts: [] }

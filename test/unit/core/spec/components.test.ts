@@ -13,32 +13,32 @@ const K3S = ['distribution: kubeadm', 'distribution: k3s'] as const
 const CILIUM = ['kind: flannel', 'kind: cilium, gatewayApi: true'] as const
 
 test.each([
-  [
-    'Traefik without anybody who gives it an address',
-    ['traefik: {}'],
-    'nobody gives the Service of Traefik an address',
-  ],
+  ['Traefik without anybody who gives it an address', ['traefik: {}'], 'Traefik needs a LoadBalancer address'],
   [
     'an address of Traefik outside the pool',
     [POOL, 'traefik: { address: 10.4.0.199 }'],
-    '10.4.0.199 is not among the addresses for Services',
+    "10.4.0.199 is not in the load balancer's address pool",
   ],
   ['a pool over a machine', ['metallb: { addresses: [10.4.0.11] }'], 'contains the address of machine "cp-1"'],
   [
     'names proved over HTTP that nobody serves',
     ['cert-manager: { issuer: { acme: letsencrypt } }'],
-    'names are proved by DNS or over HTTP',
+    'ACME needs `dns01` or an ingress controller',
   ],
   [
     'certificates without an issuer',
     ['cert-manager: { certificates: [{ name: a, namespace: a, dnsNames: [a.example.org] }] }'],
-    'there is nobody to sign these certificates',
+    'these certificates have no issuer',
   ],
-  ['a host name that nobody serves', ['monitoring: { host: grafana.example.org }'], 'nothing here serves host names'],
+  [
+    'a host name that nobody serves',
+    ['monitoring: { host: grafana.example.org }'],
+    'no ingress controller or Gateway serves this host name',
+  ],
   [
     'Authentik that nobody leads to',
     ['local-path: { default: true }', 'authentik: { host: auth.example.org, storage: { size: 5Gi } }'],
-    'nothing here serves host names',
+    'no ingress controller or Gateway serves this host name',
   ],
   [
     'a host name of two components',
@@ -50,26 +50,30 @@ test.each([
       'local-path: { default: true }',
       'authentik: { host: grafana.example.org, storage: { size: 5Gi } }',
     ],
-    'grafana.example.org is the host name of monitoring already',
+    'host name grafana.example.org is already used by monitoring',
   ],
   [
     'Authentik without a volume',
     [POOL, 'traefik: {}', 'authentik: { host: auth.example.org }'],
-    'the database of Authentik needs a volume',
+    "Authentik's database needs a volume",
   ],
-  ['Ingresses without Traefik', ['ingress: { class: traefik, domain: example.org }'], 'there is no Traefik'],
-  ['Ingresses without Cilium', ['ingress: { class: cilium, domain: example.org }'], 'Cilium serves no Ingresses here'],
-  ['routes without a Gateway', ['ingress: { class: gateway, domain: example.org }'], 'there is no Gateway'],
-  ['a Gateway without Cilium', ['gateway: {}'], 'Cilium serves no Gateways here'],
+  ['Ingresses without Traefik', ['ingress: { class: traefik, domain: example.org }'], 'class "traefik" needs Traefik'],
+  [
+    'Ingresses without Cilium',
+    ['ingress: { class: cilium, domain: example.org }'],
+    "needs Cilium's ingress controller",
+  ],
+  ['routes without a Gateway', ['ingress: { class: gateway, domain: example.org }'], 'class "gateway" needs a Gateway'],
+  ['a Gateway without Cilium', ['gateway: {}'], "needs Cilium's Gateway API support"],
   [
     'an entry point of a port that is taken',
     [POOL, 'traefik: { tcp: [{ name: https, port: 443, service: a, namespace: a }] }'],
-    'port 443 has an entry point already',
+    'port 443 is already used by another entry point',
   ],
   [
     'an entry point with a name that is taken',
     [POOL, 'traefik: { tcp: [{ name: web, port: 5432, service: a, namespace: a }] }'],
-    'there is an entry point "web" already',
+    'an entry point named "web" already exists',
   ],
   [
     'two default classes',
@@ -84,23 +88,23 @@ test.each([
   [
     'two classes of one name',
     ['local-path: {}', 'scratch: { class: local-path }'],
-    'there is a storage class "local-path" already',
+    'a storage class named "local-path" already exists',
   ],
-  ['a volume of no class', ['monitoring: { storage: { size: 20Gi } }'], 'no storage class is the default'],
+  ['a volume of no class', ['monitoring: { storage: { size: 20Gi } }'], 'there is no default storage class'],
   ['a database without a volume', ['postgresql: {}'], 'PostgreSQL needs a volume'],
-  ['a hub without a volume', [HUB], "so the hub's own volume would be waited for for ever"],
-  ['people who sign in nowhere', [NFS, HUB.replace('dummy', 'oauth')], 'nobody is named with whom people sign in'],
+  ['a hub without a volume', [HUB], "so the hub's volume would stay pending"],
+  ['people who sign in nowhere', [NFS, HUB.replace('dummy', 'oauth')], '`auth: oauth` needs an OAuth provider'],
   [
     'a provider that can send nobody back',
     [NFS, `jupyterhub: { auth: oauth, oauth: { ${OAUTH} } }`],
-    'the provider sends people back to a host name',
+    'the OAuth callback needs a host name',
   ],
   [
     'a provider that nobody asks',
     [POOL, 'traefik: {}', NFS, `jupyterhub: { auth: dummy, host: a.b, oauth: { ${OAUTH} } }`],
-    '`oauth` would not be asked',
+    '`oauth` has no effect with `auth: dummy`',
   ],
-  ['kubelets that are not believed', ['metrics-server: {}'], "kubeadm's kubelets sign their own certificates"],
+  ['kubelets that are not believed', ['metrics-server: {}'], 'with kubeadm, kubelets use self-signed certificates'],
   ['a chart of another series', [POOL.replace('{', '{ version: 0.13.4,')], 'chart metallb 0.16.1'],
 ] as const)('%s is refused', (_name, lines, what) => {
   const { problems, spec } = parse(withComponents(lines))
@@ -110,9 +114,9 @@ test.each([
 })
 
 test.each([
-  ['metrics-server', 'metrics-server: {}', 'K3s has metrics-server inside'],
-  ['a second default class', 'nfs: { server: nas, path: /export }', `"nfs-client" and K3s' own "local-path"`],
-  ['a class of the same name', 'local-path: {}', 'there is a storage class "local-path" already'],
+  ['metrics-server', 'metrics-server: {}', 'K3s already includes metrics-server'],
+  ['a second default class', 'nfs: { server: nas, path: /export }', `"nfs-client" and the "local-path" class of K3s`],
+  ['a class of the same name', 'local-path: {}', 'a storage class named "local-path" already exists'],
 ] as const)('what K3s has inside is refused: %s', (_name, line, what) => {
   expect(parse(withComponents([line], K3S)).problems.map((problem) => problem.what)).toEqual([
     expect.stringContaining(what),
@@ -120,24 +124,29 @@ test.each([
 })
 
 test.each([
-  ['a Gateway', ['gateway: {}'], CILIUM, 'nobody gives the Service of the Gateway an address'],
+  [
+    'a Gateway',
+    ['gateway: {}'],
+    CILIUM,
+    'the Gateway needs a LoadBalancer address, and the cluster has no load balancer',
+  ],
   [
     "Cilium's Ingresses",
     ['ingress: { class: cilium, domain: example.org }'],
     ['kind: flannel', 'kind: cilium, ingress: true'],
-    "nobody gives the Service of Cilium's Ingresses an address",
+    "Cilium's ingress controller needs a LoadBalancer address, and the cluster has no load balancer",
   ],
   [
     'a Gateway outside the pool',
     [POOL, 'gateway: { address: 10.4.0.11 }'],
     CILIUM,
-    '10.4.0.11 is not among the addresses for Services',
+    "10.4.0.11 is not in the load balancer's address pool",
   ],
   [
     'a Gateway in the place of Traefik',
     [POOL, 'traefik: { address: 10.4.0.200 }', 'gateway: { address: 10.4.0.200 }'],
     CILIUM,
-    '10.4.0.200 is the address of Traefik already',
+    '10.4.0.200 is already used by Traefik',
   ],
 ] as const)('%s would wait for its address for ever', (_name, lines, cni, what) => {
   const { problems } = parse(withComponents(lines, cni))
@@ -149,7 +158,11 @@ const issued = (issuer: string, name: string): string =>
   `cert-manager: { issuer: { acme: letsencrypt, ${issuer} }, certificates: [{ name: a, namespace: a, dnsNames: ['${name}'] }] }`
 
 test.each([
-  ['a wildcard over HTTP', [POOL, 'traefik: {}', issued('', '*.example.org')], 'only DNS can prove *.example.org'],
+  [
+    'a wildcard over HTTP',
+    [POOL, 'traefik: {}', issued('', '*.example.org')],
+    'can only validate *.example.org with a DNS-01 challenge',
+  ],
   ['a name of another zone', [issued(DNS, 'a.other.net')], 'a.other.net is not in example.org'],
   ['a zone that only ends alike', [issued(DNS, 'an-example.org')], 'an-example.org is not in example.org'],
   [
@@ -166,7 +179,7 @@ test.each([
       issued('', 'a.example.org'),
       'gateway: { hosts: [b.example.org] }',
     ],
-    'only DNS can prove b.example.org',
+    'can only validate b.example.org with a DNS-01 challenge',
   ],
   [
     'Authentik in another zone',
@@ -192,18 +205,18 @@ test.each([
 const SELF_SIGNED = 'cert-manager: { issuer: { selfSigned: true } }'
 
 test.each([
-  ['without a certificate', ['traefik: {}'], [], 'Rancher answers over HTTPS only'],
+  ['without a certificate', ['traefik: {}'], [], 'Rancher requires HTTPS'],
   [
     'at a name that the Gateway has no certificate for',
     [SELF_SIGNED, 'gateway: { hosts: [grafana.example.org] }'],
     [CILIUM],
-    'Rancher answers over HTTPS only',
+    'Rancher requires HTTPS',
   ],
   [
     'beside the Fleet that it would replace',
     [SELF_SIGNED, 'traefik: {}'],
     [['engine: flux', 'engine: fleet']],
-    'Rancher brings a Fleet of its own',
+    'Rancher installs its own Fleet',
   ],
 ] as const)('Rancher %s is refused', (_name, lines, changes, what) => {
   const { problems } = parse(withComponents([POOL, ...lines, 'rancher: { host: rancher.example.org }'], ...changes))

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseClusterSpec } from '../../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../../src/blueprint/spec.ts'
 
 export const ROOT = join(import.meta.dirname, '../../../..')
 export const FILE = 'clusters/home/cluster.yaml'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
-import { parseClusterSpec } from '../../../../src/core/spec/parse.ts'
+import { parseClusterSpec } from '../../../../src/blueprint/spec.ts'
 import { example, home, parse, FILE } from './home.ts'
 
 const HOST_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { clusterJsonSchema, type JsonSchema } from '../../../../src/core/spec/json-schema.ts'
+import { clusterJsonSchema, supportOf } from '../../../../src/blueprint/schemas.ts'
+import type { JsonSchema } from '../../../../src/core/spec/json-schema.ts'
 import { schemaAt } from './schema-at.ts'
-import { supportOf } from '../../../../src/core/spec/support.ts'
 import { home, parse } from './home.ts'
 
 /** Paths of every field in the schema, with `*` for names and list entries. */

@@ -13,7 +13,7 @@ import { secretManifest, secretSelection } from '../../../../src/core/encrypted-
 import { newAgeKey } from '../../../../src/secrets/age.ts'
 import { decryptFile, encryptFile, inspectFile, parseIdentities } from '../../../../src/secrets/sops/index.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
-import { components } from '../../../../src/core/spec/document/component-settings.ts'
+import { componentSettings } from '../../../../templates/components/index.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
 
 const MERGED = 'a'.repeat(40)
@@ -193,7 +193,7 @@ test.each([
   ['monitoring', { monitoring: {} }, 'nobody here knows what reads'],
   ['tailscale-operator', { 'tailscale-operator': {} }, 'client_id, client_secret'],
 ] as const)('a credential of %s is replaced by a person', async (component, wanted, what) => {
-  const lan = { spec: { ...sampleSpec('flux'), components: components.parse(wanted) } } as unknown as Lan
+  const lan = { spec: { ...sampleSpec('flux'), components: componentSettings.parse(wanted) } } as unknown as Lan
   const mirror = {} as GitMirror
   const task = { act: 'seal-credential', id: 'r-1', component, mirror, signal } as const
   await expect(rotateCredential(task, lan)).rejects.toMatchObject({

@@ -4,7 +4,7 @@ import type { Lan } from '../../../../runner/clients/lan.ts'
 import { servers } from '../../../../runner/workflows/verify/objects.ts'
 import { verifyCluster } from '../../../../runner/workflows/verify/verify-cluster.ts'
 import type { KubeObject } from '../../../../src/core/model/component.ts'
-import { components } from '../../../../src/core/spec/document/component-settings.ts'
+import { componentSettings } from '../../../../templates/components/index.ts'
 import { host } from '../../core/plan-spec.ts'
 import { fastForwardClock } from '../../../support/fast-clock.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
@@ -82,7 +82,7 @@ function api({
 async function verified(cluster: Cluster, wanted: object = {}, machines = sampleSpec('flux').machines) {
   const { kube, kept } = api(cluster)
   const clock = fastForwardClock({ now: () => 0, sleep: async () => undefined })
-  const spec = { ...sampleSpec('flux'), machines, components: components.parse(wanted) }
+  const spec = { ...sampleSpec('flux'), machines, components: componentSettings.parse(wanted) }
   const lan = { spec, clock, kube: async () => kube } as unknown as Lan
   const found: string[] = []
   await verifyCluster({

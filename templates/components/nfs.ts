@@ -1,0 +1,73 @@
+import * as z from 'zod'
+import type { Component } from '../../src/core/model/component.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { engineChart, engineObjects } from './engine-component.ts'
+import type { Chart } from './shared/chart.ts'
+import { ALL_SETTINGS, at, defineComponent } from './shared/definition.ts'
+import { componentSchema, storageClassName } from './shared/fields.ts'
+import { storageClass } from './shared/storage.ts'
+
+const CHART: Chart = {
+  name: 'csi-driver-nfs',
+  repository: 'https://kubernetes-csi.github.io/csi-driver-nfs',
+  version: '4.13.6',
+}
+
+const schema = componentSchema('Volumes on an NFS export, with one directory per volume.', {
+  server: z.string().min(1).max(253).describe('NFS server.'),
+  path: z
+    .string()
+    .regex(/^\/\S*$/, 'must be an absolute path')
+    .describe('Exported path.'),
+  class: storageClassName.default('nfs-client').describe('Name of the storage class.'),
+  default: z.boolean().default(true).describe('Make it the default storage class.'),
+  mountOptions: z
+    .array(z.string().regex(/^[a-z0-9_=.-]+$/, 'must be a mount option'))
+    .max(20)
+    .default([])
+    .describe('Mount options, such as `rsize=1048576`.'),
+})
+
+type Settings = NonNullable<z.output<typeof schema>>
+
+declare module '../../src/core/spec/component-settings.ts' {
+  interface ComponentSettings {
+    readonly nfs?: Settings | undefined
+  }
+}
+
+export const nfs = defineComponent('nfs', {
+  schema,
+  chart: CHART,
+  supported: ALL_SETTINGS,
+  storageClasses: (settings) => [{ name: settings.class, default: settings.default, path: at('nfs') }],
+  render,
+})
+
+/** Volumes on an NFS export: the CSI driver, which needs nothing on the hosts, and a class. */
+function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
+  const driver = engineChart(spec, CHART, {
+    name: 'nfs',
+    namespace: 'kube-system',
+    version: settings.version,
+    values: {},
+  })
+  const object = storageClass({
+    name: settings.class,
+    provisioner: 'nfs.csi.k8s.io',
+    default: settings.default,
+    // The directory of a volume that is deleted stays, under another name.
+    parameters: { server: settings.server, share: settings.path, onDelete: 'archive' },
+  })
+  const options = settings.mountOptions.length === 0 ? ['nfsvers=4.1'] : settings.mountOptions
+  return [
+    driver,
+    engineObjects({
+      name: 'nfs-class',
+      namespace: 'kube-system',
+      version: '1',
+      objects: [{ ...object, allowVolumeExpansion: true, mountOptions: options }],
+      waitsFor: [driver.name],
+    }),
+  ]
+}
