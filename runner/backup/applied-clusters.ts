@@ -14,8 +14,8 @@ import { clustersIn } from './backup-directory.ts'
 import type { AppliedCluster } from './backup-timer.ts'
 
 /**
- * Clusters to back up: what this runner made and may still reach, as their files were when they were applied last, but with
- * the `backup` that is merged: no step of a plan brings that here. One whose end was applied has nothing left to save.
+ * The clusters to back up: those that this runner applied and is still allowed to reach, except destroyed ones. Each
+ * has its last applied spec, but `backup` comes from the default branch, because a change to it produces no plan step.
  */
 export async function appliedClusters(input: {
   readonly identity: Pick<RunnerIdentity, 'repositories'>
@@ -26,39 +26,43 @@ export async function appliedClusters(input: {
 }): Promise<readonly AppliedCluster[]> {
   const { keys, config, log } = input
   const found: AppliedCluster[] = []
-  for (const offer of input.identity.repositories) {
-    const clusters = clustersIn(keys, offer.repository)
+  for (const enrolled of input.identity.repositories) {
+    const clusters = clustersIn(keys, enrolled.repository)
     if (clusters.length === 0) continue
-    const mirror = input.mirror(offer.repository)
+    const mirror = input.mirror(enrolled.repository)
     const tip = await mirror.fetch().catch((error: unknown) => {
-      log.warn(`fetching ${offer.fullName}: backups go on as they were applied`, { error: redact(String(error)) })
+      log.warn(`cannot fetch ${enrolled.fullName}; using the last applied backup settings`, {
+        error: redact(String(error)),
+      })
     })
     for (const cluster of clusters) {
       try {
-        const commit = appliedCommit(keys, offer.repository, cluster)
+        const commit = appliedCommit(keys, enrolled.repository, cluster)
         const file = clusterFile(cluster)
         const text = commit === undefined ? undefined : await mirror.readFile(commit, file)
         if (text === undefined) continue
-        const repository = repositoryOf(offer)
+        const repository = repositoryOf(enrolled)
         const { spec: applied, problems } = parseClusterSpec(text, file, { repository, applied: true })
         if (applied === undefined) {
-          log.warn(`${cluster} is not backed up: this release refuses its file: ${problems[0]?.what ?? ''}`)
+          log.warn(`${cluster} is not backed up: its spec is invalid in this release: ${problems[0]?.what ?? ''}`)
           continue
         }
         const merged = tip === undefined ? undefined : await mirror.readFile(tip, file)
         const spec = withBackupOf(parseClusterSpec(merged ?? text, file, { repository }).spec, applied)
         if (spec.backup === undefined || spec.lifecycle === 'destroy') continue
-        const [refused] = [...siteProblems(spec, offer.fullName, config), ...recipientProblems(spec, config)]
-        if (refused !== undefined) log.warn(`${cluster} is not backed up: ${refused.what}`)
+        const [violation] = [...siteProblems(spec, enrolled.fullName, config), ...recipientProblems(spec, config)]
+        if (violation !== undefined) log.warn(`${cluster} is not backed up: ${violation.what}`)
         else if (config.allow.steps === 'all' || config.allow.steps.includes('snapshot-etcd'))
-          found.push({ repository: offer.repository, spec })
+          found.push({ repository: enrolled.repository, spec })
         else
           log.warn(
             `${cluster} is not backed up: steps of kind snapshot-etcd are not in \`allow.steps\` of ${config.file}`,
           )
       } catch (error) {
-        // A repository that cannot be read keeps no other cluster without a backup.
-        log.warn(`looking whether ${cluster} of ${offer.fullName} is to be backed up`, { error: redact(String(error)) })
+        // One unreadable repository must not block the backups of other clusters.
+        log.warn(`cannot read the backup settings of ${cluster} in ${enrolled.fullName}`, {
+          error: redact(String(error)),
+        })
       }
     }
   }

@@ -4,10 +4,10 @@ import { decryptStream } from '../../src/secrets/age.ts'
 import { BackupManifest, KEYSTORE_PREFIX, MANIFEST, NODE_PREFIX, SNAPSHOTS } from './backup-record.ts'
 import { readTar, type TarEntry } from './tar.ts'
 
-/** All small files of a backup together: certificates, keys, manifests. */
+/** The limit for all files in a backup other than the snapshot: certificates, keys and manifests. */
 const MAX_SMALL_BYTES = 8 * 2 ** 20
 
-/** What a backup holds beside the datastore. */
+/** Everything in a backup except the snapshot. */
 export interface BackupContents {
   readonly manifest: BackupManifest
   /** Path on the node → content. */
@@ -16,18 +16,22 @@ export interface BackupContents {
   readonly keystore: ReadonlyMap<string, Uint8Array>
 }
 
-/** The files of an archive: the manifest first, then small ones, then the snapshot with the bytes that were announced. */
+/** The entries of an archive: the manifest, the small files, then the snapshot, which is verified as it streams. */
 export async function* archiveEntries(
   { manifest, node, keystore }: BackupContents,
   snapshot: AsyncIterable<Uint8Array>,
 ): AsyncIterable<TarEntry> {
-  yield small(MANIFEST, Buffer.from(`${JSON.stringify(manifest, undefined, 2)}\n`))
-  for (const [path, content] of node) yield small(`${NODE_PREFIX}${path.replace(/^\//, '')}`, content)
-  for (const [name, content] of keystore) yield small(`${KEYSTORE_PREFIX}${name}`, content)
-  yield { name: SNAPSHOTS[manifest.datastore], size: manifest.snapshot.bytes, content: checked(snapshot, manifest) }
+  yield bufferEntry(MANIFEST, Buffer.from(`${JSON.stringify(manifest, undefined, 2)}\n`))
+  for (const [path, content] of node) yield bufferEntry(`${NODE_PREFIX}${path.replace(/^\//, '')}`, content)
+  for (const [name, content] of keystore) yield bufferEntry(`${KEYSTORE_PREFIX}${name}`, content)
+  yield {
+    name: SNAPSHOTS[manifest.datastore],
+    size: manifest.snapshot.bytes,
+    content: verifySnapshot(snapshot, manifest),
+  }
 }
 
-/** SHA-256 of every small file, as the manifest has them. */
+/** The SHA-256 of each small file, keyed as in the manifest. */
 export function fileDigests({ node, keystore }: Omit<BackupContents, 'manifest'>): Readonly<Record<string, string>> {
   return Object.fromEntries([
     ...[...node].map(([path, content]) => [`${NODE_PREFIX}${path.replace(/^\//, '')}`, sha256(content)] as const),
@@ -36,23 +40,22 @@ export function fileDigests({ node, keystore }: Omit<BackupContents, 'manifest'>
 }
 
 /**
- * Opens a sealed backup and compares everything with its manifest.
- * @param identities - `AGE-SECRET-KEY-1…` of people.
- * @param use - Called once with what the backup holds; `snapshot` gives the datastore, and fails at its end when it is
- *   not the one of the manifest.
+ * Decrypts a backup and verifies it against its manifest.
+ * @param identities - The user's age identities (`AGE-SECRET-KEY-1…`).
+ * @param use - Called once. Its `snapshot` stream fails at the end if the checksum does not match.
  * @throws Problem `backup.identity`, `backup.archive`
  */
 export async function openBackup<T>(
-  sealed: AsyncIterable<Uint8Array>,
+  encrypted: AsyncIterable<Uint8Array>,
   identities: readonly string[],
   use: (contents: BackupContents, snapshot: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
-  const plaintext = await decryptStream(sealed, identities).catch((cause: unknown) => {
+  const plaintext = await decryptStream(encrypted, identities).catch((cause: unknown) => {
     throw new Problem(
       {
         code: 'backup.identity',
-        what: 'this backup cannot be opened with the identity that was given',
-        remedy: 'Give the identity of one of the recipients that `slipway backup list` names.',
+        what: 'this backup cannot be decrypted with the given identity',
+        remedy: 'Pass the identity of one of the recipients that `slipway backup list` shows.',
         retry: 'never',
       },
       { cause },
@@ -64,53 +67,53 @@ export async function openBackup<T>(
   let bytes = 0
   for await (const entry of readTar(authenticated(plaintext))) {
     if (entry.name === SNAPSHOTS.etcd || entry.name === SNAPSHOTS.sqlite) {
-      if (manifest === undefined) throw different('it has no manifest')
+      if (manifest === undefined) throw invalidBackup('it has no manifest')
       if (entry.name !== SNAPSHOTS[manifest.datastore])
-        throw different(`it holds ${entry.name} instead of what it says`)
+        throw invalidBackup(`it contains ${entry.name}, which does not match its manifest`)
       const missing = Object.keys(manifest.files).filter(
         (name) => !node.has(`/${name.slice(NODE_PREFIX.length)}`) && !keystore.has(name.slice(KEYSTORE_PREFIX.length)),
       )
-      if (missing.length > 0) throw different(`${missing[0]} is missing`)
-      return await use({ manifest, node, keystore }, checked(entry.content, manifest))
+      if (missing.length > 0) throw invalidBackup(`${missing[0]} is missing`)
+      return await use({ manifest, node, keystore }, verifySnapshot(entry.content, manifest))
     }
     bytes += entry.size
-    if (bytes > MAX_SMALL_BYTES) throw different('its keys are larger than any keys are')
+    if (bytes > MAX_SMALL_BYTES) throw invalidBackup('its keys and certificates exceed the size limit')
     const parts: Uint8Array[] = []
     for await (const part of entry.content) parts.push(part)
     const content = Buffer.concat(parts)
     if (manifest === undefined) {
       const parsed = BackupManifest.safeParse(entry.name === MANIFEST ? tryJson(content.toString('utf8')) : undefined)
-      if (!parsed.success) throw different('its first file is no manifest of this release')
+      if (!parsed.success) throw invalidBackup('its first file is not a manifest that this release can read')
       manifest = parsed.data
       continue
     }
-    if (manifest.files[entry.name] !== sha256(content)) throw different(`${entry.name} is not what the manifest says`)
+    if (manifest.files[entry.name] !== sha256(content)) throw invalidBackup(`${entry.name} does not match its checksum`)
     if (entry.name.startsWith(NODE_PREFIX)) node.set(`/${entry.name.slice(NODE_PREFIX.length)}`, content)
     else if (entry.name.startsWith(KEYSTORE_PREFIX)) keystore.set(entry.name.slice(KEYSTORE_PREFIX.length), content)
   }
-  throw different('it holds no snapshot of the datastore')
+  throw invalidBackup('it contains no datastore snapshot')
 }
 
-/** Passes bytes on and fails at their end when they are not the snapshot of the manifest. */
-async function* checked(snapshot: AsyncIterable<Uint8Array>, { snapshot: wanted }: BackupManifest) {
+/** Passes the snapshot through, and fails at the end if its checksum differs from the manifest's. */
+async function* verifySnapshot(snapshot: AsyncIterable<Uint8Array>, { snapshot: expected }: BackupManifest) {
   const hash = createHash('sha256')
   for await (const part of snapshot) {
     hash.update(part)
     yield part
   }
-  if (hash.digest('hex') !== wanted.sha256) throw different('the snapshot was changed on its way')
+  if (hash.digest('hex') !== expected.sha256) throw invalidBackup('the snapshot does not match its checksum')
 }
 
-/** Bytes of an age file; one that does not authenticate was changed or cut off. */
+/** Reports an age authentication failure as a modified or truncated backup. */
 async function* authenticated(bytes: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   try {
     yield* bytes
   } catch (cause) {
-    throw different('it was changed or cut off', cause)
+    throw invalidBackup('it was modified or truncated', cause)
   }
 }
 
-function small(name: string, content: Uint8Array): TarEntry {
+function bufferEntry(name: string, content: Uint8Array): TarEntry {
   return {
     name,
     size: content.length,
@@ -130,12 +133,12 @@ function tryJson(text: string): unknown {
   }
 }
 
-function different(why: string, cause?: unknown): Problem {
+function invalidBackup(reason: string, cause?: unknown): Problem {
   return new Problem(
     {
       code: 'backup.archive',
-      what: `the backup cannot be used: ${why}`,
-      remedy: 'Take another one: slipway backup list.',
+      what: `the backup cannot be used: ${reason}`,
+      remedy: 'Choose another backup from `slipway backup list`.',
       retry: 'later',
     },
     { cause },

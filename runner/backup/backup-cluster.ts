@@ -5,34 +5,34 @@ import type { Lan } from '../clients/lan.ts'
 import type { BackupRecord } from './backup-record.ts'
 import { takeBackup } from './take-backup.ts'
 
-/** What is wrong with the runner or the datastore itself. From anything else another control plane may not suffer. */
-const EVERYWHERE: ReadonlySet<string> = new Set(['backup.no-space', 'backup.too-large'])
+/** Errors that every control plane would hit. After any other error, the next control plane is tried. */
+const NOT_HOST_SPECIFIC: ReadonlySet<string> = new Set(['backup.no-space', 'backup.too-large'])
 
 /**
- * Backs a cluster up from the first of its control planes that can give a snapshot.
- * @param reason - Why, for people: `by schedule`.
- * @throws Problem `backup.not-wanted` for a spec without `backup.etcd`, and what the last control plane failed with.
+ * Backs up a cluster from the first control plane that can take a snapshot.
+ * @param reason - Shown to the user, such as `by schedule`.
+ * @throws Problem `backup.not-wanted` if the spec has no `backup.etcd`, or the last control plane's error.
  */
 export async function backupCluster(lan: Lan, reason: string, signal?: AbortSignal): Promise<BackupRecord> {
   const { spec } = lan
   if (spec.backup === undefined)
     throw new Problem({
       code: 'backup.not-wanted',
-      what: `the file of ${spec.name} does not say who may open its backups`,
-      remedy: 'Write `backup: { etcd: { recipients: [age1…] } }` with your age recipient.',
+      what: `the spec of ${spec.name} has no backup recipients`,
+      remedy: 'Add `backup: { etcd: { recipients: [age1…] } }` with your age recipient.',
       retry: 'never',
     })
   const { recipients, keep } = spec.backup.etcd
-  const planes = spec.machines.filter(({ role }) => role === 'control-plane')
-  let last: Problem | undefined
-  for (const machine of planes) {
+  const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
+  let lastError: Problem | undefined
+  for (const machine of controlPlanes) {
     try {
       const mark = ownerMark(spec, machine.name)
       return await takeBackup(lan, { target: targetOf(machine, lan), mark, recipients, keep, reason }, signal)
     } catch (error) {
-      if (!(error instanceof Problem) || EVERYWHERE.has(error.code)) throw error
-      last = error
+      if (!(error instanceof Problem) || NOT_HOST_SPECIFIC.has(error.code)) throw error
+      lastError = error
     }
   }
-  throw last ?? new TypeError(`${spec.name} has no control plane`)
+  throw lastError ?? new TypeError(`${spec.name} has no control plane`)
 }

@@ -7,45 +7,54 @@ import type { Keystore } from '../state/keystore.ts'
 import { clusterDirectory } from '../state/file-keys.ts'
 import { BackupRecord } from './backup-record.ts'
 
-/** etcd's own advice for the largest database is 8 GiB; what is larger is not backed up by copying. */
+/** etcd's recommended maximum database size is 8 GiB. Larger snapshots are rejected. */
 export const MAX_SNAPSHOT_BYTES = 8 * 2 ** 30 - 1
-/** All backups of one cluster together. Beyond it older ones go, whatever the spec says; the newest always stays. */
-const MAX_FOLDER_BYTES = 32 * 2 ** 30
-/** What stays free on the runner's disk, for its journal and mirrors. */
+/**
+ * The limit for all backups of one cluster. Older ones are pruned to fit, whatever `keep` says; the newest always
+ * stays.
+ */
+const MAX_DIRECTORY_BYTES = 32 * 2 ** 30
+/** Disk space reserved for the runner's journal and Git mirrors. */
 const SPARE_BYTES = 512 * 2 ** 20
-/** A file that is still being written is younger than this: four times as long as a backup may take. */
+/** A temporary file older than this is abandoned. It is four times the backup timeout. */
 const ABANDONED_MS = 2 * 3_600_000
-/** Texts of keys, fingerprints and digests; what is larger is no key. */
+/** The keystore holds keys, fingerprints and digests. Larger files are not backed up. */
 const MAX_KEY_BYTES = 256 * 1024
 
-/** Sealed backups of one cluster on the disk of this runner. */
+/** The encrypted backups of one cluster on the runner's disk. */
 export interface BackupDirectory {
   readonly folder: string
-  /** Whole ones, newest first; those last that a clock which was ahead dates after `now`, in epoch milliseconds. */
+  /**
+   * Complete backups, newest first. Those dated after `now` (epoch milliseconds), by a clock that was ahead, come last.
+   */
   list(now?: number): readonly BackupRecord[]
-  /** The newest one; none that is dated after `now`, or no other would be due until then. */
+  /** The newest backup not dated after `now`. A future date would otherwise suppress scheduled backups until then. */
   newest(now: number): BackupRecord | undefined
   path(record: BackupRecord): string
-  /** Keeps a sealed file, whole or not at all. @throws Problem `backup.no-space` */
+  /**
+   * Stores an encrypted backup atomically.
+   * @throws Problem `backup.no-space`
+   */
   write(
     record: Omit<BackupRecord, 'file' | 'bytes' | 'sha256'>,
-    sealed: AsyncIterable<Uint8Array>,
+    encrypted: AsyncIterable<Uint8Array>,
   ): Promise<BackupRecord>
-  /** Remembers that a bucket has it; of one that was removed meanwhile nothing comes back. */
+  /** Records that a bucket has a copy. Does nothing if the backup was pruned in the meantime. */
   noteCopied(record: BackupRecord, where: string): void
   /**
-   * Removes all but the newest `keep`, what goes beyond the bound, and what was never finished. `taken` stays, whatever the
-   * clock says; so does a sealed file whose record is lost or is of another release, since its owner can still open it. Of
-   * each other cluster that had this name the newest stays: a new one may have been made before anybody missed something.
-   * @param taken - Before there is a new one, when it is taken: a disk that is full of old ones has room for it then. Of every
-   * cluster `keep` stay until it is there, and as long as nobody knows which cluster it is of.
+   * Deletes all but the newest `keep` backups, any beyond the size limit, and abandoned temporary files.
+   * `taken` always stays, whatever its date. So does a file whose record is missing or from another release, because
+   * the user can still decrypt it. The newest backup of each earlier cluster with this name also stays, because a
+   * replacement may have been created before anyone noticed that data was missing.
+   * @param taken - The new backup, or only its timestamp to make room before it is written. Until the new backup exists
+   *   and its cluster is known, `keep` backups of every cluster stay.
    */
   prune(keep: number, taken: BackupRecord | Pick<BackupRecord, 'takenAt'>): Promise<void>
-  /** The cluster's keys by their name in the keystore: what a restored cluster cannot do without. */
+  /** The keys that a restored cluster needs, by their name in the keystore. */
   keys(): ReadonlyMap<string, Uint8Array>
 }
 
-/** Backups as files of the keystore: `clusters/<repository>/<cluster>/backups/`. */
+/** Stores backups in the keystore, under `clusters/<repository>/<cluster>/backups/`. */
 export function fileBackups(keys: Keystore, repository: string, cluster: string): BackupDirectory {
   const home = clusterDirectory(repository, cluster)
   const folder = keys.path(`${home}/backups`)
@@ -57,8 +66,8 @@ export function fileBackups(keys: Keystore, repository: string, cluster: string)
       .flatMap((name) => {
         const parsed = BackupRecord.safeParse(readJson(join(folder, name)))
         if (!parsed.success || recordName(parsed.data) !== name) return []
-        const sealed = statSync(join(folder, parsed.data.file), { throwIfNoEntry: false })
-        return sealed?.size === parsed.data.bytes ? [parsed.data] : []
+        const encrypted = statSync(join(folder, parsed.data.file), { throwIfNoEntry: false })
+        return encrypted?.size === parsed.data.bytes ? [parsed.data] : []
       })
       .sort((a, b) => isAhead(a) - isAhead(b) || (a.takenAt < b.takenAt ? 1 : -1))
   }
@@ -67,19 +76,19 @@ export function fileBackups(keys: Keystore, repository: string, cluster: string)
     list,
     newest: (now) => list(now).find(({ takenAt }) => Date.parse(takenAt) <= now),
     path: ({ file }) => join(folder, file),
-    async write(about, sealed) {
+    async write(metadata, encrypted) {
       await mkdir(folder, { recursive: true, mode: 0o700 })
-      await needSpace(folder, about.snapshotBytes)
-      const file = `${about.cluster}-${about.takenAt.replaceAll(/[-:.]/g, '')}.tar.age`
+      await assertFreeSpace(folder, metadata.snapshotBytes)
+      const file = `${metadata.cluster}-${metadata.takenAt.replaceAll(/[-:.]/g, '')}.tar.age`
       const staged = join(folder, `${file}.new`)
       const hash = createHash('sha256')
       let bytes = 0
       const handle = await open(staged, 'wx', 0o600)
       try {
-        for await (const part of sealed) {
+        for await (const part of encrypted) {
           hash.update(part)
           bytes += part.length
-          // Other than `write`, it goes on until all of it is written.
+          // Unlike `write`, `appendFile` continues until the whole chunk is written.
           await handle.appendFile(part)
         }
         await handle.sync()
@@ -90,29 +99,29 @@ export function fileBackups(keys: Keystore, repository: string, cluster: string)
         await handle.close()
       }
       await rename(staged, join(folder, file))
-      const record = { ...about, file, bytes, sha256: hash.digest('hex') }
-      // Without its record a backup does not count, so this comes last; it syncs the folder too.
+      const record = { ...metadata, file, bytes, sha256: hash.digest('hex') }
+      // A backup counts only once its record exists, so the record comes last. Writing it also syncs the directory.
       keys.write(`${home}/backups/${recordName(record)}`, `${JSON.stringify(record)}\n`)
       return record
     },
     noteCopied(record, where) {
-      // Another process may have removed it while it was on its way.
+      // Another process may have pruned it during the upload.
       if (!existsSync(join(folder, recordName(record)))) return
       keys.write(`${home}/backups/${recordName(record)}`, `${JSON.stringify({ ...record, copiedTo: where })}\n`)
     },
     async prune(keep, taken) {
       const written = 'file' in taken ? taken : undefined
-      const own = written?.authority
+      const currentCa = written?.authority
       const others = list(Date.parse(taken.takenAt)).filter(({ file }) => file !== written?.file)
       let total = written?.bytes ?? 0
-      const counts = new Map([[own, written === undefined ? 0 : 1]])
-      const gone = others.filter(({ bytes, authority = own }) => {
+      const counts = new Map([[currentCa, written === undefined ? 0 : 1]])
+      const expired = others.filter(({ bytes, authority = currentCa }) => {
         total += bytes
         const count = (counts.get(authority) ?? 0) + 1
         counts.set(authority, count)
-        return count > (own === undefined || authority === own ? keep : 1) || total > MAX_FOLDER_BYTES
+        return count > (currentCa === undefined || authority === currentCa ? keep : 1) || total > MAX_DIRECTORY_BYTES
       })
-      for (const record of gone) {
+      for (const record of expired) {
         keys.remove(`${home}/backups/${recordName(record)}`)
         await rm(join(folder, record.file), { force: true })
       }
@@ -137,11 +146,11 @@ export function fileBackups(keys: Keystore, repository: string, cluster: string)
   }
 }
 
-/** Of a cluster's folder; locks, runs and the token of a join are worth nothing later. */
+/** The files to back up from a cluster's directory. Locks, runs and the bootstrap token are useless after a restore. */
 export const CLUSTER_FILES = [
   'deploy-key',
   'deploy-key.pub',
-  // A rotation that is under way: the repository may be sealed to the next identity already.
+  // During a rotation, the repository may already be encrypted to the next key.
   'deploy-key.next',
   'deploy-key.next.pub',
   'deploy-key.old',
@@ -151,13 +160,13 @@ export const CLUSTER_FILES = [
   'age-key.next',
   'age-key.old',
   'kubeconfig',
-  // K3s encrypts its authorities in the datastore with it.
+  // K3s encrypts the CAs in its datastore with this token.
   'k3s-token',
   'artifacts.json',
   'known_hosts',
   'applied-commit',
 ] as const
-/** With these the runner logs in on the machines. */
+/** The SSH key pair with which the runner logs in to machines. */
 export const SITE_FILES = ['site/key', 'site/key.pub'] as const
 
 /** Paths of the records that `list` leaves out because they are unreadable or invalid. Pruning never touches them. */
@@ -168,14 +177,13 @@ export function invalidRecords({ folder }: Pick<BackupDirectory, 'folder'>): rea
     .filter((file) => !BackupRecord.safeParse(readJson(file)).success)
 }
 
-/** Names of the clusters of a repository whose administrator's credentials are kept here. */
+/** The clusters of a repository whose admin kubeconfig is in the keystore. */
 export function clustersIn(keys: Keystore, repository: string): readonly string[] {
   return namesIn(keys.path(`clusters/${repository}`)).filter(
     (cluster) => keys.read(`${clusterDirectory(repository, cluster)}/kubeconfig`) !== undefined,
   )
 }
 
-/** The bytes of a file, piece by piece. */
 export function fileStream(path: string): AsyncIterable<Uint8Array> {
   return createReadStream(path)
 }
@@ -188,7 +196,7 @@ function namesIn(folder: string): readonly string[] {
   return existsSync(folder) ? readdirSync(folder) : []
 }
 
-async function needSpace(folder: string, bytes: number): Promise<void> {
+async function assertFreeSpace(folder: string, bytes: number): Promise<void> {
   const { bavail, bsize } = await statfs(folder)
   const free = bavail * bsize
   if (free >= bytes + SPARE_BYTES) return
@@ -196,17 +204,17 @@ async function needSpace(folder: string, bytes: number): Promise<void> {
     code: 'backup.no-space',
     what: `a backup of ${mebibytes(bytes)} does not fit on the runner's disk, which has ${mebibytes(free)} free`,
     where: folder,
-    remedy: 'Make room there, or write a smaller `backup.etcd.keep`.',
+    remedy: 'Free up disk space, or lower `backup.etcd.keep`.',
     retry: 'later',
   })
 }
 
-/** `120 MiB`, for people. */
+/** Formats a size, such as `120 MiB`. */
 export function mebibytes(bytes: number): string {
   return `${Math.max(1, Math.round(bytes / 2 ** 20))} MiB`
 }
 
-/** `undefined` also for a file of another user, as `sudo` leaves it. */
+/** Returns `undefined` if the file is invalid or unreadable, for example after a command was run with `sudo`. */
 function readJson(file: string): unknown {
   try {
     return JSON.parse(readFileSync(file, 'utf8'))

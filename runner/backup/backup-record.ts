@@ -2,45 +2,45 @@ import * as z from 'zod'
 
 const Sha256 = z.string().regex(/^[0-9a-f]{64}$/)
 
-/** What is known of a backup without opening it; lies beside the sealed file and holds nothing secret. */
+/** Metadata stored next to an encrypted backup. It contains no secrets. */
 export const BackupRecord = z.strictObject({
-  /** Name of the sealed file in the same folder. */
+  /** The name of the encrypted file in the same directory. */
   file: z.string().regex(/^[a-z0-9-]+\.tar\.age$/i),
   cluster: z.string(),
   takenAt: z.iso.datetime({ precision: 3 }),
   reason: z.string(),
-  /** Control plane that it was taken on. */
+  /** The control plane on which the snapshot was taken. */
   node: z.string(),
   kubernetesVersion: z.string(),
-  /** Revision of the datastore, and its size before sealing. */
+  /** The datastore's revision, and the snapshot's size before encryption. */
   revision: z.int(),
   snapshotBytes: z.int(),
-  /** Of the sealed file. */
+  /** The size and checksum of the encrypted file. */
   bytes: z.int(),
   sha256: Sha256,
   recipients: z.array(z.string()),
-  /** Of the cluster's authority, as `kubeadm join` pins it: `sha256:…`. Records of early releases do not have it. */
+  /** The cluster's CA pin as in `kubeadm join`, `sha256:…`. Absent in records from early releases. */
   authority: z.string().optional(),
-  /** Bucket that has a copy: `https://s3.example.org/home-etcd`. */
+  /** The bucket that has a copy, such as `https://s3.example.org/home-etcd`. */
   copiedTo: z.string().optional(),
 })
 export type BackupRecord = z.infer<typeof BackupRecord>
 
-/** Form of the archives that this release writes and reads. */
+/** The archive format that this release reads and writes. */
 export const BACKUP_FORMAT = 'slipway-backup-1'
 
-/** First file of the archive, `manifest.json`: what the others must be. */
+/** `manifest.json`, the first file in an archive. It describes and checksums the others. */
 export const BackupManifest = z.strictObject({
   format: z.literal(BACKUP_FORMAT),
   cluster: z.string(),
-  /** Id of the repository under which the runner kept the keys, and where it is fetched from. */
+  /** The repository ID under which the runner stored the keys, and the repository's clone URL. */
   repository: z.string(),
   repositoryUrl: z.string(),
   takenAt: z.iso.datetime({ precision: 3 }),
   reason: z.string(),
   node: z.string(),
   address: z.string(),
-  /** All control planes that the file named then, and how they were logged in to. */
+  /** The SSH targets of all control planes in the spec at the time. */
   controlPlanes: z
     .array(
       z.strictObject({
@@ -55,7 +55,7 @@ export const BackupManifest = z.strictObject({
       }),
     )
     .default([]),
-  /** With K3s' build where K3s was backed up: `1.36.4+k3s1`. */
+  /** Includes the build suffix for K3s: `1.36.4+k3s1`. */
   kubernetesVersion: z.string(),
   distribution: z.enum(['kubeadm', 'k3s']).default('kubeadm'),
   datastore: z.enum(['etcd', 'sqlite']).default('etcd'),
@@ -63,7 +63,7 @@ export const BackupManifest = z.strictObject({
     bytes: z.int(),
     sha256: Sha256,
     revision: z.int(),
-    /** As `etcdutl snapshot status` says; K3s has no such program. */
+    /** From `etcdutl snapshot status`. Absent for K3s, which has no etcdutl. */
     hash: z.int().optional(),
     keys: z.int().optional(),
     version: z.string().optional(),
@@ -73,9 +73,9 @@ export const BackupManifest = z.strictObject({
 })
 export type BackupManifest = z.infer<typeof BackupManifest>
 
-/** Names in the archive. Files of the node keep their path below `node/`, those of the keystore below `keystore/`. */
+/** Archive entry names. Node files keep their path under `node/`, and keystore files under `keystore/`. */
 export const MANIFEST = 'manifest.json'
-/** The datastore: etcd's snapshot, or the file in which K3s keeps a cluster of one server. */
+/** The snapshot's entry name, by datastore. */
 export const SNAPSHOTS = { etcd: 'etcd/snapshot.db', sqlite: 'sqlite/state.db' } as const
 export const NODE_PREFIX = 'node/'
 export const KEYSTORE_PREFIX = 'keystore/'

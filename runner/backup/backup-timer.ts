@@ -5,23 +5,23 @@ import { redact } from '../../src/secrets/redact.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
 
-/** Cron counts minutes, so looking more often finds nothing. */
-const LOOK_MS = 60_000
-/** After a failure; a control plane that restarts is back by then, one that is gone is not asked all the time. */
+/** Cron schedules have a resolution of one minute. */
+const POLL_INTERVAL_MS = 60_000
+/** The delay after a failure: long enough for a control plane to restart, without hammering one that is gone. */
 const RETRY_MS = 15 * 60_000
 
-/** A cluster that this runner has applied, as it is to be backed up. */
+/** A cluster that this runner has applied, with its current backup settings. */
 export interface AppliedCluster {
-  /** Id of the repository at its forge. */
+  /** The repository's ID on GitHub or GitLab. */
   readonly repository: string
   readonly spec: ClusterSpec
 }
 
-/** Takes backups when their time has come, beside the waiting for work and never beside the work. */
+/** Takes scheduled backups while the runner is idle, never during a job. */
 export interface BackupTimer {
-  /** Returns at once; at most one backup is being taken. */
+  /** Starts any backups that are due, one at a time, and returns immediately. */
   look(): void
-  /** Stops the one that is being taken. It stays due. */
+  /** Aborts the running backup, which stays due. */
   rest(): Promise<void>
 }
 
@@ -34,19 +34,19 @@ export function backupTimer(input: {
 }): BackupTimer {
   const { clock, log } = input
   const failed = new Map<string, number>()
-  let lookedAt = Number.NEGATIVE_INFINITY
-  let current: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined
+  let polledAt = Number.NEGATIVE_INFINITY
+  let current: { readonly stop: AbortController; readonly finished: Promise<void> } | undefined
 
-  /** Whether less than `ms` have passed; a time that is still to come is of before the clock was set back. */
+  /** True if less than `ms` has passed. A future time predates a clock reset and does not count as recent. */
   const isRecent = (time: number, ms: number): boolean => time <= clock.now() && clock.now() - time < ms
   const isDue = (cluster: AppliedCluster): boolean => {
     const schedule = cluster.spec.backup?.etcd.schedule
-    const failedLately = isRecent(failed.get(nameOf(cluster)) ?? Number.NEGATIVE_INFINITY, RETRY_MS)
-    return schedule !== undefined && !failedLately && isBackupDue(schedule, input.newest(cluster), clock.now())
+    const failedRecently = isRecent(failed.get(nameOf(cluster)) ?? Number.NEGATIVE_INFINITY, RETRY_MS)
+    return schedule !== undefined && !failedRecently && isBackupDue(schedule, input.newest(cluster), clock.now())
   }
-  const round = async (signal: AbortSignal): Promise<void> => {
+  const runDueBackups = async (signal: AbortSignal): Promise<void> => {
     const clusters = await input.clusters().catch((error: unknown) => {
-      log.warn('looking which backups are due', { error: redact(String(error)) })
+      log.warn('cannot determine which backups are due', { error: redact(String(error)) })
       return []
     })
     for (const cluster of clusters) {
@@ -59,25 +59,25 @@ export function backupTimer(input: {
       } catch (error) {
         if (signal.aborted) return
         failed.set(nameOf(cluster), clock.now())
-        log.warn(`backing up ${cluster.spec.name}`, { error: redact(String(error)) })
+        log.warn(`cannot back up ${cluster.spec.name}`, { error: redact(String(error)) })
       }
     }
   }
   return {
     look() {
-      if (current !== undefined || isRecent(lookedAt, LOOK_MS)) return
-      lookedAt = clock.now()
+      if (current !== undefined || isRecent(polledAt, POLL_INTERVAL_MS)) return
+      polledAt = clock.now()
       const stop = new AbortController()
-      const ended = round(stop.signal).finally(() => {
+      const finished = runDueBackups(stop.signal).finally(() => {
         current = undefined
       })
-      current = { stop, ended }
+      current = { stop, finished }
     },
     async rest() {
-      // Work may have made a cluster, and what is cut off here is still due: both are seen as soon as there is time.
-      lookedAt = Number.NEGATIVE_INFINITY
+      // The job may create a cluster, and an aborted backup is still due, so check again as soon as the runner is idle.
+      polledAt = Number.NEGATIVE_INFINITY
       current?.stop.abort()
-      await current?.ended
+      await current?.finished
     },
   }
 }

@@ -8,55 +8,55 @@ import { type BucketKey, MAX_OBJECT_BYTES } from '../clients/buckets.ts'
 import type { Lan } from '../clients/lan.ts'
 import type { BackupRecord } from './backup-record.ts'
 
-/** Where the Secret with the key lies, and its fields: those that K3s reads for its own snapshots. */
+/** The location and fields of the bucket's Secret, the same that K3s uses for its own snapshots. */
 const NAMESPACE = 'kube-system'
 const FIELDS = { accessKey: 'etcd-s3-access-key', secretKey: 'etcd-s3-secret-key', region: 'etcd-s3-region' } as const
-/** What stores without regions take. */
+/** The default that S3-compatible stores without regions accept. */
 const REGION = 'us-east-1'
 
-/** Within a run, which waits for it: 1 GiB at 20 Mbit/s takes about seven minutes. */
+/** For a copy that blocks a run: 1 GiB at 20 Mbit/s takes about seven minutes. */
 export const COPY_TIMEOUT_MS = 10 * 60_000
-/** While nobody waits: 5 GiB at 12 Mbit/s. */
+/** For a copy that blocks no run: 5 GiB at 12 Mbit/s. */
 export const LONG_COPY_TIMEOUT_MS = 3_600_000
 
 /**
- * {@link copyBackups}, where the backup itself is taken and a bucket that is away, slow or misnamed keeps nobody from going
- * on: it ends in time, and what is still missing goes with the next backup.
- * @param tell - What was not copied and why, for people.
- * @throws nothing but the reason of `signal`.
+ * Runs {@link copyBackups} with a timeout. An unreachable, slow or misconfigured bucket does not fail the caller, and
+ * the missing copies are retried with the next backup.
+ * @param report - Receives a message about what was not copied and why.
+ * @throws Only the abort reason of `signal`.
  */
 export async function tryCopyBackups(
   lan: Lan,
-  tell: (text: string) => void,
+  report: (text: string) => void,
   signal: AbortSignal,
   timeoutMs: number,
 ): Promise<readonly BackupRecord[]> {
-  const within = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)])
+  const deadline = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)])
   try {
-    return await copyBackups(lan, tell, within)
+    return await copyBackups(lan, report, deadline)
   } catch (error) {
     signal.throwIfAborted()
-    const why =
+    const reason =
       error instanceof Problem
         ? `${error.what}${error.remedy === undefined ? '' : ` → ${error.remedy}`}`
-        : within.aborted
-          ? `it takes longer than ${timeoutMs / 60_000} minutes`
+        : deadline.aborted
+          ? `the upload took longer than ${timeoutMs / 60_000} minutes`
           : redact(String(error))
-    tell(`kept on the runner, and copied with the next backup: ${why}`)
+    report(`stored on the runner; the copy is retried with the next backup: ${reason}`)
     return []
   }
 }
 
 /**
- * Copies every backup of this runner that is not in the bucket of the spec yet, newest first; sealed as they are. Nothing is
- * ever read or removed there, so the key needs no more than the right to put objects. One that is too large stays here.
- * @param tell - That the newest one is too large, for people; of older ones it was told when they were the newest.
- * @returns those that were copied; none for a spec without a bucket.
- * @throws Problem `backup.no-bucket-key`, and those of {@link Lan.buckets}.
+ * Uploads the encrypted backups that are not yet in the spec's bucket, newest first. It never reads or deletes objects,
+ * so the key needs only permission to put them. Backups that are too large stay on the runner.
+ * @param report - Receives a warning if the newest backup is too large. Older ones were reported when they were new.
+ * @returns The backups that were copied. Empty if the spec has no bucket.
+ * @throws Problem `backup.no-bucket-key`, and errors from {@link Lan.buckets}.
  */
 export async function copyBackups(
   lan: Lan,
-  tell: (text: string) => void,
+  report: (text: string) => void,
   signal?: AbortSignal,
 ): Promise<readonly BackupRecord[]> {
   const bucket = lan.spec.backup?.etcd.s3
@@ -64,7 +64,7 @@ export async function copyBackups(
   const where = bucketAddress(bucket)
   const all = lan.backups.list(lan.clock.now())
   if (all[0] !== undefined && all[0].bytes > MAX_OBJECT_BYTES)
-    tell(`${all[0].file} is larger than 5 GiB, which one request to a bucket may bring: copy it by other means`)
+    report(`${all[0].file} exceeds the 5 GiB limit of a single S3 upload; copy it manually`)
   const missing = all.filter(({ copiedTo, bytes }) => copiedTo !== where && bytes <= MAX_OBJECT_BYTES)
   if (missing.length === 0) return []
   const key = await bucketKey(lan, bucket)
@@ -73,7 +73,7 @@ export async function copyBackups(
     signal?.throwIfAborted()
     const { file, bytes, sha256, cluster } = record
     const path = lan.backups.path(record)
-    // A backup that was taken meanwhile may have taken its place.
+    // A newer backup may have pruned it in the meantime.
     if (!existsSync(path)) continue
     const object = new URL(`${where}/${encodeURIComponent(cluster)}/${encodeURIComponent(file)}`)
     await lan.buckets.put(object, { path, bytes, sha256 }, key, signal)
@@ -96,7 +96,7 @@ async function bucketKey(lan: Lan, { secret }: BackupBucket): Promise<BucketKey>
   throw new Problem({
     code: 'backup.no-bucket-key',
     what: `the cluster has no Secret ${NAMESPACE}/${secret} with ${FIELDS.accessKey} and ${FIELDS.secretKey}`,
-    remedy: `Put it, sealed, among the cluster's own manifests; the engine delivers it.`,
+    remedy: "Add the Secret, encrypted with SOPS, to the cluster's manifests. The GitOps engine then applies it.",
     retry: 'later',
   })
 }

@@ -6,16 +6,16 @@ import type { BackupContents } from './archive.ts'
 import { restoreState } from './restore-state.ts'
 
 export interface FormerControlPlanes {
-  /** Those that have a datastore of their own: `NAME (ADDRESS)`. */
+  /** Control planes that still have a datastore, as `NAME (ADDRESS)`. */
   readonly holding: readonly string[]
-  /** Those that could not be looked at. One that is only switched off has its datastore as well. */
+  /** Control planes that could not be inspected. One that is only powered off still has its datastore. */
   readonly unseen: readonly string[]
 }
 
 /**
- * Other control planes than `first` that the backup knew: with their datastores they would be a second cluster beside the
- * restored one, of the same name and with the same authorities. What `allow.hosts` of `runner.yaml` does not list is not
- * looked at: whoever sealed a backup could name anything.
+ * Inspects the backup's control planes other than `first`. With their datastores, they would form a second cluster with
+ * the same name and CAs as the restored one. Addresses outside `allow.hosts` in `runner.yaml` are skipped, because a
+ * forged backup could name any host.
  */
 export async function formerControlPlanes(
   lan: Lan,
@@ -31,7 +31,7 @@ export async function formerControlPlanes(
   for (const target of others) {
     const state = await restoreState(lan, { target }, contents).catch((error: unknown) => {
       if (!(error instanceof Problem)) throw error
-      // With another host key it is another machine that has its address by now.
+      // A different host key means that another machine now has this address.
       return error.code === 'ssh.host-key-changed' ? 'free' : 'unseen'
     })
     if (state !== 'free') (state === 'unseen' ? unseen : holding).push(`${target.machine} (${target.address})`)

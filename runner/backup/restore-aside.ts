@@ -1,4 +1,4 @@
-/** Where a restore keeps the data that it replaces: one numbered directory per attempt, with the original paths below it. */
+/** Where scripts/set-aside.sh keeps the data that a restore replaces: one numbered directory per attempt. */
 const ASIDE = '/var/lib/slipway/before-restore'
 
 /** The remedy for a restore that failed on the host. */

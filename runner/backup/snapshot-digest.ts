@@ -5,8 +5,8 @@ import { Problem } from '../../src/core/model/problem.ts'
 const DIGEST_BYTES = 32
 
 /**
- * Passes a snapshot on and fails at its end when its last 32 bytes are not the SHA-256 of all before them: etcd's client
- * appends it, and a restore compares it too.
+ * Passes a snapshot through, and fails at the end unless its last 32 bytes are the SHA-256 of the rest. etcd's client
+ * appends this digest, and a restore verifies it.
  * @throws Problem `backup.snapshot`
  * @see https://github.com/etcd-io/etcd/blob/v3.6.0/etcdutl/snapshot/v3_snapshot.go (`saveDB`)
  */
@@ -15,7 +15,7 @@ export async function* digestAtEnd(snapshot: AsyncIterable<Uint8Array>, machine:
   let last: Uint8Array = new Uint8Array()
   for await (const part of snapshot) {
     yield part
-    // Parts may be shorter than the digest.
+    // Chunks may be shorter than the digest.
     const held = Buffer.concat([last, part])
     const until = Math.max(0, held.length - DIGEST_BYTES)
     hash.update(held.subarray(0, until))
@@ -24,9 +24,9 @@ export async function* digestAtEnd(snapshot: AsyncIterable<Uint8Array>, machine:
   if (last.length === DIGEST_BYTES && hash.digest().equals(last)) return
   throw new Problem({
     code: 'backup.snapshot',
-    what: `the snapshot of etcd that ${machine} gave is not whole: its digest does not fit`,
+    what: `the etcd snapshot from ${machine} is corrupt: its checksum does not match`,
     where: machine,
-    remedy: `See that the disk of ${machine} is sound and has room, then take another one.`,
+    remedy: `Check that the disk of ${machine} is healthy and has free space, then take another backup.`,
     retry: 'later',
   })
 }

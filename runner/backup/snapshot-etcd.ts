@@ -5,9 +5,8 @@ import { mebibytes } from './backup-directory.ts'
 import { COPY_TIMEOUT_MS, tryCopyBackups } from './copy-backups.ts'
 
 /**
- * A run that was cut off goes on with the backup from before it: one taken in the middle of an upgrade is worth less.
- * What was made for the same reason earlier than this belongs to another attempt, and what was made of another cluster of
- * that name, or for other people, protects nothing.
+ * A resumed run reuses the backup from before the interruption, because one taken mid-upgrade is less useful. An older
+ * backup belongs to another attempt. One of another cluster with this name, or for other recipients, never counts.
  */
 const SAME_ATTEMPT_MS = 6 * 3_600_000
 
@@ -28,7 +27,9 @@ export const snapshotEtcd: Action<'snapshot-etcd', Lan> = {
   },
   async apply(step, lan, context) {
     const { bytes } = await takeBackup(lan, step, context.signal)
-    context.progress(`${mebibytes(bytes)}, sealed to ${step.recipients.length}`)
+    context.progress(
+      `${mebibytes(bytes)}, encrypted to ${step.recipients.length} ${step.recipients.length === 1 ? 'recipient' : 'recipients'}`,
+    )
     await tryCopyBackups(lan, (text) => context.progress(text), context.signal, COPY_TIMEOUT_MS)
   },
 }

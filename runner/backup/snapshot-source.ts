@@ -2,28 +2,28 @@ import * as z from 'zod'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { BackupManifest } from './backup-record.ts'
 
-/** How the datastore of a cluster is saved on one of its control planes. */
+/** How to snapshot a cluster's datastore on one of its control planes. */
 export interface SnapshotSource {
   readonly distribution: BackupManifest['distribution']
   readonly datastore: 'etcd' | 'sqlite'
-  /** Folder on the node in which a snapshot waits to be fetched, as `slipway-ID.db`. */
+  /** The directory on the node where the script leaves the snapshot, as `slipway-ID.db`. */
   readonly folder: string
   /**
-   * Makes it and prints lines `name=value` (`bytes`, `sha256`, `kubernetes`, and `status` or `revision`), then
-   * {@link FILES_BEGIN}, then a line for each small file: path, space, Base64. Expects MARK, NODE and ID.
+   * Takes the snapshot and prints `name=value` lines (`bytes`, `sha256`, `kubernetes`, and `status` or `revision`),
+   * then {@link FILES_BEGIN}, then `path base64` for each small file. Expects MARK, NODE and ID.
    */
   readonly take: string
-  /** Without this file of the node nothing can be restored. */
+  /** A file on the node without which the backup cannot be restored. */
   readonly needs: string
-  /** Its last bytes are the digest of the others, as etcd's own client writes it. */
+  /** True if the snapshot ends with its own SHA-256, as etcd's client writes it. */
   readonly digestAtEnd: boolean
-  /** What to look at when there is no snapshot. */
+  /** The remedy if the script fails. */
   remedy(machine: string): string
   /** The remedy if the script succeeds but its output is incomplete. */
   incompleteRemedy(machine: string): string
 }
 
-/** What comes after it are files of the node. */
+/** Separates the snapshot's metadata from the node's files in the script's output. */
 export const FILES_BEGIN = 'slipway-files-begin'
 
 const Status = z.looseObject({
@@ -33,31 +33,34 @@ const Status = z.looseObject({
   version: z.string().max(40).default(''),
 })
 
-/** A snapshot that waits on a node. */
+/** A snapshot on a node that is ready for download. */
 export interface TakenSnapshot {
   readonly bytes: number
   readonly sha256: string
   readonly revision: number
-  /** Only where etcd's own tools are. */
+  /** Present only if the node has etcdutl. */
   readonly status?: { readonly hash: number; readonly keys: number; readonly version: string }
   readonly kubernetesVersion: string
   /** Path on the node → content. */
   readonly node: ReadonlyMap<string, Uint8Array>
 }
 
-/** @throws Problem `backup.snapshot` when the script did not say everything. */
+/**
+ * Parses the output of a snapshot script.
+ * @throws Problem `backup.snapshot` if it is incomplete.
+ */
 export function readTaken(stdout: string, machine: string, source: SnapshotSource): TakenSnapshot {
   const [head = '', files = ''] = stdout.split(`${FILES_BEGIN}\n`)
-  const said = new Map(
+  const fields = new Map(
     head
       .split('\n')
       .filter((line) => line.includes('='))
       .map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)] as const),
   )
-  const status = Status.safeParse(tryJson(said.get('status') ?? ''))
-  const revision = status.success ? status.data.revision : Number(said.get('revision') || Number.NaN)
-  const bytes = Number(said.get('bytes') || Number.NaN)
-  const sha256 = said.get('sha256') ?? ''
+  const status = Status.safeParse(tryJson(fields.get('status') ?? ''))
+  const revision = status.success ? status.data.revision : Number(fields.get('revision') || Number.NaN)
+  const bytes = Number(fields.get('bytes') || Number.NaN)
+  const sha256 = fields.get('sha256') ?? ''
   const node = new Map(
     files
       .split('\n')
@@ -75,7 +78,7 @@ export function readTaken(stdout: string, machine: string, source: SnapshotSourc
   )
     throw new Problem({
       code: 'backup.snapshot',
-      what: `${machine} took a snapshot of the cluster, but did not say what is in it`,
+      what: `${machine} took a snapshot, but its metadata or required files are missing`,
       where: machine,
       remedy: source.incompleteRemedy(machine),
       retry: 'later',
@@ -88,7 +91,7 @@ export function readTaken(stdout: string, machine: string, source: SnapshotSourc
       ? { status: { hash: status.data.hash, keys: status.data.totalKey, version: status.data.version } }
       : {}),
     node,
-    kubernetesVersion: (said.get('kubernetes') ?? '').replace(/^v/, ''),
+    kubernetesVersion: (fields.get('kubernetes') ?? '').replace(/^v/, ''),
   }
 }
 

@@ -15,17 +15,17 @@ import { readTaken } from './snapshot-source.ts'
 import { tarStream } from './tar.ts'
 import { EXIT } from '../host/exit-status.ts'
 
-/** etcd writes 8 GiB to a slow disk in minutes. */
+/** Writing 8 GiB to a slow disk takes minutes. */
 const SNAPSHOT_TIMEOUT_MS = 10 * 60_000
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const DOWNLOAD_TIMEOUT_MS = 20 * 60_000
 const REMOVE_TIMEOUT_MS = 60_000
-/** Of what a machine says. */
+/** The limit for host output quoted in an error. */
 const QUOTED_CHARACTERS = 500
-/** Longest that {@link takeBackup} may take. */
+/** The longest that {@link takeBackup} can take. */
 export const BACKUP_TIMEOUT_MS = SNAPSHOT_TIMEOUT_MS + DOWNLOAD_TIMEOUT_MS
 
-/** SQLite may have left its log beside the copy. */
+/** SQLite may leave its write-ahead log next to the copy. */
 const REMOVE = 'rm -f "$FILE" "$FILE-wal" "$FILE-shm"'
 
 export interface BackupRequest {
@@ -38,16 +38,16 @@ export interface BackupRequest {
 }
 
 /**
- * Takes a snapshot of the datastore, verifies it, and keeps it on the runner together with the node's certificates and the
- * cluster's keys, sealed before the first byte is written.
- * @throws Problem `backup.snapshot`, `backup.no-space`, `backup.archive`, and what {@link Lan.remote} throws.
+ * Takes and verifies a datastore snapshot, and stores it on the runner with the node's certificates and the cluster's
+ * keys. Nothing is written to the runner's disk unencrypted.
+ * @throws Problem `backup.snapshot`, `backup.no-space`, `backup.archive`, and errors from {@link Lan.remote}.
  */
 export async function takeBackup(
   lan: Lan,
   { target, mark, recipients, keep, reason }: BackupRequest,
   signal?: AbortSignal,
 ): Promise<BackupRecord> {
-  if (recipients.length === 0) throw new TypeError('a backup is sealed to somebody')
+  if (recipients.length === 0) throw new TypeError('a backup needs at least one recipient')
   const stop = signal === undefined ? {} : { signal }
   const takenAt = new Date(lan.clock.now()).toISOString()
   const id = randomUUID()
@@ -65,11 +65,11 @@ export async function takeBackup(
         code: 'backup.files-too-large',
         what: `backing up ${target.machine}: ${taken.stderr.trim().slice(-QUOTED_CHARACTERS)}`,
         where: target.machine,
-        remedy: `Move what does not belong to the cluster out of the folder of ${source.needs}.`,
+        remedy: `Move files that do not belong to the cluster out of the directory that contains ${source.needs}.`,
         retry: 'later',
       })
     if (taken.exit !== 0)
-      // Its output holds private keys: of a failure only what programs say of it is quoted.
+      // stdout contains private keys, so only stderr is quoted.
       throw scriptProblem(
         target.machine,
         `taking a snapshot of ${source.datastore} on ${target.machine}`,
@@ -83,8 +83,8 @@ export async function takeBackup(
     if (bytes > MAX_SNAPSHOT_BYTES)
       throw new Problem({
         code: 'backup.too-large',
-        what: `the snapshot of ${source.datastore} has ${mebibytes(bytes)}, more than a backup may have (${mebibytes(MAX_SNAPSHOT_BYTES)})`,
-        remedy: 'Compact and defragment the datastore, or copy its data by other means.',
+        what: `the ${source.datastore} snapshot is ${mebibytes(bytes)}, above the backup limit of ${mebibytes(MAX_SNAPSHOT_BYTES)}`,
+        remedy: 'Compact and defragment the datastore, or back it up with another tool.',
         retry: 'never',
       })
     const keystore = lan.backups.keys()
@@ -109,7 +109,7 @@ export async function takeBackup(
     const fetched = lan.remote.download(target, file, { timeoutMs: DOWNLOAD_TIMEOUT_MS, maxBytes: bytes, ...stop })
     const snapshot = source.digestAtEnd ? digestAtEnd(fetched, target.machine) : fetched
     await lan.backups.prune(keep, { takenAt })
-    const sealed = await encryptStream(tarStream(archiveEntries({ manifest, node, keystore }, snapshot)), recipients)
+    const encrypted = await encryptStream(tarStream(archiveEntries({ manifest, node, keystore }, snapshot)), recipients)
     const record = await lan.backups.write(
       {
         cluster: lan.spec.name,
@@ -122,17 +122,17 @@ export async function takeBackup(
         recipients: [...recipients],
         ...clusterCaDigest(lan),
       },
-      sealed,
+      encrypted,
     )
     await lan.backups.prune(keep, record)
     return record
   } finally {
-    // A host that is gone keeps nothing; what it has then is removed before its next snapshot.
+    // If the host is unreachable, its next snapshot removes the leftover file.
     await lan.remote.run(target, REMOVE, { FILE: file }, { timeoutMs: REMOVE_TIMEOUT_MS }).catch(() => undefined)
   }
 }
 
-/** Which cluster a backup is of: another one may have had the same name. */
+/** Identifies the cluster by its CA, because an earlier cluster may have had the same name. */
 export function clusterCaDigest({ keys }: Lan): Pick<BackupRecord, 'authority'> {
   const kubeconfig = keys.kubeconfig()
   return kubeconfig === undefined ? {} : { authority: caCertHash(kubeconfig) }

@@ -14,14 +14,14 @@ export function certificateAuthority(kubeconfig: string): Buffer {
   if (data === undefined)
     throw new Problem({
       code: 'kube.kubeconfig',
-      what: 'the kubeconfig of the cluster has no certificate authority',
-      remedy: 'Remove it from the keystore; it is fetched again.',
+      what: "the cluster's kubeconfig has no CA certificate",
+      remedy: "Delete the kubeconfig from the runner's keystore. The runner then fetches it again.",
       retry: 'later',
     })
   return Buffer.from(data, 'base64')
 }
 
-/** What a joining node pins: SHA-256 over the public key of the cluster's CA, `sha256:<hex>`. */
+/** The CA pin for `kubeadm join`: the SHA-256 of the CA's public key, as `sha256:<hex>`. */
 export function caCertHash(kubeconfig: string): string {
   const certificate = new X509Certificate(certificateAuthority(kubeconfig))
   return `sha256:${createHash('sha256')

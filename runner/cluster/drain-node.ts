@@ -7,9 +7,9 @@ import type { Lan } from '../clients/lan.ts'
 import { DRAINED_ANNOTATION } from './node-mark.ts'
 import { rebootGate } from './reboot-gate.ts'
 
-/** A little more than the longest that a spec may allow. */
+/** Slightly more than the longest drain timeout that a spec can set. */
 const TIMEOUT_MS = 65 * 60_000
-const LOOK_AGAIN_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
 export const drainNode: Action<'drain-node', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -17,15 +17,15 @@ export const drainNode: Action<'drain-node', Lan> = {
     const kube = await lan.kube()
     const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: step.node })
     if (node === undefined) return 'done'
-    return isCordoned(node) && (await movable(kube, node)).every(staysByItself) ? 'done' : 'needed'
+    return isCordoned(node) && (await evictablePods(kube, node)).every(toleratesCordon) ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
     const ref = { apiVersion: 'v1', kind: 'Node', name: step.node }
     const node = await kube.get(ref)
     if (node === undefined) return
-    refuseUnmanaged(node, await movable(kube, node))
-    // What follows takes a control plane away for a while; it is not emptied for that in vain.
+    assertNoUnmanagedPods(node, await evictablePods(kube, node))
+    // The next steps take the node down. Check quorum now, so that a control plane is not drained for nothing.
     if (!isCordoned(node)) await rebootGate(step.node, lan, context)
     if (!isCordoned(node))
       await kube.patch(ref, {
@@ -33,13 +33,15 @@ export const drainNode: Action<'drain-node', Lan> = {
         spec: { unschedulable: true },
       })
     const until = lan.clock.now() + step.timeoutSeconds * 1_000
-    const first = new Set((await movable(kube, node)).map(uidOf))
+    const initialPods = new Set((await evictablePods(kube, node)).map(uidOf))
     for (;;) {
       const now = await kube.get(ref)
       if (now === undefined) return
-      // Who is not kept away by a cordon may come back at once: each such pod is asked to leave once.
-      const pods = (await movable(kube, now)).filter((pod) => !staysByItself(pod) || first.has(uidOf(pod)))
-      refuseUnmanaged(now, pods)
+      // A pod that tolerates the cordon may come straight back, so each is evicted only once.
+      const pods = (await evictablePods(kube, now)).filter(
+        (pod) => !toleratesCordon(pod) || initialPods.has(uidOf(pod)),
+      )
+      assertNoUnmanagedPods(now, pods)
       if (pods.length === 0) return
       const blocked: string[] = []
       for (const pod of pods) {
@@ -48,8 +50,8 @@ export const drainNode: Action<'drain-node', Lan> = {
       }
       context.progress(
         blocked.length === 0
-          ? `${pods.length} pods are moving away`
-          : `waiting for the budget of ${blocked.slice(0, 5).join(', ')}`,
+          ? `evicting ${pods.length} pods`
+          : `waiting for the PodDisruptionBudget of ${blocked.slice(0, 5).join(', ')}`,
       )
       if (lan.clock.now() > until)
         throw new Problem({
@@ -57,21 +59,21 @@ export const drainNode: Action<'drain-node', Lan> = {
           what: `${step.node} could not be drained within ${step.timeoutSeconds} s: ${(blocked.length > 0 ? blocked : pods.map((pod) => `${pod.metadata.namespace ?? 'default'}/${pod.metadata.name}`)).slice(0, 10).join(', ')}`,
           where: step.node,
           remedy:
-            'See which PodDisruptionBudget forbids it (kubectl get pdb -A), then comment `/slipway apply`. The node takes no new pods meanwhile.',
+            'Find the PodDisruptionBudget that blocks the eviction (`kubectl get pdb -A`), then comment `/slipway apply`. The node stays cordoned until then.',
           retry: 'later',
         })
-      await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
     }
   },
 }
 
 /**
- * Nobody makes a pod again that no controller owns: to evict it is to delete it, and that is for its owner to decide. One
- * that is going already is on its own way, and on a node that nobody hears of Kubernetes itself gives them all up.
+ * Evicting a pod without a controller deletes it permanently, which is its owner's decision. Terminating pods are
+ * exempt, and so are pods on an unreachable node, which Kubernetes evicts anyway.
  * @throws Problem `kube.drain-unmanaged`
  */
-function refuseUnmanaged(node: KubeObject, pods: readonly KubeObject[]): void {
-  if (isSilent(node)) return
+function assertNoUnmanagedPods(node: KubeObject, pods: readonly KubeObject[]): void {
+  if (isUnreachable(node)) return
   const names = pods
     .filter((pod) => {
       const { ownerReferences, deletionTimestamp } = metadataOf(pod)
@@ -81,9 +83,9 @@ function refuseUnmanaged(node: KubeObject, pods: readonly KubeObject[]): void {
   if (names.length === 0) return
   throw new Problem({
     code: 'kube.drain-unmanaged',
-    what: `${node.metadata.name} cannot be drained: no controller would make these pods again: ${names.slice(0, 10).join(', ')}${names.length > 10 ? ` and ${names.length - 10} more` : ''}`,
+    what: `${node.metadata.name} cannot be drained: no controller would recreate these pods: ${names.slice(0, 10).join(', ')}${names.length > 10 ? ` and ${names.length - 10} more` : ''}`,
     where: node.metadata.name,
-    remedy: 'Save what they hold and delete them yourself (kubectl delete pod), then comment `/slipway apply`.',
+    remedy: 'Save their data and delete them (`kubectl delete pod`), then comment `/slipway apply`.',
     retry: 'later',
   })
 }
@@ -97,7 +99,7 @@ function metadataOf({ metadata }: KubeObject): KubeObject['metadata'] & PodMetad
   return metadata
 }
 
-function isSilent(node: KubeObject): boolean {
+function isUnreachable(node: KubeObject): boolean {
   return conditionOf(node, 'Ready')?.status === 'Unknown'
 }
 
@@ -106,8 +108,8 @@ function isCordoned(node: KubeObject): boolean {
   return isRecord(spec) && spec['unschedulable'] === true
 }
 
-/** Whether a pod tolerates a cordon, so that it may be scheduled onto the very node that it was evicted from. */
-function staysByItself(pod: KubeObject): boolean {
+/** True if the pod tolerates a cordon, and so may be scheduled back onto the node that it was evicted from. */
+function toleratesCordon(pod: KubeObject): boolean {
   const spec = isRecord(pod['spec']) ? pod['spec'] : {}
   const tolerations: readonly unknown[] = Array.isArray(spec['tolerations']) ? spec['tolerations'] : []
   return tolerations.some(
@@ -124,17 +126,17 @@ function uidOf({ metadata }: KubeObject): string {
 }
 
 /**
- * Pods that have to leave: not those of DaemonSets, not static ones, not finished ones. On a node that nobody hears of,
- * those that were told to go count as gone: no kubelet will ever say so, and they end with their Node.
+ * The pods to evict: all but DaemonSet, static and finished pods. On an unreachable node, terminating pods count as
+ * gone, because no kubelet will confirm their deletion and they are deleted with the Node.
  */
-async function movable(kube: KubeApi, node: KubeObject): Promise<readonly KubeObject[]> {
-  const silent = isSilent(node)
+async function evictablePods(kube: KubeApi, node: KubeObject): Promise<readonly KubeObject[]> {
+  const unreachable = isUnreachable(node)
   const pods = await kube.list('v1', 'Pod', { fieldSelector: `spec.nodeName=${node.metadata.name}` })
   return pods.filter((pod) => {
     const metadata = metadataOf(pod)
     const phase = isRecord(pod['status']) ? pod['status']['phase'] : undefined
     return (
-      !(silent && metadata.deletionTimestamp !== undefined) &&
+      !(unreachable && metadata.deletionTimestamp !== undefined) &&
       metadata.annotations?.['kubernetes.io/config.mirror'] === undefined &&
       metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet' || kind === 'Node') !== true &&
       phase !== 'Succeeded' &&

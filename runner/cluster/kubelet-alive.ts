@@ -4,32 +4,32 @@ import type { ActionContext } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../clients/lan.ts'
 
-/** A kubelet renews its Lease every 10 s, and tries again within 7 s when the API was busy. */
-const WATCHED_MS = 25_000
+/** A kubelet renews its Lease every 10 s, and retries within 7 s if the API server is busy. */
+const WATCH_MS = 25_000
 const POLL_MS = 2_500
 
 /**
- * Whether a node's kubelet runs: it renews its Lease while we look. Its Ready condition says so for most of a minute after
- * the machine was lost, and the clocks of runner and cluster may differ.
+ * True if the kubelet renews its Lease while this function watches. The Ready condition stays true for up to a minute
+ * after a machine is lost, and timestamps cannot be compared because the runner's clock may differ from the cluster's.
  */
 export async function kubeletAlive(node: string, lan: Lan, context: ActionContext): Promise<boolean> {
   const kube = await lan.kube()
-  const seen = await kube.get({ apiVersion: 'v1', kind: 'Node', name: node })
-  // What Kubernetes itself has given up needs no further look.
-  if (conditionOf(seen, 'Ready')?.status === 'Unknown') return false
-  const before = await renewal(node, kube)
+  const object = await kube.get({ apiVersion: 'v1', kind: 'Node', name: node })
+  // Kubernetes has already marked the node unreachable.
+  if (conditionOf(object, 'Ready')?.status === 'Unknown') return false
+  const before = await leaseRenewTime(node, kube)
   if (before === undefined) return false
-  context.progress(`seeing whether ${node} is really gone`)
-  for (let waited = 0; waited < WATCHED_MS; waited += POLL_MS) {
+  context.progress(`checking whether ${node} is really down`)
+  for (let waited = 0; waited < WATCH_MS; waited += POLL_MS) {
     await lan.clock.sleep(POLL_MS, context.signal)
-    if ((await renewal(node, kube)) !== before) return true
+    if ((await leaseRenewTime(node, kube)) !== before) return true
   }
   return false
 }
 
 /**
- * Waits until the kubelet of a machine that has restarted is heard of, and with it the API where that ran there. A machine
- * that is no node is not waited for.
+ * Waits until the kubelet of a rebooted machine renews its Lease, which also requires a working API server. Returns at
+ * once if the machine is not a node.
  * @throws Problem `kube.node-not-back`
  */
 export async function awaitKubelet(node: string, lan: Lan, context: ActionContext, withinMs: number): Promise<void> {
@@ -37,15 +37,15 @@ export async function awaitKubelet(node: string, lan: Lan, context: ActionContex
   const until = lan.clock.now() + withinMs
   let before: unknown
   for (;;) {
-    const now = await heard(node, lan)
+    const now = await heartbeat(node, lan)
     if (now === 'no node' || (before !== undefined && now !== undefined && now !== before)) return
     before ??= now
     if (lan.clock.now() > until)
       throw new Problem({
         code: 'kube.node-not-back',
-        what: `${node} has restarted, and its kubelet was not heard of for ${Math.round(withinMs / 60_000)} minutes`,
+        what: `${node} restarted, but its kubelet did not report within ${Math.round(withinMs / 60_000)} minutes`,
         where: node,
-        remedy: `See \`journalctl -u kubelet\` on ${node}, or \`-u k3s\`, then comment \`/slipway apply\`.`,
+        remedy: `Check \`journalctl -u kubelet\` (\`-u k3s\` for K3s) on ${node}, then comment \`/slipway apply\`.`,
         retry: 'later',
       })
     context.progress('restarted, waiting for its kubelet')
@@ -53,20 +53,19 @@ export async function awaitKubelet(node: string, lan: Lan, context: ActionContex
   }
 }
 
-/** `undefined` while the API does not answer. */
-async function heard(node: string, lan: Lan): Promise<unknown> {
+/** The Lease's renew time, `no node`, or `undefined` while the API is unreachable. */
+async function heartbeat(node: string, lan: Lan): Promise<unknown> {
   try {
     const kube = await lan.kube()
-    const seen = await kube.get({ apiVersion: 'v1', kind: 'Node', name: node })
-    return seen === undefined ? 'no node' : await renewal(node, kube)
+    const object = await kube.get({ apiVersion: 'v1', kind: 'Node', name: node })
+    return object === undefined ? 'no node' : await leaseRenewTime(node, kube)
   } catch (error) {
     if (error instanceof Problem && error.retry === 'now') return undefined
     throw error
   }
 }
 
-/** When its kubelet was last heard of. */
-async function renewal(node: string, kube: KubeApi): Promise<unknown> {
+async function leaseRenewTime(node: string, kube: KubeApi): Promise<unknown> {
   const lease = await kube.get({
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',

@@ -6,7 +6,7 @@ import type { Action } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
 
 const TIMEOUT_MS = 120_000
-/** Annotations that say which labels and taints are ours: only those are ever taken away. */
+/** These annotations list the labels and taints that Slipway manages. No others are ever removed. */
 export const LABELS_ANNOTATION = 'slipway.dev/labels'
 export const TAINTS_ANNOTATION = 'slipway.dev/taints'
 
@@ -18,28 +18,29 @@ export const labelNode: Action<'label-node', Lan> = {
     const node = await nodeOf(step, lan)
     const labels = node.metadata.labels ?? {}
     const taints = taintsOf(node)
-    const settled =
+    const upToDate =
       Object.entries(step.labels).every(([key, value]) => labels[key] === value) &&
       step.removeLabels.every((key) => labels[key] === undefined) &&
-      step.taints.every((wanted) =>
-        taints.some((taint) => same(taint, wanted) && (taint.value ?? '') === (wanted.value ?? '')),
+      step.taints.every((desired) =>
+        taints.some((taint) => isSameTaint(taint, desired) && (taint.value ?? '') === (desired.value ?? '')),
       ) &&
-      step.removeTaints.every((gone) => !taints.some((taint) => same(taint, gone))) &&
-      equal(managedOf(node, LABELS_ANNOTATION), Object.keys(step.labels)) &&
-      equal(
+      step.removeTaints.every((removed) => !taints.some((taint) => isSameTaint(taint, removed))) &&
+      hasSameKeys(managedOf(node, LABELS_ANNOTATION), Object.keys(step.labels)) &&
+      hasSameKeys(
         managedOf(node, TAINTS_ANNOTATION),
         step.taints.map(({ key }) => key),
       )
-    return settled ? 'done' : 'needed'
+    return upToDate ? 'done' : 'needed'
   },
   async apply(step, lan) {
     const node = await nodeOf(step, lan)
-    const kept: readonly Taint[] = taintsOf(node).filter(
+    const otherTaints: readonly Taint[] = taintsOf(node).filter(
       (taint) =>
-        !step.taints.some((wanted) => same(taint, wanted)) && !step.removeTaints.some((gone) => same(taint, gone)),
+        !step.taints.some((desired) => isSameTaint(taint, desired)) &&
+        !step.removeTaints.some((removed) => isSameTaint(taint, removed)),
     )
     const kube = await lan.kube()
-    // The version makes the server refuse the list of taints if somebody has changed it since it was read.
+    // With resourceVersion, the API server rejects the patch if the taints changed after they were read.
     const { resourceVersion } = node.metadata as { readonly resourceVersion?: string }
     await kube.patch(
       { apiVersion: 'v1', kind: 'Node', name: step.node },
@@ -48,11 +49,11 @@ export const labelNode: Action<'label-node', Lan> = {
           ...(resourceVersion === undefined ? {} : { resourceVersion }),
           labels: { ...step.labels, ...Object.fromEntries(step.removeLabels.map((key) => [key, null])) },
           annotations: {
-            [LABELS_ANNOTATION]: list(Object.keys(step.labels)),
-            [TAINTS_ANNOTATION]: list(step.taints.map(({ key }) => key)),
+            [LABELS_ANNOTATION]: joinKeys(Object.keys(step.labels)),
+            [TAINTS_ANNOTATION]: joinKeys(step.taints.map(({ key }) => key)),
           },
         },
-        spec: { taints: [...kept, ...step.taints] },
+        spec: { taints: [...otherTaints, ...step.taints] },
       },
     )
   },
@@ -64,22 +65,22 @@ async function nodeOf(step: Step<'label-node'>, lan: Lan): Promise<KubeObject> {
   throw new Problem({
     code: 'kube.no-node',
     what: `the cluster has no node "${step.node}"`,
-    remedy: 'Comment `/slipway plan`: the node has to join again.',
+    remedy: 'Comment `/slipway plan`. The node must join again.',
     retry: 'later',
   })
 }
 
-function same(
+function isSameTaint(
   a: { readonly key: string; readonly effect: string },
   b: { readonly key: string; readonly effect: string },
 ): boolean {
   return a.key === b.key && a.effect === b.effect
 }
 
-function list(keys: readonly string[]): string {
+function joinKeys(keys: readonly string[]): string {
   return [...new Set(keys)].sort().join(',')
 }
 
-function equal(present: readonly string[], wanted: readonly string[]): boolean {
-  return list(present) === list(wanted)
+function hasSameKeys(present: readonly string[], desired: readonly string[]): boolean {
+  return joinKeys(present) === joinKeys(desired)
 }

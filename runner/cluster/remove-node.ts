@@ -10,7 +10,7 @@ import { distributionOf } from '../distributions/registry.ts'
 import { kubeletAlive } from './kubelet-alive.ts'
 
 const TIMEOUT_MS = 10 * 60_000
-const LOOK_TIMEOUT_MS = 60_000
+const INSPECT_TIMEOUT_MS = 60_000
 
 export const removeNode: Action<'remove-node', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -20,36 +20,36 @@ export const removeNode: Action<'remove-node', Lan> = {
     return (await distributionOf(lan.spec).nodes.hasEtcdMember(step, lan, context)) ? 'needed' : 'done'
   },
   async apply(planned, lan, context) {
-    await requireGone(planned, lan, context)
+    await assertMachineLost(planned, lan, context)
     const step = await withOwnTarget(planned, lan, context)
     await distributionOf(lan.spec).nodes.remove(step, lan, context)
   },
 }
 
-/** Whether the machine has something of the cluster, though its node is gone. One that does not answer is left as it is. */
+/** True if the host still has this cluster's marker. An unreachable host counts as clean. */
 async function isMarked({ target }: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<boolean> {
-  const said = target === undefined ? undefined : await look(target, lan, context)
-  if (target === undefined || said === undefined || trustsAnotherCa(said, lan)) return false
-  return markIn(said) === ownerMark(lan.spec, target.machine)
+  const output = target === undefined ? undefined : await inspectOwner(target, lan, context)
+  if (target === undefined || output === undefined || trustsAnotherCa(output, lan)) return false
+  return markIn(output) === ownerMark(lan.spec, target.machine)
 }
 
-/** The step without its machine when that is a node of another cluster by now, which is nobody's to reset. */
+/** Drops the step's SSH target if the host has since joined another cluster, so that it is not reset. */
 async function withOwnTarget(
   step: Step<'remove-node'>,
   lan: Lan,
   context: ActionContext,
 ): Promise<Step<'remove-node'>> {
   const { target, ...rest } = step
-  const said = target === undefined ? undefined : await look(target, lan, context)
-  if (said === undefined || !trustsAnotherCa(said, lan)) return step
-  context.progress(`${step.node} is a node of another cluster by now, and stays as it is`)
+  const output = target === undefined ? undefined : await inspectOwner(target, lan, context)
+  if (output === undefined || !trustsAnotherCa(output, lan)) return step
+  context.progress(`${step.node} now belongs to another cluster and is not reset`)
   return rest
 }
 
-/** What a machine says of whose it is; `undefined` when it does not answer. */
-async function look(target: SshTarget, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
+/** The host's ownership marker and trusted CA. `undefined` if it is unreachable. */
+async function inspectOwner(target: SshTarget, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
   try {
-    return (await lan.remote.run(target, LOOK_FOR_OWNER, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal })).stdout
+    return (await lan.remote.run(target, LOOK_FOR_OWNER, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal })).stdout
   } catch (error) {
     if (error instanceof Problem && error.code === 'ssh.unreachable') return undefined
     throw error
@@ -57,18 +57,18 @@ async function look(target: SshTarget, lan: Lan, { signal }: ActionContext): Pro
 }
 
 /**
- * A machine that the spec keeps is taken out because it is lost, or because it was on its way out already. Any other one that
- * lives has a VM that is not shown.
+ * A VM that is still in the spec is removed only because it is lost or its removal had already started. If its kubelet
+ * is alive, the VM exists and the runner just cannot see it.
  */
-async function requireGone({ node }: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void> {
+async function assertMachineLost({ node }: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void> {
   if (!lan.spec.machines.some(({ name, kind }) => name === node && kind === 'vm')) return
-  const seen = await (await lan.kube()).get({ apiVersion: 'v1', kind: 'Node', name: node })
-  if ((seen !== undefined && isLeaving(seen)) || !(await kubeletAlive(node, lan, context))) return
+  const object = await (await lan.kube()).get({ apiVersion: 'v1', kind: 'Node', name: node })
+  if ((object !== undefined && isLeaving(object)) || !(await kubeletAlive(node, lan, context))) return
   throw new Problem({
     code: 'kube.node-alive',
-    what: `${node} was to be taken out because Proxmox shows no VM of it, but its kubelet is alive`,
+    what: `${node} was planned for removal because Proxmox lists no VM for it, but its kubelet is alive`,
     where: node,
-    remedy: "Let the runner's token see that VM: put it into its pool again. Then comment `/slipway plan`.",
+    remedy: "Move the VM back into its pool so that the runner's token can see it. Then comment `/slipway plan`.",
     retry: 'later',
   })
 }

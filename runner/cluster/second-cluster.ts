@@ -3,15 +3,15 @@ import type { Step } from '../../src/core/model/step.ts'
 import type { Lan } from '../clients/lan.ts'
 
 /**
- * The last look before a cluster is started: another one beside it would take its credentials in the keystore away, and in
- * the place of a lost one workers would be emptied that a backup could have brought back.
- * @param begun - The machine carries the cluster's mark: what was begun there goes on.
- * @throws Problem `kube.cluster-answers` when the API answers that the keystore's credentials are for, `kube.cluster-lost`
- *   when it is silent and the plan knew of no loss.
+ * The last check before a cluster is initialized. A second cluster would overwrite the first one's credentials in the
+ * keystore, and replacing a lost cluster would wipe workers that a backup could have recovered.
+ * @param resuming - The machine has the cluster's marker, so this continues an earlier attempt.
+ * @throws Problem `kube.cluster-answers` if the stored kubeconfig reaches an API server, or `kube.cluster-lost` if it
+ *   does not and the plan did not account for a lost cluster.
  */
 export async function assertNoExistingCluster(
   { target: { machine }, anew }: Step<'init-control-plane' | 'init-k3s'>,
-  begun: boolean,
+  resuming: boolean,
   lan: Lan,
 ): Promise<void> {
   if (lan.keys.kubeconfig() === undefined) return
@@ -20,13 +20,13 @@ export async function assertNoExistingCluster(
     await kube.version()
   } catch (error) {
     if (!(error instanceof Problem)) throw error
-    if (anew === true || begun) return
+    if (anew === true || resuming) return
     throw new Problem(
       {
         code: 'kube.cluster-lost',
-        what: `there was a cluster ${lan.spec.name}, its API does not answer, and ${machine} has nothing of it`,
+        what: `cluster ${lan.spec.name} existed before, but its API is unreachable and ${machine} has none of its data`,
         where: machine,
-        remedy: `Restore a backup (\`slipway backup restore ${lan.spec.name}\`). Or comment \`/slipway plan\`: the plan of an empty cluster is shown, and waits for your word.`,
+        remedy: `Restore a backup (\`slipway backup restore ${lan.spec.name}\`), or comment \`/slipway plan\` to review and approve a plan for an empty cluster.`,
         retry: 'later',
       },
       { cause: error },
@@ -34,9 +34,9 @@ export async function assertNoExistingCluster(
   }
   throw new Problem({
     code: 'kube.cluster-answers',
-    what: `a new cluster was to be started on ${machine}, and ${lan.spec.name} is there and answers`,
+    what: `cannot initialize a new cluster on ${machine}: ${lan.spec.name} already exists and its API responds`,
     where: machine,
-    remedy: 'Comment `/slipway plan`: the plan as it is needed now is shown, and waits for your word.',
+    remedy: 'Comment `/slipway plan` to review and approve an up-to-date plan.',
     retry: 'later',
   })
 }

@@ -1,7 +1,7 @@
 import { daysUntil } from '../../../src/core/certificates.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
-import { addressOf, atServer } from './start-k3s.ts'
+import { endpointUrl, withServerUrl } from './start-k3s.ts'
 import { recordTokens } from './tokens.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { readKubeconfig } from '../../clients/kubeconfig.ts'
@@ -9,9 +9,12 @@ import type { Lan } from '../../clients/lan.ts'
 import { earliestCertificateExpiry } from '../../facts/certificates.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-/** What has fewer days left K3s renews when it starts. @see https://docs.k3s.io/cli/certificate */
+/**
+ * At startup, K3s renews certificates that expire within this many days.
+ * @see https://docs.k3s.io/cli/certificate
+ */
 const RENEWED_BEFORE_DAYS = 120
-const LOOK_TIMEOUT_MS = 30_000
+const READ_TIMEOUT_MS = 30_000
 
 export const READ_CREDENTIALS = shellScript('distributions/k3s/scripts/read-credentials.sh')
 
@@ -19,21 +22,21 @@ export const READ_CREDENTIALS = shellScript('distributions/k3s/scripts/read-cred
 export function storeCredentials(stdout: string, { spec, keys }: Lan): void {
   recordTokens(stdout, keys)
   keys.recordKubeconfig(
-    atServer(stdout.replaceAll(/^(token|agent-token|ca-hash)=.*\n/gm, ''), addressOf(spec.endpoint)),
+    withServerUrl(stdout.replaceAll(/^(token|agent-token|ca-hash)=.*\n/gm, ''), endpointUrl(spec.endpoint)),
   )
 }
 
 const READ_KUBECONFIG = shellScript('distributions/k3s/scripts/read-kubeconfig.sh')
 
 /**
- * K3s renews the administrator's credentials by itself, so the copy that the runner keeps would end after a year. It is read
- * again from a server that has newer ones.
+ * K3s renews the admin kubeconfig on its own, so the runner's copy would expire after a year. When it is about to, this
+ * fetches a newer one from a server.
  */
 export async function renewK3sCredentials(lan: Lan): Promise<void> {
   const { spec, keys, clock, remote } = lan
-  const kept = keys.kubeconfig()
-  if (kept === undefined) return
-  const until = earliestCertificateExpiry('', kept)
+  const stored = keys.kubeconfig()
+  if (stored === undefined) return
+  const until = earliestCertificateExpiry('', stored)
   if (until === undefined || daysUntil(until, clock.now()) > RENEWED_BEFORE_DAYS) return
   for (const machine of spec.machines.filter(({ role }) => role === 'control-plane')) {
     const { stdout } = await remote
@@ -41,24 +44,26 @@ export async function renewK3sCredentials(lan: Lan): Promise<void> {
         targetOf(machine, lan),
         READ_KUBECONFIG,
         { MARK: ownerMark(spec, machine.name) },
-        { timeoutMs: LOOK_TIMEOUT_MS },
+        { timeoutMs: READ_TIMEOUT_MS },
       )
       .catch((error: unknown) => {
         if (error instanceof Problem) return { stdout: '' }
         throw error
       })
-    if (takeOverCredentials(stdout, lan)) return
+    if (storeKubeconfigIfNewer(stdout, lan)) return
   }
 }
 
 /**
- * Keeps the administrator's credentials of a server when they last longer than those that are kept.
- * @param admin - The server's own kubeconfig, for use on itself.
+ * Stores a server's admin kubeconfig if it expires later than the stored one.
+ * @param admin - The kubeconfig as K3s writes it, pointing at localhost.
  */
-export function takeOverCredentials(admin: string, { spec, keys }: Pick<Lan, 'spec' | 'keys'>): boolean {
+export function storeKubeconfigIfNewer(admin: string, { spec, keys }: Pick<Lan, 'spec' | 'keys'>): boolean {
   const until = earliestCertificateExpiry('', admin)
-  const kept = keys.kubeconfig()
-  if (until === undefined || until <= (earliestCertificateExpiry('', kept) ?? '')) return false
-  keys.recordKubeconfig(atServer(admin, kept === undefined ? addressOf(spec.endpoint) : readKubeconfig(kept).server))
+  const stored = keys.kubeconfig()
+  if (until === undefined || until <= (earliestCertificateExpiry('', stored) ?? '')) return false
+  keys.recordKubeconfig(
+    withServerUrl(admin, stored === undefined ? endpointUrl(spec.endpoint) : readKubeconfig(stored).server),
+  )
   return true
 }

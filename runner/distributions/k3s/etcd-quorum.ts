@@ -9,11 +9,11 @@ import { targetOf } from '../../host/ssh-target.ts'
 import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-const ASK_TIMEOUT_MS = 60_000
-/** A server that starts anew reads its log and its images first. */
+const QUERY_TIMEOUT_MS = 60_000
+/** A restarting server first replays its log and imports its images. */
 const HEALTHY_WITHIN_MS = 5 * 60_000
-const LOOK = 'k3s kubectl get nodes'
-/** Says on a Node of K3s whether its etcd member votes; learners do not yet. */
+const STATUS_COMMAND = 'k3s kubectl get nodes'
+/** The Node condition that is true once the server's etcd member votes and is no longer a learner. */
 const VOTER = 'EtcdIsVoter'
 
 const ETCD_STATUS = shellScript('distributions/k3s/scripts/etcd-status.sh')
@@ -29,50 +29,52 @@ const Nodes = z.looseObject({
   ),
 })
 
-/** A server as the cluster lists it, and as it answers itself. */
+/** A server's Node status, combined with its own health check. */
 interface K3sServer {
   readonly name: string
   readonly ready: boolean
   /** `undefined` with SQLite, which has no members. */
   readonly votes?: boolean
-  /** What is wrong with its own answer; `undefined` when it answers, or is not in the spec and so not asked. */
-  readonly silent?: string
+  /**
+   * Why its etcd health check failed. `undefined` if it passed, or if the server is not in the spec and was not
+   * queried.
+   */
+  readonly failure?: string
 }
 
 /**
- * Servers of the cluster without `leaving`, asked one by one. Who there is, `leaving` says where nobody else does: the others
- * of the spec may be yet to come.
- * @throws Problem `etcd.silent` when none of the spec's servers says who there is. A spec with no other has none.
+ * Queries the cluster's servers, except `leaving`. If no other server can list the Nodes, `leaving` is asked for the
+ * list, because the others may not have joined yet. Returns an empty list if the spec has no other server.
+ * @throws Problem `etcd.silent` if no server can list the Nodes.
  */
 export async function k3sServers(lan: Lan, context: ActionContext, leaving?: string): Promise<readonly K3sServer[]> {
-  const planes = lan.spec.machines.filter(({ role }) => role === 'control-plane')
-  const asked = planes.filter(({ name }) => name !== leaving)
-  if (asked.length === 0) return []
-  const answers = await Promise.all(asked.map((machine) => ask(machine, lan, context)))
-  const itself = planes.find(({ name }) => name === leaving)
+  const controlPlanes = lan.spec.machines.filter(({ role }) => role === 'control-plane')
+  const others = controlPlanes.filter(({ name }) => name !== leaving)
+  if (others.length === 0) return []
+  const responses = await Promise.all(others.map((machine) => query(machine, lan, context)))
+  const leavingMachine = controlPlanes.find(({ name }) => name === leaving)
   const nodes =
-    answers.map((answer) => answer.nodes).find((list) => list !== undefined) ??
-    (itself === undefined ? undefined : (await ask(itself, lan, context)).nodes)
+    responses.map((response) => response.nodes).find((list) => list !== undefined) ??
+    (leavingMachine === undefined ? undefined : (await query(leavingMachine, lan, context)).nodes)
   if (nodes === undefined)
     throw new Problem({
       code: 'etcd.silent',
-      what: `no server could say how etcd is: ${answers.map(({ name, silent }) => `${name} (${silent ?? 'no answer'})`).join(', ')}`,
-      remedy: 'See that K3s runs on one of them (`systemctl status k3s`), then comment `/slipway apply`.',
+      what: `no server reported the state of etcd: ${responses.map(({ name, failure }) => `${name} (${failure ?? 'no response'})`).join(', ')}`,
+      remedy: 'Check that K3s runs on one of them (`systemctl status k3s`), then comment `/slipway apply`.',
       retry: 'later',
     })
   return nodes
     .filter(({ name }) => name !== leaving)
     .map((node) => {
-      const silent = answers.find(({ name }) => name === node.name)?.silent
-      return { ...node, ...(silent === undefined ? {} : { silent }) }
+      const failure = responses.find(({ name }) => name === node.name)?.failure
+      return { ...node, ...(failure === undefined ? {} : { failure }) }
     })
 }
 
 /**
- * The gate before a server is taken away for a while or for good: whatever is wrong with another one must be well first,
- * and one that restarts is waited for. What `leaving` itself looks like does not matter, so that a change that was cut off
- * can go on.
- * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
+ * Waits until all other servers are healthy, before a server goes down. The health of `leaving` itself is ignored, so
+ * that an interrupted change can resume.
+ * @throws Problem `etcd.quorum` listing every blocker, or `etcd.silent`.
  */
 export async function assertServersHealthy(
   lan: Lan,
@@ -81,10 +83,10 @@ export async function assertServersHealthy(
 ): Promise<readonly K3sServer[]> {
   return await awaitQuorum(
     {
-      ask: () => k3sServers(lan, context, leaving),
-      troubles: (servers) => servers.flatMap(troubles),
-      consequence: `${leaving} is not touched`,
-      command: () => LOOK,
+      query: () => k3sServers(lan, context, leaving),
+      blockers: (servers) => servers.flatMap(blockers),
+      consequence: `${leaving} was not changed`,
+      command: () => STATUS_COMMAND,
       withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
@@ -93,9 +95,9 @@ export async function assertServersHealthy(
 }
 
 /**
- * The gate before a server leaves etcd for good, and behind it. One that is lost counts against the quorum until it is out, so another
- * lost one does not keep it in, as long as those that are well are a majority without it.
- * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
+ * Checks quorum before and after a server is removed. A lost server counts against quorum until it is removed, so a
+ * second lost server does not block its removal, provided that the healthy servers are a majority without it.
+ * @throws Problem `etcd.quorum` listing every blocker, or `etcd.silent`.
  */
 export async function assertRemainingServersHealthy(
   lan: Lan,
@@ -103,16 +105,16 @@ export async function assertRemainingServersHealthy(
   leaving: string,
 ): Promise<readonly K3sServer[]> {
   const node = await (await lan.kube()).get({ apiVersion: 'v1', kind: 'Node', name: leaving })
-  const runs = conditionOf(node, 'Ready')?.status === 'True'
+  const isRunning = conditionOf(node, 'Ready')?.status === 'True'
   return await awaitQuorum(
     {
-      ask: () => k3sServers(lan, context, leaving),
-      troubles: (servers) => {
-        const well = servers.filter((server) => troubles(server).length === 0)
-        return !runs && well.length * 2 > servers.length ? [] : servers.flatMap(troubles)
+      query: () => k3sServers(lan, context, leaving),
+      blockers: (servers) => {
+        const healthy = servers.filter((server) => blockers(server).length === 0)
+        return !isRunning && healthy.length * 2 > servers.length ? [] : servers.flatMap(blockers)
       },
-      consequence: 'nothing further is touched',
-      command: () => LOOK,
+      consequence: 'the run stopped',
+      command: () => STATUS_COMMAND,
       withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
@@ -121,8 +123,8 @@ export async function assertRemainingServersHealthy(
 }
 
 /**
- * The gate behind a change: every server is Ready, votes and reads from its own member.
- * @param except - A machine that is about to come.
+ * Waits until every server is Ready, is a voter and can read from its own etcd member.
+ * @param except - A machine that is about to join.
  */
 export async function awaitServers(
   lan: Lan,
@@ -132,10 +134,10 @@ export async function awaitServers(
 ): Promise<void> {
   await awaitQuorum(
     {
-      ask: () => k3sServers(lan, context, except),
-      troubles: (servers) => servers.flatMap(troubles),
-      consequence: 'nothing further is touched',
-      command: () => LOOK,
+      query: () => k3sServers(lan, context, except),
+      blockers: (servers) => servers.flatMap(blockers),
+      consequence: 'the run stopped',
+      command: () => STATUS_COMMAND,
       withinMs,
     },
     lan,
@@ -143,34 +145,34 @@ export async function awaitServers(
   )
 }
 
-function troubles({ name, ready, votes, silent }: K3sServer): readonly string[] {
+function blockers({ name, ready, votes, failure }: K3sServer): readonly string[] {
   return [
-    ...(silent === undefined ? [] : [`${name} does not read from its etcd: ${silent}`]),
+    ...(failure === undefined ? [] : [`${name} cannot read from etcd: ${failure}`]),
     ...(ready ? [] : [`${name} is not Ready`]),
-    ...(votes === false ? [`the etcd member of ${name} does not vote yet`] : []),
+    ...(votes === false ? [`the etcd member of ${name} is still a learner`] : []),
   ]
 }
 
-interface Answer {
+interface ServerResponse {
   readonly name: string
-  readonly silent?: string
+  readonly failure?: string
   readonly nodes?: readonly K3sServer[]
 }
 
-async function ask(machine: Machine, lan: Lan, context: ActionContext): Promise<Answer> {
+async function query(machine: Machine, lan: Lan, context: ActionContext): Promise<ServerResponse> {
   const { name } = machine
   const result = await lan.remote
-    .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal })
+    .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: QUERY_TIMEOUT_MS, signal: context.signal })
     .catch((error: unknown) => {
       if (error instanceof Problem) return error
       throw error
     })
-  if (result instanceof Problem) return { name, silent: result.what }
-  const said = (field: string): string => new RegExp(`^${field}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
-  const list = Nodes.safeParse(json(said('nodes')))
+  if (result instanceof Problem) return { name, failure: result.what }
+  const field = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
+  const list = Nodes.safeParse(parseJson(field('nodes')))
   return {
     name,
-    ...(said('etcd') === 'ok' ? {} : { silent: redact(said('etcd')) || 'no answer' }),
+    ...(field('etcd') === 'ok' ? {} : { failure: redact(field('etcd')) || 'no response' }),
     ...(list.success ? { nodes: list.data.items.map(readNode) } : {}),
   }
 }
@@ -185,7 +187,7 @@ function readNode({ metadata, status }: z.infer<typeof Nodes>['items'][number]):
   }
 }
 
-function json(text: string): unknown {
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {

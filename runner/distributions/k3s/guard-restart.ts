@@ -17,7 +17,7 @@ type Preparation = Step<'prepare-host'>
 
 /**
  * Runs work that may restart K3s on a cluster member, and returns only when the member is back, so that a bad setting
- * stops the run there. etcd has to do without a server meanwhile, so all other servers must be healthy first.
+ * stops the run there. A server's etcd member is down meanwhile, so all other servers must be healthy first.
  */
 export async function guardK3sRestart(
   step: Preparation,
@@ -51,6 +51,6 @@ async function syncKubeVip(
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `checking kube-vip on ${target.machine}`, result, {
       code: 'k3s.kube-vip',
-      remedy: `See \`k3s crictl ps --all --name kube-vip\` on ${target.machine}, then comment \`/slipway apply\`.`,
+      remedy: `Check \`k3s crictl ps --all --name kube-vip\` on ${target.machine}, then comment \`/slipway apply\`.`,
     })
 }

@@ -6,20 +6,20 @@ import type { Lan } from '../../clients/lan.ts'
 import { assertVipFree } from '../../host/free-vip.ts'
 import { assertNoExistingCluster } from '../../cluster/second-cluster.ts'
 import { k3sState } from './k3s-state.ts'
-import { addressOf, START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
+import { endpointUrl, START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
 import { initTokens } from './tokens.ts'
 
-/** kube-vip has to be pulled and win its election before the shared address answers. */
+/** kube-vip must be pulled and win its leader election before the virtual IP responds. */
 const ENDPOINT_WITHIN_MS = 5 * 60_000
-const LOOK_AGAIN_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
 export const initK3s: Action<'init-k3s', Lan> = {
   timeoutMs: START_TIMEOUT_MS + ENDPOINT_WITHIN_MS,
   async check(step, lan, context) {
     const state = await k3sState(step, lan, context)
-    const kept = lan.keys.kubeconfig()
-    const opens = kept !== undefined && readKubeconfig(kept).server === addressOf(step.endpoint)
-    return state.joined && state.ready && opens ? 'done' : 'needed'
+    const stored = lan.keys.kubeconfig()
+    const matchesEndpoint = stored !== undefined && readKubeconfig(stored).server === endpointUrl(step.endpoint)
+    return state.joined && state.ready && matchesEndpoint ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const { joined, marked } = await k3sState(step, lan, context)
@@ -31,8 +31,8 @@ export const initK3s: Action<'init-k3s', Lan> = {
     if (!admin.includes('certificate-authority-data'))
       throw new Problem({
         code: 'k3s.no-kubeconfig',
-        what: `${step.target.machine} gave no administrator's kubeconfig after K3s had started`,
-        remedy: `See /etc/rancher/k3s/k3s.yaml on ${step.target.machine}.`,
+        what: `${step.target.machine} returned no admin kubeconfig after K3s started`,
+        remedy: `Check /etc/rancher/k3s/k3s.yaml on ${step.target.machine}.`,
         retry: 'later',
       })
     await saveCredentials(admin, step, lan, context)
@@ -40,8 +40,8 @@ export const initK3s: Action<'init-k3s', Lan> = {
 }
 
 /**
- * Keeps the administrator's credentials once they open the API. Everything that follows dials the cluster's own address: with
- * one that is wrong, and kept, the cluster would count as silent for ever, whatever the file says later.
+ * Stores the admin kubeconfig only if it reaches the API. All later steps use the endpoint in it, so a stored wrong one
+ * would make the cluster look unreachable even after the spec is corrected.
  */
 export async function saveCredentials(
   admin: string,
@@ -60,7 +60,7 @@ export async function saveCredentials(
   }
 }
 
-/** It may come up a moment after the server. */
+/** The endpoint may come up shortly after the server. */
 async function awaitEndpoint({ endpoint }: Step<'init-k3s'>, lan: Lan, context: ActionContext): Promise<void> {
   const until = lan.clock.now() + ENDPOINT_WITHIN_MS
   const at = `${endpoint.host}:${endpoint.port}`
@@ -74,15 +74,15 @@ async function awaitEndpoint({ endpoint }: Step<'init-k3s'>, lan: Lan, context: 
         throw new Problem(
           {
             code: 'k3s.endpoint',
-            what: `K3s runs, but nothing answers for it at ${at}: ${error.what}`,
+            what: `K3s is running, but its API is unreachable at ${at}: ${error.what}`,
             remedy:
-              'See who keeps the address of the endpoint (`k3s kubectl -n kube-system get pods`), then comment `/slipway apply`.',
+              'Check kube-vip or the load balancer behind the endpoint (`k3s kubectl -n kube-system get pods`), then comment `/slipway apply`.',
             retry: 'later',
           },
           { cause: error },
         )
       context.progress(`waiting for ${at}`)
-      await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
     }
   }
 }

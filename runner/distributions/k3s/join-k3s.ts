@@ -8,7 +8,7 @@ import { k3sState } from './k3s-state.ts'
 import { START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
 import { joinTokens } from './tokens.ts'
 
-/** After a server has joined, etcd makes a voter of it. */
+/** Time for etcd to promote a new server from learner to voter. */
 const VOTER_WITHIN_MS = 5 * 60_000
 
 export const joinK3s: Action<'join-k3s', Lan> = {
@@ -20,8 +20,8 @@ export const joinK3s: Action<'join-k3s', Lan> = {
     if (node !== undefined && addressOf(node) !== '' && addressOf(node) !== state.address)
       throw new Problem({
         code: 'kube.node-name-taken',
-        what: `the cluster has a node "${machine}" at ${addressOf(node)}, not at ${state.address ?? 'the one of this machine'}`,
-        remedy: `Give this machine another name, or remove that node: kubectl delete node ${machine}`,
+        what: `the cluster already has a node "${machine}" at ${addressOf(node)}, not at ${state.address ?? "this machine's address"}`,
+        remedy: `Rename this machine, or delete that node: kubectl delete node ${machine}`,
         retry: 'later',
       })
     return node !== undefined && state.joined ? 'done' : 'needed'
@@ -31,19 +31,19 @@ export const joinK3s: Action<'join-k3s', Lan> = {
     const server = step.role === 'control-plane'
     const kube = await lan.kube()
     await kube.version()
-    // etcd takes one new member at a time, and only while all others are well.
+    // etcd adds one member at a time, and only while all others are healthy.
     if (server) await awaitServers(lan, context, machine)
-    context.progress(server ? 'joining as server and member of etcd' : 'joining as agent')
-    // One whose Node was deleted registers it again when it starts.
+    context.progress(server ? 'joining as server and etcd member' : 'joining as agent')
+    // A restart registers a deleted Node again.
     const restart = (await kube.get({ apiVersion: 'v1', kind: 'Node', name: machine })) === undefined
     const tokens = await joinTokens(step, lan, context)
     await startK3s(step, { role: server ? 'server' : 'agent', tokens, restart }, lan, context)
     if (!(await awaitRegistration(machine, lan, context)))
       throw new Problem({
         code: 'k3s.node-not-there',
-        what: `K3s runs on ${machine}, but its node does not show in the cluster`,
+        what: `K3s is running on ${machine}, but its node did not register`,
         where: machine,
-        remedy: `See \`journalctl -u ${server ? 'k3s' : 'k3s-agent'}\` on ${machine}, then comment \`/slipway apply\`.`,
+        remedy: `Check \`journalctl -u ${server ? 'k3s' : 'k3s-agent'}\` on ${machine}, then comment \`/slipway apply\`.`,
         retry: 'later',
       })
     if (server) await awaitServers(lan, context)

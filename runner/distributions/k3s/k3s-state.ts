@@ -2,26 +2,29 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { NOT_OWNED } from '../../host/fence.ts'
+import { EXIT } from '../../host/exit-status.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-const LOOK_TIMEOUT_MS = 60_000
+const INSPECT_TIMEOUT_MS = 60_000
 
 const INSPECT = shellScript('distributions/k3s/scripts/host-state.sh')
 
 interface K3sState {
-  /** It carries the cluster's mark: a start was begun there at least. */
+  /** The host has this cluster's ownership marker, so a start was at least attempted. */
   readonly marked: boolean
-  /** It was started and had a cluster, and we wrote so. */
+  /** K3s came up in its cluster, and the host has the `joined` marker. */
   readonly joined: boolean
-  /** The API server of this server answers that it is ready. */
+  /** The API server on this host reports ready. */
   readonly ready: boolean
-  /** That its node is to have; `undefined` while the interface has none. */
+  /** The address that the node should have. `undefined` while its interface has none. */
   readonly address: string | undefined
 }
 
-/** @throws Problem `host.another-cluster` when K3s is there that this cluster did not start. */
+/**
+ * Inspects a host.
+ * @throws Problem `host.another-cluster` if it has a K3s that this cluster did not start.
+ */
 export async function k3sState(
   { target, mark, nodeInterface = '' }: Pick<Step<'init-k3s' | 'join-k3s'>, 'target' | 'mark' | 'nodeInterface'>,
   lan: Lan,
@@ -32,27 +35,27 @@ export async function k3sState(
     target,
     INSPECT,
     { NODE_INTERFACE: nodeInterface },
-    { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal },
+    { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
   )
-  const said = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
-  const another = result.exit === NOT_OWNED ? result.stderr.trim() : `it carries the mark ${said('mark')}`
-  if (result.exit === NOT_OWNED || (said('mark') !== '' && said('mark') !== mark))
+  const field = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
+  const reason = result.exit === EXIT.NOT_OWNED ? result.stderr.trim() : `it has the ownership marker ${field('mark')}`
+  if (result.exit === EXIT.NOT_OWNED || (field('mark') !== '' && field('mark') !== mark))
     throw new Problem({
       code: 'host.another-cluster',
-      what: `${machine} (${address}) is part of another cluster: ${another}`,
-      remedy: `Give this cluster another machine, or take ${machine} out of its cluster and run \`k3s-uninstall.sh\` on it yourself.`,
+      what: `${machine} (${address}) is part of another cluster: ${reason}`,
+      remedy: `Use a different machine, or remove ${machine} from its cluster and run \`k3s-uninstall.sh\` on it.`,
       retry: 'later',
     })
   if (result.exit !== 0)
-    throw scriptProblem(machine, `looking at ${machine}`, result, {
+    throw scriptProblem(machine, `inspecting ${machine}`, result, {
       code: 'host.look',
-      remedy: `Log in on ${machine} and see what is wrong.`,
+      remedy: `Log in to ${machine} and fix the reported error.`,
     })
-  const found = said('address') === '' ? undefined : said('address')
+  const found = field('address') === '' ? undefined : field('address')
   return {
-    marked: said('mark') !== '',
-    joined: said('joined') === 'yes',
-    ready: said('ready') === 'yes',
+    marked: field('mark') !== '',
+    joined: field('joined') === 'yes',
+    ready: field('ready') === 'yes',
     address: nodeInterface === '' ? address : found,
   }
 }

@@ -4,14 +4,14 @@ import type { Lan } from '../../clients/lan.ts'
 import { LEAVES_K3S_ETCD } from '../../cluster/node-mark.ts'
 import { k3sServers, assertRemainingServersHealthy } from './etcd-quorum.ts'
 
-/** K3s says so when that is done, with the member's name. */
+/** K3s sets this annotation to the member's name once it has removed the member. */
 const REMOVED = 'etcd.k3s.cattle.io/removed-node-name'
-/** The controller looks at every change of a Node; etcd itself takes a moment. */
+/** K3s's controller reacts to every Node change, but etcd needs a moment. */
 const REMOVED_WITHIN_MS = 2 * 60_000
-const LOOK_AGAIN_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
 /**
- * Has etcd let go of a server's member while the server still runs, so that of two members none is missing meanwhile.
+ * Removes a server's etcd member while the server still runs, so that a two-member cluster keeps quorum.
  * @throws Problem `etcd.quorum`, `etcd.last-member`, `etcd.member-remove`.
  * @see https://github.com/k3s-io/k3s/blob/master/pkg/etcd/member_controller.go
  */
@@ -20,8 +20,8 @@ export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContex
   if (servers.length === 0)
     throw new Problem({
       code: 'etcd.last-member',
-      what: `${name} is the only server: without it there is no cluster`,
-      remedy: 'Let another server join first, or set `lifecycle: destroy`.',
+      what: `cannot remove ${name}: it is the only server`,
+      remedy: 'Add another server first, or set `lifecycle: destroy`.',
       retry: 'never',
     })
   const kube = await lan.kube()
@@ -29,24 +29,24 @@ export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContex
   const until = lan.clock.now() + REMOVED_WITHIN_MS
   for (;;) {
     const annotations = (await kube.get(ref))?.metadata.annotations
-    // Its Node is gone, and with it K3s has taken the member out.
+    // K3s also removes the member when the Node is deleted.
     if (annotations === undefined || (annotations[REMOVED] ?? '') !== '') return
     if (annotations[LEAVES_K3S_ETCD] !== 'true')
       await kube.patch(ref, { metadata: { annotations: { [LEAVES_K3S_ETCD]: 'true' } } })
     if (lan.clock.now() > until)
       throw new Problem({
         code: 'etcd.member-remove',
-        what: `etcd did not let go of its member ${name}`,
+        what: `K3s did not remove etcd member ${name}`,
         where: name,
-        remedy: `See \`journalctl -u k3s\` on another server and the annotations of node ${name}, then comment \`/slipway apply\`.`,
+        remedy: `Check \`journalctl -u k3s\` on another server and the annotations of node ${name}, then comment \`/slipway apply\`.`,
         retry: 'later',
       })
-    context.progress(`etcd lets go of its member ${name}`)
-    await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+    context.progress(`removing etcd member ${name}`)
+    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
   }
 }
 
-/** Whether the cluster still counts a server of that name. */
+/** True if the cluster still lists a server with this name. */
 export async function isK3sServer(name: string, lan: Lan, context: ActionContext): Promise<boolean> {
   return (await k3sServers(lan, context)).some((server) => server.name === name)
 }
@@ -59,9 +59,9 @@ export async function assertNotServer(machine: string, lan: Lan, context: Action
   if (!(await isK3sServer(machine, lan, context))) return
   throw new Problem({
     code: 'k3s.server-stays',
-    what: `${machine} is a server of the cluster, and etcd would lose a member with its VM`,
+    what: `cannot destroy ${machine}: it is still a K3s server and etcd member`,
     where: machine,
-    remedy: 'Comment `/slipway plan`: a new plan takes it out of etcd first.',
+    remedy: 'Comment `/slipway plan`. The new plan removes it from etcd first.',
     retry: 'later',
   })
 }

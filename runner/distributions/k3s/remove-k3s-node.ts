@@ -16,40 +16,37 @@ const RESET_TIMEOUT_MS = 5 * 60_000
 const NO_RESTART = shellScript('distributions/k3s/scripts/disable-restart.sh')
 const REMOVE_NODE = shellScript('distributions/k3s/scripts/remove-node.sh')
 
-/**
- * Takes a machine out of a K3s cluster: a server's etcd member first, then K3s off the machine, so that it cannot come
- * back by itself, then its Node.
- */
+/** Removes a server's etcd member, then uninstalls K3s so that the machine cannot rejoin, then deletes its Node. */
 export async function removeK3sNode(step: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void> {
-  // K3s labels a server only a moment after its node shows.
+  // K3s labels a server shortly after its Node appears, so the planned role may be wrong.
   const server = step.role === 'control-plane' || (await isK3sServer(step.node, lan, context))
   if (server) {
-    const answers = step.target !== undefined && (await onHost(step.target, NO_RESTART, lan, context))
-    if (!answers) await requireStopped(step.node, lan, context)
+    const isReachable = step.target !== undefined && (await runIfReachable(step.target, NO_RESTART, lan, context))
+    if (!isReachable) await assertStopped(step.node, lan, context)
     await leaveK3sEtcd(step.node, lan, context)
   }
-  if (step.target !== undefined) await onHost(step.target, REMOVE_NODE, lan, context)
+  if (step.target !== undefined) await runIfReachable(step.target, REMOVE_NODE, lan, context)
   await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: step.node })
   if (server) await assertRemainingServersHealthy(lan, context, step.node)
 }
 
 /**
- * A server that runs joins etcd anew as soon as its member is out. One that the spec keeps shall do so.
+ * A running server rejoins etcd as soon as its member is removed. That is intended only if it is still in the spec.
  * @throws Problem `k3s.server-runs`
  */
-async function requireStopped(node: string, lan: Lan, context: ActionContext): Promise<void> {
+async function assertStopped(node: string, lan: Lan, context: ActionContext): Promise<void> {
   if (lan.spec.machines.some(({ name }) => name === node) || !(await kubeletAlive(node, lan, context))) return
   throw new Problem({
     code: 'k3s.server-runs',
-    what: `K3s runs on ${node}, which the runner cannot log in to: it would join etcd again as soon as its member is out`,
+    what: `K3s is running on ${node}, but the runner cannot log in to stop it, so it would rejoin etcd as soon as its member is removed`,
     where: node,
-    remedy: `As root on ${node}: systemctl disable --now k3s. Or switch it off for good. Then comment \`/slipway apply\`.`,
+    remedy: `Run \`systemctl disable --now k3s\` as root on ${node}, or power it off permanently. Then comment \`/slipway apply\`.`,
     retry: 'later',
   })
 }
 
-/** A machine that does not answer any more leaves all the same. @returns whether it answered. */
-async function onHost(target: SshTarget, script: string, lan: Lan, context: ActionContext): Promise<boolean> {
+/** Runs a script on the host. Returns false if the host is unreachable, which does not stop the removal. */
+async function runIfReachable(target: SshTarget, script: string, lan: Lan, context: ActionContext): Promise<boolean> {
   const { machine } = target
   try {
     const result = await lan.remote.run(
@@ -64,14 +61,14 @@ async function onHost(target: SshTarget, script: string, lan: Lan, context: Acti
       { timeoutMs: RESET_TIMEOUT_MS, signal: context.signal },
     )
     if (result.exit !== 0)
-      throw scriptProblem(machine, `taking K3s off ${machine}`, result, {
+      throw scriptProblem(machine, `uninstalling K3s from ${machine}`, result, {
         code: 'k3s.reset',
-        remedy: `Log in on ${machine} and see what is wrong, then comment \`/slipway apply\`.`,
+        remedy: `Log in to ${machine} and fix the reported error, then comment \`/slipway apply\`.`,
       })
     return true
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'ssh.unreachable') throw error
-    context.progress(`${machine} does not answer`)
+    context.progress(`${machine} is unreachable`)
     return false
   }
 }

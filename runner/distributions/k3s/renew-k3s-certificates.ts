@@ -3,14 +3,14 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { earliestCertificateExpiry } from '../../facts/certificates.ts'
-import { takeOverCredentials } from './credentials.ts'
+import { storeKubeconfigIfNewer } from './credentials.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
 import { ADMIN_BEGIN, START_TIMEOUT_MS } from './start-k3s.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-const LOOK_TIMEOUT_MS = 60_000
+const INSPECT_TIMEOUT_MS = 60_000
 
 const INSPECT = shellScript('distributions/k3s/scripts/inspect-certificates.sh')
 const RENEW = shellScript('distributions/k3s/scripts/renew-certificates.sh')
@@ -26,44 +26,44 @@ export function asRenewal(step: Step<'renew-certificates'>): Renewal {
 /** Whether K3s runs with certificates that do not expire soon, and no restart of kube-vip is pending. */
 export async function hasValidCertificates(step: Renewal, lan: Lan, context: ActionContext): Promise<boolean> {
   const { target, k3s } = step
-  const limits = { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal }
-  const look = await lan.remote.run(target, INSPECT, { ROLE: k3s }, limits)
-  if (look.exit !== 0)
-    throw scriptProblem(target.machine, `looking at the certificates of ${target.machine}`, look, hint(step))
-  if (look.stdout.includes('kube-vip=pending\n')) return false
-  return look.stdout.includes('unit=active\n') && isLasting(earliestCertificateExpiry(look.stdout), lan)
+  const limits = { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal }
+  const result = await lan.remote.run(target, INSPECT, { ROLE: k3s }, limits)
+  if (result.exit !== 0)
+    throw scriptProblem(target.machine, `inspecting the certificates of ${target.machine}`, result, hint(step))
+  if (result.stdout.includes('kube-vip=pending\n')) return false
+  return result.stdout.includes('unit=active\n') && outlastsRenewalWindow(earliestCertificateExpiry(result.stdout), lan)
 }
 
-/** Restarts K3s on one machine; a server only while etcd goes on without it. */
+/** Restarts K3s on one machine. A server restarts only if etcd keeps quorum without it. */
 export async function renewK3sCertificates(step: Renewal, lan: Lan, context: ActionContext): Promise<void> {
   const { target, mark, k3s, silent } = step
   const { machine } = target
   if (k3s === 'server' && silent !== true) await assertServersHealthy(lan, context, machine)
-  context.progress('K3s restarts and renews its certificates')
+  context.progress('restarting K3s to renew its certificates')
   const result = await lan.remote.run(
     target,
     RENEW,
     { FENCE: String(lan.fence), MARK: mark, ROLE: k3s },
     { timeoutMs: START_TIMEOUT_MS, signal: context.signal },
   )
-  const [said = '', admin = ''] = result.stdout.split(`${ADMIN_BEGIN}\n`)
+  const [output = '', admin = ''] = result.stdout.split(`${ADMIN_BEGIN}\n`)
   if (result.exit !== 0)
-    throw scriptProblem(machine, `renewing the certificates of ${machine}`, { ...result, stdout: said }, hint(step))
-  const until = earliestCertificateExpiry(said)
-  if (!isLasting(until, lan))
+    throw scriptProblem(machine, `renewing the certificates of ${machine}`, { ...result, stdout: output }, hint(step))
+  const until = earliestCertificateExpiry(output)
+  if (!outlastsRenewalWindow(until, lan))
     throw new Problem({
       code: 'k3s.not-renewed',
-      what: `K3s has restarted on ${machine}, and the first of its certificates still ends on ${until ?? 'an unknown day'}`,
+      what: `K3s restarted on ${machine}, but its earliest certificate still expires on ${until ?? 'an unknown date'}`,
       where: machine,
-      remedy: `See the clock of ${machine} and \`k3s certificate check\`. As root there, this renews all of them: \`systemctl stop ${unitOf(step)}; k3s certificate rotate; systemctl start ${unitOf(step)}\`. Then comment \`/slipway apply\`.`,
+      remedy: `Check the clock and \`k3s certificate check\` on ${machine}. To renew all certificates, run as root: \`systemctl stop ${unitOf(step)}; k3s certificate rotate; systemctl start ${unitOf(step)}\`. Then comment \`/slipway apply\`.`,
       retry: 'later',
     })
   if (k3s === 'agent') return
-  takeOverCredentials(admin, lan)
+  storeKubeconfigIfNewer(admin, lan)
   await awaitServers(lan, context)
 }
 
-function isLasting(until: string | undefined, { clock }: Lan): boolean {
+function outlastsRenewalWindow(until: string | undefined, { clock }: Lan): boolean {
   return until !== undefined && daysUntil(until, clock.now()) > RENEW_BEFORE_DAYS
 }
 
@@ -75,6 +75,6 @@ function hint(step: Renewal): { readonly code: string; readonly remedy: string }
   const { machine } = step.target
   return {
     code: 'k3s.renew',
-    remedy: `See \`journalctl -u ${unitOf(step)}\` on ${machine}, then comment \`/slipway apply\`.`,
+    remedy: `Check \`journalctl -u ${unitOf(step)}\` on ${machine}, then comment \`/slipway apply\`.`,
   }
 }

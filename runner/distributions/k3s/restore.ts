@@ -23,31 +23,31 @@ import { shellScript } from '../../host/shell-script.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const UPLOAD_TIMEOUT_MS = 20 * 60_000
-/** K3s writes 8 GiB anew and starts an etcd on it once. */
+/** K3s rewrites up to 8 GiB and starts etcd on it once. */
 const RESET_TIMEOUT_S = 20 * 60
 const RESTORE_TIMEOUT_MS = RESET_TIMEOUT_S * 1_000 + 5 * 60_000
 const FINISH_TIMEOUT_MS = 60_000
-/** A kubelet tells its address when it starts, and every ten seconds. */
+/** A kubelet reports its address at startup and every ten seconds. */
 const ADDRESS_WITHIN_MS = 2 * 60_000
-const LOOK_AGAIN_MS = 2_000
-/** With it a machine proves that it is the node of that name. */
+const POLL_INTERVAL_MS = 2_000
+/** The node password, with which a machine proves that it owns its node name. */
 const PASSWORD = '/etc/rancher/node/password'
 
 const RESTORE = shellScript('distributions/k3s/scripts/restore.sh')
 const FINISH = shellScript('distributions/k3s/scripts/finish-restore.sh')
 
 /**
- * Makes the first server of a K3s cluster out of a backup, on a prepared host, and records its administrator's
- * credentials. May be called again whatever became of an earlier attempt.
- * @throws Problem `restore.occupied`, `restore.failed`, `restore.other`, `backup.archive`, and those of the host.
+ * Restores a backup on a prepared host as the first server, and stores its admin kubeconfig. Safe to repeat after any
+ * failure.
+ * @throws Problem `restore.occupied`, `restore.failed`, `restore.other`, `backup.archive`, and host errors.
  */
 export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3s'>>): Promise<void> {
   const { step, contents, progress, signal } = request
   const { target, mark } = step
   const { token, agentToken, password } = k3sSecrets(contents, target.machine)
-  progress('sending the snapshot')
+  progress('uploading the snapshot')
   await lan.remote.upload(target, UPLOADED, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
-  progress(`K3s begins again from ${contents.manifest.datastore === 'etcd' ? 'the snapshot' : 'the saved file'}`)
+  progress(`restoring K3s from ${contents.manifest.datastore === 'etcd' ? 'the etcd snapshot' : 'the SQLite database'}`)
   const id = backupId(contents)
   const result = await lan.remote.run(
     target,
@@ -74,7 +74,7 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
       code: 'restore.failed',
       remedy: RESTORE_REMEDY,
     })
-  // The cluster on the machine has the token of the backup now, whatever was in the keystore.
+  // The cluster now uses the backup's tokens, whatever the keystore held.
   lan.keys.recordK3sToken(token)
   lan.keys.recordK3sAgentToken(agentToken)
   const context: ActionContext = { signal, progress, deadline: lan.clock.now() + START_TIMEOUT_MS }
@@ -88,12 +88,12 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
   if (!admin.includes('certificate-authority-data'))
     throw new Problem({
       code: 'k3s.no-kubeconfig',
-      what: `${target.machine} gave no administrator's kubeconfig after the restore`,
-      remedy: `See /etc/rancher/k3s/k3s.yaml on ${target.machine}.`,
+      what: `${target.machine} returned no admin kubeconfig after the restore`,
+      remedy: `Check /etc/rancher/k3s/k3s.yaml on ${target.machine}.`,
       retry: 'later',
     })
   await saveCredentials(admin, step, lan, context)
-  progress('the API answers')
+  progress('the API server is ready')
   await removeLostControlPlanes(lan, target.machine)
   await awaitAddress(step, lan, context)
   const finished = await lan.remote.run(
@@ -103,15 +103,15 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
     { timeoutMs: FINISH_TIMEOUT_MS, signal },
   )
   if (finished.exit !== 0)
-    throw scriptProblem(target.machine, `noting the restore on ${target.machine}`, finished, {
+    throw scriptProblem(target.machine, `recording the restore on ${target.machine}`, finished, {
       code: 'restore.failed',
-      remedy: 'Give the same command again.',
+      remedy: 'Run the same command again.',
     })
 }
 
 /**
- * A machine that was made anew has another address in its tailnet, and its node the saved one until its kubelet has said so;
- * whoever plans meanwhile would take it for one that moved.
+ * A recreated machine has a new tailnet address, but its restored Node keeps the old one until the kubelet reports. A
+ * plan made in between would conclude that the node has moved.
  */
 async function awaitAddress(step: Step<'init-k3s'>, lan: Lan, context: ActionContext): Promise<void> {
   const { machine } = step.target
@@ -124,27 +124,27 @@ async function awaitAddress(step: Step<'init-k3s'>, lan: Lan, context: ActionCon
     if (lan.clock.now() > until)
       throw new Problem({
         code: 'k3s.node-address',
-        what: `${machine} answers at ${address ?? 'no address of its tailnet'}, and its node does not say so`,
+        what: `the Node of ${machine} does not report the machine's address (${address ?? 'none in its tailnet'})`,
         where: machine,
-        remedy: `See \`journalctl -u k3s\` on ${machine}, then give the same command again.`,
+        remedy: `Check \`journalctl -u k3s\` on ${machine}, then run the same command again.`,
         retry: 'later',
       })
-    context.progress(`waiting for the node of ${machine}`)
-    await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+    context.progress(`waiting for ${machine} to report its address`)
+    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
   }
 }
 
 /**
- * What the server of a backup proves itself with.
- * @throws Problem `restore.other` on another machine than it was taken on, `backup.archive`
+ * The tokens and node password in a backup.
+ * @throws Problem `restore.other` if the backup was taken on a different machine, or `backup.archive`.
  */
 export function k3sSecrets({ manifest, node }: BackupContents, machine: string) {
   if (manifest.node !== machine)
     throw new Problem({
       code: 'restore.other',
-      what: `the backup was taken on ${manifest.node}, and ${machine} is the control plane of the file`,
+      what: `the backup was taken on ${manifest.node}, but the control plane in the spec is ${machine}`,
       where: machine,
-      remedy: `Let ${manifest.node} be the one control plane in the file, restore, then add the others.`,
+      remedy: `Make ${manifest.node} the only control plane in the spec, restore, then add the others.`,
       retry: 'never',
     })
   const line = (path: string): string =>
@@ -157,8 +157,8 @@ export function k3sSecrets({ manifest, node }: BackupContents, machine: string) 
   if (/^\S+$/.test(token) && /^\S+$/.test(password)) return { token, agentToken, password }
   throw new Problem({
     code: 'backup.archive',
-    what: `the backup cannot be used: it has no ${token === '' ? 'token' : 'password of the node'}`,
-    remedy: 'Take another one: slipway backup list.',
+    what: `the backup cannot be used: it has no ${token === '' ? 'token' : 'node password'}`,
+    remedy: 'Choose another backup from `slipway backup list`.',
     retry: 'never',
   })
 }

@@ -16,7 +16,7 @@ export const k3sEtcd: SnapshotSource = {
   datastore: 'etcd',
   take: shellScript('distributions/k3s/scripts/snapshot-etcd.sh'),
   digestAtEnd: true,
-  remedy: (machine) => `See on ${machine}: k3s kubectl get --raw /readyz/etcd, and journalctl -u k3s.`,
+  remedy: (machine) => `Check \`k3s kubectl get --raw /readyz/etcd\` and \`journalctl -u k3s\` on ${machine}.`,
 }
 
 export const k3sSqlite: SnapshotSource = {
@@ -24,5 +24,6 @@ export const k3sSqlite: SnapshotSource = {
   datastore: 'sqlite',
   take: shellScript('distributions/k3s/scripts/snapshot-sqlite.sh'),
   digestAtEnd: false,
-  remedy: (machine) => `See on ${machine} that sqlite3 is installed and that K3s runs: systemctl status k3s.`,
+  remedy: (machine) =>
+    `Check that sqlite3 is installed on ${machine} and that K3s is running (\`systemctl status k3s\`).`,
 }

@@ -7,7 +7,7 @@ import { scriptProblem } from '../../host/script-problem.ts'
 import type { K3sTokens } from './tokens.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-/** Images come over a home connection and etcd is joined, and then the API or the kubelet is waited for. */
+/** Covers image pulls over a slow connection, joining etcd, and the wait for the API server or kubelet. */
 export const START_TIMEOUT_MS = 25 * 60_000
 
 /** Separates command output from the admin kubeconfig that follows it. */
@@ -25,7 +25,7 @@ interface StartOptions {
 
 /**
  * Starts K3s on a host of this cluster.
- * @returns the administrator's kubeconfig of a server, with the cluster's own address; empty for an agent.
+ * @returns A server's admin kubeconfig, pointing at the cluster endpoint. Empty for an agent.
  */
 export async function startK3s(
   { target, mark, config, endpoint, nodeInterface = '' }: Step<'init-k3s' | 'join-k3s'>,
@@ -53,20 +53,17 @@ export async function startK3s(
   if (result.exit !== 0)
     throw scriptProblem(machine, `starting K3s on ${machine}`, result, {
       code: 'k3s.start',
-      remedy: `Mend what it names, and see that ${machine} reaches ${endpoint.host}:${endpoint.port}; then comment \`/slipway apply\`: K3s goes on where it stopped.`,
+      remedy: `Fix the reported error and check that ${machine} can reach ${endpoint.host}:${endpoint.port}. Then comment \`/slipway apply\` to resume.`,
     })
-  return atServer(result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? '', addressOf(endpoint))
+  return withServerUrl(result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? '', endpointUrl(endpoint))
 }
 
-/**
- * K3s writes the administrator's kubeconfig for use on the server itself.
- * @param server - Where it is used from elsewhere, `https://10.4.0.10:6443`.
- */
-export function atServer(admin: string, server: string): string {
+/** Replaces the server URL in a kubeconfig. K3s writes one that points at localhost. */
+export function withServerUrl(admin: string, server: string): string {
   return admin.replace(/^(\s*server:\s*).*$/m, `$1${server}`)
 }
 
-/** As a kubeconfig names it: `https://10.4.0.10:6443`. */
-export function addressOf({ host, port }: ClusterEndpoint): string {
+/** The endpoint as a kubeconfig server URL, such as `https://10.4.0.10:6443`. */
+export function endpointUrl({ host, port }: ClusterEndpoint): string {
   return `https://${host.includes(':') ? `[${host}]` : host}:${port}`
 }

@@ -3,23 +3,23 @@ import * as z from 'zod'
 const EXIT_ROUTES: ReadonlySet<string> = new Set(['0.0.0.0/0', '::/0'])
 const NETFILTER_MODES = ['off', 'nodivert', 'on']
 
-/** Flags travel one per line. */
-const Word = z.string().regex(/^[^\n\0]*$/)
+/** Flags are passed to the script one per line. */
+const SingleLine = z.string().regex(/^[^\n\0]*$/)
 
 /** Output of `tailscale debug prefs`. @see https://pkg.go.dev/tailscale.com/ipn#Prefs */
 const Prefs = z
   .object({
-    ControlURL: Word,
+    ControlURL: SingleLine,
     RouteAll: z.boolean(),
     CorpDNS: z.boolean(),
     RunSSH: z.boolean(),
     RunWebClient: z.boolean(),
     ShieldsUp: z.boolean(),
-    Hostname: Word,
-    OperatorUser: Word,
-    AdvertiseTags: z.array(Word).nullable(),
-    AdvertiseRoutes: z.array(Word).nullable(),
-    ExitNodeIP: Word,
+    Hostname: SingleLine,
+    OperatorUser: SingleLine,
+    AdvertiseTags: z.array(SingleLine).nullable(),
+    AdvertiseRoutes: z.array(SingleLine).nullable(),
+    ExitNodeIP: SingleLine,
     ExitNodeAllowLANAccess: z.boolean(),
     NoSNAT: z.boolean(),
     NoStatefulFiltering: z.boolean().nullable(),

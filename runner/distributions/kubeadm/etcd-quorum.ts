@@ -9,9 +9,9 @@ import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-/** etcdctl gives up on a member after five seconds; seven members and four questions. */
-const ASK_TIMEOUT_MS = 180_000
-/** A member that was started anew is back within seconds; on a slow disk it reads its log for a minute or two. */
+/** etcdctl times out on a member after five seconds. This covers four queries to seven members. */
+const QUERY_TIMEOUT_MS = 180_000
+/** A restarted member is usually back in seconds, but replaying its log can take two minutes on a slow disk. */
 const HEALTHY_WITHIN_MS = 4 * 60_000
 
 const ETCD_STATUS = shellScript('distributions/kubeadm/scripts/etcd-status.sh')
@@ -20,11 +20,11 @@ const REMOVE_MEMBER = shellScript('distributions/kubeadm/scripts/remove-etcd-mem
 export interface EtcdMember {
   /** Hexadecimal, as `etcdctl member remove` takes it. */
   readonly id: string
-  /** Node name; empty for one that was added and never started. */
+  /** The node name. Empty for a member that was added but never started. */
   readonly name: string
   readonly learner: boolean
   readonly healthy: boolean
-  /** Whom it takes for the leader, and in which term; absent when it did not answer. */
+  /** The leader and Raft term that this member reports. Absent if it did not respond. */
   readonly leader?: string
   readonly term?: string
 }
@@ -49,49 +49,48 @@ const Health = z.array(z.looseObject({ endpoint: z.string(), health: z.boolean()
 const Status = z.array(
   z.looseObject({
     Endpoint: z.string(),
-    // etcd leaves out what is zero.
+    // etcd omits zero values.
     Status: z.looseObject({ leader: z.string().default('0'), raftTerm: z.string().default('0') }),
   }),
 )
 
-/** What etcd says of itself; asks the control planes of the spec in turn until one of them knows, `last` after the others. */
+/** Reads etcd's state from the first control plane that responds. The machine named `last` is tried last. */
 export async function etcdState(lan: Lan, context: ActionContext, last?: string): Promise<EtcdState> {
-  const silent: string[] = []
-  const own = lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name === last)
-  for (const machine of [...controlPlanes(lan, last), ...own]) {
+  const failures: string[] = []
+  const deferred = lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name === last)
+  for (const machine of [...controlPlanes(lan, last), ...deferred]) {
     const result = await lan.remote
-      .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal })
+      .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: QUERY_TIMEOUT_MS, signal: context.signal })
       .catch((error: unknown) => {
         if (error instanceof Problem) return error
         throw error
       })
     const state = result instanceof Problem ? undefined : readState(result.stdout)
     if (state !== undefined) return state
-    silent.push(
-      `${machine.name} (${result instanceof Problem ? result.what : redact(result.stderr.trim()) || 'no answer'})`,
+    failures.push(
+      `${machine.name} (${result instanceof Problem ? result.what : redact(result.stderr.trim()) || 'no response'})`,
     )
   }
   throw new Problem({
     code: 'etcd.silent',
-    what: `no control plane could say how etcd is: ${silent.join(', ')}`,
-    remedy: 'See that etcd runs on one of them (`journalctl -u kubelet`), then comment `/slipway apply`.',
+    what: `no control plane reported the state of etcd: ${failures.join(', ')}`,
+    remedy: 'Check that etcd runs on one of them (`journalctl -u kubelet`), then comment `/slipway apply`.',
     retry: 'later',
   })
 }
 
 /**
- * The gate before a control plane is taken away for a while or for good: whatever is wrong with another member must be
- * well first, and one that restarts is waited for. What `leaving` itself looks like does not matter, so that a change that
- * was cut off can go on.
- * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
+ * Waits until all other members are healthy, before a control plane goes down. The health of `leaving` itself is
+ * ignored, so that an interrupted change can resume.
+ * @throws Problem `etcd.quorum` listing every blocker, or `etcd.silent`.
  */
 export async function assertQuorum(lan: Lan, context: ActionContext, leaving: string): Promise<EtcdState> {
   return await awaitQuorum(
     {
-      ask: () => etcdState(lan, context, leaving),
-      troubles: (state) => quorumBlockers(state, leaving),
-      consequence: `${leaving} is not touched`,
-      command: (state) => byHand(lan, 'endpoint health --cluster', state, leaving),
+      query: () => etcdState(lan, context, leaving),
+      blockers: (state) => quorumBlockers(state, leaving),
+      consequence: `${leaving} was not changed`,
+      command: (state) => etcdctlCommand(lan, 'endpoint health --cluster', state, leaving),
       withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
@@ -100,16 +99,16 @@ export async function assertQuorum(lan: Lan, context: ActionContext, leaving: st
 }
 
 /**
- * The gate before a member leaves etcd for good, and behind it: those that stay have to do without it.
- * @throws Problem `etcd.quorum` naming everything that is wrong, `etcd.silent`.
+ * Checks, before and after a member is removed, that the remaining members keep quorum without it.
+ * @throws Problem `etcd.quorum` listing every blocker, or `etcd.silent`.
  */
 export async function assertRemainingQuorum(lan: Lan, context: ActionContext, leaving: string): Promise<EtcdState> {
   return await awaitQuorum(
     {
-      ask: () => etcdState(lan, context, leaving),
-      troubles: (state) => removalBlockers(state, leaving),
-      consequence: 'nothing further is touched',
-      command: (state) => byHand(lan, 'endpoint health --cluster', state, leaving),
+      query: () => etcdState(lan, context, leaving),
+      blockers: (state) => removalBlockers(state, leaving),
+      consequence: 'the run stopped',
+      command: (state) => etcdctlCommand(lan, 'endpoint health --cluster', state, leaving),
       withinMs: QUORUM_TIMEOUT_MS,
     },
     lan,
@@ -117,15 +116,15 @@ export async function assertRemainingQuorum(lan: Lan, context: ActionContext, le
   )
 }
 
-/** Behind a change where others may be away: this member is healthy, which it is only together with most of them. */
+/** Waits until one member is healthy, which implies quorum. Used when other members may still be down. */
 export async function awaitMember(lan: Lan, context: ActionContext, name: string): Promise<void> {
   await awaitQuorum(
     {
-      ask: () => etcdState(lan, context),
-      troubles: ({ members }) =>
+      query: () => etcdState(lan, context),
+      blockers: ({ members }) =>
         members.some((member) => member.name === name && member.healthy) ? [] : [`member ${name} is not healthy`],
-      consequence: 'nothing further is touched',
-      command: (state) => byHand(lan, 'endpoint health --cluster', state),
+      consequence: 'the run stopped',
+      command: (state) => etcdctlCommand(lan, 'endpoint health --cluster', state),
       withinMs: HEALTHY_WITHIN_MS,
     },
     lan,
@@ -133,14 +132,14 @@ export async function awaitMember(lan: Lan, context: ActionContext, name: string
   )
 }
 
-/** The gate behind a change: every member is healthy, none is a learner, all follow one leader. */
+/** Waits until every member is healthy, none is a learner, and all follow the same leader. */
 export async function awaitHealthy(lan: Lan, context: ActionContext, withinMs = HEALTHY_WITHIN_MS): Promise<void> {
   await awaitQuorum(
     {
-      ask: () => etcdState(lan, context),
-      troubles: quorumBlockers,
-      consequence: 'nothing further is touched',
-      command: (state) => byHand(lan, 'endpoint health --cluster', state),
+      query: () => etcdState(lan, context),
+      blockers: quorumBlockers,
+      consequence: 'the run stopped',
+      command: (state) => etcdctlCommand(lan, 'endpoint health --cluster', state),
       withinMs,
     },
     lan,
@@ -149,84 +148,84 @@ export async function awaitHealthy(lan: Lan, context: ActionContext, withinMs = 
 }
 
 /**
- * Takes a member out of etcd, asked of a control plane that stays.
- * @throws Problem `etcd.member-remove` with etcd's own words.
+ * Removes an etcd member through one of the remaining control planes.
+ * @throws Problem `etcd.member-remove` with etcd's error message.
  */
 export async function removeMember(lan: Lan, context: ActionContext, member: EtcdMember): Promise<void> {
-  const said: string[] = []
+  const failures: string[] = []
   for (const machine of controlPlanes(lan, member.name)) {
     const result = await lan.remote
       .run(
         targetOf(machine, lan),
         REMOVE_MEMBER,
         { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, machine.name), MEMBER: member.id },
-        { timeoutMs: ASK_TIMEOUT_MS, signal: context.signal },
+        { timeoutMs: QUERY_TIMEOUT_MS, signal: context.signal },
       )
       .catch((error: unknown) => {
         if (error instanceof Problem) return error
         throw error
       })
     if (!(result instanceof Problem) && result.exit === 0) return
-    said.push(`${machine.name}: ${result instanceof Problem ? result.what : redact(result.stderr.trim())}`)
+    failures.push(`${machine.name}: ${result instanceof Problem ? result.what : redact(result.stderr.trim())}`)
   }
   throw new Problem({
     code: 'etcd.member-remove',
-    what: `etcd did not let go of its member ${member.name}: ${said.join(' · ')}`,
-    remedy: `Mend that first: \`${byHand(lan, 'member list', undefined, member.name)}\` shows its members.`,
+    what: `cannot remove etcd member ${member.name}: ${failures.join(' · ')}`,
+    remedy: `List the members with \`${etcdctlCommand(lan, 'member list', undefined, member.name)}\`.`,
     retry: 'later',
   })
 }
 
 /**
- * How a person asks etcd from where there is kubectl: in the pod of a member that is well and stays. With a sentence around it
- * just short enough for a comment, which cuts what is longer than 300 characters.
+ * An etcdctl command that the user can run with kubectl, in the pod of a healthy remaining member. It must stay short:
+ * pull request comments truncate a remedy at 300 characters.
  */
-function byHand(lan: Lan, question: string, state: EtcdState | undefined, leaving?: string): string {
-  const planes = controlPlanes(lan, leaving).map(({ name }) => name)
-  const well = state?.members.filter(({ healthy }) => healthy).map(({ name }) => name)
-  const node = planes.find((name) => well?.includes(name)) ?? planes[0] ?? leaving
+function etcdctlCommand(lan: Lan, subcommand: string, state: EtcdState | undefined, leaving?: string): string {
+  const candidates = controlPlanes(lan, leaving).map(({ name }) => name)
+  const healthyNames = state?.members.filter(({ healthy }) => healthy).map(({ name }) => name)
+  const node = candidates.find((name) => healthyNames?.includes(name)) ?? candidates[0] ?? leaving
   const pki = '/etc/kubernetes/pki/etcd'
-  return `kubectl -n kube-system exec etcd-${node} -- etcdctl --endpoints https://127.0.0.1:2379 --cacert ${pki}/ca.crt --cert ${pki}/server.crt --key ${pki}/server.key ${question}`
+  return `kubectl -n kube-system exec etcd-${node} -- etcdctl --endpoints https://127.0.0.1:2379 --cacert ${pki}/ca.crt --cert ${pki}/server.crt --key ${pki}/server.key ${subcommand}`
 }
 
-/** What keeps etcd from doing without `leaving`, in words; empty when nothing does. */
+/** The reasons why `leaving` cannot go down safely. Empty if there are none. */
 export function quorumBlockers({ members, alarms }: EtcdState, leaving?: string): readonly string[] {
   const others = members.filter(({ name }) => name !== leaving)
   const healthy = others.filter((member) => member.healthy && !member.learner)
-  const answered = healthy.filter(({ leader }) => leader !== undefined)
-  const leaders = new Set(answered.map(({ leader, term }) => `${leader} in term ${term}`))
+  const responding = healthy.filter(({ leader }) => leader !== undefined)
+  const leaders = new Set(responding.map(({ leader, term }) => `${leader} in term ${term}`))
   return [
     ...others.filter((member) => !member.healthy).map(({ name, id }) => `member ${name || id} is not healthy`),
     ...others.filter(({ learner }) => learner).map(({ name, id }) => `member ${name || id} is still a learner`),
-    ...(leaders.size > 1 ? [`its members follow different leaders (${[...leaders].join('; ')})`] : []),
-    ...answered.filter(({ leader }) => leader === '0').map(({ name }) => `${name} knows no leader`),
+    ...(leaders.size > 1 ? [`members follow different leaders (${[...leaders].join('; ')})`] : []),
+    ...responding.filter(({ leader }) => leader === '0').map(({ name }) => `${name} has no leader`),
     ...alarms.map((alarm) => `alarm ${alarm}`),
   ]
 }
 
 /**
- * What keeps etcd from letting go of `leaving` for good. A dead member counts against the quorum until it is out, so another dead
- * one does not keep it in, as long as those that answer are a majority without it.
+ * The reasons why `leaving` cannot be removed. A dead member counts against quorum until it is removed, so a second
+ * dead member does not block its removal, provided that the healthy members are a majority without it.
  */
 export function removalBlockers(state: EtcdState, leaving: string): readonly string[] {
   const others = state.members.filter(({ name, learner }) => name !== leaving && !learner)
-  const answering = others.filter(({ healthy }) => healthy)
-  const runs = state.members.some(({ name, healthy }) => name === leaving && healthy)
-  if (runs || answering.length * 2 <= others.length) return quorumBlockers(state, leaving)
-  return quorumBlockers({ ...state, members: answering })
+  const healthyOthers = others.filter(({ healthy }) => healthy)
+  const isRunning = state.members.some(({ name, healthy }) => name === leaving && healthy)
+  if (isRunning || healthyOthers.length * 2 <= others.length) return quorumBlockers(state, leaving)
+  return quorumBlockers({ ...state, members: healthyOthers })
 }
 
 function controlPlanes(lan: Lan, except: string | undefined): readonly Machine[] {
   return lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name !== except)
 }
 
-/** `undefined` when etcd did not say who its members are. */
+/** Returns `undefined` if etcd did not list its members. */
 function readState(stdout: string): EtcdState | undefined {
-  const said = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(stdout)?.[1] ?? ''
-  const list = Members.safeParse(json(said('members')))
+  const field = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(stdout)?.[1] ?? ''
+  const list = Members.safeParse(parseJson(field('members')))
   if (!list.success) return undefined
-  const health = Health.safeParse(json(said('health')))
-  const status = Status.safeParse(json(said('status')))
+  const health = Health.safeParse(parseJson(field('health')))
+  const status = Status.safeParse(parseJson(field('status')))
   const up = new Set((health.data ?? []).flatMap((one) => (one.health ? [one.endpoint] : [])))
   const statuses = new Map((status.data ?? []).map((one) => [one.Endpoint, one.Status]))
   return {
@@ -240,14 +239,14 @@ function readState(stdout: string): EtcdState | undefined {
         ...(leader === undefined || raftTerm === undefined ? {} : { leader, term: raftTerm }),
       }
     }),
-    alarms: [...said('alarms').matchAll(/alarm:([A-Z]+)/g)].flatMap(([, alarm]) =>
+    alarms: [...field('alarms').matchAll(/alarm:([A-Z]+)/g)].flatMap(([, alarm]) =>
       alarm === undefined ? [] : [alarm],
     ),
   }
 }
 
-/** etcd's ids are 64 bits and would lose digits as numbers, so numbers become text. */
-function json(text: string): unknown {
+/** Parses numbers as strings, because etcd's 64-bit IDs would lose precision. */
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text.replace(/([:[,])(\d+)(?=[,}\]])/g, '$1"$2"'))
   } catch {

@@ -5,7 +5,7 @@ import type { Lan } from '../../clients/lan.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-const LOOK_TIMEOUT_MS = 60_000
+const INSPECT_TIMEOUT_MS = 60_000
 
 const INSPECT = shellScript('distributions/kubeadm/scripts/host-state.sh')
 
@@ -14,47 +14,51 @@ export interface HostState {
   readonly kubelet: boolean
   readonly admin: boolean
   readonly apiserver: boolean
-  /** kubeadm ended well, and we wrote so. */
+  /** kubeadm succeeded, and the host has the `joined` marker. */
   readonly joined: boolean
-  /** The API server on this host answers that it is ready. */
+  /** The API server on this host reports ready. */
   readonly ready: boolean
 }
 
-/** @throws Problem `host.another-cluster` when kubeadm files are there that this cluster did not make. */
+/**
+ * Inspects a host.
+ * @throws Problem `host.another-cluster` if it has kubeadm files that this cluster did not create.
+ */
 export async function hostState(target: SshTarget, mark: string, lan: Lan, context: ActionContext): Promise<HostState> {
-  const result = await lan.remote.run(target, INSPECT, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
+  const result = await lan.remote.run(target, INSPECT, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal })
   if (result.exit !== 0)
-    throw scriptProblem(target.machine, `looking at ${target.machine}`, result, {
+    throw scriptProblem(target.machine, `inspecting ${target.machine}`, result, {
       code: 'host.look',
-      remedy: `Log in on ${target.machine} and see what is wrong.`,
+      remedy: `Log in to ${target.machine} and fix the reported error.`,
     })
-  const said = new Map(
+  const fields = new Map(
     result.stdout
       .split('\n')
       .flatMap((line): readonly (readonly [string, string])[] =>
         line.includes('=') ? [[line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]] : [],
       ),
   )
-  const yes = (name: string): boolean => said.get(name) === 'yes'
+  const yes = (name: string): boolean => fields.get(name) === 'yes'
   const state = {
-    mark: said.get('mark') ?? '',
+    mark: fields.get('mark') ?? '',
     kubelet: yes('kubelet'),
     admin: yes('admin'),
     apiserver: yes('apiserver'),
     joined: yes('joined'),
     ready: yes('ready'),
   }
-  if (state.mark !== '' && state.mark !== mark) throw foreign(target, `it carries the mark ${state.mark}`)
+  if (state.mark !== '' && state.mark !== mark)
+    throw anotherClusterProblem(target, `it has the ownership marker ${state.mark}`)
   if (state.mark === '' && (state.kubelet || state.admin || state.apiserver))
-    throw foreign(target, 'kubeadm has been run on it by hand or for another cluster')
+    throw anotherClusterProblem(target, 'kubeadm was run on it manually or for another cluster')
   return state
 }
 
-function foreign(target: SshTarget, why: string): Problem {
+function anotherClusterProblem(target: SshTarget, reason: string): Problem {
   return new Problem({
     code: 'host.another-cluster',
-    what: `${target.machine} (${target.address}) is part of another cluster: ${why}`,
-    remedy: `Give this cluster another machine, or take ${target.machine} out of its cluster and run \`kubeadm reset\` on it yourself.`,
+    what: `${target.machine} (${target.address}) is part of another cluster: ${reason}`,
+    remedy: `Use a different machine, or remove ${target.machine} from its cluster and run \`kubeadm reset\` on it.`,
     retry: 'later',
   })
 }

@@ -9,10 +9,10 @@ import { hostState } from './host-state.ts'
 import { bootstrapToken } from './token.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-/** kubeadm itself waits four minutes for the control plane; image pulls come before. */
+/** kubeadm pulls images, then waits up to four minutes for the control plane. */
 const TIMEOUT_MS = 15 * 60_000
 const TOKEN_TTL = '2h0m0s'
-/** Before it is kubeadm's own talk, after it the administrator's kubeconfig. */
+/** Separates kubeadm's output from the admin kubeconfig that follows it. */
 export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
 
 const INIT = shellScript('distributions/kubeadm/scripts/init.sh')
@@ -45,14 +45,14 @@ export const initControlPlane: Action<'init-control-plane', Lan> = {
     if (result.exit !== 0)
       throw scriptProblem(step.target.machine, `kubeadm init on ${step.target.machine}`, result, {
         code: 'kubeadm.init',
-        remedy: 'Mend what it names, then comment `/slipway apply`; the half-made control plane is reset first.',
+        remedy: 'Fix the reported error, then comment `/slipway apply`. The incomplete control plane is reset first.',
       })
     const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
     if (!admin.includes('certificate-authority-data'))
       throw new Problem({
         code: 'kubeadm.no-kubeconfig',
-        what: `${step.target.machine} gave no administrator's kubeconfig after kubeadm init`,
-        remedy: `See /etc/kubernetes/admin.conf on ${step.target.machine}.`,
+        what: `${step.target.machine} returned no admin kubeconfig after kubeadm init`,
+        remedy: `Check /etc/kubernetes/admin.conf on ${step.target.machine}.`,
         retry: 'later',
       })
     lan.keys.recordKubeconfig(admin)

@@ -21,11 +21,11 @@ import { EXIT } from '../../host/exit-status.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 const TIMEOUT_MS = 12 * 60_000
-/** An unknown token or a silent API makes kubeadm retry without a word; a real join takes seconds. */
+/** A join takes seconds, but kubeadm retries silently if the token is unknown or the API is unreachable. */
 const JOIN_SECONDS = 420
 
-/** kubeadm takes no name whose Node is Ready. */
-const NODE_STANDS = /a Node with name .* already exists in the cluster/
+/** kubeadm refuses to join under the name of a Ready Node. */
+const NODE_EXISTS = /a Node with name .* already exists in the cluster/
 
 /** Exit statuses of a join that succeeded or never started. */
 const NO_CLEANUP: ReadonlySet<number> = new Set([0, EXIT.FENCED, EXIT.NOT_OWNED, EXIT.UNKNOWN_FORMAT])
@@ -42,8 +42,8 @@ export const joinNode: Action<'join-node', Lan> = {
     if (node !== undefined && addressOf(node) !== '' && addressOf(node) !== step.target.address)
       throw new Problem({
         code: 'kube.node-name-taken',
-        what: `the cluster has a node "${step.target.machine}" at ${addressOf(node)}, not at ${step.target.address}`,
-        remedy: `Give this machine another name, or remove that node: kubectl delete node ${step.target.machine}`,
+        what: `the cluster already has a node "${step.target.machine}" at ${addressOf(node)}, not at ${step.target.address}`,
+        remedy: `Rename this machine, or delete that node: kubectl delete node ${step.target.machine}`,
         retry: 'later',
       })
     return node !== undefined && state.kubelet && state.joined ? 'done' : 'needed'
@@ -52,8 +52,8 @@ export const joinNode: Action<'join-node', Lan> = {
     const kube = await lan.kube()
     await kube.version()
     const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: step.target.machine })
-    if (node === undefined && (await rejoin(step, lan, context)) === 'back') return
-    if (step.role === 'control-plane') await forgetFormer(step, lan, context)
+    if (node === undefined && (await rejoin(step, lan, context)) === 'registered') return
+    if (step.role === 'control-plane') await removeStaleMember(step, lan, context)
     const token = bootstrapToken(lan)
     await kube.apply([tokenSecret(token, lan.clock.now())])
     const certificateKey = step.role === 'control-plane' ? await uploadCertificates(step, lan, context) : undefined
@@ -61,7 +61,7 @@ export const joinNode: Action<'join-node', Lan> = {
     if (kubeconfig === undefined)
       throw new Problem({
         code: 'kube.no-credentials',
-        what: 'there are no administrator credentials for this cluster yet',
+        what: 'the runner has no admin kubeconfig for this cluster yet',
         retry: 'later',
       })
     const discovery = {
@@ -83,73 +83,73 @@ export const joinNode: Action<'join-node', Lan> = {
       CONFIG: config,
       FILES: fileList(step.files),
       JOIN_SECONDS: String(JOIN_SECONDS),
-      MEMBER: isWhole(node, step.role) ? 'yes' : 'no',
+      MEMBER: isFullyJoined(node, step.role) ? 'yes' : 'no',
     }
     const join = async (): Promise<RemoteResult> => {
       const result = await lan.remote.run(step.target, JOIN, variables, {
         timeoutMs: TIMEOUT_MS,
         signal: context.signal,
       })
-      if (!NO_CLEANUP.has(result.exit)) await forgetBegun(step, lan, context)
+      if (!NO_CLEANUP.has(result.exit)) await deleteOrphanedNode(step, lan, context)
       return result
     }
     let result = await join()
-    // The Node of a join that lost power counts as Ready for most of a minute more. It is gone now.
-    if (result.exit !== 0 && NODE_STANDS.test(result.stderr)) result = await join()
+    // After a power loss during a join, the Node stays Ready for up to a minute. The failed attempt has deleted it.
+    if (result.exit !== 0 && NODE_EXISTS.test(result.stderr)) result = await join()
     if (result.exit === 124)
       throw new Problem({
         code: 'kubeadm.join-timeout',
         what: `${step.target.machine} did not join within ${JOIN_SECONDS / 60} minutes`,
         where: step.target.machine,
-        remedy: `See that ${step.target.machine} reaches ${step.endpoint.host}:${step.endpoint.port}, then comment \`/slipway apply\`.`,
+        remedy: `Check that ${step.target.machine} can reach ${step.endpoint.host}:${step.endpoint.port}, then comment \`/slipway apply\`.`,
         retry: 'later',
       })
     if (result.exit !== 0)
       throw scriptProblem(step.target.machine, `${step.target.machine} did not join`, result, {
         code: 'kubeadm.join',
-        remedy: 'Mend what it names, then comment `/slipway apply` to go on with this step.',
+        remedy: 'Fix the reported error, then comment `/slipway apply` to resume.',
       })
-    context.progress('its kubelet registers it')
+    context.progress('waiting for the kubelet to register the node')
     if (!(await awaitRegistration(step.target.machine, lan, context)))
       throw new Problem({
         code: 'kubeadm.not-registered',
-        what: `${step.target.machine} has joined, but its kubelet does not register it`,
+        what: `${step.target.machine} joined, but its kubelet did not register the node`,
         where: step.target.machine,
-        remedy: `See why on ${step.target.machine}: journalctl -u kubelet; then comment \`/slipway apply\`.`,
+        remedy: `Check \`journalctl -u kubelet\` on ${step.target.machine}, then comment \`/slipway apply\`.`,
         retry: 'later',
       })
   },
 }
 
 /**
- * A machine that holds nothing of the cluster may still have a member of etcd, from when it was another one: it would join beside
- * that, with the same name and address.
+ * A reinstalled machine may still have an etcd member from before. Removes it, because the join would otherwise add a
+ * second member with the same name and address.
  */
-async function forgetFormer({ target, mark }: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<void> {
+async function removeStaleMember({ target, mark }: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<void> {
   const { kubelet } = await hostState(target, mark, lan, context)
   if (!kubelet) await leaveEtcd(target.machine, lan, context)
 }
 
 /**
- * What an earlier join had begun is reset before the next one. Where that one fails, a Node without a kubelet is left, and
- * would count as joined in the next plan.
+ * An interrupted join is reset before the next attempt. If that attempt fails, a Node without a kubelet remains, and
+ * the next plan would count it as joined.
  */
-async function forgetBegun(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<void> {
+async function deleteOrphanedNode(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<void> {
   const { machine } = step.target
   try {
     const { kubelet } = await hostState(step.target, step.mark, lan, context)
     if (!kubelet) await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: machine })
   } catch (error) {
-    // Why the join failed matters more, and is what the step ends with.
+    // The step fails with the join error, which matters more.
     if (!(error instanceof Problem)) throw error
-    context.progress(`a Node ${machine} may be left: ${error.what}`)
+    context.progress(`could not clean up Node ${machine}: ${error.what}`)
   }
 }
 
-/** Whether the cluster itself says that a join ended well; kubeadm marks a control plane after its etcd member runs. */
-function isWhole(node: KubeObject | undefined, role: Step<'join-node'>['role']): boolean {
-  const marked = 'node-role.kubernetes.io/control-plane' in (node?.metadata.labels ?? {})
-  return conditionOf(node, 'Ready')?.status === 'True' && (role === 'worker' || marked)
+/** True if the Node shows a completed join. kubeadm labels a control plane only after its etcd member runs. */
+function isFullyJoined(node: KubeObject | undefined, role: Step<'join-node'>['role']): boolean {
+  const isLabeled = 'node-role.kubernetes.io/control-plane' in (node?.metadata.labels ?? {})
+  return conditionOf(node, 'Ready')?.status === 'True' && (role === 'worker' || isLabeled)
 }
 
 function joinDocument(
@@ -167,7 +167,7 @@ function joinDocument(
   }
 }
 
-/** Has a control plane that is there share its certificates, encrypted under a key made here, for two hours. */
+/** Has an existing control plane upload its certificates for two hours, encrypted with a new key. Returns the key. */
 async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<string> {
   const others = lan.spec.machines.filter(
     (machine) => machine.role === 'control-plane' && machine.name !== step.target.machine,
@@ -184,7 +184,7 @@ async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: Ac
   const target = targetOf(source, lan)
   const certificateKey = newCertificateKey()
   const apiVersion = 'kubeadm.k8s.io/v1beta4'
-  // Without a version kubeadm asks the Internet for the newest one.
+  // Without a version, kubeadm looks up the latest one on the internet.
   const config = kubeadmFile([
     { apiVersion, kind: 'InitConfiguration', certificateKey },
     { apiVersion, kind: 'ClusterConfiguration', kubernetesVersion: `v${step.kubernetesVersion}` },
@@ -196,9 +196,9 @@ async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: Ac
     { timeoutMs: 120_000, signal: context.signal },
   )
   if (result.exit !== 0)
-    throw scriptProblem(source.name, `sharing the control plane's certificates from ${source.name}`, result, {
+    throw scriptProblem(source.name, `uploading the control plane certificates from ${source.name}`, result, {
       code: 'kubeadm.upload-certs',
-      remedy: `See that the API on ${source.name} answers, then comment \`/slipway apply\`.`,
+      remedy: `Check that the API server on ${source.name} responds, then comment \`/slipway apply\`.`,
     })
   return certificateKey
 }

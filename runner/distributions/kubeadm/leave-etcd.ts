@@ -3,39 +3,37 @@ import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { etcdState, removeMember, assertRemainingQuorum } from './etcd-quorum.ts'
 
-/**
- * Whether etcd counts on a machine. Only etcd knows: a Node may have been deleted, or not be marked as a control plane yet.
- */
+/** True if the machine is an etcd member. Its Node is no evidence: it may be deleted, or not yet labeled. */
 export async function isEtcdMember(name: string, lan: Lan, context: ActionContext): Promise<boolean> {
   const { members } = await etcdState(lan, context, name)
   return members.some((member) => member.name === name)
 }
 
 /**
- * Has etcd let go of a machine's member, if there is one, while it still runs: of two, the other one could let nobody go once
- * this one is stopped. kubeadm's own reset would take it out as well, but goes on when it cannot; it finds it gone.
- * @param begins - Called right before it goes.
- * @returns whether there was one.
+ * Removes a machine's etcd member while it still runs: with two members, the other has no quorum once this one stops.
+ * `kubeadm reset` would also remove the member, but ignores a failure to do so.
+ * @param beforeRemoval - Called just before the member is removed.
+ * @returns Whether the machine had a member.
  * @throws Problem `etcd.quorum`, `etcd.last-member`, `etcd.member-remove`, `etcd.silent`.
  */
 export async function leaveEtcd(
   name: string,
   lan: Lan,
   context: ActionContext,
-  begins?: () => Promise<void>,
+  beforeRemoval?: () => Promise<void>,
 ): Promise<boolean> {
   if (!(await isEtcdMember(name, lan, context))) return false
   const { members } = await assertRemainingQuorum(lan, context, name)
   if (members.every((member) => member.name === name))
     throw new Problem({
       code: 'etcd.last-member',
-      what: `${name} is the only member of etcd: without it there is no cluster`,
-      remedy: 'Let another control plane join first, or set `lifecycle: destroy`.',
+      what: `cannot remove ${name}: it is the only etcd member`,
+      remedy: 'Add another control plane first, or set `lifecycle: destroy`.',
       retry: 'never',
     })
-  await begins?.()
+  await beforeRemoval?.()
   for (const member of members.filter((one) => one.name === name)) {
-    context.progress(`etcd lets go of its member ${name}`)
+    context.progress(`removing etcd member ${name}`)
     await removeMember(lan, context, member)
   }
   return true

@@ -14,53 +14,62 @@ const REGISTER_AGAIN = shellScript('distributions/kubeadm/scripts/register-again
 const INVALIDATE_JOIN = shellScript('distributions/kubeadm/scripts/invalidate-join.sh')
 
 /**
- * Brings back a machine that has joined and whose Node somebody deleted: its kubelet is started again and registers the
- * node with the certificate it has. A worker whose kubelet cannot (its certificate has run out) is made ready for a new
- * join: the cluster has no pods on it, so a reset loses nothing. A control plane holds a member of etcd and is not reset,
- * unless etcd does not have it: after a restore its data is of a cluster that is no more.
- * @returns `back` when the Node is there again; `joins` when the host is to join, as a machine that never did.
- * @throws Problem `kubeadm.node-not-back` for a control plane whose kubelet does not come back.
+ * Recovers a joined machine whose Node was deleted, by restarting its kubelet, which registers the Node again.
+ * A worker whose kubelet cannot do that, for example with an expired certificate, is marked for a reset and a new join.
+ * That loses nothing, because the cluster has no pods on it. A control plane is reset only if it is not an etcd member,
+ * as after a restore, when its data belongs to a cluster that no longer exists.
+ * @returns `registered` if the Node exists again, `needs-join` if the host must join.
+ * @throws Problem `kubeadm.node-not-back` if a control plane's kubelet does not register.
  */
-export async function rejoin(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<'back' | 'joins'> {
+export async function rejoin(
+  step: Step<'join-node'>,
+  lan: Lan,
+  context: ActionContext,
+): Promise<'registered' | 'needs-join'> {
   const { machine } = step.target
-  const own = { FENCE: String(lan.fence), MARK: step.mark }
+  const guard = { FENCE: String(lan.fence), MARK: step.mark }
   if (step.role === 'control-plane' && !(await isMember(step, lan, context))) {
-    context.progress('etcd does not have it as a member; it is reset and joins anew')
-    await script(INVALIDATE_JOIN, own)
-    return 'joins'
+    context.progress('not an etcd member; resetting the host to join again')
+    await runScript(INVALIDATE_JOIN, guard)
+    return 'needs-join'
   }
-  const restarted = await script(REGISTER_AGAIN, { ...own, NODE: machine, ROLE: step.role, TAINTS: taintWords(step) })
-  if (!restarted.includes('member=yes')) return 'joins'
-  context.progress('its Node was deleted; its kubelet registers it again')
-  if (await awaitRegistration(machine, lan, context)) return 'back'
+  const restarted = await runScript(REGISTER_AGAIN, {
+    ...guard,
+    NODE: machine,
+    ROLE: step.role,
+    TAINTS: taintArguments(step),
+  })
+  if (!restarted.includes('member=yes')) return 'needs-join'
+  context.progress('the Node was deleted; waiting for the kubelet to register it again')
+  if (await awaitRegistration(machine, lan, context)) return 'registered'
   if (step.role === 'control-plane')
     throw new Problem({
       code: 'kubeadm.node-not-back',
-      what: `the Node of control plane ${machine} is gone, and its kubelet was started again but does not register it`,
+      what: `the Node of control plane ${machine} was deleted, and its restarted kubelet did not register it again`,
       where: machine,
-      remedy: `See \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`.`,
+      remedy: `Check \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`.`,
       retry: 'later',
     })
-  context.progress('its kubelet does not come back; it is reset and joins anew')
-  await script(INVALIDATE_JOIN, own)
-  return 'joins'
+  context.progress('the kubelet did not register; resetting the host to join again')
+  await runScript(INVALIDATE_JOIN, guard)
+  return 'needs-join'
 
-  async function script(text: string, parameters: Readonly<Record<string, string>>): Promise<string> {
+  async function runScript(text: string, parameters: Readonly<Record<string, string>>): Promise<string> {
     const result = await lan.remote.run(step.target, text, parameters, {
       timeoutMs: SCRIPT_TIMEOUT_MS,
       signal: context.signal,
     })
     if (result.exit === 0) return result.stdout
-    throw scriptProblem(machine, `bringing ${machine} back into the cluster`, result, {
+    throw scriptProblem(machine, `rejoining ${machine}`, result, {
       code: 'kubeadm.rejoin',
-      remedy: 'Mend what it names, then comment `/slipway apply` to go on with this step.',
+      remedy: 'Fix the reported error, then comment `/slipway apply` to resume.',
     })
   }
 }
 
 /**
- * Whether etcd has the machine as a member. The other control planes say so: its own etcd, which would always say yes, is
- * not asked as long as there are others. A host that never joined needs no answer.
+ * False if the other control planes do not list the machine as an etcd member. Its own etcd would always list it, so
+ * that is never queried. True without a query if the host never joined or is the only control plane.
  */
 async function isMember(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<boolean> {
   const { machine } = step.target
@@ -71,8 +80,8 @@ async function isMember(step: Step<'join-node'>, lan: Lan, context: ActionContex
   return members.some(({ name }) => name === machine)
 }
 
-/** The taints that kubeadm would set, as kubectl wants them: `key=value:Effect`, with blanks between. */
-function taintWords(step: Step<'join-node'>): string {
+/** The taints that kubeadm would set, as space-separated kubectl arguments: `key=value:Effect`. */
+function taintArguments(step: Step<'join-node'>): string {
   const registration = step.config.find(({ kind }) => kind === 'JoinConfiguration')?.['nodeRegistration']
   const taints = typeof registration === 'object' && registration !== null && 'taints' in registration
   if (!taints || !Array.isArray(registration.taints)) return ''

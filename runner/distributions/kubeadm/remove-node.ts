@@ -16,11 +16,11 @@ const REMOVE_NODE = shellScript('distributions/kubeadm/scripts/remove-node.sh')
 
 /** Removes the node's etcd member, resets its host if that is reachable, then deletes its Node. */
 export async function removeKubeadmNode(step: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void> {
-  const left = await leaveEtcd(step.node, lan, context, () => markLeaving(step.node, lan))
+  const wasMember = await leaveEtcd(step.node, lan, context, () => markLeaving(step.node, lan))
   if (step.target !== undefined) {
     const { target } = step
     try {
-      // The kubelet is stopped by the reset before its node goes, or it would register itself again.
+      // The reset stops the kubelet before the Node is deleted, or it would register again.
       const result = await lan.remote.run(
         target,
         REMOVE_NODE,
@@ -30,13 +30,13 @@ export async function removeKubeadmNode(step: Step<'remove-node'>, lan: Lan, con
       if (result.exit !== 0)
         throw scriptProblem(target.machine, `resetting ${target.machine}`, result, {
           code: 'kubeadm.reset',
-          remedy: `Log in on ${target.machine} and see what is wrong, then comment \`/slipway apply\`.`,
+          remedy: `Log in to ${target.machine} and fix the reported error, then comment \`/slipway apply\`.`,
         })
     } catch (error) {
       if (!(error instanceof Problem) || error.code !== 'ssh.unreachable') throw error
-      context.progress(`${target.machine} does not answer; its node is removed all the same`)
+      context.progress(`${target.machine} is unreachable; removing its node anyway`)
     }
   }
-  if (left) await assertRemainingQuorum(lan, context, step.node)
+  if (wasMember) await assertRemainingQuorum(lan, context, step.node)
   await (await lan.kube()).delete({ apiVersion: 'v1', kind: 'Node', name: step.node })
 }

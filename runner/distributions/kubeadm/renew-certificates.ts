@@ -8,8 +8,8 @@ import { awaitHealthy, awaitMember, assertQuorum } from './etcd-quorum.ts'
 import { ADMIN_BEGIN } from './init-control-plane.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-const LOOK_TIMEOUT_MS = 60_000
-/** With ten minutes for a kubeadm that still runs, and four for etcd afterwards. */
+const INSPECT_TIMEOUT_MS = 60_000
+/** Includes eight minutes for the static pods to restart and ten for a kubeadm that is still running. */
 const TIMEOUT_MS = 25 * 60_000
 
 const INSPECT = shellScript('distributions/kubeadm/scripts/inspect-certificates.sh')
@@ -17,17 +17,22 @@ const RENEW = shellScript('distributions/kubeadm/scripts/renew-certificates.sh')
 
 export const renewCertificates: Distribution['renewCertificates'] = {
   async check(step, lan, context) {
-    const look = await lan.remote.run(step.target, INSPECT, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
-    if (look.exit !== 0) throw failed(step, look, `looking at the certificates of ${step.target.machine}`)
-    const until = earliestCertificateExpiry(look.stdout, lan.keys.kubeconfig())
-    const lasting = until !== undefined && daysUntil(until, lan.clock.now()) > RENEW_BEFORE_DAYS
-    return lasting && look.stdout.includes('renewing=no') ? 'done' : 'needed'
+    const result = await lan.remote.run(
+      step.target,
+      INSPECT,
+      {},
+      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
+    )
+    if (result.exit !== 0) throw renewalProblem(step, result, `inspecting the certificates of ${step.target.machine}`)
+    const until = earliestCertificateExpiry(result.stdout, lan.keys.kubeconfig())
+    const isValid = until !== undefined && daysUntil(until, lan.clock.now()) > RENEW_BEFORE_DAYS
+    return isValid && result.stdout.includes('renewing=no') ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
-    const others = lan.spec.machines.filter(({ role }) => role === 'control-plane').length > 1
-    if (others && step.silent !== true) await assertQuorum(lan, context, machine)
-    context.progress('kubeadm certs renew all, then the control plane restarts')
+    const hasPeers = lan.spec.machines.filter(({ role }) => role === 'control-plane').length > 1
+    if (hasPeers && step.silent !== true) await assertQuorum(lan, context, machine)
+    context.progress('renewing certificates and restarting the control plane')
     const result = await lan.remote.run(
       step.target,
       RENEW,
@@ -40,32 +45,32 @@ export const renewCertificates: Distribution['renewCertificates'] = {
       },
       { timeoutMs: TIMEOUT_MS, signal: context.signal },
     )
-    if (result.exit !== 0) throw failed(step, result, `renewing the certificates of ${machine}`)
+    if (result.exit !== 0) throw renewalProblem(step, result, `renewing the certificates of ${machine}`)
     const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
     if (admin.includes('certificate-authority-data')) lan.keys.recordKubeconfig(admin)
-    if (!others) return
-    // Those of others have ended too, and may be renewed after these.
+    if (!hasPeers) return
+    // If the API was down, other members' certificates have expired too and may be renewed later.
     await (step.silent === true ? awaitMember(lan, context, machine) : awaitHealthy(lan, context))
   },
 }
 
-/** Letters and digits only: it stands in a YAML file and in a pattern. */
+/** A timestamp of letters and digits only, because it is used in YAML and in a grep pattern. */
 function stamp({ clock }: Lan): string {
   return new Date(clock.now()).toISOString().replaceAll(/[-:.]/g, '')
 }
 
-function failed(
+function renewalProblem(
   { target: { machine } }: Step<'renew-certificates'>,
   result: Parameters<typeof scriptProblem>[2],
-  doing: string,
+  activity: string,
 ) {
   return scriptProblem(
     machine,
-    doing,
+    activity,
     { ...result, stdout: result.stdout.split(ADMIN_BEGIN)[0] ?? '' },
     {
       code: 'kubeadm.renew',
-      remedy: `See \`kubeadm certs check-expiration\` and \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`.`,
+      remedy: `Check \`kubeadm certs check-expiration\` and \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`.`,
     },
   )
 }

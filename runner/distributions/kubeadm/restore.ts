@@ -19,19 +19,18 @@ import { shellScript } from '../../host/shell-script.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const UPLOAD_TIMEOUT_MS = 20 * 60_000
-/** kubeadm init, a restore of up to 8 GiB, and two starts of a control plane. */
+/** Covers kubeadm init, restoring up to 8 GiB, and two starts of the control plane. */
 const RESTORE_TIMEOUT_MS = 30 * 60_000
-/** Life of the token that kubeadm wants; what it makes is replaced by what was saved. */
+/** kubeadm requires a bootstrap token. The restored datastore replaces it. */
 const TOKEN_TTL = '10m0s'
 const ADMIN_BEGIN = 'slipway-admin-conf-begin'
 
 const RESTORE = shellScript('distributions/kubeadm/scripts/restore.sh')
 
 /**
- * Makes the first control plane of a cluster out of a backup, on a prepared host, and records its administrator's
- * credentials. Other control planes that the backup knew are members of nothing any more; their Nodes are removed.
- * May be called again whatever became of an earlier attempt.
- * @throws Problem `restore.occupied`, `restore.failed`, and those of the archive and of the host.
+ * Restores a backup on a prepared host as the first control plane, and stores its admin kubeconfig. The backup's other
+ * control planes are no longer etcd members, so their Nodes are deleted. Safe to repeat after any failure.
+ * @throws Problem `restore.occupied`, `restore.failed`, and archive and host errors.
  */
 export async function restoreControlPlane(
   lan: Lan,
@@ -40,9 +39,9 @@ export async function restoreControlPlane(
   const { step, contents, progress, signal } = request
   const { target } = step
   const { sha256 } = contents.manifest.snapshot
-  progress('sending the snapshot')
+  progress('uploading the snapshot')
   await lan.remote.upload(target, UPLOADED, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
-  progress('kubeadm init with the authorities of the backup, then etcd restored')
+  progress("running kubeadm init with the backup's CAs, then restoring etcd")
   const result = await lan.remote.run(
     target,
     RESTORE,
@@ -76,34 +75,35 @@ export async function restoreControlPlane(
   if (!admin.includes('certificate-authority-data'))
     throw new Problem({
       code: 'kubeadm.no-kubeconfig',
-      what: `${target.machine} gave no administrator's kubeconfig after the restore`,
-      remedy: `See /etc/kubernetes/admin.conf on ${target.machine}.`,
+      what: `${target.machine} returned no admin kubeconfig after the restore`,
+      remedy: `Check /etc/kubernetes/admin.conf on ${target.machine}.`,
       retry: 'later',
     })
   lan.keys.recordKubeconfig(admin)
-  progress('the API answers')
+  progress('the API server is ready')
   await removeLostControlPlanes(lan, target.machine)
 }
 
-/** What a script said before it printed the administrator's credentials. */
+/** Strips the admin kubeconfig from a script's output. */
 function withoutAdmin(result: RemoteResult): RemoteResult {
   return { ...result, stdout: result.stdout.split(ADMIN_BEGIN)[0] ?? '' }
 }
 
 /**
- * Of the node's files: the authorities, the keys of service accounts, and what an administrator put beside them, such as
- * a configuration for encryption; lines as {@link fileList} makes them. All else kubeadm makes anew, with new dates and for the address of now.
+ * The files to restore, in the format of {@link fileList}: CAs, service account keys and files that an administrator
+ * added, such as an encryption configuration. kubeadm recreates the rest with new validity dates and the current
+ * address.
  */
 function restoredFiles({ node }: BackupContents): readonly string[] {
   return [...node]
-    .filter(([path]) => AUTHORITIES.has(path) || (BESIDE_THEM.test(path) && !MADE_BY_KUBEADM.test(path)))
+    .filter(([path]) => CA_FILES.has(path) || (RESTORABLE_PATH.test(path) && !GENERATED_BY_KUBEADM.test(path)))
     .map(([path, content]) => {
       const mode = path.endsWith('.crt') || path.endsWith('.pub') ? '0644' : '0600'
       return `${mode} ${path} ${Buffer.from(content).toString('base64')}`
     })
 }
 
-const AUTHORITIES: ReadonlySet<string> = new Set([
+const CA_FILES: ReadonlySet<string> = new Set([
   ...['ca', 'etcd/ca', 'front-proxy-ca'].flatMap((name) => [
     `/etc/kubernetes/pki/${name}.crt`,
     `/etc/kubernetes/pki/${name}.key`,
@@ -111,9 +111,9 @@ const AUTHORITIES: ReadonlySet<string> = new Set([
   '/etc/kubernetes/pki/sa.key',
   '/etc/kubernetes/pki/sa.pub',
 ])
-/** Nothing else is written as root, whatever a file says that anybody could have sealed. */
-const BESIDE_THEM = /^\/etc\/kubernetes(\/[A-Za-z0-9_-][A-Za-z0-9._-]*)+$/
-const MADE_BY_KUBEADM =
+/** Anyone can encrypt a forged backup to the user's public key, so no path outside this directory is written. */
+const RESTORABLE_PATH = /^\/etc\/kubernetes(\/[A-Za-z0-9_-][A-Za-z0-9._-]*)+$/
+const GENERATED_BY_KUBEADM =
   /^\/etc\/kubernetes\/(manifests\/|patches\/|[a-z-]+\.conf$|pki\/(etcd\/(ca|server|peer|healthcheck-client)|ca|front-proxy-ca|front-proxy-client|apiserver|apiserver-etcd-client|apiserver-kubelet-client|sa)\.(crt|key|pub)$)/
 
 function apiPort(step: Step<'init-control-plane'>): number {
@@ -122,5 +122,4 @@ function apiPort(step: Step<'init-control-plane'>): number {
   return typeof port === 'number' ? port : DEFAULT_API_PORT
 }
 
-/** kubeadm's own. */
 const DEFAULT_API_PORT = 6443

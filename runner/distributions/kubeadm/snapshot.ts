@@ -6,12 +6,12 @@ const ETCD = '/var/lib/etcd'
 export const kubeadmEtcd: SnapshotSource = {
   distribution: 'kubeadm',
   datastore: 'etcd',
-  // Of those that kubeadm gives the etcd pod, the one with room.
+  // The only volume of the etcd pod that has room for a snapshot.
   folder: ETCD,
   take: shellScript('distributions/kubeadm/scripts/snapshot.sh'),
   needs: '/etc/kubernetes/pki/ca.key',
   digestAtEnd: false,
   incompleteRemedy: (machine) =>
     `Check that the etcd image on ${machine} has etcdutl and that /etc/kubernetes/pki/ca.key exists.`,
-  remedy: (machine) => `See that etcd on ${machine} runs: kubectl -n kube-system get pod etcd-${machine}`,
+  remedy: (machine) => `Check that etcd is running on ${machine}: kubectl -n kube-system get pod etcd-${machine}`,
 }

@@ -2,31 +2,31 @@ import { randomBytes } from 'node:crypto'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import type { Lan } from '../../clients/lan.ts'
 
-/** Life of a bootstrap token in the cluster: long enough for slow joins, short enough to be worth little. */
+/** Long enough for slow joins, short enough to limit the damage of a leak. */
 const TOKEN_TTL_MS = 2 * 3_600_000
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz0123456789'
 
-/** `abcdef.0123456789abcdef` of unpredictable characters. */
+/** A random token in the format `abcdef.0123456789abcdef`. */
 export function newBootstrapToken(): string {
   const letters = [...randomBytes(22)].map((byte) => LETTERS[byte % LETTERS.length] ?? 'a').join('')
   return `${letters.slice(0, 6)}.${letters.slice(6)}`
 }
 
-/** 32 bytes as hexadecimal digits, as kubeadm wants the key that control plane certificates are uploaded under. */
+/** The key that encrypts uploaded control plane certificates: 32 random bytes in hexadecimal. */
 export function newCertificateKey(): string {
   return randomBytes(32).toString('hex')
 }
 
-/** The cluster's token, made and kept on the LAN; the same for all joins of a run. */
+/** The cluster's bootstrap token, created on first use and stored in the runner's keystore. */
 export function bootstrapToken(lan: Lan): string {
-  const known = lan.keys.bootstrapToken()
-  if (known !== undefined) return known
+  const stored = lan.keys.bootstrapToken()
+  if (stored !== undefined) return stored
   const token = newBootstrapToken()
   lan.keys.recordBootstrapToken(token)
   return token
 }
 
-/** The Secret by which the cluster knows a token. */
+/** The Secret that registers a bootstrap token with the cluster. */
 export function tokenSecret(token: string, nowMs: number): KubeObject {
   const [id = '', secret = ''] = token.split('.')
   return {

@@ -10,10 +10,10 @@ import { awaitHealthy, assertQuorum } from './etcd-quorum.ts'
 import { ADMIN_BEGIN } from './init-control-plane.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-/** kubeadm waits up to five minutes for each of four static pods; pulling their images comes before. */
+/** kubeadm pulls images, then waits up to five minutes for each of four static pods. */
 const KUBEADM_SECONDS = 1_500
 const TIMEOUT_MS = 40 * 60_000
-const LOOK_TIMEOUT_MS = 60_000
+const INSPECT_TIMEOUT_MS = 60_000
 
 const INSPECT = shellScript('distributions/kubeadm/scripts/inspect-upgrade.sh')
 const UPGRADE = shellScript('distributions/kubeadm/scripts/upgrade.sh')
@@ -25,12 +25,12 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
       step.target,
       INSPECT,
       {},
-      { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal },
+      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
     )
     if (result.exit !== 0)
-      throw scriptProblem(step.target.machine, `looking at ${step.target.machine}`, result, {
+      throw scriptProblem(step.target.machine, `inspecting ${step.target.machine}`, result, {
         code: 'host.look',
-        remedy: `Log in on ${step.target.machine} and see what is wrong.`,
+        remedy: `Log in to ${step.target.machine} and fix the reported error.`,
       })
     return isDone(step, result.stdout) ? 'done' : 'needed'
   },
@@ -61,7 +61,7 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
         code: 'kubeadm.upgrade-timeout',
         what: `kubeadm did not upgrade ${machine} within ${KUBEADM_SECONDS / 60} minutes`,
         where: machine,
-        remedy: `See \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`: kubeadm takes it up again.`,
+        remedy: `Check \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\` to resume the upgrade.`,
         retry: 'later',
       })
     if (result.exit === KEY_EXPIRED) throw signingKeyExpired(machine, result)
@@ -70,14 +70,14 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
         code: 'host.no-version',
         what: `${machine}: ${result.stderr.trim()}`,
         where: machine,
-        remedy: 'Name a version that the repository or its mirror has.',
+        remedy: 'Choose a version that the package repository or its mirror provides.',
         retry: 'later',
       })
     if (result.exit !== 0)
       throw scriptProblem(machine, `upgrading ${machine}`, result, {
         code: 'kubeadm.upgrade',
         remedy:
-          'Mend what it names, then comment `/slipway apply`: kubeadm keeps the old control plane until the new one answers.',
+          'Fix the reported error, then comment `/slipway apply`. kubeadm keeps the old control plane until the new one is ready.',
       })
     const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
     if (admin.includes('certificate-authority-data')) lan.keys.recordKubeconfig(admin)
@@ -86,13 +86,13 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
 }
 
 function isDone(step: Step<'upgrade-node'>, stdout: string): boolean {
-  const said = new Map(
+  const fields = new Map(
     stdout.split('\n').flatMap((line) => (line.includes('=') ? [line.split('=', 2) as [string, string]] : [])),
   )
-  const parts = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((pod) => said.get(pod))
+  const versions = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((pod) => fields.get(pod))
   return (
-    said.get('upgraded') === step.kubernetesVersion &&
-    said.get('upgrading') === 'no' &&
-    (step.role === 'worker' || parts.every((version) => version === `v${step.kubernetesVersion}`))
+    fields.get('upgraded') === step.kubernetesVersion &&
+    fields.get('upgrading') === 'no' &&
+    (step.role === 'worker' || versions.every((version) => version === `v${step.kubernetesVersion}`))
   )
 }

@@ -7,4 +7,4 @@ fail() { echo "error: $1" >&2; exit 1; }
 if foreign_k3s; then exit "$EXIT_NOT_OWNED"; fi
 [ -x /usr/local/bin/k3s ] || fail "/usr/local/bin/k3s is missing; the host is not prepared"
 exec 9> /var/lib/slipway/k3s.lock
-flock -w 600 9 || fail "K3s is still being started on this host"
+flock -w 600 9 || fail "K3s is still starting on this host"

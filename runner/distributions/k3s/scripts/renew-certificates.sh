@@ -12,7 +12,7 @@ source ./restart.sh
 source ./kube-vip.sh
 kubelet() { cat /var/lib/rancher/k3s/agent/client-kubelet.crt 2>/dev/null; }
 before=$(kubelet)
-there() {
+is_up() {
   [ "$(kubelet)" != "$before" ] || return 1
   [ "$ROLE" = agent ] || k3s kubectl get --raw /readyz >/dev/null 2>&1
 }

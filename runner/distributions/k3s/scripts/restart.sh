@@ -3,7 +3,7 @@
 # Requires `fail`, `is_up` and `unit`.
 # shellcheck disable=SC2154 # The including script sets `unit`.
 
-k3s_complains() {
+print_k3s_errors() {
   journalctl -u "$unit" -n 40 --no-pager -o cat 2>/dev/null | grep -iE 'level=(fatal|error)' | tail -n 3 >&2
 }
 restart_unit() {
@@ -12,15 +12,15 @@ restart_unit() {
 }
 restart_k3s() {
   if ! restart_unit; then
-    k3s_complains
+    print_k3s_errors
     fail "starting $unit: see journalctl -u $unit"
   fi
 }
 await_k3s() {
   for _ in $(seq 48); do
-    if there; then return; fi
+    if is_up; then return; fi
     sleep 5
   done
-  k3s_complains
-  fail "$unit runs, but it did not get into its cluster: see journalctl -u $unit"
+  print_k3s_errors
+  fail "$unit is running but did not connect to its cluster: see journalctl -u $unit"
 }

@@ -18,7 +18,7 @@ if [ "$OVER" != yes ] && [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)
   echo restart=no
   exit 0
 fi
-if [ "$(sha256sum /var/lib/slipway/restore.db | cut -d' ' -f1)" != "$SHA256" ]; then fail "the snapshot did not arrive whole"; fi
+if [ "$(sha256sum /var/lib/slipway/restore.db | cut -d' ' -f1)" != "$SHA256" ]; then fail "the uploaded snapshot does not match its checksum"; fi
 if [ -e $server/token ] || [ -e $server/db/etcd ] || [ -e $server/db/state.db ] || [ -e /var/lib/slipway/joined ] || [ -e /var/lib/slipway/restoring ]; then
   if [ ! -e /var/lib/slipway/restoring ] && [ "$OVER" != yes ]; then exit "$EXIT_RESTORE_OCCUPIED"; fi
   begin_restore
@@ -51,7 +51,7 @@ if [ "$DATASTORE" = etcd ]; then
   # K3s checks for --token or K3S_TOKEN here and ignores token-file. The variable keeps the token out of argv.
   if ! K3S_TOKEN=$TOKEN timeout "$RESET_TIMEOUT_S" k3s server --cluster-reset --cluster-reset-restore-path=/var/lib/slipway/restore.db > $log 2>&1; then
     grep -iE 'level=(fatal|error)' $log | tail -n 3 >&2 || true
-    fail "K3s did not take the snapshot"
+    fail "K3s could not restore the snapshot"
   fi
   rm -f /var/lib/slipway/restore.db
 else

@@ -11,7 +11,7 @@ saved=
 for found in /var/lib/rancher/k3s/server/db/snapshots/slipway-"$ID"-*; do
   if [ -f "$found" ]; then saved=$found; fi
 done
-if [ -z "$saved" ]; then echo "error: K3s says that it saved a snapshot, and there is none in /var/lib/rancher/k3s/server/db/snapshots" >&2; exit 1; fi
+if [ -z "$saved" ]; then echo "error: K3s reported a saved snapshot, but there is none in /var/lib/rancher/k3s/server/db/snapshots" >&2; exit 1; fi
 ln "$saved" "$file"
 k3s etcd-snapshot delete "$(basename "$saved")" >/dev/null 2>&1 || true
 rm -f "$saved"

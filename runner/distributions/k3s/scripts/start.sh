@@ -14,17 +14,17 @@ source ./restart.sh
 printf '%s\n' "$MARK" > /var/lib/slipway/cluster || fail "writing /var/lib/slipway/cluster"
 [ "$RESTORING" = yes ] || rm -f /var/lib/slipway/restoring || fail "removing /var/lib/slipway/restoring"
 if [ "$ROLE" = server ]; then unit=k3s.service; else unit=k3s-agent.service; fi
-# Its Node may show long before it is a whole member; a plan that is made meanwhile sees by this note that it is not.
+# The Node can appear long before the join completes. This marker tells the planner that it is incomplete.
 [ -e /var/lib/slipway/joined ] || date -u +%FT%TZ > /var/lib/slipway/making || fail "writing /var/lib/slipway/making"
 changed=$RESTART
-# put PATH TEXT: whole or not at all, and readable by root alone.
+# put PATH TEXT: writes atomically, readable only by root.
 put() {
   if [ "$(cat "$1" 2>/dev/null)" = "$2" ]; then return; fi
   # shellcheck disable=SC2015 # A failure of either command is fatal.
   ( umask 077; mkdir -p "$(dirname "$1")" && printf '%s\n' "$2" > "$1.slipway" ) && mv "$1.slipway" "$1" || fail "writing $1"
   changed=yes
 }
-# The agent token comes first: a server that has only the other file counts as one of a cluster without an agent token.
+# Write the agent token first: a server with only the server token looks like a cluster without an agent token.
 if [ -n "$AGENT_TOKEN" ]; then
   put /etc/rancher/k3s/agent-token "$AGENT_TOKEN"
   put /etc/rancher/k3s/config.yaml.d/55-agent-token.yaml "agent-token-file: /etc/rancher/k3s/agent-token"
@@ -38,14 +38,14 @@ if [ -n "$NODE_INTERFACE" ]; then
   put /etc/rancher/k3s/config.yaml.d/40-tailnet.yaml "$found"
 fi
 [ -e /usr/local/bin/kubectl ] || [ -e /usr/bin/kubectl ] || ln -s k3s /usr/local/bin/kubectl
-# From a removal that was begun and is not wanted any more.
+# Left by a removal that was started and then abandoned.
 rm -f /run/systemd/system/k3s.service.d/slipway-leaves.conf
 systemctl daemon-reload
 systemctl enable "$unit" >/dev/null 2>&1 || fail "enabling $unit"
 if [ "$changed" = yes ] || [ "$(systemctl is-active "$unit" 2>/dev/null)" != active ]; then
   restart_k3s
 fi
-there() {
+is_up() {
   if [ "$ROLE" = server ]; then k3s kubectl get --raw /readyz >/dev/null 2>&1; else [ -e /var/lib/rancher/k3s/agent/client-kubelet.crt ]; fi
 }
 await_k3s

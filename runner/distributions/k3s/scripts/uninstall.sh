@@ -16,13 +16,13 @@ mounts() {
     grep -vE '^/var/lib/rancher/k3s/storage(/|$)' | sort -r
 }
 mounts | while read -r mount; do
-  # The kernel writes a blank as \040.
+  # /proc/mounts writes a space as \040.
   umount -l "$(printf '%b' "$mount")" 2>/dev/null || true
 done
-# What is still mounted is somebody's volume, and would be emptied with the folder that it is in.
+# Anything still mounted is a user's volume, and deleting its parent directory would erase it.
 left=$(mounts | head -n 3 | tr '\n' ' ')
 if [ -n "$left" ]; then echo "error: still mounted: $left" >&2; exit 1; fi
-# A disk of their own may be mounted there, and stays.
+# The directory may be the mount point of a separate disk, which stays mounted.
 empty() {
   [ ! -d "$1" ] || find "$1" -mindepth 1 -maxdepth 1 -exec rm -rf {} +
   rmdir "$1" 2>/dev/null || true

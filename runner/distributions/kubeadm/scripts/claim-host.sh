@@ -3,5 +3,5 @@
 source ./disable-other-cni.sh
 printf '%s\n' "$MARK" > /var/lib/slipway/cluster
 date -u +%FT%TZ > /var/lib/slipway/making
-# A restore that was begun here and given up: what is made now is no part of it, and must not be taken for one.
+# Clear any abandoned restore, so that the new node is not mistaken for part of it.
 rm -f /var/lib/slipway/restoring

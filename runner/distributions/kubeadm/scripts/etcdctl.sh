@@ -9,7 +9,7 @@ in_etcd() {
   esac
 }
 etcd=$(running_container etcd)
-if [ -z "$etcd" ]; then echo "no etcd runs here" >&2; exit "$EXIT_NO_ETCD"; fi
+if [ -z "$etcd" ]; then echo "etcd is not running on this host" >&2; exit "$EXIT_NO_ETCD"; fi
 ctl() {
   in_etcd etcdctl --endpoints https://127.0.0.1:2379 \
     --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key "$@"

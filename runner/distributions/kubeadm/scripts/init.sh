@@ -5,7 +5,7 @@
 set -eu
 source ../../../host/scripts/guard.sh
 source ../../../host/scripts/runtime-socket.sh
-# A kubeadm that goes on although its connection was lost is waited for, never reset under its feet.
+# Wait for a kubeadm that is still running after a lost SSH connection. Never reset the host underneath it.
 exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
 # kube-vip must hold the virtual IP before kubeadm can reach the API server, but admin.conf cannot take a lease until init

@@ -1,10 +1,10 @@
-# Functions that replace or restart kube-vip on a control plane. `another_vip ID` waits until a different kube-vip
+# Functions that replace or restart kube-vip on a control plane. `await_new_vip ID` waits until a different kube-vip
 # container runs and is still running five seconds later. Two minutes are enough: a pod has 30 seconds to terminate, and
 # the image is already present. `restart_vip` does nothing on a host without kube-vip.
 
 source ./running-container.sh
 vip=/etc/kubernetes/manifests/kube-vip.yaml
-another_vip() {
+await_new_vip() {
   for _ in $(seq 60); do
     now=$(running_container kube-vip)
     if [ -n "$now" ] && [ "$now" != "$1" ]; then
@@ -15,7 +15,7 @@ another_vip() {
   done
   return 1
 }
-# It reads the administrator's credentials when it starts: with old ones it loses the address on the day that they end.
+# kube-vip reads admin.conf only at startup, and would lose the virtual IP when the old certificate expires.
 restart_vip() {
   if [ ! -e "$vip" ]; then return 0; fi
   running=$(running_container kube-vip)
@@ -24,5 +24,5 @@ restart_vip() {
     *crio*) crictl stop --timeout 20 "$running" >/dev/null || return 1 ;;
     *) ctr -n k8s.io tasks kill --signal SIGTERM "$running" || return 1 ;;
   esac
-  another_vip "$running"
+  await_new_vip "$running"
 }

@@ -2,11 +2,11 @@
 # has expired the kubelet exits, taking the static pods with it, and kubeadm does not renew it. Parameters: NODE.
 # https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/troubleshooting-kubeadm/#kubelet-client-cert
 
-renew_ended_kubelet() {
+renew_expired_kubelet() {
   pem=/var/lib/kubelet/pki/kubelet-client-current.pem
   if [ ! -e "$pem" ] || openssl x509 -checkend 0 -noout -in "$pem" >/dev/null; then return 0; fi
   user=$(kubeadm kubeconfig user --org system:nodes --client-name "system:node:$NODE" 2>/dev/null) ||
-    { echo "error: kubeadm made no new certificate for the kubelet" >&2; return 1; }
+    { echo "error: kubeadm could not issue a new kubelet certificate" >&2; return 1; }
   for part in certificate key; do printf '%s\n' "$user" | sed -n "s/^ *client-$part-data: *//p" | base64 -d; done > "$pem"
   systemctl restart kubelet
 }

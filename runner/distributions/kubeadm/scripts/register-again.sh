@@ -9,12 +9,12 @@ flock -w 60 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
 source ./kubelet-certificate.sh
 if [ ! -e /var/lib/slipway/joined ]; then echo member=no; exit 0; fi
 if [ ! -e /etc/kubernetes/kubelet.conf ]; then
-  # Reset by hand: the note of its join is all that is left.
+  # The host was reset manually, and only the marker is left.
   rm -f /var/lib/slipway/joined
   echo member=no
   exit 0
 fi
-if [ "$ROLE" = control-plane ]; then renew_ended_kubelet; fi
+if [ "$ROLE" = control-plane ]; then renew_expired_kubelet; fi
 systemctl restart kubelet
 echo member=yes
 if [ "$ROLE" = control-plane ]; then

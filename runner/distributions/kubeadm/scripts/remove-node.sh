@@ -2,7 +2,7 @@
 
 set -eu
 source ../../../host/scripts/guard.sh
-# A join that was given up may still run there.
+# An abandoned join may still be running.
 exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 240 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
 if [ "$owner" = "$MARK" ]; then

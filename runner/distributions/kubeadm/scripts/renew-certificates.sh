@@ -13,7 +13,7 @@ admin=/etc/kubernetes/admin.conf
 echo "$STAMP" > /var/lib/slipway/renewing
 kubeadm certs renew all >/dev/null
 source ./kubelet-certificate.sh
-renew_ended_kubelet
+renew_expired_kubelet
 for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
   file=/etc/kubernetes/manifests/$pod.yaml
   if [ ! -e "$file" ]; then continue; fi
@@ -27,7 +27,7 @@ for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
   mv "$new" "$file"
 done
 source ./kube-vip.sh
-# It is restarted once more at the end, where a failure counts.
+# A failure is ignored here, because kube-vip is restarted and checked again at the end.
 if [ "$SILENT" = yes ]; then restart_vip || true; fi
 until=$(($(date +%s) + 480))
 for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
@@ -41,9 +41,9 @@ for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
     fi
     sleep 2
   done
-  if [ $restarted = no ]; then echo "error: eight minutes were not enough for $pod to restart" >&2; exit 1; fi
+  if [ $restarted = no ]; then echo "error: $pod did not restart within eight minutes" >&2; exit 1; fi
 done
-restart_vip || { echo "error: kube-vip does not come up again with the renewed certificates" >&2; exit 1; }
+restart_vip || { echo "error: kube-vip did not restart with the renewed certificates" >&2; exit 1; }
 rm -f /var/lib/slipway/renewing
 echo slipway-admin-conf-begin
 cat "$admin"

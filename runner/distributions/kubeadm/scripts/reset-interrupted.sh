@@ -3,11 +3,11 @@
 # Requires `owner` and `socket`.
 # shellcheck disable=SC2154 # The including script sets `owner` and `socket`.
 
-if [ -z "$owner" ]; then echo "kubeadm files of somebody else are here" >&2; exit "$EXIT_NOT_OWNED"; fi
+if [ -z "$owner" ]; then echo "this host has kubeadm files that Slipway did not create" >&2; exit "$EXIT_NOT_OWNED"; fi
 if [ ! -e /var/lib/slipway/making ]; then
-  echo "error: kubeadm has made a node here, and no note says that it was cut off; if it is whole, run here: date > /var/lib/slipway/joined" >&2
+  echo "error: this host is a kubeadm node with no record of an interrupted init or join; if the node is healthy, run on it: date > /var/lib/slipway/joined" >&2
   exit 1
 fi
 kubeadm reset -f --cri-socket "$socket" >/dev/null
-# Its files only: containerd ends itself when the folder is gone.
+# Keep the directory: containerd exits if it is removed.
 rm -rf /etc/cni/net.d/*

@@ -16,7 +16,7 @@ exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
 admin=/etc/kubernetes/admin.conf
 manifests=/etc/kubernetes/manifests
-folder=/var/lib/etcd/slipway-restore
+workdir=/var/lib/etcd/slipway-restore
 held=/var/lib/slipway/static-pods
 ready() {
   for attempt in $(seq 180); do
@@ -43,9 +43,9 @@ stop_etcd() {
 }
 if [ "$OVER" = yes ] || [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)" != "$ID" ]; then
   source ../../../host/scripts/start-runtime.sh
-  if [ "$(sha256sum /var/lib/slipway/restore.db | cut -d' ' -f1)" != "$SHA256" ]; then echo "error: the snapshot did not arrive whole" >&2; exit 1; fi
+  if [ "$(sha256sum /var/lib/slipway/restore.db | cut -d' ' -f1)" != "$SHA256" ]; then echo "error: the uploaded snapshot does not match its checksum" >&2; exit 1; fi
   if [ -e "$admin" ] || [ -e $manifests/kube-apiserver.yaml ] || [ -e /var/lib/etcd/member ] || [ -e /var/lib/slipway/joined ] || [ -e /var/lib/slipway/restoring ]; then
-    if [ -z "$owner" ]; then echo "kubeadm files of somebody else are here" >&2; exit "$EXIT_NOT_OWNED"; fi
+    if [ -z "$owner" ]; then echo "this host has kubeadm files that Slipway did not create" >&2; exit "$EXIT_NOT_OWNED"; fi
     if [ ! -e /var/lib/slipway/restoring ] && [ "$OVER" != yes ]; then exit "$EXIT_RESTORE_OCCUPIED"; fi
     begin_restore
     stop_etcd
@@ -56,7 +56,7 @@ if [ "$OVER" = yes ] || [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)"
     move_aside /var/lib/etcd/member
     close_aside
     kubeadm reset -f --cri-socket "$socket" >/dev/null
-    rm -rf /etc/cni/net.d/* /var/lib/slipway/joined /var/lib/slipway/making "$folder" "$held"
+    rm -rf /etc/cni/net.d/* /var/lib/slipway/joined /var/lib/slipway/making "$workdir" "$held"
   fi
   source ./disable-other-cni.sh
   printf '%s\n' "$MARK" > /var/lib/slipway/cluster
@@ -70,13 +70,13 @@ if [ "$OVER" = yes ] || [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)"
   printf '%s' "$CONFIG" > "$config"
   umask 022
   kubeadm init --config "$config"
-  mkdir -p "$folder"
-  chmod 0700 "$folder"
-  mv /var/lib/slipway/restore.db "$folder/snapshot.db"
+  mkdir -p "$workdir"
+  chmod 0700 "$workdir"
+  mv /var/lib/slipway/restore.db "$workdir/snapshot.db"
   restored=no
   for attempt in $(seq 30); do
-    rm -rf "$folder/data"
-    if kubectl --kubeconfig "$admin" -n kube-system exec "etcd-$NODE" -c etcd -- etcdutl snapshot restore "$folder/snapshot.db" --data-dir "$folder/data" --name "$NODE" --initial-cluster "$NODE=$PEER" --initial-advertise-peer-urls "$PEER" --bump-revision 1000000000 --mark-compacted > /run/slipway/restore.log 2>&1; then restored=yes; break; fi
+    rm -rf "$workdir/data"
+    if kubectl --kubeconfig "$admin" -n kube-system exec "etcd-$NODE" -c etcd -- etcdutl snapshot restore "$workdir/snapshot.db" --data-dir "$workdir/data" --name "$NODE" --initial-cluster "$NODE=$PEER" --initial-advertise-peer-urls "$PEER" --bump-revision 1000000000 --mark-compacted > /run/slipway/restore.log 2>&1; then restored=yes; break; fi
     sleep 2
   done
   if [ $restored = no ]; then tail -n 3 /run/slipway/restore.log >&2; exit 1; fi
@@ -89,12 +89,12 @@ if [ "$OVER" = yes ] || [ "$(cat /var/lib/slipway/restored 2>/dev/null || true)"
   done
   if [ $stopped = no ]; then echo "error: etcd and the API server did not stop within two minutes" >&2; exit 1; fi
   rm -rf /var/lib/etcd/member
-  mv "$folder/data/member" /var/lib/etcd/member
-  rm -rf "$folder"
+  mv "$workdir/data/member" /var/lib/etcd/member
+  rm -rf "$workdir"
   for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do mv "$held/$pod.yaml" "$manifests/$pod.yaml"; done
   rmdir "$held"
   systemctl restart kubelet
-  if ! ready; then echo "error: the API server did not come back on the restored etcd" >&2; exit 1; fi
+  if ! ready; then echo "error: the API server did not become ready with the restored etcd" >&2; exit 1; fi
   date -u +%FT%TZ > /var/lib/slipway/joined
   echo "$ID" > /var/lib/slipway/restored
 fi

@@ -12,12 +12,12 @@ if [ -z "$FILES" ]; then rm -f "$vip"; exit $?; fi
 case "$socket" in
   *crio*) crictl pull "$IMAGE" >/dev/null ;;
   *) ctr -n k8s.io images pull --hosts-dir /etc/containerd/certs.d "$IMAGE" >/dev/null ;;
-esac || { echo "error: $IMAGE cannot be fetched; kube-vip runs on as it was" >&2; exit 1; }
+esac || { echo "error: cannot pull $IMAGE; kube-vip was not changed" >&2; exit 1; }
 running=$(running_container kube-vip)
 former=$(dirname "$vip")/.slipway-former
 if [ -e "$vip" ]; then cp -p "$vip" "$former" || exit 1; fi
 source ./write-files.sh
-if another_vip "$running"; then rm -f "$former"; exit 0; fi
+if await_new_vip "$running"; then rm -f "$former"; exit 0; fi
 if [ -e "$former" ]; then mv "$former" "$vip"; else rm -f "$vip"; fi
-echo "error: $IMAGE does not stay up; what was there before is back" >&2
+echo "error: $IMAGE did not stay up; the previous manifest was restored" >&2
 exit 1

@@ -11,7 +11,7 @@ source ../../../host/scripts/guard.sh
 if [ "$owner" != "$MARK" ]; then echo "${owner:-nobody}" >&2; exit "$EXIT_NOT_OWNED"; fi
 source ../../../host/scripts/helpers.sh
 source ./kube-vip.sh
-# A kubeadm that goes on although its connection was lost is waited for.
+# Wait for a kubeadm that is still running after a lost SSH connection.
 exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || fail "kubeadm is still running on this host"
 printf '%s\n' "$KUBERNETES" > /var/lib/slipway/upgrading || fail "writing /var/lib/slipway/upgrading"
@@ -22,8 +22,8 @@ if [ "$COMMAND" = apply ]; then
 else
   timeout "$KUBEADM_SECONDS" kubeadm upgrade node || exit $?
 fi
-# kubeadm renews certificates as it upgrades, the administrator's too.
-restart_vip || fail "kube-vip does not come up again with the renewed certificates"
+# An upgrade also renews certificates, including the one in admin.conf.
+restart_vip || fail "kube-vip did not restart with the renewed certificates"
 printf '%s\n' "$KUBERNETES" > /var/lib/slipway/upgraded || fail "writing /var/lib/slipway/upgraded"
 rm -f /var/lib/slipway/upgrading
 if [ "$COMMAND" = apply ]; then echo slipway-admin-conf-begin; cat /etc/kubernetes/admin.conf; fi

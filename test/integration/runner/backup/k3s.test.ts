@@ -30,7 +30,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
       more: `backup: { etcd: { recipients: [${recipient}] } }`,
     })
     const plan = site.firstPlan()
-    // A restore that somebody gave up, before the cluster was made anew.
+    // A restore that was abandoned before the cluster was recreated.
     await site.world.hosts.runAsRoot('cp-1', 'mkdir -p /var/lib/slipway; echo earlier > /var/lib/slipway/restoring')
     const made = await site.run(plan, withoutRepository)
     if (made.outcome.outcome !== 'succeeded') throw new Error(JSON.stringify(made.outcome))
@@ -61,7 +61,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
       }),
     )
   const cp1 = () => site.world.hosts.host('cp-1')
-  /** As after a new installation of the machine: only what a new preparation leaves is there. */
+  /** Simulates a reinstall: only what host preparation creates is left. */
   const lost = () =>
     site.world.hosts.runAsRoot(
       'cp-1',
@@ -77,7 +77,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     for (const name of ['restoring', 'restore.db', 'before-restore']) expect(notes).not.toContain(name)
   }
 
-  test('is saved whole, with the token and what the server proves its name with', async () => {
+  test('is backed up completely, with the token and node password', async () => {
     const { manifest, node, text } = await openBackup(
       fileStream(site.lan.backups.path(record)),
       [identity],
@@ -94,7 +94,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     expect([...node.keys()]).toEqual(expect.arrayContaining(['/etc/rancher/node/password', `${SERVER}/token`]))
   })
 
-  test('leaves nothing of it in clear, neither here nor on the server', () => {
+  test('leaves no plaintext on the runner or the server', () => {
     const { folder } = site.lan.backups
     for (const name of readdirSync(folder))
       expect(readFileSync(join(folder, name), 'latin1')).not.toMatch(
@@ -105,13 +105,13 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     expect(JSON.stringify([site.world.hosts.commands(), site.world.hosts.processes()])).not.toContain(K3S_TOKEN)
   })
 
-  test('that lives is left alone', async () => {
+  test('does not overwrite a running server', async () => {
     await expect(restore()).rejects.toMatchObject({ code: 'restore.occupied' })
     expect(await (await site.lan.kube()).get({ ...DATA, name: 'later' })).toBeDefined()
     expect(cp1().unit('k3s')?.active).toBe(true)
   })
 
-  test('is restored over a living server when somebody agreed', async () => {
+  test('overwrites a running server if the user agreed', async () => {
     await restore(true)
     await isBack()
     expect(cp1().unit('k3s')).toMatchObject({ active: true, enabled: true })
@@ -133,7 +133,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     await isBack()
   })
 
-  test('is back on a machine that was installed anew, and the agent with it', async () => {
+  test('is restored on a reinstalled machine, and the agent reconnects', async () => {
     await lost()
     await restore()
     await isBack()
@@ -144,18 +144,18 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     expect(again.done).toEqual(expect.arrayContaining(['init-k3s/cp-1 already', 'join-k3s/w-1 already']))
   })
 
-  test('a restore that was done is not done twice', async () => {
+  test('does not repeat a completed restore', async () => {
     const before = site.world.hosts.mutations('cp-1').length
     await restore()
     expect(site.world.hosts.mutations('cp-1').length).toBe(before)
     await isBack()
   })
 
-  test('with another token than its own it is not started', async () => {
+  test('does not start with the wrong token', async () => {
     await lost()
     const other = restore(false, (node) => node.set('/etc/rancher/k3s/token', Buffer.from('f'.repeat(64))))
     await expect(other).rejects.toMatchObject({ what: expect.stringContaining('encrypted with different token') })
-    // The same command goes on, and the right token is in the end where the runner looks for it.
+    // Repeating the command resumes the restore and stores the right token in the keystore.
     await restore()
     await isBack()
     expect(await site.lan.keys.k3sToken()).toBe(K3S_TOKEN)
@@ -174,7 +174,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     expect(await site.keys.k3sToken()).toBe(K3S_TOKEN)
   })
 
-  test('without the password of its node it would not come back under its name', async () => {
+  test('needs the node password to reclaim its node name', async () => {
     await lost()
     const none = restore(false, (node) => node.set('/etc/rancher/node/password', Buffer.from('')))
     await expect(none).rejects.toMatchObject({ code: 'backup.archive' })
@@ -200,7 +200,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     },
   )
 
-  test('a snapshot that was cut short on the server is not kept', async () => {
+  test('discards a snapshot that was truncated on the server', async () => {
     const before = site.lan.backups.list()
     const { lan } = site
     const short = {
@@ -215,8 +215,10 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     await expect(
       takeBackup(short, { target: step.target, mark: step.mark, recipients: [recipient], keep: 9, reason: 'short' }),
     ).rejects.toMatchObject({
-      // SQLite has no digest in its file; there the one that the server announced tells.
-      message: expect.stringMatching(datastore === 'etcd' ? /its digest does not fit/ : /changed on its way/),
+      // A SQLite file has no trailing digest, so the checksum that the server reported detects it.
+      message: expect.stringMatching(
+        datastore === 'etcd' ? /its checksum does not match/ : /the snapshot does not match its checksum/,
+      ),
     })
     expect(site.lan.backups.list()).toEqual(before)
   })

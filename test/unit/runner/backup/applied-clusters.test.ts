@@ -7,7 +7,7 @@ import type { RunnerConfig } from '../../../../runner/config.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
 import { newAgeKey } from '../../../../src/secrets/age.ts'
 
-test('a cluster is backed up as it was applied last, until its end was applied, and as is merged', async () => {
+test('uses the last applied spec with the merged backup settings, until the cluster is destroyed', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-applied-'))
   try {
     const keys = fileKeystore(folder)
@@ -28,7 +28,7 @@ spec:
     const files: Readonly<Record<string, string>> = {
       ['a'.repeat(40)]: fileOf('keep'),
       ['b'.repeat(40)]: fileOf('destroy'),
-      // An earlier release may have taken what this one refuses.
+      // An earlier release may have accepted a spec that this one rejects.
       ['c'.repeat(40)]: fileOf('keep').replace('1.36.3', '1.12'),
       ['d'.repeat(40)]: fileOf('destroy').replace(recipient, next.recipient),
       ['e'.repeat(40)]: fileOf('keep').replace(/ {2}backup: .*\n/, ''),
@@ -45,7 +45,7 @@ spec:
     keys.write('clusters/76/lab/applied-commit', `${'a'.repeat(40)}\n`)
     const warned: string[] = []
     let sealedTo: readonly string[] = []
-    /** @param tip - What is merged; the remote is away without it. */
+    /** @param tip - The spec on the default branch. If absent, the remote is unreachable. */
     const due = async (commit: string, repositories = ['house/homelab'], tip?: string) => {
       keys.write('clusters/77/home/applied-commit', `${commit}\n`)
       const found = await appliedClusters({
@@ -75,13 +75,13 @@ spec:
     expect(warned).toContainEqual(expect.stringContaining('lab of house/broken'))
     expect(await due('b'.repeat(40))).toEqual([])
     expect(await due('c'.repeat(40))).toEqual([])
-    expect(warned.at(-1)).toContain('home is not backed up: this release refuses its file: ')
-    // What a pull changes of `backup` alone is applied by no job.
+    expect(warned.at(-1)).toContain('home is not backed up: its spec is invalid in this release: ')
+    // A pull request that changes only `backup` produces no job.
     expect(await due('e'.repeat(40), ['house/homelab'], 'a'.repeat(40))).toEqual(['77/home'])
     expect(await due('a'.repeat(40), ['house/homelab'], 'e'.repeat(40))).toEqual([])
     expect(await due('a'.repeat(40), ['house/homelab'], 'd'.repeat(40))).toEqual(['77/home'])
     expect(sealedTo).toEqual([next.recipient])
-    // A runner of several repositories needs to be told who may open what it logs in with.
+    // Backups contain the runner's SSH key, so a runner with several repositories must list the allowed recipients.
     warned.length = 0
     expect(await due('a'.repeat(40), ['house/homelab', 'house/broken'])).toEqual([])
     expect(warned.join()).toContain('home is not backed up')

@@ -5,7 +5,7 @@ import { Problem } from '../../../../src/core/model/problem.ts'
 import { homeSpec, host } from '../../core/plan-spec.ts'
 
 test.each(['ssh.unreachable', 'ssh.host-key-changed', 'ssh.login', 'host.another-cluster'])(
-  'a control plane with %s, as one that was installed anew, keeps no other from being backed up',
+  'falls back to the next control plane after %s',
   async (code) => {
     const asked: string[] = []
     const planes = ['cp-1', 'cp-2'].map((name) => ({ ...host(name), role: 'control-plane' as const }))

@@ -38,7 +38,7 @@ const leave = (name: string): void => {
   utimesSync(join(backups.folder, name), LONG_AGO_S, LONG_AGO_S)
 }
 
-test('the newest stay, and what was never finished goes', async () => {
+test('keeps the newest backups and deletes abandoned temporary files', async () => {
   await take('2026-11-19T12:00:00.000Z')
   await take('2026-11-20T12:00:00.000Z')
   const taken = await take('2026-11-21T12:00:00.000Z')
@@ -52,7 +52,7 @@ test('the newest stay, and what was never finished goes', async () => {
   ])
 })
 
-test('of a lost cluster the newest stays, however many the one has that was made in its place', async () => {
+test('keeps the newest backup of a lost cluster, however many its replacement has', async () => {
   const lost = { authority: 'sha256:lost' }
   const made = { authority: 'sha256:made' }
   await take('2026-11-17T12:00:00.000Z', lost)
@@ -62,18 +62,18 @@ test('of a lost cluster the newest stays, however many the one has that was made
   expect(backups.list().map(({ takenAt }) => takenAt.slice(0, 10))).toEqual(['2026-11-21', '2026-11-20', '2026-11-18'])
 })
 
-test('a sealed file without a record that can be read stays', async () => {
+test('keeps an encrypted file whose record is unreadable', async () => {
   const taken = await take('2026-11-21T12:00:00.000Z')
   leave('home-20251121T120000000Z.tar.age')
   leave('home-20251121T120000000Z.json')
-  // The system refuses to read this one, as it does another user's.
+  // Reading this one fails, like a file of another user.
   mkdirSync(join(backups.folder, 'home-20251120T120000000Z.json'))
   await backups.prune(1, taken)
   expect(readdirSync(backups.folder)).toHaveLength(5)
   expect(backups.list()).toEqual([taken])
 })
 
-test('what was just taken stays although the clock was set back', async () => {
+test('keeps the new backup even if the clock was set back', async () => {
   await take('2026-11-21T12:00:00.000Z')
   await take('2026-11-21T13:00:00.000Z')
   const taken = await take('2026-11-20T12:00:00.000Z')
@@ -81,7 +81,7 @@ test('what was just taken stays although the clock was set back', async () => {
   expect(backups.list().map(({ takenAt }) => takenAt)).toEqual(['2026-11-21T13:00:00.000Z', '2026-11-20T12:00:00.000Z'])
 })
 
-test('one that a clock which was ahead has dated is not the newest until then', async () => {
+test('does not treat a future-dated backup as the newest', async () => {
   const now = Date.parse('2026-11-21T13:00:00.000Z')
   await take('2031-01-01T00:00:00.000Z')
   expect(backups.newest(now)).toBeUndefined()
@@ -89,7 +89,7 @@ test('one that a clock which was ahead has dated is not the newest until then', 
   expect(backups.newest(now)).toEqual(taken)
 })
 
-test('what a clock that was ahead has dated goes before what was taken since', async () => {
+test('prunes future-dated backups first', async () => {
   for (const day of [18, 19]) await take(`2027-11-${day}T12:00:00.000Z`)
   for (const day of [20, 21, 22]) await backups.prune(3, await take(`2026-11-${day}T12:00:00.000Z`))
   const dates = (now?: number) => backups.list(now).map(({ takenAt }) => takenAt.slice(0, 10))
@@ -103,7 +103,7 @@ test('what a clock that was ahead has dated goes before what was taken since', a
   ])
 })
 
-test('as long as nobody knows of which cluster the next one is, and until it is there, all keep what they had', async () => {
+test('keeps `keep` backups of every cluster until the new one is written and identified', async () => {
   const made = { authority: 'sha256:made' }
   for (const day of [18, 19, 20]) await take(`2026-11-${day}T12:00:00.000Z`, made)
   await backups.prune(3, { takenAt: '2026-11-21T12:00:00.000Z' })
@@ -114,7 +114,7 @@ test('as long as nobody knows of which cluster the next one is, and until it is 
   expect(backups.list().map(({ takenAt }) => takenAt.slice(0, 10))).toEqual(['2026-11-21', '2026-11-20', '2026-11-19'])
 })
 
-test('what was removed while it was copied does not come back', async () => {
+test('does not recreate the record of a backup that was pruned during its upload', async () => {
   const old = await take('2026-11-20T12:00:00.000Z')
   const taken = await take('2026-11-21T12:00:00.000Z')
   await backups.prune(1, taken)

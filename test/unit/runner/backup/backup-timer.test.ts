@@ -38,7 +38,7 @@ function timer(names: readonly string[], start: number) {
   })
   return {
     taken,
-    /** Passes time and lets it look, until what it began has ended. */
+    /** Advances the clock, polls, and waits for any backup that started. */
     async at(time: number) {
       now = time
       made.look()
@@ -51,7 +51,7 @@ function timer(names: readonly string[], start: number) {
   }
 }
 
-test('a backup is taken once for each of its times, and at once when there is none', async () => {
+test('takes one backup per scheduled time, and one immediately if none exists', async () => {
   const site = timer(['home'], NIGHT - 60 * MINUTE)
   expect(await site.at(NIGHT - 60 * MINUTE)).toEqual(['home'])
   expect(await site.at(NIGHT - 30 * MINUTE)).toEqual([])
@@ -60,7 +60,7 @@ test('a backup is taken once for each of its times, and at once when there is no
   expect(await site.at(NIGHT + 24 * 60 * MINUTE)).toEqual(['home'])
 })
 
-test('one that fails is tried again after a while, and does not keep the others', async () => {
+test('retries a failed backup later, without blocking other clusters', async () => {
   const site = timer(['home', 'lab'], NIGHT)
   site.fail(true)
   expect(await site.at(NIGHT)).toEqual(['home', 'lab'])
@@ -69,12 +69,12 @@ test('one that fails is tried again after a while, and does not keep the others'
   expect(await site.at(NIGHT + 16 * MINUTE)).toEqual(['home', 'lab'])
 })
 
-test('a cluster whose backups cannot be looked at does not keep the others', async () => {
+test("continues with other clusters if one cluster's backups cannot be listed", async () => {
   const site = timer(['unreadable', 'home'], NIGHT)
   expect(await site.at(NIGHT)).toEqual(['home'])
 })
 
-test('one that is being taken makes room for work, and is taken afterwards', async () => {
+test('aborts a running backup for a job, and takes it afterwards', async () => {
   const site = timer(['home'], NIGHT)
   site.hold(true)
   expect(await site.at(NIGHT)).toEqual(['home'])
@@ -84,7 +84,7 @@ test('one that is being taken makes room for work, and is taken afterwards', asy
   expect(await site.at(NIGHT + 5 * MINUTE)).toEqual(['home'])
 })
 
-test('a clock that is set back holds none up', async () => {
+test('keeps taking backups after the clock is set back', async () => {
   const site = timer(['home'], NIGHT)
   site.fail(true)
   expect(await site.at(NIGHT + 60 * MINUTE)).toEqual(['home'])

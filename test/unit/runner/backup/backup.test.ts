@@ -53,7 +53,7 @@ describe('a backup of a running cluster', () => {
       return { ...contents, text }
     })
 
-  test('is refused by the size of what lies beside its keys, not by its last bytes', async () => {
+  test('fails with a size error, not truncated output, if the node has too many small files', async () => {
     const { hosts } = site.world
     for (const n of [1, 2, 3, 4]) hosts.writeFile('cp-1', `/etc/kubernetes/notes/${n}.txt`, 'x'.repeat(190 * 1024))
     await expect(takeBackup(site.lan, request('by hand'))).rejects.toMatchObject({
@@ -63,7 +63,7 @@ describe('a backup of a running cluster', () => {
     await hosts.runAsRoot('cp-1', 'rm -rf /etc/kubernetes/notes')
   })
 
-  test('is one sealed file with what a restore needs', async () => {
+  test('is one encrypted file with everything that a restore needs', async () => {
     const { manifest, node, keystore, text } = await open()
     expect(manifest).toMatchObject({
       cluster: 'home',
@@ -86,13 +86,13 @@ describe('a backup of a running cluster', () => {
     expect(keystore).toBeInstanceOf(Map)
   })
 
-  test('can be opened with no other identity', async () => {
+  test('cannot be decrypted with another identity', async () => {
     const other = await newAgeKey()
     const refused = openBackup(fileStream(site.lan.backups.path(record)), [other.identity], async () => undefined)
     await expect(refused).rejects.toMatchObject({ code: 'backup.identity' })
   })
 
-  test('leaves nothing in clear, neither here nor on the node', () => {
+  test('leaves no plaintext on the runner or the node', () => {
     const { folder } = site.lan.backups
     for (const name of readdirSync(folder)) {
       const text = readFileSync(join(folder, name), 'latin1')
@@ -102,7 +102,7 @@ describe('a backup of a running cluster', () => {
     expect(site.world.hosts.host('cp-1').disk.names('/var/lib/etcd')).toEqual(['member'])
   })
 
-  test('that was changed or cut off is refused', async () => {
+  test('is rejected if it was modified or truncated', async () => {
     const file = site.lan.backups.path(record)
     const whole = readFileSync(file)
     const refused = async (bytes: Uint8Array) => {
@@ -118,7 +118,7 @@ describe('a backup of a running cluster', () => {
     await refused(Buffer.concat([whole.subarray(0, -50), Buffer.from('x'.repeat(50))]))
   })
 
-  test('makes room for newer ones', async () => {
+  test('is pruned when newer ones are taken', async () => {
     const second = await takeBackup(site.lan, request('again', 2))
     const third = await takeBackup(site.lan, request('a third time', 2))
     expect(site.lan.backups.list().map(({ file }) => file)).toEqual([third.file, second.file])
@@ -126,7 +126,7 @@ describe('a backup of a running cluster', () => {
     record = third
   })
 
-  test('has the room of those that are too many, on a disk that is full of them', async () => {
+  test('prunes excess backups first, so that it fits on a full disk', async () => {
     const { backups } = site.lan
     const write = async () => {
       throw new Problem({ code: 'backup.no-space', what: 'full', retry: 'later' })
@@ -136,7 +136,7 @@ describe('a backup of a running cluster', () => {
     expect(backups.list()).toEqual([record])
   })
 
-  test('that fails on the node quotes no key of it', async () => {
+  test('quotes no key if it fails on the node', async () => {
     const { lan } = site
     const broken = {
       ...lan,
@@ -156,7 +156,7 @@ describe('a backup of a running cluster', () => {
     expect(JSON.stringify(error)).not.toMatch(/LS0tLS1CRUdJTi|pki/)
   })
 
-  test('is not begun on a host of another cluster', async () => {
+  test('does not start on a host of another cluster', async () => {
     const before = site.lan.backups.list()
     await expect(takeBackup(site.lan, { ...request('no'), mark: 'slipway:cluster=other' })).rejects.toMatchObject({
       code: 'host.another-cluster',
@@ -164,7 +164,7 @@ describe('a backup of a running cluster', () => {
     expect(site.lan.backups.list()).toEqual(before)
   })
 
-  test('that loses its connection leaves the older ones whole', async () => {
+  test('leaves older backups intact if the connection is lost', async () => {
     const before = site.lan.backups.list()
     site.world.setFaults({ hosts: { connectionResetBefore: { calls: [1], match: 'cat ' } } })
     await expect(takeBackup(site.lan, request('cut off'))).rejects.toMatchObject({ retry: 'now' })

@@ -17,11 +17,11 @@ const WITHIN_MS = 120_000
 
 let site: Site
 let server: Server
-/** What the store was given, by path. */
+/** The uploaded objects, by path. */
 const objects = new Map<string, Buffer>()
 let refusing: string | undefined
-const told: string[] = []
-const tell = (text: string): void => void told.push(text)
+const reported: string[] = []
+const tell = (text: string): void => void reported.push(text)
 const never = new AbortController().signal
 
 beforeAll(async () => {
@@ -38,7 +38,7 @@ beforeAll(async () => {
       }
       const url = new URL(`http://${ADDRESS}:9000${asked.url}`)
       const wanted = authorizationOf({ method: String(asked.method), url, headers, sha256 }, KEY)
-      // As a bucket with Object Lock: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html (Content-MD5)
+      // Like a bucket with Object Lock: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html (Content-MD5)
       const md5 = createHash('md5').update(content).digest('base64')
       const wrong = asked.headers['content-md5'] === md5 ? undefined : 'InvalidRequest'
       const code = refusing ?? (asked.headers.authorization === wanted ? wrong : 'SignatureDoesNotMatch')
@@ -62,14 +62,14 @@ afterAll(async () => {
   await new Promise((resolve) => server.close(resolve))
 })
 
-test('without its key in the cluster nothing is copied, and the backup is kept here', async () => {
+test("copies nothing without the bucket's Secret, and keeps the backup on the runner", async () => {
   const record = await backupCluster(site.lan, 'by hand')
   await expect(copyBackups(site.lan, tell)).rejects.toMatchObject({ code: 'backup.no-bucket-key' })
   expect(site.lan.backups.list()).toEqual([record])
   expect(objects.size).toBe(0)
 })
 
-test('a bucket that refuses is named with its own word, and never the key', async () => {
+test("reports the bucket's error code, and never the key", async () => {
   await (
     await site.lan.kube()
   ).apply([
@@ -91,7 +91,7 @@ test('a bucket that refuses is named with its own word, and never the key', asyn
   expect(JSON.stringify(error)).not.toContain('CANARY')
 })
 
-test('what could not be copied goes with the next one, byte for byte, and once', async () => {
+test('uploads a missed backup with the next one, unchanged and only once', async () => {
   const second = await backupCluster(site.lan, 'again')
   const copied = await copyBackups(site.lan, tell)
   expect(copied.map(({ reason }) => reason)).toEqual(['again', 'by hand'])
@@ -104,53 +104,53 @@ test('what could not be copied goes with the next one, byte for byte, and once',
   expect(objects.size).toBe(0)
 })
 
-test('a store that is away is said to be', async () => {
+test('reports an unreachable store', async () => {
   site.world.lan.unregister(ADDRESS, 9000)
   await backupCluster(site.lan, 'a third time')
   await expect(copyBackups(site.lan, tell)).rejects.toMatchObject({ retry: expect.stringMatching(/now|later/) })
   expect(site.lan.backups.list()).toHaveLength(3)
-  told.length = 0
+  reported.length = 0
   expect(await tryCopyBackups(site.lan, tell, never, WITHIN_MS)).toEqual([])
-  expect(told).toEqual([expect.stringMatching(/^kept on the runner, and copied with the next backup: /)])
+  expect(reported).toEqual([expect.stringMatching(/^stored on the runner; the copy is retried with the next backup: /)])
 })
 
-/** The same cluster with other backups and another store. */
+/** The same cluster with different backups and a different store. */
 function withBackups(records: readonly Partial<BackupRecord>[], put: Lan['buckets']['put']): Lan {
   const [whole] = site.lan.backups.list()
   const list = records.map((record) => ({ ...whole!, ...record }))
   return { ...site.lan, backups: { ...site.lan.backups, list: () => list, noteCopied: () => {} }, buckets: { put } }
 }
 
-test('one that is too large keeps no other from the bucket, and is told when it is the newest', async () => {
+test('skips a backup that is too large, and reports it if it is the newest', async () => {
   const { file } = site.lan.backups.list()[0]!
   const given: string[] = []
   const put = async (object: URL): Promise<void> => void given.push(object.pathname)
   const large = 6 * 2 ** 30
   const older = withBackups([{ file }, { file: 'huge.tar.age', bytes: large }, { file, reason: 'older' }], put)
-  told.length = 0
+  reported.length = 0
   expect((await copyBackups(older, tell)).map(({ reason }) => reason)).toEqual(['a third time', 'older'])
   expect(given).toHaveLength(2)
-  expect(told).toEqual([])
+  expect(reported).toEqual([])
   expect(await copyBackups(withBackups([{ file: 'huge.tar.age', bytes: large }, { file }], put), tell)).toHaveLength(1)
-  expect(told).toEqual([expect.stringContaining('huge.tar.age is larger than 5 GiB')])
+  expect(reported).toEqual([expect.stringContaining('huge.tar.age exceeds the 5 GiB limit')])
 })
 
-test('one that was removed meanwhile is passed over', async () => {
+test('skips a backup that was pruned in the meantime', async () => {
   const { file } = site.lan.backups.list()[0]!
   const put = async (): Promise<void> => {}
   const copied = await copyBackups(withBackups([{ file: 'gone.tar.age' }, { file }], put), tell)
   expect(copied.map((record) => record.file)).toEqual([file])
 })
 
-test('a store that never answers is given up in time, and a runner that ends does not wait for it', async () => {
+test('times out on a store that never responds, and aborts when the runner stops', async () => {
   const put: Lan['buckets']['put'] = (_object, _file, _key, signal) =>
     new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason as Error)))
-  told.length = 0
+  reported.length = 0
   expect(await tryCopyBackups(withBackups([{}], put), tell, never, 1)).toEqual([])
-  expect(told).toEqual([expect.stringContaining('it takes longer than')])
+  expect(reported).toEqual([expect.stringContaining('the upload took longer than')])
   const stop = new AbortController()
   const ended = tryCopyBackups(withBackups([{}], put), tell, stop.signal, WITHIN_MS)
   stop.abort(new Error('the runner ends'))
   await expect(ended).rejects.toThrow('the runner ends')
-  expect(told).toHaveLength(1)
+  expect(reported).toHaveLength(1)
 })

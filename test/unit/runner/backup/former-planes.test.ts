@@ -18,7 +18,7 @@ test.each([
   ['kubeadm', '1.36.3'],
   ['k3s', '1.36.4+k3s1'],
 ] as const)(
-  'control planes of a lost cluster of %s are found as long as they have its data, and join the restored one without it',
+  'finds former %s control planes that still have a datastore, and joins them once it is wiped',
   async (kind, version) => {
     const others = [2, 3].map((n) => ({ name: `cp-${n}`, address: `10.4.0.1${n}`, role: 'control-plane' as const }))
     await using site = await bareSite({
@@ -44,7 +44,7 @@ test.each([
     expect(
       (await site.world.hosts.runAsRoot('cp-3', distributionOf(site.spec).backup.wipeControlPlaneCommand)).exit,
     ).toBe(0)
-    // K3s wants a restart of the machine.
+    // K3s needs a reboot.
     await site.clock.sleep(60_000)
     await site.world.hosts.ready('cp-3')
     expect(await found()).toEqual({ holding: [], unseen: ['cp-2 (10.4.0.12)'] })

@@ -15,7 +15,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
-test('keys that were to replace others come back only where those were not replaced since', async () => {
+test('restores a pending rotation key only if the key has not been rotated since', async () => {
   const store = fileKeystore(join(folder, 'state'))
   const keys = fileLanKeys(store, '77', 'home', systemClock)
   await keys.ageKey()

@@ -12,7 +12,7 @@ import { CP_1, W_1, bareSite, only, withoutRepository, type Site } from '../bare
 
 const DATA = { apiVersion: 'v1', kind: 'ConfigMap', namespace: 'default', name: 'photos' } as const
 
-describe('the only control plane of a cluster with a worker is lost', () => {
+describe('restoring the only control plane of a cluster with a worker', () => {
   let site: Site
   let identity: string
   let record: BackupRecord
@@ -23,7 +23,7 @@ describe('the only control plane of a cluster with a worker is lost', () => {
     const pair = await newAgeKey()
     identity = pair.identity
     const plan = site.firstPlan()
-    // A restore that somebody gave up, before the cluster was made anew.
+    // A restore that was abandoned before the cluster was recreated.
     await site.world.hosts.runAsRoot('cp-1', 'mkdir -p /var/lib/slipway; echo earlier > /var/lib/slipway/restoring')
     const made = await site.run(plan, withoutRepository)
     if (made.outcome.outcome !== 'succeeded') throw new Error(JSON.stringify(made.outcome))
@@ -64,16 +64,16 @@ describe('the only control plane of a cluster with a worker is lost', () => {
       }),
     )
 
-  test('a living one is left alone', async () => {
+  test('does not overwrite a running control plane', async () => {
     await expect(restore()).rejects.toMatchObject({ code: 'restore.occupied' })
     const kube = await site.lan.kube()
     expect(await kube.get({ ...DATA, name: 'later' })).toBeDefined()
     expect(site.world.hosts.mutations('cp-1')).not.toContain('kubeadm reset')
   })
 
-  test('on a machine that was installed anew everything is back as it was saved', async () => {
+  test('restores everything on a reinstalled machine', async () => {
     const host = site.world.hosts.host('cp-1')
-    // As after a new installation: kubeadm's files, data and our notes are gone.
+    // Simulate a reinstall: kubeadm's files, the data and Slipway's markers are gone.
     await site.world.hosts.runAsRoot(
       'cp-1',
       'kubeadm reset -f; rm -rf /etc/cni/net.d /var/lib/slipway/cluster /var/lib/slipway/joined /var/lib/slipway/fence',
@@ -92,7 +92,7 @@ describe('the only control plane of a cluster with a worker is lost', () => {
     expect(again.done).toEqual(expect.arrayContaining(['init-control-plane/cp-1 already', 'join-node/w-1 already']))
   })
 
-  test('a file outside of /etc/kubernetes is written for nobody', async () => {
+  test('never writes a file outside /etc/kubernetes', async () => {
     const paths = [
       '/etc/cron.d/x',
       '/etc/kubernetes/../cron.d/x',
@@ -149,7 +149,7 @@ describe('the only control plane of a cluster with a worker is lost', () => {
     expect(disk.find(aside)).toBeUndefined()
   })
 
-  test('the same backup twice is as good as once', async () => {
+  test('is idempotent', async () => {
     const before = site.world.hosts.mutations('cp-1').filter((what) => what.startsWith('kubeadm'))
     await restore()
     expect(site.world.hosts.mutations('cp-1').filter((what) => what.startsWith('kubeadm'))).toEqual(before)

@@ -9,7 +9,7 @@ import { newAgeKey } from '../../../../src/secrets/age.ts'
 import { kindsCoveredBy } from '../../../e2e/step-coverage.ts'
 import { bareSite, CP_1, only } from '../bare-site.ts'
 
-test('a backup before something dangerous is taken once for one reason, of one cluster and for the same people', async () => {
+test('reuses a pre-change backup only for the same reason, cluster and recipients', async () => {
   await using site = await bareSite({ machines: [CP_1] })
   const plan = site.firstPlan()
   expect((await site.run(plan, only('prepare-host', 'init-control-plane'))).outcome).toEqual({ outcome: 'succeeded' })
@@ -42,7 +42,7 @@ test('a backup before something dangerous is taken once for one reason, of one c
   expect((await site.run(before('before the upgrade'))).done).toEqual(['snapshot-etcd/home already'])
   const somebody = (await newAgeKey()).recipient
   expect((await site.run(before('before the upgrade', somebody))).done).toEqual(['snapshot-etcd/home applied'])
-  // A cluster of that name was destroyed and made anew within these hours.
+  // A cluster with this name was destroyed and recreated within the reuse window.
   const folder = site.lan.backups.folder
   for (const name of readdirSync(folder).filter((found) => found.endsWith('.json'))) {
     const record = JSON.parse(readFileSync(join(folder, name), 'utf8')) as object

@@ -32,7 +32,7 @@ const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
     ? outcome.failed.map(({ step, problem }) => `${step}: ${problem.code} ${problem.what}`)
     : []
 
-describe('three servers behind an address that kube-vip keeps, and an agent', () => {
+describe('three servers behind kube-vip, and an agent', () => {
   let site: Site
   const cluster = () => site.world.kube.clusters[0]!
   const rising = () => site.changed((text) => text.replace(OLD, NEW))
@@ -53,7 +53,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('become one cluster; its address is the one that kube-vip keeps', async () => {
+  test('form one cluster at the virtual IP', async () => {
     expect(failures(await site.run(site.firstPlan(), withoutRepository))).toEqual([])
     expect((await nodes()).map(({ metadata }) => metadata.name).toSorted()).toEqual(['cp-1', 'cp-2', 'cp-3', 'w-1'])
     expect(
@@ -69,7 +69,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     expect(site.keys.kubeconfig()).toContain('server: https://10.4.0.10:6443')
   })
 
-  test('a runner that did not make it takes the credentials from a server, and the token with which others join', async () => {
+  test('a new runner fetches the kubeconfig and join token from a server', async () => {
     const admin = site.keys.kubeconfig()
     site.keys.forgetKubeconfig()
     site.keys.recordK3sToken('its own')
@@ -78,16 +78,16 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     expect([site.keys.kubeconfig(), await site.keys.k3sToken()]).toEqual([admin, K3S_TOKEN])
   })
 
-  test('no server is touched while another one is away, and the problem names it', async () => {
+  test('no server is changed while another is down, and the error names it', async () => {
     await site.world.hosts.runAsRoot('cp-3', 'systemctl stop k3s.service')
     await expect(assertServersHealthy(impatient(site.lan), context, 'cp-1')).rejects.toMatchObject({
       code: 'etcd.quorum',
-      what: expect.stringContaining('cp-3 does not read from its etcd'),
+      what: expect.stringContaining('cp-3 cannot read from etcd'),
     })
     await site.world.hosts.runAsRoot('cp-3', 'systemctl start k3s.service')
   })
 
-  test("Flannel's back end waits for a reboot of all machines, which a person does; then nothing is left to do", async () => {
+  test('a Flannel backend change waits for the user to reboot all machines, then nothing is left to plan', async () => {
     const { hosts } = site.world
     const changed = site.changed((text) => text.replace('kind: flannel', 'kind: flannel, backend: wireguard'))
     expect((await changed.plan()).problems).toMatchObject([
@@ -106,20 +106,20 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     await set('wireguard-native', 'vxlan')
   })
 
-  test('what was planned while all were off leaves servers alone that turn out to be in the cluster', async () => {
+  test('a plan made while all servers were off skips those that turn out to have joined', async () => {
     const { hands } = rising()
     const { kubernetes: _, gitops: __, ...seen } = await gatherFacts(hands.spec, hands)
     const machines = Object.fromEntries(
       hands.spec.machines.map(({ name }) => [name, { host: { reachable: false, kubeadm: 'none' as const } }]),
     )
-    // The others may be control planes too: only where one answers there is a plan.
+    // The others may be control planes too, so a plan needs at least one reachable server.
     const dark = { ...seen, machines: { ...machines, 'cp-1': seen.machines['cp-1']! }, apiSilent: true as const }
     const { plan } = planCluster(hands.spec, blueprint(hands.spec), dark)
     const { done } = await site.run(plan!, ({ step }) => step.kind === 'prepare-host', hands)
     expect(done.toSorted()).toEqual(['cp-2', 'cp-3', 'w-1'].map((name) => `prepare-host/${name} already`))
   })
 
-  test('a version that rises reaches servers one by one, then the agent', async () => {
+  test('an upgrade reaches the servers one at a time, then the agent', async () => {
     const wanted = rising()
     const { plan: made, problems } = await wanted.plan()
     expect(problems).toEqual([])
@@ -137,11 +137,11 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     expect((await rising().plan()).plan?.steps.map(({ id }) => id)).toEqual(['point-engine/flux', 'await-cluster/home'])
   })
 
-  describe('whose certificates', () => {
+  describe('certificates', () => {
     const TLS = '/var/lib/rancher/k3s/server/tls'
     const SERVERS = ['cp-1', 'cp-2', 'cp-3']
     const base64 = (text: string) => Buffer.from(text).toString('base64')
-    /** As if K3s had run for most of a year, or longer: each machine's, and those that the runner keeps. */
+    /** Ages each machine's certificates and the runner's kubeconfig, as if K3s had run for about a year. */
     const age = async (days: number, machines: readonly string[]) => {
       const { hosts } = site.world
       const { pki } = cluster()
@@ -172,7 +172,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     const renewals = async () =>
       (await rising().plan()).plan!.steps.filter(({ step }) => step.kind === 'renew-certificates')
 
-    test('end soon restart one by one and have new ones, as the runner has; what a release left behind does not count', async () => {
+    test("that expire soon are renewed one machine at a time, as is the runner's copy; obsolete ones are ignored", async () => {
       const { hosts } = site.world
       expect(await renewals()).toEqual([])
       await age(20, [...SERVERS, 'w-1'])
@@ -180,7 +180,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
       hosts.writeFile('cp-1', `${TLS}/request-header-ca.crt`, hosts.readFile('cp-1', `${TLS}/client-admin.crt`)!)
       const { plan } = await rising().plan()
       expect(plan?.notes?.join()).toContain('The certificate authorities of home end on ')
-      // A runner was killed when the first had restarted, and the second was about to.
+      // The runner was killed after the first server restarted and just before the second did.
       await hosts.runAsRoot('cp-1', 'systemctl restart k3s.service')
       const functions = shellScript('distributions/k3s/scripts/kube-vip.sh')
       await hosts.runAsRoot('cp-2', `${functions}note_kubeconfig; systemctl restart k3s; systemctl stop k3s`)
@@ -197,7 +197,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
       expect(lastsFor(hosts.readFile('w-1', '/var/lib/rancher/k3s/agent/client-kubelet.crt')!)).toBeGreaterThan(300)
     })
 
-    test('are renewed by a restart for a new setting restart kube-vip only on that server', async () => {
+    test('renewed by a settings change restart kube-vip only on that server', async () => {
       await age(100, ['cp-2'])
       const { mutations } = site.world.hosts.host('cp-3')
       const before = mutations.length
@@ -209,11 +209,11 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
       expect(mutations.slice(before).map(({ what }) => what)).not.toContain('k3s crictl stop kube-vip')
     })
 
-    test('have ended restart together, and the runner is let in again', async () => {
+    test('that have expired are renewed together, and the runner regains access', async () => {
       await age(-1, [...SERVERS, 'w-1'])
       const { plan } = await rising().plan()
       expect(plan?.steps.map(({ id }) => id)).toEqual(SERVERS.map((name) => `renew-certificates/${name}`))
-      // Where a runner was killed after the first, the API answers, and the others still cannot say that they are well.
+      // If the runner was killed after the first server, the API responds but the others still fail their health check.
       await site.world.hosts.runAsRoot('cp-1', 'systemctl restart k3s.service')
       expect((await rising().plan()).plan?.steps.map(({ id, step }) => [id, 'silent' in step])).toEqual([
         ['renew-certificates/cp-2', true],
@@ -224,7 +224,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     })
   })
 
-  test('a server restarts for updates of its system only while etcd goes on without it', async () => {
+  test('a server reboots for OS updates only if etcd keeps quorum without it', async () => {
     const { hosts } = site.world
     const updated = site.changed((text) =>
       text.replace(OLD, NEW).replace('  machines:', '  upgrades: { osPackages: security }\n  machines:'),
@@ -249,16 +249,16 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
   const fewer = () =>
     site.changed((text) => text.replace(OLD, NEW).replace(/ {4}- name: cp-2[\s\S]*?(?= {4}- name: w-1)/, ''))
 
-  test('a server that runs and cannot be stopped stays in etcd, which it would join again', async () => {
+  test('a running server that cannot be stopped stays in etcd, because it would rejoin', async () => {
     const { hands, plan: look } = fewer()
     const { plan } = await look()
     expect(failures(await site.run(plan!, only('remove-node'), hands))).toEqual([
-      expect.stringMatching(/^remove-node\/cp-2: k3s.server-runs K3s runs on cp-2/),
+      expect.stringMatching(/^remove-node\/cp-2: k3s.server-runs K3s is running on cp-2/),
     ])
     expect(cluster().etcdMembers()).toHaveLength(3)
   })
 
-  test('servers that leave are out of etcd before K3s is taken off them; their volumes stay', async () => {
+  test('servers leave etcd before K3s is uninstalled, and their volumes stay', async () => {
     const { hosts } = site.world
     hosts.writeFile('cp-3', '/var/lib/rancher/k3s/storage/pvc-1/data', 'kept\n')
     const before = rising()
@@ -282,7 +282,7 @@ describe('three servers behind an address that kube-vip keeps, and an agent', ()
     expect(hosts.readFile('cp-3', '/var/lib/rancher/k3s/storage/pvc-1/data')).toBe('kept\n')
   })
 
-  test('servers that join beside a change of what all servers share find it changed', async () => {
+  test('servers that join during a change to a shared setting get the new value', async () => {
     const settings = `${NEW}, disable: [servicelb], embeddedRegistry: true`
     const changed = site.changed((text) => text.replace(OLD, settings))
     const { plan, problems } = await changed.plan()

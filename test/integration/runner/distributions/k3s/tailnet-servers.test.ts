@@ -31,14 +31,14 @@ describe('three servers that joined a tailnet, and an agent', () => {
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('are one etcd at its addresses', async () => {
+  test('form one etcd cluster on their tailnet addresses', async () => {
     expect(failures(await site.run(site.firstPlan(), withoutRepository))).toEqual([])
     const addresses = await Promise.all(NAMES.map(addressOf))
     expect(new Set(addresses.filter((address) => address.startsWith('100.')))).toHaveLength(NAMES.length)
     expect(members()).toEqual(NAMES.slice(0, 3).map((name, at) => [name, addresses[at], false]))
   })
 
-  test('a version that rises reaches servers one by one, then the agent', async () => {
+  test('an upgrade reaches the servers one at a time, then the agent', async () => {
     const wanted = rising()
     const run = await site.run((await wanted.plan()).plan!, withoutRepository, wanted.hands)
     expect(failures(run)).toEqual([])
@@ -48,14 +48,14 @@ describe('three servers that joined a tailnet, and an agent', () => {
     expect((await wanted.plan()).plan?.steps.map(({ id }) => id)).toEqual(['point-engine/flux', 'await-cluster/home'])
   })
 
-  test('nobody moves them to other addresses', async () => {
+  test('cannot be moved to other addresses', async () => {
     const { problems } = await rising((text) => text.replace(TAILNET, '')).plan()
     expect(problems.map(({ code, where }) => [code, where])).toEqual(
       NAMES.map((name) => ['plan.address-changed', name]),
     )
   })
 
-  test('one that the tailnet forgot stops with the way on, and comes back by it', async () => {
+  test('a server that was deleted from the tailnet fails with a remedy that recovers it', async () => {
     const { hosts } = site.world
     const before = await addressOf('cp-2')
     await hosts.runAsRoot('cp-2', 'tailscale logout')

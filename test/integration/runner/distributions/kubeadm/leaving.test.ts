@@ -20,7 +20,7 @@ const planned = (step: Step, id: string): PlannedStep => ({
   uses: [],
 })
 
-test('a worker is drained, leaves, and is gone when asked again', async () => {
+test('drains and removes a worker, and a second run changes nothing', async () => {
   await using site = await bareSite()
   const plan = site.firstPlan()
   await site.run(plan, only('await-host', 'prepare-host', 'init-control-plane', 'join-node'))
@@ -44,7 +44,7 @@ test('a worker is drained, leaves, and is gone when asked again', async () => {
   const nodes = await (await site.lan.kube()).list('v1', 'Node')
   expect(nodes.map(({ metadata }) => metadata.name)).toEqual(['cp-1'])
   expect(site.world.hosts.readFile('w-1', '/etc/kubernetes/kubelet.conf')).toBeUndefined()
-  // Whoever uses it next has its own updates and firewall again.
+  // Automatic updates and the host's own firewall are restored.
   const left = await site.world.hosts.runAsRoot(
     'w-1',
     'systemctl is-enabled apt-daily-upgrade.timer unattended-upgrades.service kubelet.service; ls /etc/slipway; apt-mark showhold',
@@ -73,13 +73,13 @@ const joined = only('await-host', 'prepare-host', 'init-control-plane', 'init-k3
 const members = (site: Site) => site.world.kube.clusters[0]?.etcdMembers().map(({ name }) => name)
 const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
   outcome.outcome === 'stopped' ? outcome.failed.map(({ step, problem }) => `${step}: ${problem.code}`) : []
-/** The file without two machines. */
+/** The spec without two machines. */
 const without =
   (...names: readonly string[]) =>
   (text: string) =>
     names.reduce((left, name) => left.replace(new RegExp(`    - name: ${name}\\n(      .*\\n)*`), ''), text)
 
-/** Hands that keep what is said to machines on their standard input: keys of certificates that are shared among them. */
+/** A LAN that records the scripts' standard input, which includes the certificate keys. */
 function listening({ lan }: Site) {
   const certificateKeys = new Set<string>()
   const hands: typeof lan = {
@@ -96,7 +96,7 @@ function listening({ lan }: Site) {
   return { hands, certificateKeys }
 }
 
-/** Hands that write down which members etcd has when a machine is reset. */
+/** A LAN that records etcd's members whenever a machine is reset. */
 function watching({ lan }: Site, hands: typeof lan, look: () => readonly string[] | undefined) {
   const seen: string[] = []
   const remote: typeof lan.remote = {
@@ -109,7 +109,7 @@ function watching({ lan }: Site, hands: typeof lan, look: () => readonly string[
   return { hands: { ...hands, remote }, seen }
 }
 
-/** Everything that others read of a run: commands and programs of machines, what is reported, what is kept. */
+/** Everything a run exposes: commands and processes on hosts, reported events and stored state. */
 function readable({ world, folder }: Site, { events, outcome }: Awaited<ReturnType<Site['run']>>): string {
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8', withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -123,7 +123,7 @@ function readable({ world, folder }: Site, { events, outcome }: Awaited<ReturnTy
   ].join('\n')
 }
 
-test('of three control planes two leave, one after another, and each leaves etcd', async () => {
+test('removes two of three control planes one at a time, each from etcd first', async () => {
   await using site = await bareSite(HA)
   const { hands, certificateKeys } = listening(site)
   const making = await site.run(site.firstPlan(), made, hands)
@@ -140,7 +140,7 @@ test('of three control planes two leave, one after another, and each leaves etcd
   const watched = watching(site, later.hands, () => members(site))
   const first = await site.run(plan!, leaves, watched.hands)
   expect(failures(first)).toEqual([])
-  // Of two members one alone could let nobody go.
+  // With two members, one alone has no quorum to remove the other.
   expect(watched.seen).toEqual(['cp-1: cp-2 cp-3', 'cp-3: cp-2'])
   expect(members(site)).toEqual(['cp-2'])
   for (const name of ['cp-1', 'cp-3']) {
@@ -155,7 +155,7 @@ test('of three control planes two leave, one after another, and each leaves etcd
   ])
 })
 
-test('a machine whose Node somebody has deleted is reset when it leaves the file', async () => {
+test('resets a machine that is removed from the spec even if its Node was deleted', async () => {
   await using site = await bareSite()
   expect(failures(await site.run(site.firstPlan(), joined))).toEqual([])
   const seen = await gatherFacts(site.spec, site.lan)
@@ -167,7 +167,7 @@ test('a machine whose Node somebody has deleted is reset when it leaves the file
   expect((await look(seen)).plan?.steps.filter(removals)).toEqual([])
 })
 
-test('one that is a node of another cluster by now is nobody’s to reset, though a reset by hand left our mark there', async () => {
+test('does not reset a host that now belongs to another cluster, even with a leftover marker', async () => {
   await using site = await bareSite()
   expect(failures(await site.run(site.firstPlan(), joined))).toEqual([])
   const seen = await gatherFacts(site.spec, site.lan)
@@ -179,11 +179,12 @@ test('one that is a node of another cluster by now is nobody’s to reset, thoug
   const theirs = Buffer.from('-----BEGIN CERTIFICATE-----\nTheirs==\n-----END CERTIFICATE-----\n').toString('base64')
   const config = `clusters:\n- cluster:\n    certificate-authority-data: ${theirs}\n`
   site.world.hosts.writeFile('w-1', '/etc/kubernetes/kubelet.conf', config)
-  // Planned before it was given away, or with its old Node still there: the node goes, the machine stays.
+  // The plan predates the move, or the old Node still exists. The Node is deleted and the machine is untouched.
   expect((await site.run(before, only('remove-node'), hands)).done).toEqual(['remove-node/w-1 applied'])
   expect(await kube.get({ apiVersion: 'v1', kind: 'Node', name: 'w-1' })).toBeUndefined()
   expect((await look(seen)).plan?.steps.filter(only('remove-node'))).toEqual([])
-  // Nor with the end of the old cluster, whose file may still have it; nor when it never had our mark.
+  // Nor is it reset when the old cluster is destroyed with the machine still in its spec, or if it never had the
+  // marker.
   expect((await ending.plan()).plan?.steps.map(({ id }) => id)).toEqual(['reset-host/cp-1'])
   const resets = await site.run(ended, ({ machine }) => machine === 'w-1', ending.hands)
   expect(resets.done).toEqual(['reset-host/w-1 already'])
@@ -194,7 +195,7 @@ test('one that is a node of another cluster by now is nobody’s to reset, thoug
   expect(site.world.hosts.readFile('w-1', '/etc/kubernetes/kubelet.conf')).toBe(config)
 })
 
-test('a control plane that is gone is taken out of etcd by another one; with two gone nothing is', async () => {
+test('removes a lost control plane through another one, but changes nothing if two are lost', async () => {
   await using site = await bareSite(HA)
   expect(failures(await site.run(site.firstPlan(), made))).toEqual([])
   await site.world.hosts.crash('cp-1')
@@ -207,13 +208,13 @@ test('a control plane that is gone is taken out of etcd by another one; with two
   expect((await site.run(lost('cp-1'))).outcome).toEqual({ outcome: 'succeeded' })
   expect(members(site)).toEqual(['cp-2', 'cp-3'])
   await site.world.hosts.crash('cp-3')
-  // Of two members one is away: the API does not answer, and nothing is touched.
+  // One of two members is down, so the API is unreachable and nothing changes.
   expect(failures(await site.run(lost('cp-2')))).toEqual([expect.stringMatching(/^remove-node\/cp-2: /)])
   expect(members(site)).toEqual(['cp-2', 'cp-3'])
 })
 
 test.each(['{ distribution: kubeadm, version: 1.36.3 }', '{ distribution: k3s, version: 1.36.3+k3s1 }'])(
-  'a machine that the spec keeps is taken out when it is gone, not when only its VM is not shown: %s',
+  'removes a machine that is still in the spec only if it is lost, not if its VM is hidden: %s',
   async (kubernetes) => {
     await using site = await bareSite({ kubernetes })
     expect(failures(await site.run(site.firstPlan(), joined))).toEqual([])
@@ -232,7 +233,7 @@ test.each(['{ distribution: kubeadm, version: 1.36.3 }', '{ distribution: k3s, v
   },
 )
 
-test('a pod that nobody would make again keeps its node, until somebody has decided', async () => {
+test('blocks a drain on a pod without a controller until the user deletes it', async () => {
   await using site = await bareSite()
   expect(failures(await site.run(site.firstPlan(), made))).toEqual([])
   const kube = await site.lan.kube()
@@ -253,7 +254,7 @@ test('a pod that nobody would make again keeps its node, until somebody has deci
   expect((await site.run(drain)).outcome).toEqual({ outcome: 'succeeded' })
 })
 
-test('a worker that nobody hears of is not waited for: its pods end with its node', async () => {
+test('does not wait for the pods of an unreachable worker', async () => {
   await using site = await bareSite()
   expect(failures(await site.run(site.firstPlan(), made))).toEqual([])
   const kube = await site.lan.kube()
@@ -275,7 +276,7 @@ test('a worker that nobody hears of is not waited for: its pods end with its nod
   expect((await site.run(leaving)).outcome).toEqual({ outcome: 'succeeded' })
 })
 
-test('nodes carry our mark once they have joined, and those from before it with the next run', async () => {
+test('annotates nodes when they join, and older nodes on the next run', async () => {
   await using site = await bareSite()
   expect(failures(await site.run(site.firstPlan(), made))).toEqual([])
   const ours = async () =>

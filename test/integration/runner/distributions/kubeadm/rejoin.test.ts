@@ -17,7 +17,7 @@ const kubeadmCalls = ({ world }: Site, name: string) =>
 const problems = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
   outcome.outcome === 'stopped' ? outcome.failed.map(({ problem }) => problem) : []
 
-/** A cluster that runs, and then somebody runs `kubectl delete node`. */
+/** A running cluster after `kubectl delete node`. */
 async function withoutNode(site: Site, name: string) {
   const plan = site.firstPlan()
   const made = await site.run(plan, MAKING)
@@ -30,7 +30,7 @@ const joins =
   ({ id }: { readonly id: string }): boolean =>
     [`join-node/${machine}`, 'await-cluster/home'].includes(id)
 
-/** What a kubelet has that was off for years. */
+/** Expires the kubelet's certificate, as if the machine had been off for years. */
 async function outOfDate(site: Site, name: string): Promise<void> {
   const longAgo = Date.now() - YEARS_MS
   const { pem, keyPem } = await issue(
@@ -41,7 +41,7 @@ async function outOfDate(site: Site, name: string): Promise<void> {
   site.world.hosts.writeFile(name, CERTIFICATE, pem + keyPem, 0o600)
 }
 
-test('a worker whose Node was deleted by hand comes back by itself, without a second join', async () => {
+test('a worker whose Node was deleted registers again without a second join', async () => {
   await using site = await bareSite()
   const plan = await withoutNode(site, 'w-1')
   const again = await site.run(plan, joins('w-1'))
@@ -51,7 +51,7 @@ test('a worker whose Node was deleted by hand comes back by itself, without a se
   expect((await site.run(plan, joins('w-1'))).done).toEqual(['join-node/w-1 already', 'await-cluster/home already'])
 })
 
-test('a worker whose certificate has run out meanwhile is reset and joins anew', async () => {
+test('a worker with an expired certificate is reset and joins again', async () => {
   await using site = await bareSite()
   const plan = await withoutNode(site, 'w-1')
   await outOfDate(site, 'w-1')
@@ -61,7 +61,7 @@ test('a worker whose certificate has run out meanwhile is reset and joins anew',
   expect(site.world.hosts.readFile('w-1', '/var/lib/slipway/making')).toBeUndefined()
 })
 
-test('a worker that somebody reset by hand joins as a new one', async () => {
+test('a manually reset worker joins as a new node', async () => {
   await using site = await bareSite()
   const plan = await withoutNode(site, 'w-1')
   const target = plan.steps.flatMap(({ step }) =>
@@ -72,10 +72,10 @@ test('a worker that somebody reset by hand joins as a new one', async () => {
   expect(kubeadmCalls(site, 'w-1')).toEqual(['kubeadm join', 'kubeadm reset', 'kubeadm join'])
 })
 
-describe('a control plane whose Node was deleted by hand', () => {
+describe('a control plane whose Node was deleted', () => {
   const planes = { machines: [CP_1, ...PLANES, W_1], endpoint: '{ address: 10.4.0.10, port: 6443, keptBy: external }' }
 
-  test('comes back marked and tainted as kubeadm does, with its member of etcd', async () => {
+  test("registers again with kubeadm's labels and taints, and keeps its etcd member", async () => {
     await using site = await bareSite(planes)
     const plan = await withoutNode(site, 'cp-2')
     expect((await site.run(plan, joins('cp-2'))).outcome).toEqual({ outcome: 'succeeded' })
@@ -87,7 +87,7 @@ describe('a control plane whose Node was deleted by hand', () => {
     expect(site.world.kube.clusters.map((cluster) => cluster.etcdMembers().length)).toEqual([3])
   })
 
-  test('is reset and joins anew when etcd does not have it, as after a restore', async () => {
+  test('is reset and joins again if it is not an etcd member, as after a restore', async () => {
     await using site = await bareSite(planes)
     const plan = await withoutNode(site, 'cp-2')
     const [cluster] = site.world.kube.clusters
@@ -98,7 +98,7 @@ describe('a control plane whose Node was deleted by hand', () => {
     expect(cluster!.etcdMembers().map(({ name }) => name)).toEqual(['cp-1', 'cp-3', 'cp-2'])
   })
 
-  test('comes back with a kubelet whose certificate has run out meanwhile', async () => {
+  test('registers again even if its kubelet certificate has expired', async () => {
     await using site = await bareSite(planes)
     const plan = await withoutNode(site, 'cp-2')
     await outOfDate(site, 'cp-2')
@@ -106,7 +106,7 @@ describe('a control plane whose Node was deleted by hand', () => {
     expect(kubeadmCalls(site, 'cp-2')).toEqual(['kubeadm join'])
   })
 
-  test('is never reset, whatever keeps its kubelet from coming back', async () => {
+  test('is never reset if its kubelet fails to register', async () => {
     await using site = await bareSite(planes)
     const plan = await withoutNode(site, 'cp-2')
     await site.world.hosts.runAsRoot('cp-2', 'rm /var/lib/kubelet/config.yaml')

@@ -33,7 +33,7 @@ describe('certificates of a control plane', () => {
   const renewals = async () => (await plan()).steps.filter(({ step }) => step.kind === 'renew-certificates')
   const read = (path: string) => site.world.hosts.readFile('cp-1', path) ?? ''
 
-  test('are in the facts by the day on which the first of them ends, and by nothing else', async () => {
+  test('appear in the facts only as their earliest expiry date', async () => {
     const until = (await facts()).machines['cp-1']?.host?.certificatesUntil ?? ''
     const end = Date.parse(new X509Certificate(read(CERTIFICATE)).validTo)
     expect(Math.abs(Date.parse(until) - end)).toBeLessThan(2 * DAY_MS)
@@ -41,9 +41,9 @@ describe('certificates of a control plane', () => {
     expect(await renewals()).toEqual([])
   })
 
-  test('are renewed a month before their end, and the control plane restarts with them', async () => {
+  test('are renewed a month before they expire, and the control plane restarts', async () => {
     await age(site, 'cp-1', 40)
-    // Somebody's own, which kubeadm does not renew: its API server sees this folder.
+    // The user's own certificate, in a directory that the API server mounts. kubeadm does not renew it.
     await age(site, 'cp-1', -5, '/etc/kubernetes/pki/webhook.crt')
     expect(await renewals()).toEqual([])
     await age(site, 'cp-1', 20)
@@ -76,7 +76,7 @@ describe('certificates of a control plane', () => {
     ).toEqual([])
   })
 
-  test('are renewed again a year later, over what the first time has written', async () => {
+  test("are renewed again a year later, replacing the first renewal's annotations", async () => {
     await age(site, 'cp-1', -1)
     const [renewal] = await renewals()
     expect(renewal?.summary).toMatch(/^its certificates ended on /)
@@ -86,7 +86,7 @@ describe('certificates of a control plane', () => {
     expect(await renewals()).toEqual([])
   })
 
-  test('that have ended while the machine was off are renewed with that of its kubelet, and everything else follows', async () => {
+  test("are renewed along with the kubelet's if they expired while the machine was off", async () => {
     await age(site, 'cp-1', -1)
     const issuedAt = Date.now() - 400 * DAY_MS
     const { pem, keyPem } = await issue(
@@ -100,13 +100,13 @@ describe('certificates of a control plane', () => {
     expect(made.steps.map(({ id }) => id)).toEqual(['renew-certificates/cp-1'])
     const stopped = site.world.hosts.host('cp-1').stoppedContainers.length
     expect((await site.run(made)).outcome).toEqual({ outcome: 'succeeded' })
-    // Once for the address, and once more with everything else running.
+    // Once to claim the virtual IP, and again when everything else runs.
     expect(site.world.hosts.host('cp-1').stoppedContainers.length).toBe(stopped + 2)
     expect(await renewals()).toEqual([])
     expect((await facts()).kubernetes?.nodes['cp-1']?.ready).toBe(true)
   })
 
-  test('whose renewal was cut off before the restart are taken up again', async () => {
+  test('are renewed again if a renewal was interrupted before the restart', async () => {
     site.world.hosts.writeFile('cp-1', '/var/lib/slipway/renewing', '20261121T120000000Z\n')
     await age(site, 'cp-1', 5)
     const run = await site.run(await plan(), only('renew-certificates'))
@@ -115,7 +115,7 @@ describe('certificates of a control plane', () => {
   })
 })
 
-test('those of control planes that were off for too long are renewed one after another, while another one keeps the API up', async () => {
+test('renews expired control planes one at a time while another keeps the API up', async () => {
   const planes = [11, 12, 13].map((n, i) => ({ name: `cp-${i + 1}`, address: `10.4.0.${n}`, role: CP_1.role }))
   await using site = await bareSite({
     machines: planes,
@@ -132,7 +132,7 @@ test('those of control planes that were off for too long are renewed one after a
   expect((await plan()).steps.map(({ step }) => step.kind)).not.toContain('renew-certificates')
 })
 
-/** Puts a certificate in place that ends in so many days, as if most of a year had passed. */
+/** Installs a certificate that expires in the given number of days. */
 async function age(site: Site, machine: string, days: number, path = CERTIFICATE): Promise<void> {
   const pki = '/etc/kubernetes/pki/etcd/ca'
   const read = (file: string) => site.world.hosts.readFile(machine, file) ?? ''

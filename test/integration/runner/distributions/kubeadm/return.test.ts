@@ -29,7 +29,7 @@ const remaining = async (site: Site) => {
 }
 const ids = (plan: Awaited<ReturnType<typeof remaining>>) => plan.steps.filter(withoutRepository).map(({ id }) => id)
 
-/** Hands of a runner that dies when it is about to reset a machine. */
+/** A LAN whose runner dies just before it resets a machine. */
 const dying = (hands: Lan): Lan => ({
   ...hands,
   remote: {
@@ -52,27 +52,24 @@ test.each([
       endpoint: '{ address: 10.4.0.10 }',
     },
   ],
-])(
-  'a control plane that has left etcd, and is to stay after all, is made a member again: %s',
-  async (join, options) => {
-    await using site = await bareSite(options)
-    expect((await site.run(site.firstPlan(), withoutRepository)).outcome).toEqual({ outcome: 'succeeded' })
-    const seen = await gatherFacts(site.spec, site.lan)
-    const smaller = site.changed((text) => text.replace(/ {4}- name: cp-[23]\n( {6}.*\n)*/g, ''))
-    const { plan } = planCluster(smaller.hands.spec, blueprint(smaller.hands.spec), seen)
-    const cut = await site.run(plan!, ({ machine }) => machine === 'cp-2', dying(smaller.hands))
-    expect(cut.outcome).toMatchObject({ failed: [{ step: 'remove-node/cp-2' }] })
-    expect(members(site)).toEqual(['cp-1 runs', 'cp-3 runs'])
+])('rejoins a control plane whose removal was reverted after it left etcd: %s', async (join, options) => {
+  await using site = await bareSite(options)
+  expect((await site.run(site.firstPlan(), withoutRepository)).outcome).toEqual({ outcome: 'succeeded' })
+  const seen = await gatherFacts(site.spec, site.lan)
+  const smaller = site.changed((text) => text.replace(/ {4}- name: cp-[23]\n( {6}.*\n)*/g, ''))
+  const { plan } = planCluster(smaller.hands.spec, blueprint(smaller.hands.spec), seen)
+  const cut = await site.run(plan!, ({ machine }) => machine === 'cp-2', dying(smaller.hands))
+  expect(cut.outcome).toMatchObject({ failed: [{ step: 'remove-node/cp-2' }] })
+  expect(members(site)).toEqual(['cp-1 runs', 'cp-3 runs'])
 
-    const again = await remaining(site)
-    expect(ids(again)).toEqual(['remove-node/cp-2', `${join}/cp-2`, 'await-cluster/home'])
-    expect((await site.run(again, withoutRepository)).outcome).toEqual({ outcome: 'succeeded' })
-    expect(members(site)).toEqual(WHOLE)
-    expect(ids(await remaining(site))).toEqual(['await-cluster/home'])
-  },
-)
+  const again = await remaining(site)
+  expect(ids(again)).toEqual(['remove-node/cp-2', `${join}/cp-2`, 'await-cluster/home'])
+  expect((await site.run(again, withoutRepository)).outcome).toEqual({ outcome: 'succeeded' })
+  expect(members(site)).toEqual(WHOLE)
+  expect(ids(await remaining(site))).toEqual(['await-cluster/home'])
+})
 
-test('machines that were reset by hand or installed anew come back, and no old member of etcd stays behind', async () => {
+test('rejoins reset or reinstalled machines and leaves no stale etcd member', async () => {
   await using site = await bareSite(HA)
   expect((await site.run(site.firstPlan(), withoutRepository)).outcome).toEqual({ outcome: 'succeeded' })
   await site.world.hosts.runAsRoot('w-1', 'kubeadm reset -f')

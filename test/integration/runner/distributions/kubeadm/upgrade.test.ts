@@ -16,7 +16,7 @@ const HA = { machines: THREE, endpoint: '{ address: 10.4.0.10, keptBy: kube-vip 
 const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
   outcome.outcome === 'stopped' ? outcome.failed.map(({ step, problem }) => `${step}: ${problem.code}`) : []
 const newer = (text: string) => text.replace('version: 1.35.4', 'version: 1.36.3')
-/** The engine follows a repository, and here is none. */
+/** Skips the GitOps steps, because this test has no repository. */
 const ofKubernetes = ({ step }: PlannedStep) =>
   !['point-engine', 'register-deploy-key', 'install-engine'].includes(step.kind)
 
@@ -41,7 +41,7 @@ const versions = async (site: Site) =>
     return `${node.metadata.name} ${status?.nodeInfo?.kubeletVersion}${spec?.unschedulable === true ? ' cordoned' : ''}`
   })
 
-test('three control planes and a worker go to the next minor, one after another', async () => {
+test('upgrades three control planes and a worker to the next minor version, one at a time', async () => {
   const { site, hands, plan } = await started(HA)
   await using _ = site
   const first = await plan()
@@ -59,17 +59,17 @@ test('three control planes and a worker go to the next minor, one after another'
   expect(kubeadm('w-1')).toEqual(['kubeadm upgrade node'])
   for (const name of ['cp-1', 'cp-2', 'cp-3']) {
     expect(site.world.hosts.readFile(name, '/etc/kubernetes/manifests/kube-scheduler.yaml')).toContain(':v1.36.3')
-    // kubeadm has renewed the credentials that it reads when it starts.
+    // kubeadm has renewed the credentials that kube-vip reads at startup.
     expect(site.world.hosts.host(name).stoppedContainers).toEqual(['kube-vip'])
   }
   expect((await plan()).steps.filter(({ step }) => step.kind !== 'await-cluster')).toEqual([])
 
-  // Asked for the same again, nothing happens: every step finds itself done, and nobody is drained a second time.
+  // A second run changes nothing: every step is already done, and no node is drained again.
   const again = await site.run(first, ({ step }) => step.kind !== 'drain-node', hands)
   expect(again.done.filter((line) => !line.endsWith(' already'))).toEqual([])
 })
 
-test('no control plane is touched while a member of etcd is away', async () => {
+test('changes no control plane while an etcd member is down', async () => {
   const { site, hands, plan } = await started(HA)
   await using _ = site
   const upgrade = await plan()
@@ -77,24 +77,24 @@ test('no control plane is touched while a member of etcd is away', async () => {
   const stopped = await site.run(upgrade, undefined, impatient(hands))
   expect(failures(stopped)).toEqual(['upgrade-node/cp-1: etcd.quorum'])
   const problem = stopped.outcome.outcome === 'stopped' ? stopped.outcome.failed[0]?.problem : undefined
-  expect(problem?.what).toBe('etcd could lose its quorum, so cp-1 is not touched: member cp-3 is not healthy')
+  expect(problem?.what).toBe('etcd could lose quorum, so cp-1 was not changed: member cp-3 is not healthy')
   expect(plainText(problem?.remedy ?? '')).toMatch(
-    /^Mend that first: `kubectl -n kube-system exec etcd-cp-2 -- etcdctl --endpoints .* endpoint health --cluster` shows it\.$/,
+    /^Fix etcd first\. Check it with `kubectl -n kube-system exec etcd-cp-2 -- etcdctl --endpoints .* endpoint health --cluster`\.$/,
   )
   expect(site.world.hosts.mutations('cp-1').filter((line) => line.startsWith('kubeadm upgrade'))).toEqual([])
 
-  // One that is on its way back is waited for.
+  // The gate waits for a member that is restarting.
   const rest = await plan()
   setTimeout(() => void site.world.hosts.start('cp-3'), 500)
   expect(failures(await site.run(rest, ({ machine }) => machine === 'cp-1', hands))).toEqual([])
   expect((await versions(site))[0]).toBe('cp-1 v1.36.3')
 })
 
-test('an upgrade whose answer was lost is found done', async () => {
+test('detects that an upgrade succeeded although its response was lost', async () => {
   const { site, hands, plan } = await started({ version: '1.35.4' })
   await using _ = site
   const upgrade = await plan()
-  // The second script is the one that changes something; the first looks.
+  // The first script inspects, and the second upgrades.
   site.world.setFaults({ hosts: { connectionResetAfter: { match: 'bash -s', calls: [3] } } })
   const { outcome, events } = await site.run(upgrade, ({ id }) => id === 'upgrade-node/cp-1', hands)
   expect(events).toContainEqual(expect.objectContaining({ text: expect.stringMatching(/^trying again: /) }))
@@ -102,7 +102,7 @@ test('an upgrade whose answer was lost is found done', async () => {
   expect(site.world.hosts.mutations('cp-1').filter((line) => line.startsWith('kubeadm upgrade'))).toHaveLength(1)
 })
 
-test('a budget that forbids a drain stops the upgrade before the kubelet, and no other node is touched', async () => {
+test('stops before the kubelet upgrade if a PodDisruptionBudget blocks the drain, and changes no other node', async () => {
   const { site, hands, plan } = await started({
     version: '1.35.4',
     machines: [CP_1, W_1, { name: 'w-2', address: '10.4.0.22', role: 'worker' }],

@@ -21,7 +21,7 @@ describe('a server and an agent', () => {
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('become a cluster; the token is in a file that only root reads, and nowhere else', async () => {
+  test('form a cluster, with the token only in a file that only root can read', async () => {
     const { hosts } = site.world
     const plan = site.firstPlan()
     const { outcome, events, done } = await site.run(plan, withoutRepository)
@@ -52,7 +52,7 @@ describe('a server and an agent', () => {
     expect(plan?.steps.map(({ id }) => id)).toEqual(['point-engine/flux', 'await-cluster/home'])
   })
 
-  test('a runner that has lost its state goes on with the token of the cluster', async () => {
+  test("a runner that lost its state recovers the cluster's token", async () => {
     let token = 'made-anew'
     let admin: string | undefined
     const keys = {
@@ -70,7 +70,7 @@ describe('a server and an agent', () => {
     expect(site.world.hosts.mutations('cp-1').slice(before)).toEqual([])
   })
 
-  test("the administrator's credentials end after a year, and those that K3s has renewed are taken over", async () => {
+  test('the runner fetches the admin kubeconfig that K3s renewed before its own copy expires', async () => {
     const { pki } = site.world.kube.clusters[0]!
     const authority = await readCa(pki.get('/etc/kubernetes/pki/ca.crt')!, pki.get('/etc/kubernetes/pki/ca.key')!)
     const admin = { commonName: 'kubernetes-admin', organizations: ['system:masters'], usages: ['client'] as const }
@@ -88,7 +88,7 @@ describe('a server and an agent', () => {
     expect(site.keys.kubeconfig()).toBe(fresh)
   })
 
-  test('one that was cut off on its way in is planned to its end, though its Node shows already', async () => {
+  test('an interrupted join is planned again although the Node already exists', async () => {
     await site.world.hosts.runAsRoot('w-1', 'mv /var/lib/slipway/joined /var/lib/slipway/making')
     const unchanged = site.changed((text) => text)
     const { plan } = await unchanged.plan()
@@ -97,7 +97,7 @@ describe('a server and an agent', () => {
     expect((await unchanged.plan()).plan?.steps.map(({ id }) => id)).not.toContain('join-k3s/w-1')
   })
 
-  test('a new setting of a server restarts that one alone', async () => {
+  test('a changed server setting restarts only that server', async () => {
     const changed = site.changed((text) => text.replace('1.36 }', '1.36, disable: [traefik] }'))
     const { plan } = await changed.plan()
     expect(plan?.steps.filter(({ machine }) => machine !== undefined).map(({ id, impact }) => [id, impact])).toEqual([
@@ -107,7 +107,7 @@ describe('a server and an agent', () => {
     expect(site.world.hosts.mutations('cp-1').at(-1)).toBe('systemctl restart k3s.service')
   })
 
-  test('a distribution, and a datastore, stay for the life of a cluster', async () => {
+  test('the distribution and datastore are immutable', async () => {
     const codes = async (change: (text: string) => string) =>
       (await site.changed(change).plan()).problems.map(({ code }) => code)
     expect(await codes((text) => text.replace('1.36 }', '1.36, datastore: sqlite }'))).toEqual([
@@ -118,7 +118,7 @@ describe('a server and an agent', () => {
     ).toContain('plan.distribution-changed')
   })
 
-  test('at the end its hosts are given back, and nothing of K3s or of us is left on them', async () => {
+  test("destroying the cluster removes K3s and Slipway's state from the hosts", async () => {
     const ended = site.changed((text) => text.replace('spec:\n', 'spec:\n  lifecycle: destroy\n'))
     const { plan, problems } = await ended.plan()
     expect(problems).toEqual([])
@@ -157,7 +157,7 @@ test('a setting that an agent rejects stops the run at the first agent', async (
   expect((await changed.plan()).plan?.steps.map(({ id }) => id)).toContain('prepare-host/w-1')
 })
 
-test('an endpoint at which nothing answers can be corrected', async () => {
+test('an unreachable endpoint can be corrected', async () => {
   await using site = await bareSite({
     kubernetes: '{ distribution: k3s, version: 1.36 }',
     cni: '{ kind: flannel }',
@@ -173,7 +173,7 @@ test('an endpoint at which nothing answers can be corrected', async () => {
   expect(await (await site.lan.kube()).version()).toBe('v1.36.4+k3s1')
 })
 
-describe('a host on which somebody else', () => {
+describe('a host on which another tool', () => {
   let site: Site
   beforeAll(async () => {
     site = await bareSite({ kubernetes: '{ distribution: k3s, version: 1.36 }', cni: '{ kind: flannel }' })

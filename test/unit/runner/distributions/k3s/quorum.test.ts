@@ -13,7 +13,7 @@ const node = (name: string, ready: boolean) => ({
   status: { conditions: [{ type: 'Ready', status: ready ? 'True' : 'Unknown' }] },
 })
 
-/** Five servers, of which some are lost, and three are in the spec. */
+/** Five servers, three of them in the spec. Some are lost. */
 function servers(lost: readonly string[]): Lan {
   const nodes = NAMES.map((name) => node(name, !lost.includes(name)))
   const machines = NAMES.slice(0, 3).map((name) => vm(name, { role: 'control-plane' }))
@@ -29,13 +29,13 @@ function servers(lost: readonly string[]): Lan {
   } as unknown as Lan
 }
 
-test('two lost servers do not keep each other in etcd; one that runs stays until the others are well', async () => {
+test('allows removing one of two lost servers, but a running one only when all others are healthy', async () => {
   const left = await assertRemainingServersHealthy(servers(['cp-4', 'cp-5']), context, 'cp-4')
   expect(left.map(({ name }) => name)).toEqual(['cp-1', 'cp-2', 'cp-3', 'cp-5'])
   await expect(assertRemainingServersHealthy(servers(['cp-5']), context, 'cp-4')).rejects.toMatchObject({
     code: 'etcd.quorum',
   })
-  // Without cp-5 two of four would be well, and that is no majority.
+  // Without cp-5, two of four would be healthy, which is not a majority.
   await expect(assertRemainingServersHealthy(servers(['cp-3', 'cp-4', 'cp-5']), context, 'cp-5')).rejects.toMatchObject(
     {
       code: 'etcd.quorum',

@@ -19,7 +19,7 @@ describe('machines that join a tailnet', () => {
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('become nodes at its addresses, reached at those of the LAN', async () => {
+  test('get tailnet node addresses, while SSH still uses the LAN', async () => {
     const plan = site.firstPlan()
     expect(plan.steps.find(({ id }) => id === 'join-tailnet/w-1')).toMatchObject({
       impact: 'live',
@@ -65,7 +65,7 @@ describe('machines that join a tailnet', () => {
     expect(plan?.steps.map(({ id }) => id)).toEqual(['point-engine/flux', 'await-cluster/home'])
   })
 
-  test('whose login ends within a month are named with each plan', async () => {
+  test('get a note in every plan if their login expires within a month', async () => {
     const { tailnet } = site.world.hosts
     const inDays = (days: number) => new Date(site.lan.clock.now() + days * 86_400_000).toISOString()
     tailnet.limitLogin('cp-1', inDays(90))
@@ -76,7 +76,7 @@ describe('machines that join a tailnet', () => {
     ])
   })
 
-  test('one whose login has ended joins again, though the key had ended too and was replaced', async () => {
+  test('rejoin after their login expired, with a key that replaced an expired one', async () => {
     const { tailnet } = site.world.hosts
     tailnet.expireLogin('w-1')
     tailnet.expireKey(key)
@@ -90,7 +90,7 @@ describe('machines that join a tailnet', () => {
     )
   })
 
-  test('given back, they are in it no more', async () => {
+  test('leave the tailnet when they are reset', async () => {
     const ended = site.changed((text) => text.replace('spec:\n', 'spec:\n  lifecycle: destroy\n'))
     const { plan } = await ended.plan()
     expect(plan?.steps[0]?.summary).toContain("it leaves the tailnet if it joined with the runner's key")
@@ -99,7 +99,7 @@ describe('machines that join a tailnet', () => {
   })
 })
 
-describe('a machine that does not join', () => {
+describe('tailnet join failures', () => {
   let site: Site
   beforeAll(async () => {
     site = await tailnetSite([CP_1, W_1, W_2])
@@ -110,7 +110,7 @@ describe('a machine that does not join', () => {
   const join = async (name: string) =>
     site.run(site.firstPlan(), ({ step, machine }) => step.kind === 'join-tailnet' && machine === name)
   const host = (name: string) => site.world.hosts.host(name)
-  /** As its owner does it. */
+  /** Logs in manually, as the machine's owner would. */
   const loggedIn = async (name: string) => {
     const key = site.world.hosts.tailnet.newKey()
     const { exit } = await site.world.hosts.runAsRoot(name, `tailscale up --auth-key=${key}`)
@@ -120,13 +120,13 @@ describe('a machine that does not join', () => {
   test.each([
     ['has ended', (key: string) => site.world.hosts.tailnet.expireKey(key)],
     ['was for one machine', (key: string) => void site.world.hosts.tailnet.register('phone', key)],
-  ])('for a key that %s says so, and another key is the way on', async (_what, spoil) => {
+  ])('reports a key that %s, and succeeds with a new key', async (_what, spoil) => {
     const key = site.world.hosts.tailnet.newKey({ reusable: false })
     spoil(key)
     site.useTailnetKey(key)
     const [problem] = problems(await join('w-1'))
     expect(problem).toMatchObject({ code: 'tailnet.key-refused', where: 'tailnet-key' })
-    expect(problem?.remedy).toContain('Make a new auth key')
+    expect(problem?.remedy).toContain('Create a new auth key')
     expect(JSON.stringify(problem)).not.toContain(key)
     const { stdout } = await site.world.hosts.runAsRoot(
       'w-1',
@@ -135,7 +135,7 @@ describe('a machine that does not join', () => {
     expect(stdout.trim()).toBe('/run/slipway:')
   })
 
-  test('since it waits for approval says so, and goes on when it has it', async () => {
+  test('reports a pending approval, and continues once it is granted', async () => {
     const { tailnet } = site.world.hosts
     site.useTailnetKey(tailnet.newKey({ preApproved: false }))
     expect(problems(await join('w-1'))).toMatchObject([{ code: 'tailnet.not-approved' }])
@@ -144,7 +144,7 @@ describe('a machine that does not join', () => {
     expect((await join('w-1')).done).toEqual(['join-tailnet/w-1 already'])
   })
 
-  test('since it is in it already is left alone, and stays in it when it is given back', async () => {
+  test('leaves an existing login alone, even when the host is reset', async () => {
     await loggedIn('w-2')
     const before = host('w-2').mutations.length
     expect((await join('w-2')).done).toEqual(['join-tailnet/w-2 already'])
@@ -168,14 +168,14 @@ describe('a machine that does not join', () => {
     expect(host('w-2').mutations.map(({ what }) => what)).not.toContain('tailscale logout')
   })
 
-  test('since somebody else’s login has ended is not logged in over it', async () => {
+  test("does not replace the user's expired login", async () => {
     site.world.hosts.tailnet.expireLogin('w-2')
     expect(problems(await join('w-2'))).toMatchObject([{ code: 'tailnet.login-ended' }])
   })
 
-  test('at once, for the answer of its login was lost, is in it all the same', async () => {
+  test('detects that a login succeeded although its response was lost', async () => {
     site.useTailnetKey(site.world.hosts.tailnet.newKey({ reusable: false }))
-    // Two looks, then the login.
+    // Two inspections, then the login.
     site.world.setFaults({ hosts: { connectionResetAfter: { calls: [3] } } })
     const run = await join('cp-1')
     site.world.setFaults({ hosts: {} })
@@ -185,7 +185,7 @@ describe('a machine that does not join', () => {
     expect(stdout).toBe('')
   })
 
-  test('since Tailscale is not there says so before K3s starts', async () => {
+  test('reports a missing Tailscale before K3s starts', async () => {
     await site.world.hosts.runAsRoot('cp-1', 'rm /usr/bin/tailscale')
     expect(problems(await site.run(site.firstPlan(), ({ machine }) => machine === 'cp-1'))).toMatchObject([
       { code: 'tailnet.not-installed' },

@@ -28,7 +28,7 @@ test('a new cluster gives agents their own token, and joining machines the CA ha
   expect((await site.run(site.firstPlan(), INIT)).outcome).toEqual(SUCCEEDED)
   const agentToken = read(site, 'cp-1', AGENT_TOKEN)
   expect(agentToken).toMatch(/^[0-9a-f]{64}$/)
-  // The servers are the source of truth, as after a rotation by hand.
+  // The servers are the source of truth, as after a manual rotation.
   site.keys.recordK3sToken('outdated')
   site.keys.recordK3sAgentToken(undefined)
   expect((await site.run(site.firstPlan(), only('join-k3s'))).outcome).toEqual(SUCCEEDED)
@@ -52,7 +52,7 @@ test('a cluster without an agent token keeps none, still takes servers and agent
   expect(await notes(site)).toContainEqual(expect.stringContaining('Add an agent token to an existing cluster'))
 })
 
-test('a machine joins with the stored tokens when no server of the spec can be asked', async () => {
+test('a machine joins with the stored tokens when no server of the spec is reachable', async () => {
   await using site = await k3sSite()
   expect((await site.run(site.firstPlan(), INIT)).outcome).toEqual(SUCCEEDED)
   const replaced = { ...site.lan, spec: { ...site.spec, machines: site.spec.machines.slice(1) } }

@@ -13,7 +13,10 @@ const COMMIT = 'c'.repeat(40)
 const UNKNOWN_HOST = 'ssh: handshake failed: knownhosts: key is unknown'
 const READY = { conditions: [{ type: 'Ready', status: 'True' }] }
 
-/** Everything but the engine is there; its own object says what `status` says at a time, after requests at those times. */
+/**
+ * A cluster that is ready except for the engine, whose status `status` derives from the time and the reconcile
+ * requests.
+ */
 function site(engine: GitopsEngine, status: (kind: string, elapsedMs: number, asked: readonly number[]) => object) {
   let now = 0
   const asked: number[] = []
@@ -49,14 +52,14 @@ const compared = (condition?: string) => ({
   health: { status: 'Healthy' },
 })
 
-test('a failed answer that Argo CD keeps is asked for again, and counts no more once a later one is good', async () => {
-  // The first comparison was made before the known hosts had come into the pod.
+test('requests a retry of a cached Argo CD failure, and succeeds once the retry does', async () => {
+  // The first comparison ran before the known hosts reached the pod.
   const { apply, asked } = site(argocd, (_, __, { length }) => compared(length > 1 ? undefined : UNKNOWN_HOST))
   await apply()
   expect(asked).toHaveLength(2)
 })
 
-test('an engine that has not yet taken up what it was asked for does not count as in order', async () => {
+test('does not count an engine as ready before it has picked up the request', async () => {
   const busy = (at: number): boolean => at >= 500 && at < 9_000
   const { apply, elapsed } = site(flux, (_, at) => ({
     observedGeneration: 1,
@@ -66,7 +69,7 @@ test('an engine that has not yet taken up what it was asked for does not count a
   expect(elapsed()).toBeGreaterThan(9_000)
 })
 
-test('a failure that stays ends with what the engine says, long before the time is up', async () => {
+test("reports a persistent failure with the engine's message, well before the timeout", async () => {
   const { apply, asked, elapsed } = site(argocd, () => compared(UNKNOWN_HOST))
   await expect(apply()).rejects.toMatchObject({
     code: 'gitops.failed',
@@ -78,7 +81,7 @@ test('a failure that stays ends with what the engine says, long before the time 
   expect(elapsed()).toBeLessThan(awaitCluster.timeoutMs / 4)
 })
 
-test('a bundle that Fleet applies again and again by itself is asked for once: a request would end the job that it is at', async () => {
+test('sends only one request while Fleet retries on its own, because a request would cancel its job', async () => {
   const broken = { summary: { desiredReady: 1, errApplied: 1 }, conditions: [{ type: 'Stalled', status: 'False' }] }
   const { apply, asked } = site(fleet, () => broken)
   await expect(apply()).rejects.toMatchObject({ code: 'gitops.failed' })
@@ -87,7 +90,7 @@ test('a bundle that Fleet applies again and again by itself is asked for once: a
 
 const FETCHED = { commit: COMMIT, pollingCommit: COMMIT, gitJobStatus: 'Current', observedGeneration: 1, ...READY }
 
-/** Each request starts a job that takes so long; the first `failing` of them fail. */
+/** Each request starts a job of the given duration. The first `failing` jobs fail. */
 const jobs =
   (takesMs: number, failing = Infinity) =>
   (_: string, at: number, asked: readonly number[]): object => {
@@ -96,13 +99,13 @@ const jobs =
     return { gitJobStatus: 'Failed', conditions: [{ type: 'Stalled', status: 'True', message: 'deadline exceeded' }] }
   }
 
-test("a job of Fleet's that failed is asked for again: it has one try, and its failure would stand for ever", async () => {
+test('requests a retry of a failed Fleet job, which Fleet never retries', async () => {
   const { apply, asked } = site(fleet, jobs(5_000, 1))
   await apply()
   expect(asked).toHaveLength(2)
 })
 
-test("a job of Fleet's whose end its controller has missed is asked for again; one that only takes long is let end", async () => {
+test('requests a retry if Fleet missed the end of a job, but lets a slow job finish', async () => {
   const missed = site(fleet, (_, __, { length }) => (length > 1 ? FETCHED : { gitJobStatus: 'InProgress' }))
   await missed.apply()
   expect(missed.asked).toHaveLength(2)
@@ -111,14 +114,14 @@ test("a job of Fleet's whose end its controller has missed is asked for again; o
   expect(long.asked).toHaveLength(1)
 })
 
-test('a job that takes longer than requests are apart is let end, and told when it fails each time', async () => {
+test('lets a job outlast the request interval, and reports it if it always fails', async () => {
   const { apply, asked, elapsed } = site(fleet, jobs(80_000))
   await expect(apply()).rejects.toMatchObject({ what: expect.stringContaining('deadline exceeded') })
   expect(asked.length).toBeLessThan(8)
   expect(elapsed()).toBeLessThan(awaitCluster.timeoutMs - 60_000)
 })
 
-test('a failure that a controller takes back for each new try is one failure', async () => {
+test('treats a failure that is cleared for each retry as one continuous failure', async () => {
   const { apply, elapsed } = site(flux, (kind, at) => {
     const trying = Math.floor(at / 20_000) % 2 === 1
     const ready = trying
@@ -130,7 +133,7 @@ test('a failure that a controller takes back for each new try is one failure', a
   expect(elapsed()).toBeLessThan(awaitCluster.timeoutMs / 4)
 })
 
-test('a failure long past does not make the next one real at once', async () => {
+test('does not count an old failure towards a new one', async () => {
   const failure = (at: number): boolean => at < 10_000 || (at > 500_000 && at < 520_000)
   const { apply, elapsed } = site(argocd, (_, at) =>
     at > 600_000 ? compared() : failure(at) ? compared('timeout') : { sync: { status: 'OutOfSync', revision: COMMIT } },
@@ -139,7 +142,7 @@ test('a failure long past does not make the next one real at once', async () => 
   expect(elapsed()).toBeGreaterThan(600_000)
 })
 
-test('what never gets in order is named in the words of its controller', async () => {
+test("reports the controller's message if the engine never becomes ready", async () => {
   const pending = {
     type: 'Ready',
     status: 'False',

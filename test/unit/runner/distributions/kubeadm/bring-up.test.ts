@@ -11,7 +11,7 @@ const nodes = async ({ lan }: Site) =>
 const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
   outcome.outcome === 'stopped' ? outcome.failed.map(({ step, problem }) => `${step}: ${problem.code}`) : []
 
-test('two hosts become a cluster, and doing it again changes nothing', async () => {
+test('builds a cluster from two hosts, and a second run changes nothing', async () => {
   await using site = await bareSite({ prepared: false })
   const plan = site.firstPlan()
   const first = await site.run(plan, withoutRepository)
@@ -31,7 +31,7 @@ test('two hosts become a cluster, and doing it again changes nothing', async () 
   expect(mutations()).toEqual(before)
 })
 
-test('control planes join one after another, each a member of etcd', async () => {
+test('joins control planes one at a time, each as an etcd member', async () => {
   const others = [
     { name: 'cp-2', address: '10.4.0.12', role: 'control-plane' as const },
     { name: 'cp-3', address: '10.4.0.13', role: 'control-plane' as const },
@@ -45,7 +45,7 @@ test('control planes join one after another, each a member of etcd', async () =>
   expect(site.world.kube.clusters.map((cluster) => cluster.etcdMembers().length)).toEqual([3])
 })
 
-test('an init whose answer was lost is found done', async () => {
+test('detects that an init succeeded although its response was lost', async () => {
   await using site = await bareSite()
   const plan = site.firstPlan()
   await site.run(plan, only('await-host', 'prepare-host'))
@@ -57,7 +57,7 @@ test('an init whose answer was lost is found done', async () => {
   expect(site.world.hosts.mutations('cp-1').filter((line) => line === 'kubeadm init')).toHaveLength(1)
 })
 
-test('a machine that was cut off on its way in is planned to its end, though its Node shows already', async () => {
+test('plans the rest of an interrupted join although the Node already exists', async () => {
   await using site = await bareSite({ machines: [CP_1, W_1] })
   await site.run(
     site.firstPlan(),
@@ -74,23 +74,23 @@ test('a machine that was cut off on its way in is planned to its end, though its
   expect(await joins()).toEqual([])
 })
 
-test('a machine that lost power on its way in joins again, though its Node counts as Ready for some time', async () => {
+test('rejoins a machine that lost power during its join while its Node is still Ready', async () => {
   await using site = await bareSite({ machines: [CP_1, W_1] })
   const plan = site.firstPlan()
   await site.run(plan, only('await-host', 'prepare-host', 'init-control-plane', 'apply-component', 'join-node'))
-  // What kubeadm had written last never reached the disk.
+  // kubeadm's last writes never reached the disk.
   const cutOff = 'mv /var/lib/slipway/joined /var/lib/slipway/making && rm /etc/kubernetes/kubelet.conf'
   await site.world.hosts.runAsRoot('w-1', cutOff)
   expect(failures(await site.run(plan, only('join-node')))).toEqual([])
   expect(await nodes(site)).toEqual(['cp-1', 'w-1'])
 })
 
-test('a Node is not left behind when what was begun is reset and cannot be made again', async () => {
+test('deletes the Node if an interrupted join is reset and the next attempt fails', async () => {
   await using site = await bareSite({ machines: [CP_1, W_1] })
   const plan = site.firstPlan()
   await site.run(plan, only('await-host', 'prepare-host', 'init-control-plane', 'apply-component', 'join-node'))
   expect(await nodes(site)).toEqual(['cp-1', 'w-1'])
-  // Cut off before its end; and a setting that kubeadm insists on is gone.
+  // The join was interrupted, and a setting that kubeadm requires is gone.
   const spoil =
     'mv /var/lib/slipway/joined /var/lib/slipway/making && systemctl stop kubelet && sysctl -w net.ipv4.ip_forward=0'
   await site.world.hosts.runAsRoot('w-1', spoil)
@@ -101,7 +101,7 @@ test('a Node is not left behind when what was begun is reset and cannot be made 
   expect(await nodes(site)).toEqual(['cp-1'])
 })
 
-test('a cluster that answers gets no other one beside it, and keeps its credentials', async () => {
+test('refuses to initialize a second cluster, and keeps the credentials of the first', async () => {
   const others = [
     { name: 'cp-2', address: '10.4.0.12', role: 'control-plane' as const },
     { name: 'cp-3', address: '10.4.0.13', role: 'control-plane' as const },
@@ -115,7 +115,7 @@ test('a cluster that answers gets no other one beside it, and keeps its credenti
     failures(await site.run(plan, ({ id }) => ['prepare-host/cp-1', 'init-control-plane/cp-1'].includes(id))),
   ).toEqual([])
   const credentials = site.keys.kubeconfig()
-  // The new machine was put first, and the plan was made when nothing of the cluster was seen.
+  // The new machine comes first in the spec, and the plan was made while the cluster was unreachable.
   const spec = { ...site.spec, machines: site.spec.machines.toReversed() }
   const { plan: blind } = planCluster(spec, blueprint(spec), noFacts('home'))
   const init = ({ id }: { readonly id: string }) => ['prepare-host/cp-3', 'init-control-plane/cp-3'].includes(id)
@@ -126,12 +126,12 @@ test('a cluster that answers gets no other one beside it, and keeps its credenti
   expect(site.keys.kubeconfig()).toBe(credentials)
 })
 
-test('where there was a cluster, an empty one takes its place only when the plan said so', async () => {
+test('replaces a lost cluster with an empty one only if the plan says so', async () => {
   await using site = await bareSite()
   const plan = site.firstPlan()
   expect(failures(await site.run(plan, only('await-host', 'prepare-host', 'init-control-plane')))).toEqual([])
   const credentials = site.keys.kubeconfig()
-  // As good as installed anew.
+  // Equivalent to a reinstall.
   await site.world.hosts.runAsRoot('cp-1', 'kubeadm reset -f; rm -rf /var/lib/slipway')
   const agreed = plan.steps.map((one) =>
     one.step.kind === 'init-control-plane' ? { ...one, step: { ...one.step, anew: true as const } } : one,
@@ -143,22 +143,22 @@ test('where there was a cluster, an empty one takes its place only when the plan
   expect(site.keys.kubeconfig()).not.toBe(credentials)
 })
 
-test('an init that a reboot cut off is reset and made again', async () => {
+test('resets and repeats an init that a reboot interrupted', async () => {
   await using site = await bareSite()
   const plan = site.firstPlan()
   await site.run(plan, only('await-host', 'prepare-host'))
-  // The mark is written before kubeadm runs.
+  // The ownership marker is written before kubeadm runs.
   site.world.hosts.writeFile('cp-1', '/var/lib/slipway/cluster', `${ownerMark(site.spec, 'cp-1')}\n`)
   site.world.hosts.writeFile('cp-1', '/var/lib/slipway/making', '2026-11-21T12:00:00Z\n')
   site.world.hosts.writeFile('cp-1', '/etc/kubernetes/manifests/kube-apiserver.yaml', 'half done\n')
   site.world.hosts.writeFile('cp-1', '/var/lib/etcd/member/snap/db', '')
-  // The machine answers, and its container runtime is not up yet.
+  // SSH is up, but the container runtime is not.
   await site.world.hosts.runAsRoot('cp-1', 'systemctl stop containerd')
   expect(failures(await site.run(plan, only('init-control-plane')))).toEqual([])
   expect(await nodes(site)).toEqual(['cp-1'])
 })
 
-test('a whole member is never reset, although the note of its join is gone', async () => {
+test('never resets a healthy member whose `joined` marker is missing', async () => {
   await using site = await bareSite()
   const plan = site.firstPlan()
   const making = only(
@@ -182,7 +182,7 @@ test('a whole member is never reset, although the note of its join is gone', asy
   expect(site.world.hosts.readFile('w-1', '/var/lib/slipway/joined')).toBeDefined()
 })
 
-test('a host that another tool made a node of is left alone', async () => {
+test('does not touch a node that another tool created', async () => {
   await using site = await bareSite({ prepared: false })
   site.world.hosts.writeFile('cp-1', '/etc/kubernetes/kubelet.conf', 'somebody else\n')
   const before = site.world.hosts.mutations('cp-1').length
@@ -195,7 +195,7 @@ test('a host that another tool made a node of is left alone', async () => {
   expect(site.world.hosts.mutations('cp-1')).toHaveLength(before)
 })
 
-test("a host with another cluster's mark is left alone", async () => {
+test("does not touch a host with another cluster's marker", async () => {
   await using site = await bareSite({ prepared: false })
   const other = 'slipway:cluster=other;machine=cp-1;repo=git.example/jane/homelab\n'
   site.world.hosts.writeFile('cp-1', '/var/lib/slipway/cluster', other)
@@ -207,7 +207,7 @@ test("a host with another cluster's mark is left alone", async () => {
   expect(site.world.hosts.readFile('cp-1', '/var/lib/slipway/cluster')).toBe(other)
 })
 
-test('a run that a newer one has overtaken stops at its next script', async () => {
+test('stops a superseded run at its next script', async () => {
   await using site = await bareSite({ prepared: false })
   site.world.hosts.writeFile('cp-1', '/var/lib/slipway/fence', '7\n')
   const plan = site.firstPlan()
@@ -219,7 +219,7 @@ test('a run that a newer one has overtaken stops at its next script', async () =
   expect(site.world.hosts.readFile('cp-1', '/var/lib/slipway/fence')?.trim()).toBe('8')
 })
 
-test('labels and taints become what the spec says, and those of others stay', async () => {
+test("applies the spec's labels and taints, and keeps unmanaged ones", async () => {
   await using site = await bareSite({
     machines: [CP_1, { ...W_1, more: "labels: { shelf: top }\n      taints: ['gpu=yes:PreferNoSchedule']" }],
   })
@@ -239,7 +239,7 @@ test('labels and taints become what the spec says, and those of others stay', as
   expect(node?.metadata.annotations).toMatchObject({ 'slipway.dev/labels': 'shelf', 'slipway.dev/taints': 'gpu' })
 })
 
-test('the token and the kubeconfig stay out of process lists, events and the disk of the hosts', async () => {
+test('keeps the token and kubeconfig out of process lists, events and host disks', async () => {
   await using site = await bareSite()
   const { events, outcome } = await site.run(site.firstPlan(), withoutRepository)
   expect(outcome).toEqual({ outcome: 'succeeded' })

@@ -9,7 +9,7 @@ const context: ActionContext = {
   deadline: Number.MAX_SAFE_INTEGER,
 }
 
-test('kubeadm with CRI-O: its socket is used to make nodes, to ask etcd, and to take them back', async () => {
+test('uses the CRI-O socket to create nodes, query etcd and reset nodes', async () => {
   await using site = await bareSite({
     kubernetes: '{ distribution: kubeadm, version: 1.36.3, runtime: crio }',
     cni: '{ kind: flannel }',
@@ -35,7 +35,7 @@ test('kubeadm with CRI-O: its socket is used to make nodes, to ask etcd, and to 
 
   const without = site.changed((text) => text.slice(0, text.indexOf('    - name: w-1')))
   const { plan } = await without.plan()
-  // The machine is not in the file any more, so it is named here as the runner last saw it.
+  // The machine is no longer in the spec, so this uses its last known SSH target.
   const gone = plan?.steps.filter(({ machine }) => machine === 'w-1').map(({ step }) => step.kind)
   expect(gone).toEqual(['drain-node', 'remove-node'])
 })

@@ -20,7 +20,7 @@ const THREE = {
   endpoint: '{ address: 10.4.0.10, keptBy: kube-vip }',
 }
 
-test('an address that kube-vip keeps: on every control plane, lent super-admin.conf during init alone', async () => {
+test('runs kube-vip on every control plane, with super-admin.conf only during init', async () => {
   await using site = await bareSite(THREE)
   const { hosts } = site.world
   const plan = site.firstPlan()
@@ -51,7 +51,7 @@ test('an address that kube-vip keeps: on every control plane, lent super-admin.c
   expect(hosts.readFile('w-1', VIP)).toBeUndefined()
 })
 
-describe('another kube-vip than the one that runs', () => {
+describe('updating kube-vip', () => {
   let site: Site
   const manifest = () => site.world.hosts.readFile('cp-1', VIP)
   const plan = async (change: (text: string) => string = (text) => text) => {
@@ -62,7 +62,7 @@ describe('another kube-vip than the one that runs', () => {
   }
   const updates = async () =>
     (await plan()).made.steps.filter(({ step }) => step.kind === 'update-kube-vip').map(({ id }) => id)
-  /** As an earlier release has left it. */
+  /** The manifest that an earlier release wrote. */
   const age = () =>
     site.world.hosts.writeFile('cp-1', VIP, (manifest() ?? '').replace(/kube-vip:v[0-9.]+/, 'kube-vip:v1.1.0'))
 
@@ -73,7 +73,7 @@ describe('another kube-vip than the one that runs', () => {
   })
   afterAll(() => site?.[Symbol.asyncDispose]())
 
-  test('takes its place, and nothing is left to do', async () => {
+  test('replaces the running version and leaves nothing to plan', async () => {
     const wanted = manifest()
     expect(await updates()).toEqual([])
     age()
@@ -90,14 +90,14 @@ describe('another kube-vip than the one that runs', () => {
     expect(await updates()).toEqual([])
   })
 
-  test('that cannot be fetched, or does not stay up, leaves the one that runs', async () => {
+  test('keeps the running version if the new one cannot be pulled or crashes', async () => {
     age()
     const before = manifest()
     const { made } = await plan()
     const strikes = { probability: 1, match: 'kube-vip:v1.2' }
     for (const [fault, said] of [
-      ['imageAway', 'cannot be fetched'],
-      ['podCrashes', 'does not stay up'],
+      ['imageAway', 'cannot pull'],
+      ['podCrashes', 'did not stay up'],
     ] as const) {
       site.world.hosts.setFaults({ [fault]: strikes })
       const { outcome } = await site.run(made)
@@ -114,7 +114,7 @@ describe('another kube-vip than the one that runs', () => {
     expect(left.stdout).not.toContain('slipway')
   })
 
-  test('is none when the site has a balancer of its own from now on', async () => {
+  test('removes kube-vip when the spec switches to an external load balancer', async () => {
     const { made, hands } = await plan((text) => text.replace('keptBy: kube-vip', 'keptBy: external'))
     expect(made.steps.map(({ summary }) => summary)).toContain('kube-vip no longer keeps 10.4.0.10 here')
     expect(failures(await site.run(made, undefined, hands))).toEqual([])
