@@ -6,7 +6,7 @@
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 source ./guard.sh
-if [ "$owner" != "$MARK" ]; then echo "${owner:-nobody}" >&2; exit "$EXIT_NOT_OWNED"; fi
+if [ "$owner" != "$MARK" ]; then echo "${owner:-none}" >&2; exit "$EXIT_NOT_OWNED"; fi
 if [ "$ROLE" = server ]; then unit=k3s.service; else unit=k3s-agent.service; fi
 source ./restart.sh
 source ./kube-vip.sh

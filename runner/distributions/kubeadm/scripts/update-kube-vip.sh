@@ -4,7 +4,7 @@
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 source ../../../host/scripts/guard.sh
-if [ "$owner" != "$MARK" ]; then echo "${owner:-nobody}" >&2; exit "$EXIT_NOT_OWNED"; fi
+if [ "$owner" != "$MARK" ]; then echo "${owner:-none}" >&2; exit "$EXIT_NOT_OWNED"; fi
 exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || { echo "error: kubeadm is still running on this host" >&2; exit 1; }
 source ./kube-vip.sh

@@ -8,7 +8,7 @@ export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=a LC_ALL=C
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 MODE=apply
 source ../../../host/scripts/guard.sh
-if [ "$owner" != "$MARK" ]; then echo "${owner:-nobody}" >&2; exit "$EXIT_NOT_OWNED"; fi
+if [ "$owner" != "$MARK" ]; then echo "${owner:-none}" >&2; exit "$EXIT_NOT_OWNED"; fi
 source ../../../host/scripts/helpers.sh
 source ./kube-vip.sh
 # Wait for a kubeadm that is still running after a lost SSH connection.

@@ -72,7 +72,7 @@ spec:
       return found.map(({ repository, spec }) => `${repository}/${spec.name}`)
     }
     expect(await due('a'.repeat(40))).toEqual(['77/home'])
-    expect(warned).toContainEqual(expect.stringContaining('lab of house/broken'))
+    expect(warned).toContainEqual(expect.stringContaining('lab in house/broken'))
     expect(await due('b'.repeat(40))).toEqual([])
     expect(await due('c'.repeat(40))).toEqual([])
     expect(warned.at(-1)).toContain('home is not backed up: its spec is invalid in this release: ')
