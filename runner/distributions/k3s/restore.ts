@@ -10,7 +10,7 @@ import type { ActionContext } from '../../executor/action.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
 import type { Lan } from '../../clients/lan.ts'
 import type { BackupContents } from '../../backup/archive.ts'
-import { RESTORE_REMEDY } from '../../backup/restore-aside.ts'
+import { RESTORE_REMEDY } from '../../backup/restore-remedy.ts'
 import {
   backupId,
   occupied,

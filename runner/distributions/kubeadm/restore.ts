@@ -6,7 +6,7 @@ import { scriptProblem } from '../../host/script-problem.ts'
 import type { Lan } from '../../clients/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
 import type { BackupContents } from '../../backup/archive.ts'
-import { RESTORE_REMEDY } from '../../backup/restore-aside.ts'
+import { RESTORE_REMEDY } from '../../backup/restore-remedy.ts'
 import {
   backupId,
   occupied,
