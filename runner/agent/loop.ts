@@ -125,7 +125,7 @@ export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSig
       if (answer.note !== undefined && answer.note !== lastNote) log.warn(answer.note)
       lastNote = answer.note
       // Work on a cluster goes first, and nothing else is done to it meanwhile.
-      if (answer.job !== undefined || answer.rotation !== undefined) await backups.rest()
+      if (answer.job !== undefined || answer.rotation !== undefined) await backups.abort()
       if (answer.job !== undefined) {
         await performJob(parts, answer.job, signal)
         pace = 0
@@ -139,10 +139,10 @@ export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSig
     } catch (error) {
       log.warn(error instanceof Problem ? error.what : 'asking for work', { error: redact(String(error)) })
     }
-    if (emergencyStop(parts.keys) === undefined) backups.look()
+    if (emergencyStop(parts.keys) === undefined) backups.poll()
     await clock.sleep(pace, signal).catch(() => undefined)
   }
-  await backups.rest()
+  await backups.abort()
 }
 
 async function backUp<Lan>(

@@ -23,7 +23,7 @@ const MAX_KEY_BYTES = 256 * 1024
 
 /** The encrypted backups of one cluster on the runner's disk. */
 export interface BackupDirectory {
-  readonly folder: string
+  readonly directory: string
   /**
    * Complete backups, newest first. Those dated after `now` (epoch milliseconds), by a clock that was ahead, come last.
    */
@@ -40,7 +40,7 @@ export interface BackupDirectory {
     encrypted: AsyncIterable<Uint8Array>,
   ): Promise<BackupRecord>
   /** Records that a bucket has a copy. Does nothing if the backup was pruned in the meantime. */
-  noteCopied(record: BackupRecord, where: string): void
+  markCopied(record: BackupRecord, where: string): void
   /**
    * Deletes all but the newest `keep` backups, any beyond the size limit, and abandoned temporary files.
    * `taken` always stays, whatever its date. So does a file whose record is missing or from another release, because
@@ -57,30 +57,30 @@ export interface BackupDirectory {
 /** Stores backups in the keystore, under `clusters/<repository>/<cluster>/backups/`. */
 export function fileBackups(keys: Keystore, repository: string, cluster: string): BackupDirectory {
   const home = clusterDirectory(repository, cluster)
-  const folder = keys.path(`${home}/backups`)
-  const names = (): readonly string[] => (existsSync(folder) ? readdirSync(folder) : [])
+  const directory = keys.path(`${home}/backups`)
+  const names = (): readonly string[] => (existsSync(directory) ? readdirSync(directory) : [])
   const list = (now = Number.POSITIVE_INFINITY): readonly BackupRecord[] => {
     const isAhead = ({ takenAt }: BackupRecord): number => (Date.parse(takenAt) > now ? 1 : 0)
     return names()
       .filter((name) => name.endsWith('.json'))
       .flatMap((name) => {
-        const parsed = BackupRecord.safeParse(readJson(join(folder, name)))
+        const parsed = BackupRecord.safeParse(readJson(join(directory, name)))
         if (!parsed.success || recordName(parsed.data) !== name) return []
-        const encrypted = statSync(join(folder, parsed.data.file), { throwIfNoEntry: false })
+        const encrypted = statSync(join(directory, parsed.data.file), { throwIfNoEntry: false })
         return encrypted?.size === parsed.data.bytes ? [parsed.data] : []
       })
       .sort((a, b) => isAhead(a) - isAhead(b) || (a.takenAt < b.takenAt ? 1 : -1))
   }
   return {
-    folder,
+    directory,
     list,
     newest: (now) => list(now).find(({ takenAt }) => Date.parse(takenAt) <= now),
-    path: ({ file }) => join(folder, file),
+    path: ({ file }) => join(directory, file),
     async write(metadata, encrypted) {
-      await mkdir(folder, { recursive: true, mode: 0o700 })
-      await assertFreeSpace(folder, metadata.snapshotBytes)
+      await mkdir(directory, { recursive: true, mode: 0o700 })
+      await assertFreeSpace(directory, metadata.snapshotBytes)
       const file = `${metadata.cluster}-${metadata.takenAt.replaceAll(/[-:.]/g, '')}.tar.age`
-      const staged = join(folder, `${file}.new`)
+      const staged = join(directory, `${file}.new`)
       const hash = createHash('sha256')
       let bytes = 0
       const handle = await open(staged, 'wx', 0o600)
@@ -98,15 +98,15 @@ export function fileBackups(keys: Keystore, repository: string, cluster: string)
       } finally {
         await handle.close()
       }
-      await rename(staged, join(folder, file))
+      await rename(staged, join(directory, file))
       const record = { ...metadata, file, bytes, sha256: hash.digest('hex') }
       // A backup counts only once its record exists, so the record comes last. Writing it also syncs the directory.
       keys.write(`${home}/backups/${recordName(record)}`, `${JSON.stringify(record)}\n`)
       return record
     },
-    noteCopied(record, where) {
+    markCopied(record, where) {
       // Another process may have pruned it during the upload.
-      if (!existsSync(join(folder, recordName(record)))) return
+      if (!existsSync(join(directory, recordName(record)))) return
       keys.write(`${home}/backups/${recordName(record)}`, `${JSON.stringify({ ...record, copiedTo: where })}\n`)
     },
     async prune(keep, taken) {
@@ -123,12 +123,12 @@ export function fileBackups(keys: Keystore, repository: string, cluster: string)
       })
       for (const record of expired) {
         keys.remove(`${home}/backups/${recordName(record)}`)
-        await rm(join(folder, record.file), { force: true })
+        await rm(join(directory, record.file), { force: true })
       }
       for (const name of names().filter((found) => found.endsWith('.new'))) {
-        const { mtimeMs } = statSync(join(folder, name), { throwIfNoEntry: false }) ?? {}
+        const { mtimeMs } = statSync(join(directory, name), { throwIfNoEntry: false }) ?? {}
         if (mtimeMs === undefined || Date.now() - mtimeMs < ABANDONED_MS) continue
-        await rm(join(folder, name), { force: true })
+        await rm(join(directory, name), { force: true })
       }
     },
     keys() {
@@ -170,10 +170,10 @@ export const CLUSTER_FILES = [
 export const SITE_FILES = ['site/key', 'site/key.pub'] as const
 
 /** Paths of the records that `list` leaves out because they are unreadable or invalid. Pruning never touches them. */
-export function invalidRecords({ folder }: Pick<BackupDirectory, 'folder'>): readonly string[] {
-  return namesIn(folder)
+export function invalidRecords({ directory }: Pick<BackupDirectory, 'directory'>): readonly string[] {
+  return namesIn(directory)
     .filter((name) => name.endsWith('.json'))
-    .map((name) => join(folder, name))
+    .map((name) => join(directory, name))
     .filter((file) => !BackupRecord.safeParse(readJson(file)).success)
 }
 
@@ -192,18 +192,18 @@ function recordName({ file }: Pick<BackupRecord, 'file'>): string {
   return file.replace(/\.tar\.age$/, '.json')
 }
 
-function namesIn(folder: string): readonly string[] {
-  return existsSync(folder) ? readdirSync(folder) : []
+function namesIn(directory: string): readonly string[] {
+  return existsSync(directory) ? readdirSync(directory) : []
 }
 
-async function assertFreeSpace(folder: string, bytes: number): Promise<void> {
-  const { bavail, bsize } = await statfs(folder)
+async function assertFreeSpace(directory: string, bytes: number): Promise<void> {
+  const { bavail, bsize } = await statfs(directory)
   const free = bavail * bsize
   if (free >= bytes + SPARE_BYTES) return
   throw new Problem({
     code: 'backup.no-space',
     what: `a backup of ${mebibytes(bytes)} does not fit on the runner's disk, which has ${mebibytes(free)} free`,
-    where: folder,
+    where: directory,
     remedy: 'Free up disk space, or lower `backup.etcd.keep`.',
     retry: 'later',
   })

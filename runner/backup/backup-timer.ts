@@ -20,9 +20,9 @@ export interface AppliedCluster {
 /** Takes scheduled backups while the runner is idle, never during a job. */
 export interface BackupTimer {
   /** Starts any backups that are due, one at a time, and returns immediately. */
-  look(): void
+  poll(): void
   /** Aborts the running backup, which stays due. */
-  rest(): Promise<void>
+  abort(): Promise<void>
 }
 
 export function backupTimer(input: {
@@ -64,7 +64,7 @@ export function backupTimer(input: {
     }
   }
   return {
-    look() {
+    poll() {
       if (current !== undefined || isRecent(polledAt, POLL_INTERVAL_MS)) return
       polledAt = clock.now()
       const stop = new AbortController()
@@ -73,7 +73,7 @@ export function backupTimer(input: {
       })
       current = { stop, finished }
     },
-    async rest() {
+    async abort() {
       // The job may create a cluster, and an aborted backup is still due, so check again as soon as the runner is idle.
       polledAt = Number.NEGATIVE_INFINITY
       current?.stop.abort()

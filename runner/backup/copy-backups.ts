@@ -77,7 +77,7 @@ export async function copyBackups(
     if (!existsSync(path)) continue
     const object = new URL(`${where}/${encodeURIComponent(cluster)}/${encodeURIComponent(file)}`)
     await lan.buckets.put(object, { path, bytes, sha256 }, key, signal)
-    lan.backups.noteCopied(record, where)
+    lan.backups.markCopied(record, where)
     copied.push(record)
   }
   return copied

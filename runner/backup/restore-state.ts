@@ -8,7 +8,7 @@ import { shellScript } from '../host/shell-script.ts'
 export type RestoreStep = Step<'init-control-plane' | 'init-k3s'>
 
 /** Where the snapshot is uploaded. The restore scripts use the same path. */
-export const UPLOADED = '/var/lib/slipway/restore.db'
+export const SNAPSHOT_UPLOAD_PATH = '/var/lib/slipway/restore.db'
 
 /** What a restore finds on the machine. */
 export type RestoreState =
@@ -65,7 +65,7 @@ export interface RestoreRequest<S extends RestoreStep = RestoreStep> {
 }
 
 /** The error for a restore script that exited with `RESTORE_OCCUPIED`. */
-export function occupied({ target, cluster }: Pick<RestoreStep, 'target' | 'cluster'>): Problem {
+export function occupiedProblem({ target, cluster }: Pick<RestoreStep, 'target' | 'cluster'>): Problem {
   return new Problem({
     code: 'restore.occupied',
     what: `${target.machine} already has a control plane of ${cluster} with its own datastore`,

@@ -7,14 +7,14 @@ export interface SnapshotSource {
   readonly distribution: BackupManifest['distribution']
   readonly datastore: 'etcd' | 'sqlite'
   /** The directory on the node where the script leaves the snapshot, as `slipway-ID.db`. */
-  readonly folder: string
+  readonly directory: string
   /**
    * Takes the snapshot and prints `name=value` lines (`bytes`, `sha256`, `kubernetes`, and `status` or `revision`),
    * then {@link FILES_BEGIN}, then `path base64` for each small file. Expects MARK, NODE and ID.
    */
-  readonly take: string
+  readonly script: string
   /** A file on the node without which the backup cannot be restored. */
-  readonly needs: string
+  readonly requiredFile: string
   /** True if the snapshot ends with its own SHA-256, as etcd's client writes it. */
   readonly digestAtEnd: boolean
   /** The remedy if the script fails. */
@@ -49,7 +49,7 @@ export interface TakenSnapshot {
  * Parses the output of a snapshot script.
  * @throws Problem `backup.snapshot` if it is incomplete.
  */
-export function readTaken(stdout: string, machine: string, source: SnapshotSource): TakenSnapshot {
+export function parseSnapshotOutput(stdout: string, machine: string, source: SnapshotSource): TakenSnapshot {
   const [head = '', files = ''] = stdout.split(`${FILES_BEGIN}\n`)
   const fields = new Map(
     head
@@ -74,7 +74,7 @@ export function readTaken(stdout: string, machine: string, source: SnapshotSourc
     !Number.isSafeInteger(revision) ||
     !Number.isSafeInteger(bytes) ||
     !/^[0-9a-f]{64}$/.test(sha256) ||
-    !node.has(source.needs)
+    !node.has(source.requiredFile)
   )
     throw new Problem({
       code: 'backup.snapshot',

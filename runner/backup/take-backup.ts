@@ -11,7 +11,7 @@ import { MAX_SNAPSHOT_BYTES, mebibytes } from './backup-directory.ts'
 import { BACKUP_FORMAT, type BackupManifest, type BackupRecord } from './backup-record.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import { digestAtEnd } from './snapshot-digest.ts'
-import { readTaken } from './snapshot-source.ts'
+import { parseSnapshotOutput } from './snapshot-source.ts'
 import { tarStream } from './tar.ts'
 import { EXIT } from '../host/exit-status.ts'
 
@@ -52,11 +52,11 @@ export async function takeBackup(
   const takenAt = new Date(lan.clock.now()).toISOString()
   const id = randomUUID()
   const source = distributionOf(lan.spec).backup.snapshotSource(lan.spec)
-  const file = `${source.folder}/slipway-${id}.db`
+  const file = `${source.directory}/slipway-${id}.db`
   try {
     const taken = await lan.remote.run(
       target,
-      source.take,
+      source.script,
       { MARK: mark, NODE: target.machine, ID: id },
       { timeoutMs: SNAPSHOT_TIMEOUT_MS, ...stop },
     )
@@ -65,7 +65,7 @@ export async function takeBackup(
         code: 'backup.files-too-large',
         what: `backing up ${target.machine}: ${taken.stderr.trim().slice(-QUOTED_CHARACTERS)}`,
         where: target.machine,
-        remedy: `Move files that do not belong to the cluster out of the directory that contains ${source.needs}.`,
+        remedy: `Move files that do not belong to the cluster out of the directory that contains ${source.requiredFile}.`,
         retry: 'later',
       })
     if (taken.exit !== 0)
@@ -79,7 +79,11 @@ export async function takeBackup(
           remedy: source.remedy(target.machine),
         },
       )
-    const { bytes, sha256, revision, status, kubernetesVersion, node } = readTaken(taken.stdout, target.machine, source)
+    const { bytes, sha256, revision, status, kubernetesVersion, node } = parseSnapshotOutput(
+      taken.stdout,
+      target.machine,
+      source,
+    )
     if (bytes > MAX_SNAPSHOT_BYTES)
       throw new Problem({
         code: 'backup.too-large',

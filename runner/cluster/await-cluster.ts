@@ -9,7 +9,7 @@ import { engineStatus } from '../facts/engine-status.ts'
 import type { Lan } from '../clients/lan.ts'
 import { requestReconcile } from './gitops/request-reconcile.ts'
 import { readRecord } from './gitops/record.ts'
-import { markNodes, unmarked } from './node-mark.ts'
+import { markNodes, unmarkedNodes } from './node-mark.ts'
 
 /** Covers pulling a CNI of several hundred megabytes and the engine's first sync over a slow connection. */
 const TIMEOUT_MS = 20 * 60_000
@@ -99,7 +99,7 @@ async function readiness(
 }> {
   const kube = await lan.kube()
   const nodes = await kube.list('v1', 'Node')
-  const marked = unmarked(lan, nodes).length === 0
+  const marked = unmarkedNodes(lan, nodes).length === 0
   const waiting = step.nodes.filter(
     (name) =>
       conditionOf(

@@ -6,24 +6,24 @@ const OWNER_ANNOTATION = 'slipway.dev/owner'
 export const DRAINED_ANNOTATION = 'slipway.dev/drained'
 const LEAVING_ANNOTATION = 'slipway.dev/leaving'
 /** Makes K3s on another server remove the node's etcd member. K3s clears it when the node rejoins. */
-export const LEAVES_K3S_ETCD = 'etcd.k3s.cattle.io/remove'
+export const K3S_REMOVE_MEMBER_ANNOTATION = 'etcd.k3s.cattle.io/remove'
 
 /**
  * True if Slipway may remove the node. Any Slipway annotation counts, because older nodes lack the owner annotation.
  */
-export function isOurs({ metadata }: KubeObject): boolean {
+export function isManagedNode({ metadata }: KubeObject): boolean {
   return Object.keys(metadata.annotations ?? {}).some((name) => name.startsWith('slipway.dev/'))
 }
 
 /** Nodes of the spec's machines without a Slipway annotation: new ones, and those from before it was introduced. */
-export function unmarked({ spec }: Lan, nodes: readonly KubeObject[]): readonly KubeObject[] {
-  return nodes.filter((node) => !isOurs(node) && spec.machines.some(({ name }) => name === node.metadata.name))
+export function unmarkedNodes({ spec }: Lan, nodes: readonly KubeObject[]): readonly KubeObject[] {
+  return nodes.filter((node) => !isManagedNode(node) && spec.machines.some(({ name }) => name === node.metadata.name))
 }
 
 /** Annotates the nodes of the spec's machines. A node that is neither annotated nor in the spec is left alone. */
 export async function markNodes(lan: Lan): Promise<void> {
   const kube = await lan.kube()
-  for (const { metadata } of unmarked(lan, await kube.list('v1', 'Node')))
+  for (const { metadata } of unmarkedNodes(lan, await kube.list('v1', 'Node')))
     await kube.patch(
       { apiVersion: 'v1', kind: 'Node', name: metadata.name },
       { metadata: { annotations: { [OWNER_ANNOTATION]: 'slipway' } } },
@@ -44,5 +44,5 @@ export async function markLeaving(name: string, lan: Lan): Promise<void> {
 /** True if the node's etcd member was removed or is about to be. */
 export function isLeaving({ metadata }: KubeObject): boolean {
   const annotations = metadata.annotations ?? {}
-  return annotations[LEAVING_ANNOTATION] !== undefined || annotations[LEAVES_K3S_ETCD] === 'true'
+  return annotations[LEAVING_ANNOTATION] !== undefined || annotations[K3S_REMOVE_MEMBER_ANNOTATION] === 'true'
 }

@@ -6,7 +6,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
 import { hasIdentities } from '../cluster/gitops/engine-credentials.ts'
 import { readRecord } from '../cluster/gitops/record.ts'
-import { DRAINED_ANNOTATION, isLeaving, isOurs } from '../cluster/node-mark.ts'
+import { DRAINED_ANNOTATION, isLeaving, isManagedNode } from '../cluster/node-mark.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import { readKubeconfig } from '../clients/kubeconfig.ts'
 import type { Lan } from '../clients/lan.ts'
@@ -157,7 +157,7 @@ function nodeFacts(node: KubeObject, controlPlaneVersion: string | undefined): N
       .slice(0, MAX_TAINTS),
     unschedulable: spec['unschedulable'] === true,
     ...(node.metadata.annotations?.[DRAINED_ANNOTATION] === undefined ? {} : { drained: true }),
-    ...(isOurs(node) ? { ours: true } : {}),
+    ...(isManagedNode(node) ? { ours: true } : {}),
     ...(isLeaving(node) ? { leaving: true } : {}),
     managedLabels: managedOf(node, 'slipway.dev/labels').slice(0, MAX_LABELS),
     managedTaints: managedOf(node, 'slipway.dev/taints').slice(0, MAX_TAINTS),

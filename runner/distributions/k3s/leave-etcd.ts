@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { LEAVES_K3S_ETCD } from '../../cluster/node-mark.ts'
+import { K3S_REMOVE_MEMBER_ANNOTATION } from '../../cluster/node-mark.ts'
 import { k3sServers, assertRemainingServersHealthy } from './etcd-quorum.ts'
 
 /** K3s sets this annotation to the member's name once it has removed the member. */
@@ -31,8 +31,8 @@ export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContex
     const annotations = (await kube.get(ref))?.metadata.annotations
     // K3s also removes the member when the Node is deleted.
     if (annotations === undefined || (annotations[REMOVED] ?? '') !== '') return
-    if (annotations[LEAVES_K3S_ETCD] !== 'true')
-      await kube.patch(ref, { metadata: { annotations: { [LEAVES_K3S_ETCD]: 'true' } } })
+    if (annotations[K3S_REMOVE_MEMBER_ANNOTATION] !== 'true')
+      await kube.patch(ref, { metadata: { annotations: { [K3S_REMOVE_MEMBER_ANNOTATION]: 'true' } } })
     if (lan.clock.now() > until)
       throw new Problem({
         code: 'etcd.member-remove',

@@ -13,10 +13,10 @@ import type { BackupContents } from '../../backup/archive.ts'
 import { RESTORE_REMEDY } from '../../backup/restore-remedy.ts'
 import {
   backupId,
-  occupied,
+  occupiedProblem,
   removeLostControlPlanes,
   type RestoreRequest,
-  UPLOADED,
+  SNAPSHOT_UPLOAD_PATH,
 } from '../../backup/restore-state.ts'
 import { EXIT } from '../../host/exit-status.ts'
 import { shellScript } from '../../host/shell-script.ts'
@@ -46,7 +46,7 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
   const { target, mark } = step
   const { token, agentToken, password } = k3sSecrets(contents, target.machine)
   progress('uploading the snapshot')
-  await lan.remote.upload(target, UPLOADED, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
+  await lan.remote.upload(target, SNAPSHOT_UPLOAD_PATH, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
   progress(`restoring K3s from ${contents.manifest.datastore === 'etcd' ? 'the etcd snapshot' : 'the SQLite database'}`)
   const id = backupId(contents)
   const result = await lan.remote.run(
@@ -68,7 +68,7 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
     },
     { timeoutMs: RESTORE_TIMEOUT_MS, signal },
   )
-  if (result.exit === EXIT.RESTORE_OCCUPIED) throw occupied(step)
+  if (result.exit === EXIT.RESTORE_OCCUPIED) throw occupiedProblem(step)
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `restoring ${step.cluster} on ${target.machine}`, result, {
       code: 'restore.failed',

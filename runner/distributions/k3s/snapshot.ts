@@ -1,12 +1,12 @@
 import { type SnapshotSource } from '../../backup/snapshot-source.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-const FOLDER = '/var/lib/rancher/k3s/server/db'
+const DATABASE_DIRECTORY = '/var/lib/rancher/k3s/server/db'
 
 const common = {
   distribution: 'k3s',
-  folder: FOLDER,
-  needs: '/etc/rancher/k3s/token',
+  directory: DATABASE_DIRECTORY,
+  requiredFile: '/etc/rancher/k3s/token',
   incompleteRemedy: (machine: string) =>
     `Check that K3s responds on ${machine} (\`k3s kubectl get nodes\`) and that /etc/rancher/k3s/token exists.`,
 } as const
@@ -14,7 +14,7 @@ const common = {
 export const k3sEtcd: SnapshotSource = {
   ...common,
   datastore: 'etcd',
-  take: shellScript('distributions/k3s/scripts/snapshot-etcd.sh'),
+  script: shellScript('distributions/k3s/scripts/snapshot-etcd.sh'),
   digestAtEnd: true,
   remedy: (machine) => `Check \`k3s kubectl get --raw /readyz/etcd\` and \`journalctl -u k3s\` on ${machine}.`,
 }
@@ -22,7 +22,7 @@ export const k3sEtcd: SnapshotSource = {
 export const k3sSqlite: SnapshotSource = {
   ...common,
   datastore: 'sqlite',
-  take: shellScript('distributions/k3s/scripts/snapshot-sqlite.sh'),
+  script: shellScript('distributions/k3s/scripts/snapshot-sqlite.sh'),
   digestAtEnd: false,
   remedy: (machine) =>
     `Check that sqlite3 is installed on ${machine} and that K3s is running (\`systemctl status k3s\`).`,

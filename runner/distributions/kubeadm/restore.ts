@@ -9,10 +9,10 @@ import type { BackupContents } from '../../backup/archive.ts'
 import { RESTORE_REMEDY } from '../../backup/restore-remedy.ts'
 import {
   backupId,
-  occupied,
+  occupiedProblem,
   removeLostControlPlanes,
   type RestoreRequest,
-  UPLOADED,
+  SNAPSHOT_UPLOAD_PATH,
 } from '../../backup/restore-state.ts'
 import { EXIT } from '../../host/exit-status.ts'
 import { shellScript } from '../../host/shell-script.ts'
@@ -40,7 +40,7 @@ export async function restoreControlPlane(
   const { target } = step
   const { sha256 } = contents.manifest.snapshot
   progress('uploading the snapshot')
-  await lan.remote.upload(target, UPLOADED, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
+  await lan.remote.upload(target, SNAPSHOT_UPLOAD_PATH, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
   progress("running kubeadm init with the backup's CAs, then restoring etcd")
   const result = await lan.remote.run(
     target,
@@ -65,7 +65,7 @@ export async function restoreControlPlane(
     },
     { timeoutMs: RESTORE_TIMEOUT_MS, signal },
   )
-  if (result.exit === EXIT.RESTORE_OCCUPIED) throw occupied(step)
+  if (result.exit === EXIT.RESTORE_OCCUPIED) throw occupiedProblem(step)
   if (result.exit !== 0)
     throw scriptProblem(target.machine, `restoring ${step.cluster} on ${target.machine}`, withoutAdmin(result), {
       code: 'restore.failed',

@@ -7,9 +7,9 @@ export const kubeadmEtcd: SnapshotSource = {
   distribution: 'kubeadm',
   datastore: 'etcd',
   // The only volume of the etcd pod that has room for a snapshot.
-  folder: ETCD,
-  take: shellScript('distributions/kubeadm/scripts/snapshot.sh'),
-  needs: '/etc/kubernetes/pki/ca.key',
+  directory: ETCD,
+  script: shellScript('distributions/kubeadm/scripts/snapshot.sh'),
+  requiredFile: '/etc/kubernetes/pki/ca.key',
   digestAtEnd: false,
   incompleteRemedy: (machine) =>
     `Check that the etcd image on ${machine} has etcdutl and that /etc/kubernetes/pki/ca.key exists.`,

@@ -86,7 +86,7 @@ describe('interrupted backups and restores', () => {
       expect(list[0]).toEqual(after)
       expect(list).toEqual(expect.arrayContaining([...before]))
       for (const one of list) await isWhole(one)
-      expect(readdirSync(site.lan.backups.folder).filter((name) => name.endsWith('.new'))).toEqual([])
+      expect(readdirSync(site.lan.backups.directory).filter((name) => name.endsWith('.new'))).toEqual([])
       // Only a lost removal leaves a snapshot on the node. The next backup, an hour later, removes it.
       expect(leftOnNode().length).toBeLessThanOrEqual(2)
     })

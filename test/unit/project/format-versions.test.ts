@@ -98,8 +98,8 @@ describe("the runner's state directory", () => {
     keys.write('clusters/77/home/backups/home-1.tar.age', 'archive')
     const backups = fileBackups(keys, '77', 'home')
     await backups.prune(0, { takenAt: '2026-11-21T12:00:00.000Z' })
-    expect(invalidRecords(backups)).toEqual([join(backups.folder, 'home-1.json')])
-    expect(readdirSync(backups.folder)).toHaveLength(2)
+    expect(invalidRecords(backups)).toEqual([join(backups.directory, 'home-1.json')])
+    expect(readdirSync(backups.directory)).toHaveLength(2)
   })
 })
 

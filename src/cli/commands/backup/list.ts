@@ -33,7 +33,7 @@ export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
     if (kept.length === 0) say('No backup is kept here yet: slipway backup now CLUSTER\n')
     for (const one of kept) say(listing(one))
     json({
-      clusters: kept.map(({ cluster, folder }) => ({ cluster, folder: folder.folder, backups: folder.list() })),
+      clusters: kept.map(({ cluster, folder }) => ({ cluster, folder: folder.directory, backups: folder.list() })),
     })
     return 0
   },
@@ -56,7 +56,7 @@ function listing({ cluster, folder, bucket }: Kept): string {
       file,
     ])
   const recipients = folder.list()[0]?.recipients ?? []
-  return `${cluster}, in ${folder.folder}\n${table([['taken', 'why', 'Kubernetes', 'size', 'file'], ...rows])}  the newest can be opened by ${recipients.join(', ')}\n${bucket === undefined ? '' : missingIn(bucket, folder)}`
+  return `${cluster}, in ${folder.directory}\n${table([['taken', 'why', 'Kubernetes', 'size', 'file'], ...rows])}  the newest can be opened by ${recipients.join(', ')}\n${bucket === undefined ? '' : missingIn(bucket, folder)}`
 }
 
 /** A copy that failed is told in the log of the runner alone. */

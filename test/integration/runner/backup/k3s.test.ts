@@ -95,7 +95,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
   })
 
   test('leaves no plaintext on the runner or the server', () => {
-    const { folder } = site.lan.backups
+    const { directory: folder } = site.lan.backups
     for (const name of readdirSync(folder))
       expect(readFileSync(join(folder, name), 'latin1')).not.toMatch(
         new RegExp(`photos|${K3S_TOKEN}|${Buffer.from(K3S_TOKEN).toString('base64').slice(0, 40)}`),

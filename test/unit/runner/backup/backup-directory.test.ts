@@ -34,8 +34,8 @@ const take = (takenAt: string, about: Partial<BackupRecord> = {}): Promise<Backu
   )
 const LONG_AGO_S = 1_000_000_000
 const leave = (name: string): void => {
-  writeFileSync(join(backups.folder, name), 'x')
-  utimesSync(join(backups.folder, name), LONG_AGO_S, LONG_AGO_S)
+  writeFileSync(join(backups.directory, name), 'x')
+  utimesSync(join(backups.directory, name), LONG_AGO_S, LONG_AGO_S)
 }
 
 test('keeps the newest backups and deletes abandoned temporary files', async () => {
@@ -44,7 +44,7 @@ test('keeps the newest backups and deletes abandoned temporary files', async () 
   const taken = await take('2026-11-21T12:00:00.000Z')
   leave('home-20261118T120000000Z.tar.age.new')
   await backups.prune(2, taken)
-  expect(readdirSync(backups.folder).toSorted()).toEqual([
+  expect(readdirSync(backups.directory).toSorted()).toEqual([
     'home-20261120T120000000Z.json',
     'home-20261120T120000000Z.tar.age',
     'home-20261121T120000000Z.json',
@@ -67,9 +67,9 @@ test('keeps an encrypted file whose record is unreadable', async () => {
   leave('home-20251121T120000000Z.tar.age')
   leave('home-20251121T120000000Z.json')
   // Reading this one fails, like a file of another user.
-  mkdirSync(join(backups.folder, 'home-20251120T120000000Z.json'))
+  mkdirSync(join(backups.directory, 'home-20251120T120000000Z.json'))
   await backups.prune(1, taken)
-  expect(readdirSync(backups.folder)).toHaveLength(5)
+  expect(readdirSync(backups.directory)).toHaveLength(5)
   expect(backups.list()).toEqual([taken])
 })
 
@@ -118,8 +118,8 @@ test('does not recreate the record of a backup that was pruned during its upload
   const old = await take('2026-11-20T12:00:00.000Z')
   const taken = await take('2026-11-21T12:00:00.000Z')
   await backups.prune(1, taken)
-  backups.noteCopied(old, 'https://s3.example/home')
-  backups.noteCopied(taken, 'https://s3.example/home')
+  backups.markCopied(old, 'https://s3.example/home')
+  backups.markCopied(taken, 'https://s3.example/home')
   expect(backups.list()).toEqual([{ ...taken, copiedTo: 'https://s3.example/home' }])
-  expect(readdirSync(backups.folder)).toHaveLength(2)
+  expect(readdirSync(backups.directory)).toHaveLength(2)
 })

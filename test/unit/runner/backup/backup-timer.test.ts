@@ -41,13 +41,13 @@ function timer(names: readonly string[], start: number) {
     /** Advances the clock, polls, and waits for any backup that started. */
     async at(time: number) {
       now = time
-      made.look()
+      made.poll()
       for (let turn = 0; turn < 20; turn++) await Promise.resolve()
       return taken.splice(0)
     },
     fail: (value: boolean) => (fails = value),
     hold: (value: boolean) => (hold = value),
-    rest: () => made.rest(),
+    rest: () => made.abort(),
   }
 }
 

@@ -93,7 +93,7 @@ describe('a backup of a running cluster', () => {
   })
 
   test('leaves no plaintext on the runner or the node', () => {
-    const { folder } = site.lan.backups
+    const { directory: folder } = site.lan.backups
     for (const name of readdirSync(folder)) {
       const text = readFileSync(join(folder, name), 'latin1')
       expect(text).not.toMatch(/CANARY|Q0FOQVJZ|PRIVATE KEY|client-key-data/)
@@ -106,7 +106,7 @@ describe('a backup of a running cluster', () => {
     const file = site.lan.backups.path(record)
     const whole = readFileSync(file)
     const refused = async (bytes: Uint8Array) => {
-      const changed = join(site.lan.backups.folder, 'changed')
+      const changed = join(site.lan.backups.directory, 'changed')
       writeFileSync(changed, bytes)
       const error: unknown = await openBackup(fileStream(changed), [identity], async (_contents, snapshot) => {
         for await (const _part of snapshot);
@@ -122,7 +122,7 @@ describe('a backup of a running cluster', () => {
     const second = await takeBackup(site.lan, request('again', 2))
     const third = await takeBackup(site.lan, request('a third time', 2))
     expect(site.lan.backups.list().map(({ file }) => file)).toEqual([third.file, second.file])
-    expect(readdirSync(site.lan.backups.folder).filter((name) => name.startsWith('home-'))).toHaveLength(4)
+    expect(readdirSync(site.lan.backups.directory).filter((name) => name.startsWith('home-'))).toHaveLength(4)
     record = third
   })
 
@@ -170,7 +170,7 @@ describe('a backup of a running cluster', () => {
     await expect(takeBackup(site.lan, request('cut off'))).rejects.toMatchObject({ retry: 'now' })
     site.world.setFaults({ hosts: {} })
     expect(site.lan.backups.list()).toEqual(before)
-    expect(readdirSync(site.lan.backups.folder).filter((name) => name.endsWith('.new'))).toEqual([])
+    expect(readdirSync(site.lan.backups.directory).filter((name) => name.endsWith('.new'))).toEqual([])
     const next = await takeBackup(site.lan, request('after that'))
     expect(site.lan.backups.list()[0]).toEqual(next)
   })

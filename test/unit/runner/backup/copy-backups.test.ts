@@ -118,7 +118,7 @@ test('reports an unreachable store', async () => {
 function withBackups(records: readonly Partial<BackupRecord>[], put: Lan['buckets']['put']): Lan {
   const [whole] = site.lan.backups.list()
   const list = records.map((record) => ({ ...whole!, ...record }))
-  return { ...site.lan, backups: { ...site.lan.backups, list: () => list, noteCopied: () => {} }, buckets: { put } }
+  return { ...site.lan, backups: { ...site.lan.backups, list: () => list, markCopied: () => {} }, buckets: { put } }
 }
 
 test('skips a backup that is too large, and reports it if it is the newest', async () => {

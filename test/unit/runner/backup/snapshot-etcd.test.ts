@@ -43,7 +43,7 @@ test('reuses a pre-change backup only for the same reason, cluster and recipient
   const somebody = (await newAgeKey()).recipient
   expect((await site.run(before('before the upgrade', somebody))).done).toEqual(['snapshot-etcd/home applied'])
   // A cluster with this name was destroyed and recreated within the reuse window.
-  const folder = site.lan.backups.folder
+  const folder = site.lan.backups.directory
   for (const name of readdirSync(folder).filter((found) => found.endsWith('.json'))) {
     const record = JSON.parse(readFileSync(join(folder, name), 'utf8')) as object
     writeFileSync(join(folder, name), JSON.stringify({ ...record, authority: `sha256:${'0'.repeat(64)}` }))
