@@ -7,13 +7,13 @@ import { Problem } from '../core/model/problem.ts'
 import type { Signer } from '../secrets/signing.ts'
 
 export interface Settings {
-  /** Where people and runners reach this app, without a trailing slash. */
+  /** The URL at which users and runners reach this app, without a trailing slash. */
   readonly publicUrl: string
-  /** Where the words of a report are explained, when there is such a page. */
+  /** URL of the documentation that reports link to. */
   readonly docsUrl?: string
 }
 
-/** Everything that the use cases act through. `entry` builds the real one. */
+/** The dependencies of the use cases. `entry` builds the real ones. */
 export interface App {
   readonly forges: ReadonlyMap<ForgeName, Forge>
   readonly store: Store
@@ -23,11 +23,11 @@ export interface App {
   readonly signer: Signer
   readonly settings: Settings
   /**
-   * Runs work after the answer was given. A crash may lose it: whatever it does is also found by the sweep. Errors
-   * are logged, never thrown.
+   * Runs work after the response is sent. A crash may lose it, so the sweep must be able to redo it. Errors are logged,
+   * never thrown.
    */
   defer(name: string, work: () => Promise<void>): void
-  /** Aborted when the process is asked to stop: waits end early. */
+  /** Aborted at shutdown, which ends waits early. */
   readonly stopping: AbortSignal
 }
 
@@ -36,23 +36,23 @@ export function forgeOf(app: App, repo: RepoRef): Forge {
   if (forge) return forge
   throw new Problem({
     code: 'app.forge-not-configured',
-    what: `reaching repository ${repo.forge}/${repo.id}: this app is not connected to ${repo.forge}`,
-    remedy: `Start the app with the SLIPWAY_${repo.forge.toUpperCase()}_ settings, or revoke what refers to it.`,
+    what: `cannot access repository ${repo.forge}/${repo.id}: this app is not connected to ${repo.forge}`,
+    remedy: `Start the app with the SLIPWAY_${repo.forge.toUpperCase()}_ settings, or revoke the runners that are enrolled for that repository.`,
     retry: 'later',
   })
 }
 
-/** An instant some milliseconds after another one. */
+/** Adds milliseconds to a timestamp. */
 export function after(instant: string, ms: number): string {
   return new Date(Date.parse(instant) + ms).toISOString()
 }
 
-/** Waits between two tries grow to an hour at most. */
+/** The longest backoff that the app uses. */
 const LONGEST_WAIT_MS = 3_600_000
 
 /**
- * Whether what waits until `notBefore` may be tried. A longer wait than there is was noted while the clock was ahead, and
- * would last until that day.
+ * True if `notBefore` has passed. Also true if it is further ahead than any backoff: it was then written while the
+ * clock was ahead, and would block until that date.
  */
 export function isDue(notBefore: string, now: string, longestMs = LONGEST_WAIT_MS): boolean {
   return notBefore <= now || notBefore > after(now, longestMs)

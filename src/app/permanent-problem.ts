@@ -1,8 +1,8 @@
 import { Problem, type ProblemFields } from '../core/model/problem.ts'
 
 /**
- * What is wrong for as long as the commit is what it is, such as a file that is too large to be read: told to whoever
- * can change it. Whatever may pass, and every defect, is thrown on.
+ * Returns an error that will persist for this commit, such as a file that is too large, so that it can be reported to
+ * the user. Transient errors and bugs are rethrown.
  */
 export function permanentProblem(error: unknown): ProblemFields {
   if (error instanceof Problem && error.retry === 'never') return error.toJSON()

@@ -15,7 +15,7 @@ export interface AppConfig {
     readonly url: string
     readonly token: string
     readonly webhookSecrets: readonly string[]
-    /** Of instances that sign their webhooks: `whsec_…`. */
+    /** `whsec_…` tokens, for instances that sign their webhooks. */
     readonly signingTokens: readonly string[]
     readonly knownHosts?: readonly string[]
   }
@@ -23,13 +23,13 @@ export interface AppConfig {
   readonly signingKey: string
   readonly database: string
   readonly publicUrl: string
-  /** Where the words of reports are explained. */
+  /** URL of the documentation that reports link to. */
   readonly docsUrl?: string
   readonly listen: { readonly host: string; readonly port: number }
   readonly tls?: {
     readonly certificate: string
     readonly key: string
-    /** Where both came from, when from files. */
+    /** Their paths, if both were read from files. */
     readonly files?: { readonly certificate: string; readonly key: string }
   }
 }
@@ -41,14 +41,16 @@ const text = z.string().trim().min(1, 'is empty')
 const webUrl = z.url({ protocol: /^https?$/, error: 'is not an http or https URL' })
 const Listen = z.string().regex(/^(?:\[[0-9a-fA-F:.]+\]|[^:\s]*):\d{1,5}$/, 'is not host:port, e.g. 127.0.0.1:8080')
 
-/** Shorter secrets can be guessed; both forges' pages suggest far longer ones. */
+/** Shorter secrets can be guessed; GitHub and GitLab both recommend much longer ones. */
 const WEBHOOK_SECRET_CHARACTERS = 16
 
 const Secret = z.string().min(WEBHOOK_SECRET_CHARACTERS, `has fewer than ${WEBHOOK_SECRET_CHARACTERS} characters`)
 
 const Environment = z.object({
   SLIPWAY_GITHUB_APP_ID: z.string().regex(/^\d+$/, 'is not a number').optional(),
-  SLIPWAY_GITHUB_PRIVATE_KEY: text.refine(isRsaKey, 'is no private key as GitHub gives it: RSA, in PEM').optional(),
+  SLIPWAY_GITHUB_PRIVATE_KEY: text
+    .refine(isRsaKey, 'is not an RSA private key in PEM format, as downloaded from GitHub')
+    .optional(),
   SLIPWAY_GITHUB_WEBHOOK_SECRET: Secret.optional(),
   SLIPWAY_GITHUB_WEBHOOK_SECRET_PREVIOUS: Secret.optional(),
   SLIPWAY_GITHUB_API_URL: webUrl.default('https://api.github.com'),
@@ -83,8 +85,8 @@ const FROM_FILE = [
 ] as const
 
 /**
- * Reads the app's settings, once.
- * @throws Problem `app.settings` with everything that is missing or wrong; values are never quoted.
+ * Reads and validates the app's settings.
+ * @throws Problem `app.settings` that lists every missing or invalid setting, without its value.
  */
 export function readConfig(environment: Readonly<Record<string, string | undefined>>): AppConfig {
   const wrong: string[] = []
@@ -93,7 +95,7 @@ export function readConfig(environment: Readonly<Record<string, string | undefin
   for (const name of FROM_FILE) {
     const path = fileOf(name)
     if (path === undefined) continue
-    if (environment[name] !== undefined) wrong.push(`${name} and ${name}_FILE are both set: keep one`)
+    if (environment[name] !== undefined) wrong.push(`${name} and ${name}_FILE are both set: unset one`)
     try {
       given[name] = readFileSync(path, 'utf8').trimEnd()
     } catch (error) {
@@ -102,7 +104,7 @@ export function readConfig(environment: Readonly<Record<string, string | undefin
       )
     }
   }
-  // A variable that is set to nothing counts as not set, as systemd and Compose leave it.
+  // An empty variable counts as unset, because systemd and Compose pass unset variables that way.
   for (const [name, value] of Object.entries(given)) if (value === '') delete given[name]
 
   const parsed = Environment.safeParse(given)
@@ -115,7 +117,8 @@ export function readConfig(environment: Readonly<Record<string, string | undefin
   }
   const github = Object.keys(given).some((name) => /^SLIPWAY_GITHUB_(APP_ID|PRIVATE_KEY|WEBHOOK_SECRET)/.test(name))
   const gitlab = Object.keys(given).some((name) => /^SLIPWAY_GITLAB_(URL|TOKEN|WEBHOOK_SECRET)/.test(name))
-  if (!github && !gitlab) wrong.push('neither SLIPWAY_GITHUB_APP_ID nor SLIPWAY_GITLAB_URL is set: connect one forge')
+  if (!github && !gitlab)
+    wrong.push('neither SLIPWAY_GITHUB_APP_ID nor SLIPWAY_GITLAB_URL is set: configure GitHub or GitLab')
   if (github) {
     const reason = 'GitHub needs it'
     need(reason, 'SLIPWAY_GITHUB_APP_ID', 'SLIPWAY_GITHUB_PRIVATE_KEY', 'SLIPWAY_GITHUB_WEBHOOK_SECRET')
@@ -124,16 +127,16 @@ export function readConfig(environment: Readonly<Record<string, string | undefin
     need('GitLab needs it', 'SLIPWAY_GITLAB_URL', 'SLIPWAY_GITLAB_TOKEN', 'SLIPWAY_GITLAB_WEBHOOK_SECRET')
     const url = given['SLIPWAY_GITLAB_URL'] ?? ''
     if (URL.canParse(url) && new URL(url).hostname !== 'gitlab.com')
-      need('only the host keys of gitlab.com are known', 'SLIPWAY_GITLAB_KNOWN_HOSTS')
+      need('only the host keys of gitlab.com are built in', 'SLIPWAY_GITLAB_KNOWN_HOSTS')
   }
   if (given['SLIPWAY_TLS_CERTIFICATE'] !== undefined) need('the certificate needs it', 'SLIPWAY_TLS_KEY')
   if (given['SLIPWAY_TLS_KEY'] !== undefined) need('the key needs it', 'SLIPWAY_TLS_CERTIFICATE')
   if (wrong.length > 0 || !parsed.success) {
     throw new Problem({
       code: 'app.settings',
-      what: `reading the app's settings:\n${wrong.map((line) => `  ${line}`).join('\n')}`,
+      what: `invalid app settings:\n${wrong.map((line) => `  ${line}`).join('\n')}`,
       where: 'environment',
-      remedy: 'Set them and start again; docs/how-to tells where each comes from.',
+      remedy: 'Fix these settings and restart the app. The guides in docs/how-to explain where each value comes from.',
       retry: 'never',
     })
   }
@@ -180,7 +183,7 @@ export function readConfig(environment: Readonly<Record<string, string | undefin
   }
 }
 
-/** Every secret among the settings, for the log to keep out. */
+/** Every secret in the settings, for log redaction. */
 export function secretsOf({ github, gitlab, signingKey, tls }: AppConfig): readonly string[] {
   return [
     ...(github ? [github.privateKey, ...github.webhookSecrets] : []),
@@ -192,7 +195,7 @@ export function secretsOf({ github, gitlab, signingKey, tls }: AppConfig): reado
 
 function isRsaKey(pem: string): boolean {
   try {
-    // GitHub's client takes one in a single line, too.
+    // Octokit also accepts a key on one line with escaped newlines.
     return createPrivateKey(pem.replaceAll(String.raw`\n`, '\n')).asymmetricKeyType === 'rsa'
   } catch {
     return false

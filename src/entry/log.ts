@@ -1,11 +1,11 @@
 import { redactor, redactValue } from '../secrets/redact.ts'
 import type { Log } from '../ports/log.ts'
 
-/** Longest text of a field that is logged, and longest line: a longer one is cut, since no reader scrolls through it. */
+/** Longer fields and lines are truncated. */
 const TEXT_CHARACTERS = 4_000
 const LINE_CHARACTERS = 16_000
 
-/** One JSON object per line, every string of it redacted, `secrets` among what is taken out. */
+/** Logs one JSON object per line. Every string is redacted, including the given `secrets`. */
 export function jsonLog(write: (line: string) => void, secrets: Iterable<string> = []): Log {
   const clean = redactor(secrets)
   const at =
@@ -18,7 +18,7 @@ export function jsonLog(write: (line: string) => void, secrets: Iterable<string>
   return { info: at('info'), warn: at('warn'), error: at('error') }
 }
 
-/** Still one JSON object: its texts are cut, and where they are too many, what fits of the line is one text. */
+/** Shortens a line and keeps it valid JSON: truncates its strings, or stores its beginning as one string. */
 function shortLine(head: Readonly<Record<string, unknown>>, line: string): string {
   const cut = JSON.stringify(JSON.parse(line), (_, value: unknown) =>
     typeof value === 'string' && value.length > TEXT_CHARACTERS ? `${value.slice(0, TEXT_CHARACTERS)}…` : value,

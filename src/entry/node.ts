@@ -19,15 +19,15 @@ import { sqliteStore } from '../store/sqlite.ts'
 import type { AppConfig } from './config.ts'
 import { renewedCertificate } from './renewed-certificate.ts'
 
-/** How often the store is swept; forges are asked far less often, see `app/sweep.ts`. */
+/** Interval between sweeps. The forges are polled far less often; see `app/events/sweep.ts`. */
 const SWEEP_MS = 15_000
 
-/** How long running work may take when the process is asked to stop; what is left is found by the next sweep. */
+/** Grace period for running work at shutdown. The next sweep picks up the rest. */
 const STOP_MS = 10_000
 
 const systemClock: Clock = {
   now: () => Date.now(),
-  // Asked to stop is no error for who waits: it ends the wait.
+  // An abort ends the wait without an error.
   sleep: (ms, signal) => sleep(ms, undefined, signal ? { signal } : {}).catch(() => undefined),
 }
 
@@ -38,13 +38,13 @@ const systemRandom: Random = {
 
 export interface BuiltApp {
   readonly app: App
-  /** Ends waits, and leaves to the next start what has not begun. */
+  /** Ends waits and leaves work that has not started to the next start. */
   stopSoon(): void
-  /** Ends waits, finishes what goes on within {@link STOP_MS}, closes the store. */
+  /** Ends waits, gives running work {@link STOP_MS} to finish, and closes the store. */
   close(): Promise<void>
 }
 
-/** Puts the app together over real forges and a SQLite file, without listening: for `serve` and for single commands. */
+/** Wires the app to the real forges and a SQLite file without listening. Used by `serve` and by CLI commands. */
 export async function openApp(config: AppConfig, log: Log, clock: Clock = systemClock): Promise<BuiltApp> {
   const signer = await signerFrom(config.signingKey)
   const forges = new Map<ForgeName, Forge>()
@@ -93,7 +93,7 @@ export async function openApp(config: AppConfig, log: Log, clock: Clock = system
 
 export interface Serving {
   readonly app: App
-  /** Where it listens, with the real port. */
+  /** The listening address, with the actual port. */
   readonly address: { readonly host: string; readonly port: number }
   stop(): Promise<void>
 }
@@ -128,10 +128,10 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
     config.tls && 'setSecureContext' in server ? renewedCertificate(server, config.tls, log) : undefined
   const timer = new AbortController()
   const sweepForEver = async (): Promise<void> => {
-    // Whatever happened while the app was down, its webhooks are lost.
+    // Webhooks sent while the app was down are lost, so the first sweep polls the forges.
     for (let first = true; !timer.signal.aborted; first = false) {
       renewCertificate?.()
-      await sweep(app, { forges: first, replan: first }).catch((error: unknown) => log.error('sweeping', { error }))
+      await sweep(app, { forges: first, replan: first }).catch((error: unknown) => log.error('sweep failed', { error }))
       await sleep(SWEEP_MS, undefined, { signal: timer.signal }).catch(() => undefined)
     }
   }
@@ -148,7 +148,7 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
       const cutOff = sleep(STOP_MS, undefined, { signal: cut.signal })
         .then(() => 'closeAllConnections' in server && server.closeAllConnections())
         .catch(() => undefined)
-      // A sweep that waits for a forge is not waited for: whatever it does is done again by the next one.
+      // Do not wait long for a sweep that is blocked on a forge; the next one repeats its work.
       await Promise.all([closed, Promise.race([sweeping, cutOff])])
       cut.abort()
       await cutOff
@@ -163,9 +163,9 @@ function listenProblem({ host, port }: AppConfig['listen'], cause: unknown): Pro
   return new Problem(
     {
       code: 'app.listen',
-      what: `the app cannot listen at port ${port} of ${host}: ${why}`,
+      what: `cannot listen on port ${port} of ${host}: ${why}`,
       where: 'SLIPWAY_LISTEN',
-      remedy: 'Name an address of this machine and a port that is free, above 1023 for another user than root.',
+      remedy: 'Use an address of this machine and a free port. Ports below 1024 need root.',
       retry: 'never',
     },
     { cause },

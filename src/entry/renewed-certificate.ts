@@ -5,8 +5,8 @@ import type { Log } from '../ports/log.ts'
 import type { AppConfig } from './config.ts'
 
 /**
- * Looks at the files of the app's certificate again with each call, and has the server take them once they have changed:
- * many certificates last for 90 days. What is half written, or no pair, is told once and changes nothing.
+ * Returns a function that reloads the TLS certificate if its files have changed, since many certificates last only 90
+ * days. A partly written or mismatched pair is logged once and ignored.
  */
 export function renewedCertificate(
   server: Pick<Server, 'setSecureContext'>,
@@ -25,13 +25,13 @@ export function renewedCertificate(
       if (next === current) return
       const leaf = new X509Certificate(cert)
       if (!leaf.checkPrivateKey(createPrivateKey(key)))
-        throw new Error(`${files.key} is not the key of ${files.certificate}`)
+        throw new Error(`${files.key} does not match the certificate ${files.certificate}`)
       server.setSecureContext({ cert, key })
       current = next
       told = ''
       log.info('certificate renewed', { until: leaf.validTo })
     } catch (error) {
-      if (String(error) !== told) log.warn('reading the renewed certificate; the old one stays', { error })
+      if (String(error) !== told) log.warn('cannot load the renewed certificate; keeping the current one', { error })
       told = String(error)
     }
   }

@@ -2,7 +2,7 @@ import { Problem } from '../core/model/problem.ts'
 import { sameSshKey } from '../secrets/ssh-key.ts'
 import type { DeployKey } from '../ports/forge.ts'
 
-/** The listed key that has this id and this very public key: an id alone could be somebody else's by now. */
+/** The listed key with this ID and this public key. The ID alone may have been reused for another key. */
 export function heldBy(
   listed: readonly DeployKey[],
   key: { readonly id: string; readonly publicKey: string },
@@ -11,9 +11,8 @@ export function heldBy(
 }
 
 /**
- * Removes what a look finds, and looks again: an answer that was lost may have had its effect, and one that came may
- * not have had it.
- * @throws Problem `forge.deploy-key-stays`, or what the forge says.
+ * Removes a key and verifies that it is gone: a failed request may have taken effect, and a successful one may not.
+ * @throws Problem `forge.deploy-key-stays`, or the API error.
  */
 export async function removed(
   look: () => Promise<DeployKey | undefined>,
@@ -31,8 +30,8 @@ export async function removed(
   if (refusal !== undefined) throw refusal
   throw new Problem({
     code: 'forge.deploy-key-stays',
-    what: `the forge still lists deploy key "${left.title}" after it was removed`,
-    remedy: 'Remove it at the forge by hand; it is looked for again.',
+    what: `the repository still lists deploy key "${left.title}" after its removal`,
+    remedy: 'Delete it in the repository settings. The app checks again automatically.',
     retry: 'later',
   })
 }

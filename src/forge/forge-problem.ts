@@ -1,19 +1,19 @@
 import { Problem } from '../core/model/problem.ts'
 import { redactStart } from '../secrets/redact.ts'
 
-/** What an HTTP client of either forge throws, as far as we look at it. */
+/** The relevant parts of an error from either forge's HTTP client. */
 export interface HttpFailure {
   readonly status: number | undefined
   readonly message: string
-  /** Seconds that the forge asked to wait. */
+  /** Seconds to wait before retrying, as requested by the forge. */
   readonly retryAfter?: number | undefined
 }
 
-/** A forge's refusal or silence as a Problem; `doing` says what was being asked. */
+/** Converts an API or network error to a Problem. `operation` describes the request. */
 export function forgeProblem(forge: string, doing: string, failure: HttpFailure, cause: unknown): Problem {
   const { status, retryAfter } = failure
   const said = redactStart(failure.message, 300)
-  const what = `${doing} at ${forge}: ${status === undefined ? said : `HTTP ${status}, ${said}`}`
+  const what = `${doing} on ${forge}: ${status === undefined ? said : `HTTP ${status}, ${said}`}`
   const options = { cause }
   if (status === 401)
     return new Problem(
@@ -25,7 +25,7 @@ export function forgeProblem(forge: string, doing: string, failure: HttpFailure,
       {
         code: 'forge.rate-limited',
         what,
-        remedy: `Nothing to do: it is asked again${retryAfter === undefined ? '' : ` after ${retryAfter} s`}.`,
+        remedy: `No action is needed: the app retries${retryAfter === undefined ? '' : ` after ${retryAfter} s`}.`,
         retry: 'later',
       },
       options,
@@ -35,7 +35,7 @@ export function forgeProblem(forge: string, doing: string, failure: HttpFailure,
       {
         code: 'forge.forbidden',
         what,
-        remedy: `Give the app this permission at ${forge}; docs/how-to lists what it needs.`,
+        remedy: `Grant the app this permission on ${forge}. The guides in docs/how-to list the required permissions.`,
         retry: 'later',
       },
       options,
@@ -47,8 +47,8 @@ export function forgeProblem(forge: string, doing: string, failure: HttpFailure,
         what,
         remedy:
           forge === 'GitHub'
-            ? 'See that the app is installed on this repository.'
-            : 'See that the user of the access token is a member of this project.',
+            ? 'Check that the app is installed on this repository.'
+            : 'Check that the user of the access token is a member of this project.',
         retry: 'later',
       },
       options,
@@ -58,25 +58,25 @@ export function forgeProblem(forge: string, doing: string, failure: HttpFailure,
       {
         code: 'forge.certificate',
         what,
-        remedy: `See that the certificate of ${forge} is valid; where an authority of your own made it, start the app with NODE_EXTRA_CA_CERTS=FILE, the certificate of that authority.`,
+        remedy: `Check that the certificate of ${forge} is valid. For a private CA, start the app with NODE_EXTRA_CA_CERTS set to the path of the CA certificate.`,
         retry: 'later',
       },
       options,
     )
   if (status === undefined || status >= 500)
     return new Problem(
-      { code: 'forge.unavailable', what, remedy: 'Nothing to do: it is asked again.', retry: 'now' },
+      { code: 'forge.unavailable', what, remedy: 'No action is needed: the app retries.', retry: 'now' },
       options,
     )
-  // A conflict is with something else that goes on at this moment.
+  // A conflict comes from a concurrent operation, so it is transient.
   return new Problem({ code: 'forge.refused', what, retry: status === 409 ? 'later' : 'never' }, options)
 }
 
-/** Tries of a request that changes nothing, and the waits between them. */
+/** Attempts for an idempotent request, and the delays between them. */
 const READ_TRIES = 3
 const READ_WAIT_MS = [200, 1_000] as const
 
-/** Asks again when a read fails in a way that passes. Writes are never repeated here: their callers look first. */
+/** Retries an idempotent request after a transient error. Other writes use {@link ensureExists}. */
 export async function reading<T>(ask: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -89,8 +89,8 @@ export async function reading<T>(ask: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Brings something about once: looks, acts when it is missing, and after a failed act looks again, since the effect may
- * have happened although the answer was lost.
+ * Creates a resource unless it exists. After a transient error it looks the resource up again before it retries,
+ * because the request may have succeeded and only its response been lost.
  */
 export async function ensured<T>(look: () => Promise<T | undefined>, act: () => Promise<T>): Promise<T> {
   const before = await look()

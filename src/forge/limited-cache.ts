@@ -1,6 +1,6 @@
 /**
- * Keeps what a commit or blob id stands for: ids name content, so an entry is never stale, only forgotten. Two callers
- * that ask for one id share one request; a failed request is not kept.
+ * A bounded cache for content-addressed values, which are never stale, only evicted. Concurrent callers share one
+ * request, and failures are not cached.
  */
 export class LimitedCache<T> {
   readonly #entries = new Map<string, Promise<T>>()

@@ -1,4 +1,4 @@
-/** Numbers of this process since it started, for `/metrics`. */
+/** Counters since the process started, for `/metrics`. */
 export interface Counters {
   count(name: CounterName, label?: string): void
   lines(): readonly string[]
@@ -6,11 +6,11 @@ export interface Counters {
 
 const HELP = {
   slipway_webhooks_total: 'Webhooks received, by outcome.',
-  slipway_runner_requests_total: 'Requests of runners, by status.',
+  slipway_runner_requests_total: 'Runner API requests, by HTTP status.',
 } as const
 export type CounterName = keyof typeof HELP
 
-/** Kinds of label values are few and ours; this only keeps a mistake from growing without end. */
+/** Label values are few and internal. This limit only keeps a bug from growing them without bound. */
 const LABELS = 50
 
 export function counters(): Counters {

@@ -12,7 +12,7 @@ import { rawBody } from './raw-body.ts'
 import { runPage } from './run-page.ts'
 import { runnerApi } from './runner-api.ts'
 
-/** GitHub sends nothing larger than 25 MB; GitLab's limits lie below that. */
+/** GitHub caps payloads at 25 MB, and GitLab's limits are lower. */
 const WEBHOOK_BYTES = 26_000_000
 
 const SECURITY_HEADERS: Readonly<Record<string, string>> = {
@@ -23,7 +23,7 @@ const SECURITY_HEADERS: Readonly<Record<string, string>> = {
   'strict-transport-security': 'max-age=31536000',
 }
 
-/** Everything that the app answers, as one runtime-neutral `fetch` handler. */
+/** All of the app's routes as one runtime-neutral `fetch` handler. */
 export function buildHandler(app: App): Hono {
   const counter = counters()
   const handler = new Hono()
@@ -46,14 +46,14 @@ export function buildHandler(app: App): Hono {
   handler.get('/slipway.css', (c) => c.body(PAGE_CSS, 200, { 'content-type': 'text/css; charset=utf-8' }))
   handler.get('/runs/:id', async (c) => {
     const page = await runPage(app, c.req.param('id'))
-    if (!page) return c.text('There is no such run, or it is too long ago.\n', 404)
+    if (!page) return c.text('Run not found. It may have expired.\n', 404)
     return c.html(page, 200, { 'cache-control': 'no-store' })
   })
   handler.get('/healthz', async (c) => {
     try {
       return c.json({ ok: true, time: await app.store.now() }, 200, { 'cache-control': 'no-store' })
     } catch (error) {
-      app.log.error('asking the store for the time', { error })
+      app.log.error('health check failed: cannot read the store', { error })
       return c.json({ ok: false }, 503)
     }
   })
@@ -61,8 +61,8 @@ export function buildHandler(app: App): Hono {
   handler.notFound((c) => c.text('Not found.\n', 404))
   handler.onError((error, c) => {
     if (error instanceof Problem && error.code === 'http.too-large') return c.text(`${error.what}\n`, 413)
-    app.log.error('answering a request', { path: c.req.path, error })
-    return c.text('The app met an error of its own.\n', 500)
+    app.log.error('request failed', { path: c.req.path, error })
+    return c.text('Internal server error.\n', 500)
   })
   return handler
 }
@@ -72,10 +72,10 @@ async function webhook(app: App, counter: Counters, forge: ForgeName, request: R
   const received = await receiveWebhook(app, forge, { headers: Object.fromEntries(request.headers), body })
   counter.count('slipway_webhooks_total', received.outcome)
   if (received.outcome === 'refused') {
-    app.log.warn('webhook refused', { forge, why: received.why })
+    app.log.warn('webhook rejected', { forge, why: received.why })
     return new Response('refused\n', { status: 401 })
   }
-  // Forges switch hooks off that answer with errors, so what is ignored is accepted too.
+  // Forges disable webhooks that return errors, so ignored events are accepted too.
   return new Response(`${received.outcome}\n`, { status: 202 })
 }
 
@@ -92,7 +92,7 @@ async function metrics(app: App, counter: Counters): Promise<string> {
     '# HELP slipway_clusters Clusters, by the state of their newest job.',
     '# TYPE slipway_clusters gauge',
     ...[...states].map(([state, count]) => `slipway_clusters{state="${state}"} ${count}`),
-    '# HELP slipway_inbox Webhooks that are not processed yet.',
+    '# HELP slipway_inbox Webhooks waiting to be processed.',
     '# TYPE slipway_inbox gauge',
     `slipway_inbox ${waiting.length}`,
     '',

@@ -1,9 +1,12 @@
 import { html } from 'hono/html'
 
-/** What stands between the tags of a page; `html` escapes everything else. */
+/** An HTML fragment. `html` escapes every interpolated value that is not one. */
 export type Markup = ReturnType<typeof html>
 
-/** A whole page. Works without script. @param refreshSeconds - How often it is read again; never when left out. */
+/**
+ * A complete page that needs no JavaScript.
+ * @param refreshSeconds - Reload interval; by default the page does not reload.
+ */
 export function page(title: string, body: Markup, refreshSeconds?: number): Markup {
   return html`<!doctype html>
     <html lang="en">
@@ -21,19 +24,19 @@ export function page(title: string, body: Markup, refreshSeconds?: number): Mark
     </html>`
 }
 
-/** For whoever opens the app's address: that it runs, and where its work is seen. Tells nothing of what it knows. */
+/** The public front page. It reveals nothing about clusters or repositories. */
 export function frontPage(): Markup {
   return page(
     'Slipway',
     html`<h1>Slipway</h1>
       <p class="lead">
-        The app runs. It speaks on pull requests: its plans, and how far each run is, are comments there.
+        Slipway is running. It posts plans and run progress as comments on pull requests and merge requests.
       </p>
-      <p>A run has a page of its own, which its comment links to as <em>output</em>.</p>`,
+      <p>Each run also has its own page, linked from its comment.</p>`,
   )
 }
 
-/** Colours carry nothing that the words do not say. */
+/** Colour never carries information that the text lacks. */
 export const PAGE_CSS = `:root {
   color-scheme: light dark;
   --quiet: light-dark(#59636e, #9aa4af);

@@ -2,7 +2,7 @@ import { Problem } from '../core/model/problem.ts'
 
 /**
  * The exact bytes of a request's body.
- * @throws Problem `http.too-large` as soon as more than `limit` bytes came, whatever the length header said.
+ * @throws Problem `http.too-large` as soon as more than `limit` bytes arrive, regardless of `Content-Length`.
  */
 export async function rawBody(request: Request, limit: number): Promise<Uint8Array<ArrayBuffer>> {
   const parts: Uint8Array[] = []

@@ -25,7 +25,7 @@ import {
 } from '../core/model/wire.ts'
 import { rawBody } from './raw-body.ts'
 
-/** Facts of 1,000 machines and 200 events with 200,000 characters of output both fit; nothing honest is larger. */
+/** Fits the facts of 1,000 machines, or 200 events with 200,000 characters of output. No valid request is larger. */
 const BODY_BYTES = 8_000_000
 
 const STATUS: Readonly<Record<string, 400 | 401 | 403 | 404 | 409 | 413 | 502>> = {
@@ -39,7 +39,7 @@ const STATUS: Readonly<Record<string, 400 | 401 | 403 | 404 | 409 | 413 | 502>> 
   'http.no-such-path': 404,
 }
 
-/** What enrolled runners ask. Every answer to a signed request is signed and bound to that request's nonce. */
+/** The runner API. Every response to a signed request is signed and bound to that request's nonce. */
 export function runnerApi(app: App): Hono {
   const api = new Hono()
 
@@ -49,8 +49,8 @@ export function runnerApi(app: App): Hono {
       if (token === undefined) {
         throw new Problem({
           code: 'token.refused',
-          what: 'enrolling needs a one-time token in the authorization header',
-          remedy: "Make one on the app's host: slipway token create",
+          what: 'enrolment needs a one-time token in the Authorization header',
+          remedy: "Create one on the app's host: slipway token create",
           retry: 'never',
         })
       }
@@ -60,7 +60,7 @@ export function runnerApi(app: App): Hono {
   api.post('/poll', (c) => signed(app, c, PollRequest, (runner, request) => poll(app, runner, request)))
   api.post('/facts', (c) =>
     signed(app, c, FactsUpload, async (runner, { repository, facts }) => {
-      // Wire and core say the same; an absent member and an `undefined` one are the same in JSON.
+      // The wire and core types differ only in absent versus `undefined` fields, which JSON does not distinguish.
       await uploadFacts(app, runner, repository, facts as Facts)
       return {}
     }),
@@ -81,7 +81,11 @@ export function runnerApi(app: App): Hono {
   api.all('*', (c) =>
     answered(app, c, () =>
       Promise.reject(
-        new Problem({ code: 'http.no-such-path', what: `there is no ${c.req.method} ${c.req.path}`, retry: 'never' }),
+        new Problem({
+          code: 'http.no-such-path',
+          what: `no such route: ${c.req.method} ${c.req.path}`,
+          retry: 'never',
+        }),
       ),
     ),
   )
@@ -117,7 +121,7 @@ async function answered(app: App, c: Context, work: () => Promise<unknown>): Pro
   } catch (error) {
     const problem = problemResponse(error)
     status = error instanceof Problem ? (STATUS[problem.code] ?? (problem.retry === 'never' ? 400 : 503)) : 500
-    if (!(error instanceof Problem)) app.log.error('answering a runner', { path: c.req.path, error })
+    if (!(error instanceof Problem)) app.log.error('runner request failed', { path: c.req.path, error })
     value = { problem }
   }
   const body = JSON.stringify(value)
@@ -130,7 +134,7 @@ async function answered(app: App, c: Context, work: () => Promise<unknown>): Pro
   return c.body(body, status, headers)
 }
 
-/** @throws Problem `wire.malformed` that names the first places where the body is not what the wire says. */
+/** @throws Problem `wire.malformed` that lists the first fields that fail the schema. */
 function parse<S extends z.ZodType>(schema: S, body: Uint8Array): z.infer<S> {
   let value: unknown
   try {
@@ -144,7 +148,7 @@ function parse<S extends z.ZodType>(schema: S, body: Uint8Array): z.infer<S> {
   throw new Problem({
     code: 'wire.malformed',
     what: `the request body does not follow the wire protocol: ${places.join('; ')}`.slice(0, 1_000),
-    remedy: 'Run the same release of app and runner, or releases next to each other.',
+    remedy: 'Run the same or adjacent releases of the app and the runner.',
     retry: 'never',
   })
 }

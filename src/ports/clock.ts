@@ -1,4 +1,4 @@
-/** The time of this process. Leases use the store's clock instead. */
+/** The process clock. Leases use the store's clock instead. */
 export interface Clock {
   /** Milliseconds since the epoch. */
   now(): number

@@ -3,21 +3,21 @@ import type { Repository } from '../core/spec/cluster-spec.ts'
 
 export type ForgeName = 'github' | 'gitlab' | 'local'
 
-/** A repository at a forge. The id is the forge's numeric one as text: names can be transferred and re-registered. */
+/** Identifies a repository by the forge's numeric ID, because names can be transferred and re-registered. */
 export interface RepoRef {
   readonly forge: ForgeName
   readonly id: string
 }
 
 export interface RepoInfo extends RepoRef {
-  /** `owner/name` for people. */
+  /** `owner/name`, for display. */
   readonly fullName: string
   readonly webUrl: string
   readonly defaultBranch: string
   readonly git: Repository
 }
 
-/** Text of one pull or merge request as it is now; always re-read, never taken from a webhook. */
+/** The current state of a pull request or merge request. Always read from the API, never from a webhook. */
 export interface PullRequest {
   readonly repo: RepoRef
   readonly number: number
@@ -26,13 +26,13 @@ export interface PullRequest {
   readonly state: 'open' | 'closed' | 'merged'
   readonly draft: boolean
   readonly baseBranch: string
-  /** A commit of that branch from before the merge; absent where the forge does not tell. */
+  /** A commit on the base branch from before the merge, if the forge reports one. */
   readonly baseCommit?: string
   readonly headBranch: string
   readonly head: string
   /** Commit of the merge on the base branch, when merged. */
   readonly mergeCommit?: string
-  /** From another repository (or one that is gone): planned from text only. */
+  /** The head is in another repository, or in a deleted one. Such a request is planned without facts. */
   readonly fork: boolean
   readonly webUrl: string
 }
@@ -55,7 +55,7 @@ export interface Check {
   readonly summary: string
   readonly detailsUrl?: string
   readonly annotations: readonly FileProblem[]
-  /** Which word asked for it again: written anew, it may say what it said before. */
+  /** ID of the delivery that requested a re-run. It forces a write even if the result is unchanged. */
   readonly asked?: string
 }
 
@@ -67,7 +67,7 @@ export interface DeployKey {
   /** `ssh-ed25519 AAAA…` or `ssh-rsa AAAA…`, without comment. */
   readonly publicKey: string
   readonly readOnly: boolean
-  /** UTC, ISO 8601; absent where the forge does not tell. */
+  /** UTC, ISO 8601, if the forge reports it. */
   readonly createdAt?: string
 }
 
@@ -79,19 +79,19 @@ export interface PullRequestComment {
   readonly edited: boolean
 }
 
-/** A comment as a listing has it: on which pull, and when it was written (UTC, ISO 8601). */
+/** A comment with its pull request number and creation time (UTC, ISO 8601). */
 export interface ListedComment extends PullRequestComment {
   readonly number: number
   readonly writtenAt: string
 }
 
-/** Something a webhook hints at. State is re-read from the API before anything is decided. */
+/** A hint from a webhook. State is read again from the API before any decision. */
 export type ForgeEvent = { readonly repo: RepoRef; readonly delivery: string } & (
   | { readonly kind: 'pull-changed'; readonly number: number }
   | { readonly kind: 'comment-added'; readonly number: number; readonly commentId: string }
   | { readonly kind: 'branch-pushed'; readonly branch: string; readonly commit: string }
   | { readonly kind: 'check-rerequested'; readonly commit: string; readonly number?: number }
-  /** A merge queue made a commit of pulls, and waits for its checks before the branch moves there. */
+  /** A merge queue created a commit and waits for its checks before advancing the branch. */
   | { readonly kind: 'merge-queued'; readonly branch: string; readonly commit: string }
   | { readonly kind: 'ping' }
 )
@@ -102,10 +102,10 @@ export interface WebhookRequest {
   readonly body: Uint8Array
 }
 
-/** Reading what the repository and its pulls hold. */
+/** Read access to repositories and their pull requests. */
 export interface ForgeReader {
   readonly name: ForgeName
-  /** Repositories that the app was given. At most 1,000. */
+  /** The repositories that the app can access, at most 1,000. */
   repositories(): Promise<readonly RepoInfo[]>
   repository(repo: RepoRef): Promise<RepoInfo>
   /** Commit at the tip of a branch; `undefined` when there is no such branch. */
@@ -114,38 +114,35 @@ export interface ForgeReader {
   listFiles(repo: RepoRef, commit: string, prefix: string): Promise<ReadonlyMap<string, string>>
   /** Text files at `commit`; a path that does not exist is absent from the map, not an error. */
   readFiles(repo: RepoRef, commit: string, paths: readonly string[]): Promise<ReadonlyMap<string, string>>
-  /** The commit where two histories parted; `undefined` when they have nothing in common, or one is gone. */
+  /** The merge base of two commits; `undefined` if they are unrelated or one no longer exists. */
   mergeBase(repo: RepoRef, a: string, b: string): Promise<string | undefined>
-  /**
-   * Commits that wait for their checks in the merge queue of a branch, as many as one answer tells. Only where a forge has
-   * such queues: GitHub.
-   */
+  /** Commits awaiting checks in a branch's merge queue (first page only). Only GitHub implements this. */
   mergeQueue?(repo: RepoRef, branch: string): Promise<readonly string[]>
-  /** Paths that `head` added or changed since it parted from `base`, in order; what it removed is left out. */
+  /** Sorted paths that `head` added or modified since its merge base with `base`. Deletions are omitted. */
   changedFiles(repo: RepoRef, base: string, head: string): Promise<readonly string[]>
   pull(repo: RepoRef, number: number): Promise<PullRequest | undefined>
   openPulls(repo: RepoRef): Promise<readonly PullRequest[]>
-  /** Numbers of the pulls that were merged at or after an instant, in order: of the 100 that changed last. */
+  /** Sorted numbers of the pull requests merged at or after `since`, among the 100 most recently updated. */
   mergedSince(repo: RepoRef, since: string): Promise<readonly number[]>
   comment(repo: RepoRef, number: number, commentId: string): Promise<PullRequestComment | undefined>
-  /** Comments on pulls that were written at or after an instant, whatever became of the pull: about 1,000 at most. */
+  /** Comments created at or after `since` on pull requests in any state, up to about 1,000. */
   commentsSince(repo: RepoRef, since: string): Promise<readonly ListedComment[]>
-  /** Right of a person at this moment; unknown people and errors that mean "no" give `none`. */
+  /** A user's current permission. An unknown user or a non-member has `none`. */
   permission(repo: RepoRef, login: string): Promise<Permission>
 }
 
-/** Showing people what is going on. */
+/** Publishes comments, checks, deployments and commits. */
 export interface ForgePublisher {
-  /** Longest comment in characters that the forge takes, with headroom kept. */
+  /** Maximum comment length in characters, with some headroom below the forge's limit. */
   readonly commentLimit: number
   /**
-   * Keeps one comment per topic: creates it, edits it, or does nothing when the text is already there. The comment is
-   * found by its hidden marker and our own author id; returns its web address.
+   * Creates or updates the one comment for a topic, found by its hidden marker and the app's author ID.
+   * @returns The comment's URL.
    */
   upsertComment(repo: RepoRef, number: number, topic: Topic, markdown: string): Promise<string>
   /** One check per name and commit: GitHub check run with annotations; GitLab commit status and discussions on lines. */
   upsertCheck(repo: RepoRef, number: number | undefined, check: Check): Promise<void>
-  /** The deployment of a cluster (environment `slipway/<cluster>`) at a commit, created or moved on. */
+  /** Creates or updates a cluster's deployment (environment `slipway/<cluster>`) for a commit. */
   deployment(
     repo: RepoRef,
     input: {
@@ -157,8 +154,8 @@ export interface ForgePublisher {
     },
   ): Promise<void>
   /**
-   * Commits files onto a branch on top of `expectedHead`; `null` deletes. Returns the new commit, or `undefined` when
-   * the branch had moved on.
+   * Commits files to a branch on top of `expectedHead`; `null` deletes a file.
+   * @returns The new commit, or `undefined` if the branch has moved.
    */
   commitFiles(
     repo: RepoRef,
@@ -167,16 +164,16 @@ export interface ForgePublisher {
     files: ReadonlyMap<string, string | null>,
     message: string,
   ): Promise<string | undefined>
-  /** Opens a pull from a branch of the repository, or returns the open one from that branch. */
+  /** Opens a pull request from a branch, or returns the one that is already open for it. */
   openPull(
     repo: RepoRef,
     input: { readonly branch: string; readonly base: string; readonly title: string; readonly body: string },
   ): Promise<PullRequest>
-  /** Makes a branch at a commit; harmless when it is there already at that commit. */
+  /** Creates a branch. Does nothing if it already exists at that commit. */
   createBranch(repo: RepoRef, branch: string, commit: string): Promise<void>
 }
 
-/** The credential by which a forge knows this app: its name and dates, never the credential. */
+/** Metadata of the app's own access token. Never holds the token itself. */
 export interface AppToken {
   readonly name: string
   /** UTC, ISO 8601. */
@@ -184,23 +181,22 @@ export interface AppToken {
   readonly expiresAt?: string
 }
 
-/** Deploy keys: public halves only. */
+/** Manages public deploy keys. */
 export interface ForgeKeys {
-  /** Takes a public key for one repository only: GitHub. */
+  /** A public key can be registered on only one repository, as on GitHub. */
   readonly keysAreForOne?: true
-  /** Where that credential is one that expires: GitLab. `undefined` when the forge does not tell. */
+  /** Metadata of the app's token on forges where it expires (GitLab); `undefined` if unavailable. */
   ownToken?(): Promise<AppToken | undefined>
   deployKeys(repo: RepoRef): Promise<readonly DeployKey[]>
   /**
-   * Registers a public key read-only if its blob is not there yet, and returns the registered key.
-   * @throws Problem `forge.deploy-key-elsewhere` when the forge has it on another repository.
+   * Registers a public key as read-only unless it is already registered.
+   * @throws Problem `forge.deploy-key-elsewhere` if another repository has the key.
    */
   registerDeployKey(repo: RepoRef, title: string, publicKey: string): Promise<DeployKey>
   /**
-   * Removes a key from this repository by its id, if that id still holds this very public key, and looks whether it is
-   * gone. Other keys are never touched.
-   * @returns `absent` when the repository had no such key (any more).
-   * @throws Problem `forge.deploy-key-stays` when the forge still lists it afterwards.
+   * Removes a deploy key if its ID still refers to this public key, then verifies the removal.
+   * @returns `absent` if the repository had no such key.
+   * @throws Problem `forge.deploy-key-stays` if the key is still listed afterwards.
    */
   removeDeployKey(
     repo: RepoRef,
@@ -208,11 +204,11 @@ export interface ForgeKeys {
   ): Promise<'removed' | 'absent'>
 }
 
-/** Webhooks of the forge: who sent this, and what does it hint at. */
+/** Authenticates and parses webhooks. */
 export interface ForgeWebhooks {
   /**
-   * Checks the sender over the raw bytes in constant time and reads the event.
-   * @returns `refused` when the signature is wrong or missing, `ignored` for events that mean nothing to us.
+   * Verifies the signature over the raw bytes in constant time and parses the event.
+   * @returns `refused` if the signature is wrong or missing, `ignored` for irrelevant events.
    */
   receive(
     request: WebhookRequest,

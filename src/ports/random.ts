@@ -1,4 +1,4 @@
-/** Unpredictable bytes, and ids made of them. */
+/** A source of cryptographically secure random bytes and IDs. */
 export interface Random {
   bytes(length: number): Uint8Array
   /** URL-safe, at least 120 bits. */

@@ -13,8 +13,8 @@ export interface Stored<T> {
 export interface Store {
   get<T>(key: string): Promise<Stored<T> | undefined>
   /**
-   * Writes when the stored version is the expected one (`undefined`: when there is no document) and returns the new
-   * version; returns `undefined` without effect when somebody else was first.
+   * Compare-and-swap: writes if the stored version is `expected` (`undefined`: the document must not exist).
+   * @returns The new version, or `undefined` on a conflict.
    */
   put(
     key: string,
@@ -22,10 +22,10 @@ export interface Store {
     expected: string | undefined,
     options?: { readonly expiresAt?: string },
   ): Promise<string | undefined>
-  /** Deletes when the version is the expected one; says whether it did. */
+  /** Deletes the document if its version is `expected`. Returns true if it did. */
   delete(key: string, expected: string): Promise<boolean>
   /** Documents whose key starts with `prefix`, in key order, at most `limit` (1 to 1,000), after key `after`. */
   list<T>(prefix: string, options?: { readonly limit?: number; readonly after?: string }): Promise<readonly Stored<T>[]>
-  /** The store's own clock, UTC ISO 8601 with milliseconds: the one that leases and expiry use. */
+  /** The store's clock, which leases and expiry use. UTC, ISO 8601 with milliseconds. */
   now(): Promise<string>
 }

@@ -1,12 +1,12 @@
 import { Problem } from '../core/model/problem.ts'
 
-/** Longest key in characters; ours stay below 200. Postgres and D1 index keys of this length without trouble. */
+/** Maximum key length; the app's keys stay below 200. Postgres and D1 can index keys of this length. */
 const KEY_LIMIT = 512
 
-/** Largest document in characters of JSON: D1 takes 2 MB a row, and bytes outnumber characters a little. */
+/** Maximum JSON length. D1 allows 2 MB per row, and some characters take more than one byte. */
 const VALUE_LIMIT = 1_800_000
 
-/** Most documents one listing returns. */
+/** Maximum documents per listing. */
 const LIST_LIMIT = 1_000
 
 const KEY = /^[!-~]+$/
@@ -30,8 +30,8 @@ export function toText(key: string, value: unknown): string {
   if (text.length > VALUE_LIMIT) {
     throw new Problem({
       code: 'store.document-too-large',
-      what: `storing ${key}: ${text.length} characters, at most ${VALUE_LIMIT} are kept in one document`,
-      remedy: 'Split the cluster, or report this with the number of its machines.',
+      what: `cannot store ${key}: it has ${text.length} characters, but the limit is ${VALUE_LIMIT}`,
+      remedy: 'Split the cluster, or file a bug report with its number of machines.',
       retry: 'never',
     })
   }
@@ -40,7 +40,7 @@ export function toText(key: string, value: unknown): string {
 
 export function checkExpiry(expiresAt: string | undefined): string | null {
   if (expiresAt === undefined) return null
-  if (!INSTANT.test(expiresAt)) throw new TypeError(`store: ${JSON.stringify(expiresAt)} is not an instant`)
+  if (!INSTANT.test(expiresAt)) throw new TypeError(`store: ${JSON.stringify(expiresAt)} is not a timestamp`)
   return expiresAt
 }
 

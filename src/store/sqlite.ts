@@ -10,13 +10,13 @@ import { checkExpiry, checkKey, checkLimit, checkPrefix, toText } from './docume
 /** How long a writer waits for another process's write; one takes well under 10 ms. */
 const BUSY_TIMEOUT_MS = 5_000
 
-/** Writes between two removals of expired documents: often enough to keep the file small, too rare to be noticed. */
+/** Writes between purges of expired documents: often enough to keep the file small, rarely enough to cost little. */
 const WRITES_BETWEEN_PURGES = 500
 
-/** Most expired documents removed at once, so that no request waits for a long clean-up. */
+/** Maximum documents per purge, so that no request waits long for one. */
 const PURGE_LIMIT = 1_000
 
-/** Attempts to switch to write-ahead logging, which can be refused while another process opens the same new file. */
+/** Attempts to enable write-ahead logging, which can fail while another process opens the same new file. */
 const WAL_ATTEMPTS = 20
 
 const NOW = `strftime('%Y-%m-%dT%H:%M:%fZ', 'now')`
@@ -33,8 +33,8 @@ function opened(path: string): DatabaseSync {
     throw new Problem(
       {
         code: 'store.open',
-        what: `opening the database ${path}`,
-        remedy: `Its folder has to be there and belong to the user that runs the app: sudo install -d -m 700 -o USER ${dirname(path)}`,
+        what: `cannot open the database ${path}`,
+        remedy: `Its directory must exist and belong to the user that runs the app: sudo install -d -m 700 -o USER ${dirname(path)}`,
         retry: 'never',
       },
       { cause },
@@ -43,9 +43,9 @@ function opened(path: string): DatabaseSync {
 }
 
 /**
- * Documents in one SQLite file, shared by any number of processes on one machine. Every write is a single statement
- * that names the version it replaces, and is on disk when it returns.
- * @param path - The file, made with mode 0600 when absent; `:memory:` for a private one.
+ * Stores documents in one SQLite file, which any number of processes on one machine may share. Every write is a single
+ * conditional statement and is durable when it returns.
+ * @param path - The file, created with mode 0600 if missing, or `:memory:`.
  * @throws Problem `format.too-new`, before anything is written.
  */
 export function sqliteStore(path: string): SqliteStore {

@@ -6,21 +6,21 @@ import { type CommentsReadDocument, keys } from '../state/documents.ts'
 import { HANDLING_MS } from './receive-webhook.ts'
 import { runCommand } from './run-command.ts'
 
-/** As long as a command is tried again when the forge does not answer; nobody expects an older one to be obeyed. */
+/** Matches the retry period of a webhook delivery. No user expects an older command to run. */
 const LATE_MS = 2 * 3_600_000
 
-/** The clocks of forge and app may differ by this much. What is read twice is carried out once. */
+/** Allowed clock skew between the forge and the app. A comment that is read twice runs once. */
 const OVERLAP_MS = 300_000
 
 /**
- * Carries out commands whose webhook never came: no forge sends a comment again by itself, and GitLab stops calling an
- * app that was away.
+ * Runs comment commands whose webhook never arrived. Neither forge redelivers automatically, and GitLab disables a
+ * webhook that keeps failing.
  */
 export async function runMissedCommands(app: App, repo: RepoRef): Promise<void> {
   const now = await app.store.now()
   const key = keys.commentsRead(repo)
   const read = (await app.store.get<CommentsReadDocument>(key))?.value
-  // Younger ones are on their way.
+  // Newer comments may still be delivered by webhook.
   const until = after(now, -HANDLING_MS)
   if (read !== undefined) {
     const since = [after(read.until, -OVERLAP_MS), after(now, -LATE_MS)].sort().at(-1)!
@@ -30,12 +30,12 @@ export async function runMissedCommands(app: App, repo: RepoRef): Promise<void> 
       .sort((a, b) => (a.writtenAt < b.writtenAt ? -1 : 1))
     let failed = false
     for (const { number, id, writtenAt } of comments)
-      // One that cannot be carried out must not keep a later one waiting.
+      // A failed command must not block later ones.
       await runCommand(app, repo, number, id, writtenAt).catch((error: unknown) => {
         failed = true
-        app.log.warn('carrying out a command that no webhook told of', { repo: repo.id, number, error })
+        app.log.warn('failed to run a missed command', { repo: repo.id, number, error })
       })
-    // The next sweep looks from the same moment.
+    // Keep the cursor, so that the next sweep retries.
     if (failed) return
   }
   await updateDocument<CommentsReadDocument>(app.store, key, () => ({ until }))

@@ -9,15 +9,15 @@ import { syncPullRequest } from '../pull-requests/sync-pull-request.ts'
 import { planMergeQueueCommit, replanMergeQueueCommit } from '../pull-requests/plan-merge-queue.ts'
 import { runCommand } from './run-command.ts'
 
-/** Attempts at one delivery, with waits from half a minute to half an hour between them: about two hours in all. */
+/** Attempts per delivery, with backoff from 30 seconds to 30 minutes: about two hours in total. */
 const ATTEMPTS = 8
 const FIRST_WAIT_MS = 30_000
 const LONGEST_WAIT_MS = 1_800_000
 
-/** How long a processed delivery is remembered: GitHub lets people send one again for three days, GitLab for seven. */
+/** How long a processed delivery is stored. Users can redeliver for three days on GitHub and seven on GitLab. */
 const REMEMBER_MS = 8 * 24 * 3_600_000
 
-/** Does what a recorded webhook hints at. Safe to repeat: state is read from the forge, the payload only says where. */
+/** Processes a stored webhook. Idempotent: the payload only says what to read from the forge. */
 export async function processDelivery(app: App, key: string): Promise<void> {
   const stored = await app.store.get<InboxDocument>(key)
   if (!stored) return
@@ -28,7 +28,11 @@ export async function processDelivery(app: App, key: string): Promise<void> {
     await actOn(app, event, receivedAt)
   } catch (error) {
     const final = attempts + 1 >= ATTEMPTS || (error instanceof Problem && error.retry === 'never')
-    app.log[final ? 'error' : 'warn']('processing a delivery', { delivery: event.delivery, kind: event.kind, error })
+    app.log[final ? 'error' : 'warn']('failed to process a delivery', {
+      delivery: event.delivery,
+      kind: event.kind,
+      error,
+    })
     if (!final) {
       const waitMs = Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** attempts)
       const again: InboxDocument = { ...stored.value, attempts: attempts + 1, notBefore: after(now, waitMs) }
@@ -45,8 +49,8 @@ export async function processDelivery(app: App, key: string): Promise<void> {
 }
 
 /**
- * GitHub takes a check for unfinished from when somebody asks for it again until it is written, whatever it says. Of a pull
- * from a fork it names the commit only, as of one that a merge queue made.
+ * GitHub shows a re-requested check as pending until it is written again, even with the same result. For a fork or a
+ * merge queue commit, the event names only the commit.
  */
 async function checkAgain(
   app: App,

@@ -3,7 +3,7 @@ import { after, type App } from '../app.ts'
 import { type DeliveryDocument, type InboxDocument, keys } from '../state/documents.ts'
 import { processDelivery } from './process-delivery.ts'
 
-/** How long the request that received a webhook is left to process it before the sweep takes over. */
+/** How long the receiving request has to process a webhook before the sweep takes over. */
 export const HANDLING_MS = 60_000
 
 export type Received =
@@ -13,8 +13,8 @@ export type Received =
   | { readonly outcome: 'recorded' }
 
 /**
- * Checks who sent a webhook, writes down what it hints at exactly once, and leaves the work for after the answer.
- * Nothing but the hint is kept of the payload.
+ * Authenticates a webhook, stores its event exactly once and defers processing until after the response. The rest of
+ * the payload is discarded.
  */
 export async function receiveWebhook(app: App, name: ForgeName, request: WebhookRequest): Promise<Received> {
   const forge: Forge | undefined = app.forges.get(name)

@@ -8,6 +8,7 @@ import { readPolicy } from '../repository/policy.ts'
 import type { Instant } from '../../core/model/facts.ts'
 import type { Permission, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
+import { requestTerm } from '../forge-terms.ts'
 import { updateDocument } from '../state/update-document.ts'
 import {
   type Approval,
@@ -23,16 +24,17 @@ import { syncPullRequest } from '../pull-requests/sync-pull-request.ts'
 import { destroysCluster, policyBefore } from '../jobs/evaluate-policy.ts'
 import { schedulePublish } from '../publish/publish.ts'
 import { revokeKeys, rotateComponent, rotateKeys, rotateSecrets } from '../rotation/commands.ts'
-import { AWAITING_FACTS, reconcileCluster } from '../jobs/reconcile-cluster.ts'
+import { AWAITING_FACTS } from '../jobs/plan-job.ts'
+import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 
-/** GitLab tells of a changed comment and of one that somebody reacted to in the same way. */
+/** GitLab reports an edit and an emoji reaction in the same way. */
 const EDITED =
-  'That comment was changed after it was written, or somebody reacted to it, so it is not carried out. Please write it again.'
+  'That comment was edited or received a reaction, so its command was not run. Post the command in a new comment.'
 
 /**
- * Does what a comment asks, once, if its author may at this moment. Comments that were edited, and those of bots, never
- * act: their text may be somebody else's. Who may is told so of an edited one.
- * @param receivedAt - When the comment was told of; what was stopped after that is not started by it.
+ * Runs a comment's commands once, if its author currently has permission. Edited comments and comments by bots never
+ * run, because their text may be another user's. An authorized author is told that an edited comment was ignored.
+ * @param receivedAt - When the comment was received. It does not restart a job that was cancelled later.
  */
 export async function runCommand(
   app: App,
@@ -51,16 +53,20 @@ export async function runCommand(
   if (commands.length === 0) return
   const person = await forge.permission(repo, comment.author)
   if (person.bot || (person.level !== 'write' && person.level !== 'admin')) {
-    // Readers get no answer, so that nobody can make the app talk.
-    app.log.info('a command from somebody without write permission', { repo: repo.id, number, level: person.level })
+    // Do not reply, so that unauthorized users cannot make the app post comments.
+    app.log.info('ignored a command from a user without write permission', {
+      repo: repo.id,
+      number,
+      level: person.level,
+    })
     return
   }
 
-  // The command may be the first that is heard of its pull.
+  // The command may be the first event for its pull request.
   const pullKey = keys.pull(repo, number)
   if ((await app.store.get(pullKey)) === undefined) await syncPullRequest(app, repo, number)
   if ((await app.store.get(pullKey)) === undefined) {
-    app.log.info('a command on a pull that is not followed', { repo: repo.id, number })
+    app.log.info('ignored a command on an untracked pull request', { repo: repo.id, number })
     return
   }
 
@@ -78,9 +84,9 @@ export async function runCommand(
   for (const command of comment.edited ? [] : left) {
     const rules = ['apply', 'cancel', 'destroy', 'rotate', 'revoke'].includes(command.kind)
     if (rules && !(policy && mayApply(policy, comment.author, person.level))) {
-      answers.push(`The policy does not let ${inlineCode(comment.author)} do that.`)
+      answers.push(`The policy does not allow ${inlineCode(comment.author)} to run that command.`)
     } else answers.push((await carryOut(app, repo, command, said)).join('\n\n'))
-    // What fails after this is tried again without it.
+    // Record progress, so that a retry skips this command.
     await note(answers)
   }
   const now = await app.store.now()
@@ -103,7 +109,7 @@ async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): 
   const { author, pull: number } = said
   if (command.kind === 'unknown') {
     return [
-      '`/slipway` knows `plan`, `apply`, `status`, `cancel` and `rotate keys|secrets|credentials`, each with names of clusters or without, and `destroy` and `revoke keys` with the name of one.',
+      'Unknown command. `/slipway` accepts `plan`, `apply`, `status`, `cancel` and `rotate keys|secrets|credentials` with optional cluster names, and `destroy` and `revoke keys` with one cluster name.',
     ]
   }
   if (command.kind === 'revoke') return [await revokeKeys(app, repo, number, command, author)]
@@ -115,7 +121,7 @@ async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): 
   const touched = Object.keys(pull?.clusters ?? {})
   const named = command.kind === 'destroy' ? [command.cluster] : command.clusters
   const names = named.length > 0 ? named : touched
-  if (names.length === 0) return ['This pull touches no cluster; name one.']
+  if (names.length === 0) return [`This ${requestTerm(repo)} changes no cluster. Add a cluster name to the command.`]
   const answers: string[] = []
   if (command.kind === 'rotate') {
     if (command.what === 'credentials') {
@@ -132,7 +138,7 @@ async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): 
     if (!cluster?.wanted || cluster.orphaned) {
       answers.push(
         pull?.state === 'open'
-          ? `${inlineCode(name)}: nothing of it is merged yet. Merge this pull to run its plan.`
+          ? `${inlineCode(name)}: is not merged yet. Merge this ${requestTerm(repo)} to run its plan.`
           : `${inlineCode(name)}: there is no such cluster on the default branch.`,
       )
       continue
@@ -142,7 +148,7 @@ async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): 
   return answers
 }
 
-/** Who said something, with which right on the forge, when it was told of, on which pull and under which policy. */
+/** A command's author and permission, when and where it was received, and the policy in force. */
 interface Said {
   readonly author: string
   readonly level: Permission['level']
@@ -161,7 +167,7 @@ async function act(
   const state = stored?.value.job.state
   switch (kind) {
     case 'status':
-      if (!stored) return 'nothing was asked of it yet.'
+      if (!stored) return 'has no job yet.'
       return stored.value.job.state === 'running' && stored.value.job.leaseUntil <= (await app.store.now())
         ? runningAlready(stored.value.job, await app.store.now())
         : describe(stored.value)
@@ -174,8 +180,8 @@ async function act(
     case 'apply':
     case 'destroy':
       if (stoppedSince(cluster, said.receivedAt, await app.store.now()))
-        return 'was stopped by somebody after you wrote that, so it is not started. Comment it again if it shall go on.'
-      if (state === 'queued') return 'is queued already.'
+        return 'was cancelled after your comment, so it was not started. Comment again to start it.'
+      if (state === 'queued') return 'is already queued.'
       if (stored?.value.job.state === 'running') return runningAlready(stored.value.job, await app.store.now())
       return apply(app, cluster, stored?.value, said, kind)
     default:
@@ -183,21 +189,21 @@ async function act(
   }
 }
 
-/** Whether somebody said to stop after this was received; what a clock that was ahead has noted does not count. */
+/** True if a cancel command arrived after this one. Future timestamps from a skewed clock are ignored. */
 function stoppedSince({ cancelledAt }: ClusterDocument, receivedAt: Instant, now: Instant): boolean {
   return cancelledAt !== undefined && receivedAt < cancelledAt && cancelledAt <= now
 }
 
 function runningAlready(job: Extract<Job, { state: 'running' }>, now: Instant): string {
   const since = offlineSince(job, Date.parse(now))
-  if (since === undefined) return 'is running already.'
+  if (since === undefined) return 'is already running.'
   const runner = inlineCode(job.runner)
-  return `is with runner ${runner}, of which there was no word since ${formatTime(since, Date.parse(now))}. Start that runner again, or \`/slipway cancel\` and then \`/slipway apply\`.`
+  return `is assigned to runner ${runner}, which has been offline since ${formatTime(since, Date.parse(now))}. Restart that runner, or comment \`/slipway cancel\` and then \`/slipway apply\`.`
 }
 
 /**
- * Approves exactly the plan that waits, or asks to go on with what stopped, which approves no more than what was going
- * on. Never anything that is not merged, nor the plan of another pull than the one under which it was said.
+ * Approves exactly the waiting plan, or resumes a stopped job without approving more than its plan. Never approves an
+ * unmerged change or another pull request's plan.
  */
 async function apply(
   app: App,
@@ -209,19 +215,19 @@ async function apply(
   const waits = stored?.job.state === 'waiting'
   const ends = stored?.plan !== undefined && destroysCluster(stored.plan)
   if (word === 'destroy' && !ends)
-    return 'is not to be destroyed. Merge a pull that says `lifecycle: destroy` in its file first.'
+    return 'is not marked for destruction. Merge `lifecycle: destroy` into its cluster file first.'
   if (stored?.job.state === 'succeeded' && stored.asked === cluster.wanted?.asked)
-    return 'has nothing left to do as far as is known; `/slipway plan` looks again.'
+    return 'is up to date as of the last facts. Comment `/slipway plan` to refresh them.'
   const from = stored?.plan && stored.job.order.pull
   if (from !== undefined && from !== pull)
-    return `the plan is that of ${pullRequestPrefix(cluster.repo.forge)}${from}, so nothing was started: read it there, and comment \`/slipway ${ends ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
+    return `the plan belongs to ${pullRequestPrefix(cluster.repo.forge)}${from}, so nothing was started. Review it and comment \`/slipway ${ends ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
   if (waits && stored.plan !== undefined && receivedAt < stored.since && !(await neverShown(app, stored, receivedAt)))
-    return 'has another plan since you wrote that, so nothing was started: read it, and comment again.'
+    return 'the plan changed after your comment, so nothing was started. Review it and comment again.'
   if (word === 'apply' && waits && ends)
-    return `this plan is the end of the cluster: who wants that comments \`/slipway destroy ${cluster.cluster}\`.`
+    return `this plan destroys the cluster. To approve it, comment \`/slipway destroy ${cluster.cluster}\`.`
   const before = cluster.wanted && policy && policyBefore(cluster.wanted, policy)
   if (before && !mayApply(before, login, level))
-    return `the policy from before this merge, which brought another, does not let ${inlineCode(login)} do that.`
+    return `this merge changed the policy, and the previous policy does not allow ${inlineCode(login)} to run that command.`
   const at = await app.store.now()
   await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (now) => {
     if (!now?.wanted || now.job !== cluster.job || now.cancelledAt !== cluster.cancelledAt) return undefined
@@ -233,18 +239,18 @@ async function apply(
   })
   await reconcileCluster(app, cluster.repo, cluster.cluster)
   const settled = await newestJob(app, cluster)
-  // What stands in the way may have been settled since the machines were looked at.
+  // The blocking problem may have been fixed since the facts were gathered.
   if (settled?.job.state === 'waiting' && settled.plan === undefined && settled.job.why.code !== AWAITING_FACTS.code) {
     const current = (await app.store.get<ClusterDocument>(keys.cluster(cluster.repo, cluster.cluster)))?.value
     if (current !== undefined) await askToLook(app, current, false)
   }
   const job = await newestJob(app, cluster)
-  return job ? describe(job) : 'nothing was asked of it yet.'
+  return job ? describe(job) : 'has no job yet.'
 }
 
 /**
- * Whether there was no plan to read when this was told of: the app first heard of the merged pull after that. What destroys
- * anything is read first all the same.
+ * True if no plan had been published when the command arrived, because the app learned of the merge later. A
+ * destructive plan must still be reviewed first.
  */
 async function neverShown(app: App, { repo, job, plan }: JobDocument, receivedAt: Instant): Promise<boolean> {
   const { pull: number } = job.order
@@ -259,18 +265,21 @@ async function newestJob(app: App, { repo, cluster }: ClusterDocument): Promise<
 }
 
 /**
- * Asks for a plan of what is left to do now, where the last one is over or there can be none. Approvals were given to what
- * was known before, so they do not count for it.
+ * Requests fresh facts and a new plan, when the last job has ended or planning failed. Earlier approvals were based on
+ * the old facts, so they are dropped.
  */
 async function lookAgain(app: App, cluster: ClusterDocument, stored: JobDocument | undefined): Promise<string> {
   if (stored?.job.state === 'waiting' && stored.plan !== undefined && cluster.wanted?.look?.only !== true)
     return describe(stored)
   await askToLook(app, cluster, true)
   const pull = cluster.wanted?.pull
-  return `is looked at again; what is left to do is said ${pull === undefined ? 'by `/slipway status`' : `in the comment of its run, on ${pullRequestPrefix(cluster.repo.forge)}${pull}`}.`
+  return `is being refreshed. Pending changes will be shown ${pull === undefined ? 'by `/slipway status`' : `in the run comment on ${pullRequestPrefix(cluster.repo.forge)}${pull}`}.`
 }
 
-/** Nothing is decided before there are facts of a later moment than this. @param only - What is found waits for a person. */
+/**
+ * Holds the job until newer facts arrive.
+ * @param only - Any changes that are found wait for approval.
+ */
 async function askToLook(app: App, { repo, cluster, job }: ClusterDocument, only: boolean): Promise<void> {
   const since = await app.store.now()
   await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (now) => {
@@ -282,7 +291,7 @@ async function askToLook(app: App, { repo, cluster, job }: ClusterDocument, only
   await reconcileCluster(app, repo, cluster)
 }
 
-/** One more person for a plan; a word for another plan does not count for this one. */
+/** Adds a user's approval to a plan. Approvals of a different plan are discarded. */
 function approve(
   before: Approval | undefined,
   { digest, machines, destroys }: StoredPlan,
@@ -311,9 +320,9 @@ async function cancel(
   )
   const id = cluster.job
   if (id === undefined || !stored || !['waiting', 'queued', 'running'].includes(stored.job.state)) {
-    return 'nothing is waiting or running.'
+    return 'has no waiting or running job.'
   }
-  // Whoever starts it again needs everybody's word again.
+  // A restart needs all approvals again.
   await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) => {
     if (current?.wanted?.approval === undefined) return undefined
     const { approval: _, ...wanted } = current.wanted
@@ -337,34 +346,34 @@ async function cancel(
   await schedulePublish(app, { repo: cluster.repo, kind: 'deployment', cluster: cluster.cluster })
   const stopping = document?.value.job
   if (stopping?.state === 'running' && stopping.leaseUntil <= now) {
-    // Nobody is there to stop it.
+    // No runner will acknowledge the cancellation.
     await reconcileCluster(app, cluster.repo, cluster.cluster)
-    return `is given up: runner ${inlineCode(stopping.runner)} had fallen silent. What was done stands.`
+    return `is cancelled; runner ${inlineCode(stopping.runner)} was offline. Completed steps are not rolled back.`
   }
   return stopping?.state === 'running'
-    ? 'is being stopped, steps that are going on included; what they reached is looked at when it goes on.'
+    ? 'is being cancelled, including the steps in progress. Their state is checked when the job resumes.'
     : 'is cancelled.'
 }
 
-/** One sentence on how a job is. */
+/** A job's state in one sentence. */
 function describe({ job }: JobDocument): string {
   switch (job.state) {
     case 'waiting':
-      return `waits: ${plainText(job.why.what)}.`
+      return `is waiting: ${plainText(job.why.what)}.`
     case 'queued':
       return 'is queued.'
     case 'running':
       return job.progress.total === 0
-        ? `has begun on ${inlineCode(job.runner)}.`
+        ? `has started on ${inlineCode(job.runner)}.`
         : `is running on ${inlineCode(job.runner)}, ${job.progress.done.length} of ${job.progress.total} steps done.`
     case 'stopped':
       return `stopped: ${plainText(job.problem.what)}.`
     case 'succeeded':
-      return 'is as the default branch asks.'
+      return 'is up to date with the default branch.'
     case 'cancelled':
       return `was cancelled by ${plainText(job.by)}.`
     case 'superseded':
-      return 'was overtaken by a newer merge.'
+      return 'was superseded by a newer merge.'
     default:
       return job satisfies never
   }

@@ -25,17 +25,17 @@ import { reconcileCredentialRotations } from '../rotation/credential.ts'
 import { reconcileIdentityRotations } from '../rotation/age-key.ts'
 import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 
-/** How often the forges are asked whether a webhook was lost: a change is noticed within five minutes at worst. */
+/** How often the forges are polled for lost webhooks, so that a change is noticed within five minutes. */
 export const FORGE_SWEEP_MS = 240_000
 
-/** A job that ended longer ago is shown for good. */
+/** A job that ended longer ago is not published again. */
 const SHOW_AGAIN_MS = 3_600_000
 
 /**
- * Finishes what a crash left, and finds what a lost webhook missed. Every part reads the present state and brings
- * something in step with it, so sweeping twice, or from two instances at once, does no harm.
- * @param options.forges - Ask the forges now, however recently they were asked.
- * @param options.replan - Plan queued and waiting jobs again. A start does this, because the release may have changed.
+ * Completes work that a crash interrupted and finds changes whose webhook was lost. Every part reconciles from the
+ * current state, so repeated or concurrent sweeps are harmless.
+ * @param options.forges - Poll the forges now, even if that is not due.
+ * @param options.replan - Plan queued and waiting jobs again. Set at startup, because the release may have changed.
  */
 export async function sweep(
   app: App,
@@ -67,8 +67,8 @@ export async function sweep(
 }
 
 /**
- * What a queued job waits for is told by who was seen when, and so is what a running one has come to when its runner fell
- * silent; what just ended may not have been shown before a crash.
+ * Republishes jobs whose report depends on when a runner was last seen: queued ones, and running ones whose runner is
+ * offline. Also recently ended ones, in case a crash prevented publishing.
  */
 async function showAgain(app: App, { repo, cluster, job: id }: ClusterDocument, now: string): Promise<void> {
   const document = id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value
@@ -87,7 +87,7 @@ async function forgesAreDue(app: App, now: string, always: boolean): Promise<boo
   return changed
 }
 
-/** The board shows when the app's own way to a forge ends. */
+/** Records when the app's own token expires, for the key table. */
 async function noteOwnToken(app: App, forge: Forge): Promise<void> {
   const token = await forge.ownToken?.()
   if (token === undefined) return
@@ -98,7 +98,7 @@ async function noteOwnToken(app: App, forge: Forge): Promise<void> {
 
 async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
   const forge = forgeOf(app, info)
-  // A pull is anybody's: one that cannot be followed must not keep the branch from being looked at.
+  // Anyone can open a pull request, so a failure on one must not block syncing the branch.
   const follow = (number: number): Promise<void> =>
     guarded(app, `${info.fullName}#${number}`, () => syncPullRequest(app, info, number))
   const open = await forge.openPulls(info)
@@ -113,7 +113,7 @@ async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
   for (const document of known.values()) {
     if (document.state === 'open' && !stillOpen.has(document.number)) await follow(document.number)
   }
-  // Only open pulls are ever queued.
+  // Only open pull requests can be in the merge queue.
   if (open.length > 0) await guarded(app, `merge queue of ${info.fullName}`, () => sweepMergeQueue(app, info))
   await guarded(app, `merges of ${info.fullName}`, () => syncMissedMerges(app, info))
   await guarded(app, `commands of ${info.fullName}`, () => runMissedCommands(app, info))
@@ -132,13 +132,13 @@ async function sweepMergeQueue(app: App, info: RepoInfo): Promise<void> {
     await guarded(app, `${commit} in the merge queue`, () => planMergeQueueCommit(app, info, { branch, commit }))
 }
 
-/** One repository, pull or cluster in trouble must not keep the others from being looked at. */
+/** A failure in one repository, pull request or cluster must not block the others. */
 async function guarded(app: App, what: string, work: () => Promise<void>): Promise<void> {
-  // What is left is done by the next start.
+  // The next start does the remaining work.
   if (app.stopping.aborted) return
   try {
     await work()
   } catch (error) {
-    app.log.warn('sweeping', { what, error })
+    app.log.warn('sweep failed', { what, error })
   }
 }

@@ -17,17 +17,16 @@ import { schedulePublish } from '../publish/publish.ts'
 import { jobText } from '../../secrets/signing.ts'
 
 export type Claim =
-  | { readonly outcome: 'given'; readonly job: SignedJob }
+  | { readonly outcome: 'claimed'; readonly job: SignedJob }
   | { readonly outcome: 'nothing' }
-  /** Something waits, but not for this runner now. */
+  /** A job is queued, but this runner must upload facts first. */
   | { readonly outcome: 'not-yet'; readonly why: string; readonly factsWanted: boolean }
 
 /**
- * Gives a cluster's job to a runner: first the lease with the next fence, in one write that only one runner can win,
- * then the job. A crash in between leaves a lease whose job is not running: the next claim gives it again.
- *
- * A runner that asks while it holds the lease itself has been restarted or never got the answer, and gets the job
- * again at once; others wait until the lease has run out.
+ * Assigns a cluster's job to a runner. It takes the lease with the next fence in one write, which only one runner can
+ * win, and then marks the job as running. After a crash between the two writes, the next claim assigns the job again.
+ * A runner that polls while it holds the lease has restarted or missed the response, so it gets the job again at once.
+ * Other runners wait for the lease to expire.
  */
 export async function claimJob(
   app: App,
@@ -49,12 +48,12 @@ export async function claimJob(
   // The previous release queued this job; the sweep plans it again.
   if (job.state === 'queued' && job.order.planner !== PLANNER) return { outcome: 'nothing' }
   if (!request.planners.includes(job.order.planner)) return { outcome: 'nothing' }
-  // Whoever takes over from a runner that died knows the plan only from facts of its own.
+  // A runner that takes over from a dead one can derive the plan only from its own facts.
   if ((job.state === 'queued' || stored.runner !== runner.id) && job.order.factsHash !== undefined) {
     if (request.facts[`${repo.id}/${name}`] !== job.order.factsHash) {
       const facts = (await app.store.get<FactsDocument>(keys.facts(repo, name)))?.value
-      const whose = facts && facts.runner !== runner.id ? `runner "${facts.runner}"` : 'this runner earlier'
-      return { outcome: 'not-yet', why: `the plan for ${name} was made with facts of ${whose}`, factsWanted: true }
+      const whose = facts && facts.runner !== runner.id ? `runner "${facts.runner}"` : 'an earlier refresh'
+      return { outcome: 'not-yet', why: `the plan for ${name} is based on facts from ${whose}`, factsWanted: true }
     }
   }
 
@@ -85,7 +84,7 @@ export async function claimJob(
           runner: runner.id,
           fence: lease.fence,
           leaseUntil: until,
-          // Numbering starts again with every fence.
+          // Sequence numbers restart with every fence.
           progress: { ...progress, lastSeq: 0, running: [] },
           cancelAsked: current.job.state === 'running' && current.job.cancelAsked,
         },
@@ -95,17 +94,17 @@ export async function claimJob(
   )
   const given = started.document?.value
   if (!started.changed || !given) return { outcome: 'nothing' }
-  app.log.info('job given', { job: id, cluster: name, runner: runner.id, fence: lease.fence })
+  app.log.info('job claimed', { job: id, cluster: name, runner: runner.id, fence: lease.fence })
   await schedulePublish(app, { repo, kind: 'deployment', cluster: name })
   if (given.job.order.pull !== undefined)
     await schedulePublish(app, { repo, kind: 'run', number: given.job.order.pull })
 
   const order = canonical(given.job.order)
   const signature = await app.signer.sign(jobText(lease.fence, order))
-  return { outcome: 'given', job: { order, fence: lease.fence, leaseUntil: until, signature } }
+  return { outcome: 'claimed', job: { order, fence: lease.fence, leaseUntil: until, signature } }
 }
 
-/** Somebody else's lease counts until it runs out; one's own does not stand in one's way. */
+/** True if another runner holds an unexpired lease. */
 function held(cluster: ClusterDocument, runner: string, now: string): boolean {
   return cluster.lease !== undefined && cluster.lease.runner !== runner && cluster.lease.until > now
 }

@@ -12,12 +12,13 @@ export async function enrolledRunners(app: App, repo: RepoRef): Promise<readonly
     })
 }
 
-/** Who is away for longer may have been replaced. */
+/** A runner that has been offline for longer may have been replaced. */
 const AWAY_MS = 4 * 24 * 3_600_000
 
 /**
- * Those of them that may work for a cluster and are there: whose `runner.yaml` names it, and who have not told yet. Else those
- * that name it and will be back; where that is nobody, all of them, since the refusal of one says what to allow.
+ * The runners that may serve a cluster. Prefers recently seen runners whose `runner.yaml` allows it or that have not
+ * polled yet, then offline runners that name it. Otherwise returns all runners, because their rejection tells the user
+ * what to allow.
  */
 export function eligibleRunners(
   runners: readonly RunnerDocument[],

@@ -13,21 +13,20 @@ import type { LoadedPolicy } from '../repository/policy.ts'
 
 /** Whether a merged plan may run now, and if not, why. */
 export type PolicyDecision = ({ readonly run: true } | { readonly run: false; readonly why: ProblemFields }) & {
-  /** When time alone makes this another one: a wait ends, or a window closes. */
+  /** When the decision changes through time alone: a wait ends or a window closes. */
   readonly turnsAt?: Instant
 }
 
 /** Most risks named in one sentence; the plan comment lists them all. */
 const RISKS_NAMED = 5
 
-/** Most machines named in one sentence; more of them seldom change between two merges. */
+/** Maximum machines named in one sentence; more rarely change between two merges. */
 const WORK_NAMED = 20
 
 /**
- * Decides about a plan that was derived again from the merged commit: the same as reviewed, or nothing worse, runs
- * under the policy; anything else waits for people who may. What brought the policy itself is held to the one from before
- * as well.
- * @param window - Hours that a merge has to keep to, if any. People who ask for a plan are awake.
+ * Evaluates the policy for a plan derived from the merged commit. The plan may run if it equals the reviewed plan or
+ * adds no risk; otherwise it needs approval. A merge that changes the policy must also satisfy the previous policy.
+ * @param window - The maintenance window, if any. It does not apply to a plan that a user approved explicitly.
  */
 export function evaluatePolicy(
   rules: LoadedPolicy,
@@ -41,11 +40,11 @@ export function evaluatePolicy(
   if (!rules.policy || !before) return verdict
   const both = judgeBy({ policy: stricter(before, rules.policy), problems: [] }, wanted, plan, now, window)
   if (both.run || (!verdict.run && verdict.why.what === both.why.what)) return both
-  const what = `${both.why.what} (by the policy from before this merge; the one that came with it counts for later ones)`
+  const what = `${both.why.what} (under the policy from before this merge; the new policy applies to later merges)`
   return { ...both, why: { ...both.why, what } }
 }
 
-/** The policy from before a merge that brought the one of now. Once yet another is merged, that one alone counts. */
+/** The previous policy, if this cluster's merge introduced the current one. A later policy change ends its effect. */
 export function policyBefore({ newPolicy }: DesiredState, now: Policy): Policy | undefined {
   return newPolicy?.digest === digest(now) ? newPolicy.before : undefined
 }
@@ -59,40 +58,40 @@ function judgeBy(
 ): PolicyDecision {
   const { policy } = rules
   if (!policy) {
-    return wait('policy.unreadable', 'the policy on the default branch cannot be read, so nothing is allowed', {
+    return wait('policy.unreadable', 'the policy on the default branch is invalid, so no plan may run', {
       ...(rules.problems[0] && { where: `${rules.problems[0].file}:${rules.problems[0].line}` }),
-      remedy: 'Merge a pull that corrects the policy.',
+      remedy: 'Merge a fix for the policy file.',
     })
   }
   const destructive = plan.destroys.length > 0
   if (destructive && !policy.destroy.allowed) {
-    return wait('policy.destroy', `${lost(plan)}, and the policy allows no destruction`, {
-      remedy: 'Take the change back, or allow it in the policy, by a pull of its own.',
+    return wait('policy.destroy', `${lost(plan)}, but the policy forbids destructive changes`, {
+      remedy: 'Revert the change, or set `spec.destroy.allowed` in the policy in a separate merge.',
     })
   }
   const people = approvers(wanted, plan)
   if (destructive) return judgeDestruction(policy, people, plan, now)
   if (people.length > 0) return { run: true }
-  if (wanted.look?.only === true) return wait('plan.looked', `this is left to do now: ${work(plan)}`, apply)
+  if (wanted.look?.only === true) return wait('plan.looked', `the refresh found pending changes: ${work(plan)}`, apply)
 
   const { review } = wanted
   if (review === undefined) {
     const what =
       wanted.pull === undefined
-        ? 'this came to the default branch without a pull that was planned'
-        : 'the pull was planned from its text alone, or its last commit was not planned before the merge'
-    return wait('plan.not-reviewed', `nobody has seen this plan: ${what}`, apply)
+        ? 'the change was pushed to the default branch without a plan'
+        : 'the change came from a fork, or its last commit was not planned before the merge'
+    return wait('plan.not-reviewed', `this plan was not reviewed: ${what}`, apply)
   }
   if (review.digest !== plan.digest) {
     const risks = addedRisk(review, plan)
     if (risks.length > 0) {
       const more = risks.length > RISKS_NAMED ? ` and ${risks.length - RISKS_NAMED} more` : ''
       const moved = `${risks.slice(0, RISKS_NAMED).join('; ')}${more}`
-      return wait('plan.moved', `the plan is not the one that was reviewed: ${moved}`, apply)
+      return wait('plan.moved', `the plan differs from the reviewed plan: ${moved}`, apply)
     }
   }
   const why = whyMergeWaits(policy, plan)
-  if (why !== undefined) return wait('policy.merge', `merging alone does not run this plan: ${why}`, apply)
+  if (why !== undefined) return wait('policy.merge', `this plan needs approval after the merge: ${why}`, apply)
   return window === undefined ? { run: true } : judgeHour(window, now)
 }
 
@@ -101,12 +100,12 @@ function judgeHour(window: MaintenanceWindow, now: Instant): PolicyDecision {
   if (state.open) return { run: true, turnsAt: new Date(state.until).toISOString() }
   const from = new Date(state.from).toISOString()
   const start = `${from.slice(0, 10)} ${from.slice(11, 16)} UTC`
-  const what = `merging alone restarts or drains machines only in their window, which opens at ${start}`
-  const rest = { remedy: 'Nothing to do: it begins by itself then. Comment "/slipway apply" to run it now.' }
+  const what = `nodes are restarted or drained only in the maintenance window, which opens at ${start}`
+  const rest = { remedy: 'The run starts automatically then. Comment "/slipway apply" to run it now.' }
   return { ...wait('plan.window', what, rest), turnsAt: from }
 }
 
-const apply = { remedy: 'Comment "/slipway apply" to run the plan as it is now.' }
+const apply = { remedy: 'Comment "/slipway apply" to run the current plan.' }
 
 function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan, now: Instant): PolicyDecision {
   const { approvals, coolingOff } = policy.destroy
@@ -114,11 +113,13 @@ function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan
   const people = ends ? asked.filter(({ word }) => word === 'destroy') : asked
   const missing = approvals - people.length
   if (missing > 0) {
-    const who = people.length === 0 ? '' : `, ${people.map(({ login }) => login).join(', ')} did`
+    const who = people.length === 0 ? '' : ` (${people.map(({ login }) => login).join(', ')})`
     return wait(
       'policy.approvals',
-      `${lost(plan)}; ${approvals} ${approvals === 1 ? 'person has' : 'people have'} to ask for that${who}`,
-      { remedy: `${missing} more: comment "/slipway ${ends ? `destroy ${plan.cluster}` : 'apply'}".` },
+      `${lost(plan)}; it needs ${approvals} approval${approvals === 1 ? '' : 's'} and has ${people.length}${who}`,
+      {
+        remedy: `To approve, comment "/slipway ${ends ? `destroy ${plan.cluster}` : 'apply'}". See \`spec.destroy.approvals\` in the policy.`,
+      },
     )
   }
   const last =
@@ -134,14 +135,14 @@ function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan
   return { run: true }
 }
 
-/** Whether a plan is the end of its whole cluster. */
+/** True if the plan destroys the whole cluster. */
 export function destroysCluster({ destroys }: Pick<Review, 'destroys'>): boolean {
   return destroys.some(({ kind }) => kind === 'cluster')
 }
 
 type Approved = NonNullable<DesiredState['approval']>['people'][number]
 
-/** Who asked for this plan, or for one that was no better. */
+/** The users who approved this plan, or an earlier one that was at least as risky. */
 function approvers({ approval }: DesiredState, plan: Plan): readonly Approved[] {
   if (!approval) return []
   const same = approval.plan.digest === plan.digest || addedRisk(approval.plan, plan).length === 0
@@ -154,7 +155,7 @@ function lost(plan: Plan): string {
   return `the plan destroys ${names.join(', ')}${more}`
 }
 
-/** What a plan would do to machines and to the cluster as a whole; no comment shows the plan itself by then. */
+/** Summarizes a plan's changes, for a refresh whose plan no comment shows. */
 function work(plan: Plan): string {
   const machines = plan.machines
     .filter(({ change }) => change !== 'untouched')

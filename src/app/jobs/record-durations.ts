@@ -3,10 +3,10 @@ import type { App } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { type JobDocument, keys, type StepDurationsDocument } from '../state/documents.ts'
 
-/** Runs that are remembered as counted: far more than can end before one of them is told again. */
+/** How many counted job IDs to store: far more than can finish before a runner repeats a report. */
 const REMEMBERED = 20
 
-/** Counts what the steps of an ended run took, once, for the estimates of later plans. */
+/** Records the step durations of a finished run, once, to estimate later plans. */
 export async function recordStepDurations(app: App, { repo, job, plan }: JobDocument): Promise<void> {
   const { id, cluster } = job.order
   if (!('progress' in job) || plan === undefined || job.progress.done.length === 0) return

@@ -17,30 +17,28 @@ import { readPolicy } from '../repository/policy.ts'
 import { schedulePublish } from '../publish/publish.ts'
 import { reconcileCluster } from './reconcile-cluster.ts'
 
-/** Pulls that are asked about when finding where a change came from; more merges without a job are unheard of. */
+/** Maximum pull requests checked when tracing a change to its origin. */
 const CANDIDATES = 10
 
-/** Looks until nobody else wrote meanwhile; each loss means that somebody's look went through. */
+/** Attempts after a write conflict. Each conflict means that a concurrent sync succeeded. */
 const TURNS = 5
 
 /**
- * Looks at the default branch as it is now and writes down what it asks of each cluster. Pushes, merges and the sweep
- * all end here, in any order and number.
- *
- * A change is taken to come from the merged pull whose planned cluster file, or what the merge made of it, is the very
- * file that is now on the branch; without such a pull it was never reviewed, and waits for a person.
+ * Records each cluster's desired state from the default branch. Pushes, merges and the sweep all call this, in any
+ * order and any number of times.
+ * A change is attributed to the merged pull request whose cluster file, as planned or as merged, is identical to the
+ * file on the branch. Without such a pull request the change is unreviewed and needs approval.
  */
 export async function syncDefaultBranch(app: App, repo: RepoRef): Promise<void> {
   for (let turn = 0; turn < TURNS; turn += 1) {
     if (await considerOnce(app, repo)) return
   }
-  app.log.warn('a branch moved while it was looked at', { repo: repo.id })
+  app.log.warn('default branch kept changing during sync', { repo: repo.id })
 }
 
 /**
- * What the store knows is read before the branch, and only that is replaced: a slow look never puts an older commit
- * over what a later one wrote.
- * @returns Whether nobody else wrote meanwhile.
+ * Reads the store before the branch and replaces only what it read, so a slow sync never overwrites a newer commit.
+ * @returns False on a write conflict.
  */
 async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
   const forge = forgeOf(app, repo)
@@ -58,7 +56,7 @@ async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
       ? { before: seen.policy, digest: digest(policy) }
       : undefined
 
-  // Each look has asked for a commit of its time, so one question tells whether a force push took any away.
+  // Every recorded commit was the tip at some time, so one merge-base request detects a force push.
   const rewritten =
     seen !== undefined && seen.commit !== head && (await forge.mergeBase(repo, seen.commit, head)) !== seen.commit
 
@@ -83,9 +81,9 @@ async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
     try {
       settled = (await considerCluster(app, look)) && settled
     } catch (error) {
-      // The next cluster would get the same answer.
+      // The rate limit would hit the next cluster too.
       if (error instanceof Problem && error.code === 'forge.rate-limited') throw error
-      app.log.warn('considering a cluster', { repo: repo.id, cluster: tree.cluster, error })
+      app.log.warn('failed to sync a cluster', { repo: repo.id, cluster: tree.cluster, error })
       failures.push(error)
     }
   }
@@ -98,26 +96,26 @@ async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
     )
   }
   await syncBundles(app, info, head)
-  // The others have what they need; the branch is looked at again for this one.
+  // The other clusters are synced. Throwing makes the caller retry for this one.
   if (failures.length > 0) throw failures[0]
   return true
 }
 
-/** One cluster of a commit, beside what was known of it before the commit was asked for. */
+/** One cluster at the branch tip, with its document as read before the tip. */
 interface Look {
   readonly info: RepoInfo
   readonly head: string
   readonly tree: ClusterTree
   readonly specBlob: string
-  /** Where the commit that was looked at last had another policy. */
+  /** Set if the policy changed since the last synced commit. */
   readonly newPolicy: DesiredState['newPolicy'] | undefined
-  /** Commits of before are no longer on the branch. */
+  /** A force push removed earlier commits from the branch. */
   readonly rewritten: boolean
   readonly firstLook: boolean
   readonly before: ClusterDocument | undefined
 }
 
-/** Whether what a cluster is asked for is still what it was. */
+/** True if the desired state is the same in both documents. */
 function unmoved(before: ClusterDocument | undefined, now: ClusterDocument | undefined): boolean {
   const asked = (document: ClusterDocument | undefined): string =>
     canonical([document?.wanted ?? null, document?.orphaned ?? null])
@@ -163,7 +161,9 @@ async function considerCluster(app: App, look: Look): Promise<boolean> {
   return true
 }
 
-/** What a cluster is asked for, at the new tip where that has the same file: runners take no commit that is not on the branch. */
+/**
+ * Moves the desired commit to the new tip if the spec is identical. Runners reject commits that are not on the branch.
+ */
 async function movedToTip(
   app: App,
   { info, head, tree, specBlob, before }: Look,
@@ -176,7 +176,9 @@ async function movedToTip(
   return moved.changed ? moved.document?.value : before
 }
 
-/** Pulls that may have brought this file, newest first: those that have the very same, and merged ones that change it. */
+/**
+ * Candidate origins of this spec, newest first: pull requests with an identical file, and merged ones that change it.
+ */
 async function pullsWithoutJob(
   app: App,
   info: RepoInfo,
@@ -194,7 +196,7 @@ async function pullsWithoutJob(
     .slice(0, CANDIDATES)
 }
 
-/** A merge that got no job before another one came says whose job has its change. */
+/** Records that a later pull request's job includes the change of one that got no job of its own. */
 async function hold(app: App, repo: RepoRef, cluster: string, number: number, by: number): Promise<void> {
   await updateDocument<PullRequestDocument>(
     app.store,
@@ -205,7 +207,7 @@ async function hold(app: App, repo: RepoRef, cluster: string, number: number, by
   await schedulePublish(app, { repo, kind: 'run', number })
 }
 
-/** The merged pull that brought this very file, with what was reviewed on it. */
+/** The merged pull request that introduced exactly this spec, and its reviewed plan. */
 async function originOf(
   app: App,
   info: RepoInfo,
@@ -216,10 +218,10 @@ async function originOf(
   const forge = forgeOf(app, info)
   for (const candidate of pulls) {
     const now = await forge.pull({ forge: info.forge, id: info.id }, candidate.number)
-    // A pull may have been pointed at another branch since it was planned.
+    // The base branch may have changed since the pull request was planned.
     if (now?.state !== 'merged' || now.baseBranch !== info.defaultBranch) continue
     if (candidate.clusters[cluster] !== specBlob) {
-      // Where the file had changed on both sides, what Git made of it is in no branch of a pull.
+      // If both sides changed the file, the merged result exists only in the merge commit.
       const merge = now.mergeCommit && clusterTrees(await forge.listFiles(info, now.mergeCommit, 'clusters/'))
       if (!merge || merge.get(cluster)?.specBlob !== specBlob) continue
     }
@@ -229,7 +231,7 @@ async function originOf(
   return undefined
 }
 
-/** The cluster file is gone: what was asked is asked no more, and the machines are left as they are. */
+/** Marks a cluster whose file was removed as orphaned. Its machines are left untouched. */
 async function orphan(app: App, before: ClusterDocument): Promise<boolean> {
   const { repo, cluster } = before
   if (!before.orphaned) {
@@ -237,7 +239,7 @@ async function orphan(app: App, before: ClusterDocument): Promise<boolean> {
       now && unmoved(before, now) ? { ...now, orphaned: true } : undefined,
     )
     if (!changed) return false
-    app.log.info('cluster file left the default branch', { repo: repo.id, cluster })
+    app.log.info('cluster file was removed from the default branch', { repo: repo.id, cluster })
   }
   await reconcileCluster(app, repo, cluster)
   return true

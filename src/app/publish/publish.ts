@@ -18,21 +18,21 @@ import {
 } from '../state/documents.ts'
 import { runComment } from './run-comment.ts'
 
-/** Attempts at showing one subject, with waits from ten seconds to half an hour between them: about three hours in all. */
+/** Attempts per subject, with backoff from 10 seconds to 30 minutes: about three hours in total. */
 const ATTEMPTS = 12
 const FIRST_WAIT_MS = 10_000
 const LONGEST_WAIT_MS = 1_800_000
 
-/** What the forge refused for good is given up; what changed since may be another matter, but not every few seconds. */
+/** A permanently rejected update is dropped. A later change may succeed, but it waits this long. */
 const REFUSED_WAIT_MS = 300_000
 
-/** Between two edits of one comment: forges limit content creation to about 80 a minute for a whole installation. */
+/** Minimum interval between edits of a comment. Forges allow about 80 content writes a minute per installation. */
 export const PUBLISH_INTERVAL_MS = 3_000
 
-/** How long a writer may take before another one steps in: several forge requests with their retries. */
+/** Lease of a writer: enough for several API requests with retries. */
 const WRITER_MS = 60_000
 
-/** Rounds of one writer, so that a busy run does not keep one request's work alive for ever; the sweep goes on. */
+/** Bounds one writer, so that a busy run cannot keep a request's background work alive forever. The sweep continues. */
 const ROUNDS = 200
 
 const path = (subject: Subject): string => {
@@ -41,29 +41,29 @@ const path = (subject: Subject): string => {
   return `${keys.repoPath(subject.repo)}/${kind}/${name}`
 }
 
-/** Notes that a subject changed and shows it soon. The note survives a crash; the sweep finds it. */
+/** Marks a subject as changed and publishes it soon. The mark survives a crash, and the sweep finds it. */
 export async function schedulePublish(app: App, subject: Subject): Promise<void> {
   await updateDocument<DirtyDocument>(app.store, `dirty/${path(subject)}`, () => ({ subject }))
   app.defer('publish', () => publish(app, subject))
 }
 
-/** Shows whatever changed and was not shown, for the sweep. */
+/** Publishes every changed subject. Called by the sweep. */
 export async function publishAll(app: App): Promise<void> {
   for (const { value } of await listAll<DirtyDocument>(app.store, 'dirty/')) {
     if (app.stopping.aborted) return
     try {
-      // A subject that changes all the time must not keep the others waiting.
+      // A subject that changes constantly must not starve the others.
       await publish(app, value.subject, { rounds: 1 })
     } catch (error) {
-      app.log.warn('showing what changed', { subject: path(value.subject), error })
+      app.log.warn('failed to publish', { subject: path(value.subject), error })
     }
   }
 }
 
 /**
- * Brings what the forge shows in step with the store: one writer at a time, a few seconds apart, and once more when
- * something changed meanwhile, so that the last state is always shown in the end. What the forge does not take is tried
- * again by the sweep, later each time, and given up in the end.
+ * Publishes a subject's stored state to the forge. One writer runs at a time, a few seconds apart, and repeats if the
+ * subject changed meanwhile, so the final state is always published. The sweep retries failures with backoff and
+ * eventually gives up.
  */
 export async function publish(
   app: App,
@@ -122,7 +122,7 @@ export async function publish(
   }
 }
 
-/** How often showing has failed by now, 0 when it is given up, and until when it is not tried. */
+/** The retry state after a failure: the number of attempts (0 means given up) and the time of the next one. */
 function troubleAfter(error: unknown, before: number, now: string): NonNullable<ShownDocument['trouble']> {
   const attempts = before + 1
   if (error instanceof Problem && error.retry === 'never')
@@ -133,7 +133,7 @@ function troubleAfter(error: unknown, before: number, now: string): NonNullable<
   }
 }
 
-/** Writes the parts that differ from what was shown, and says what is shown now. */
+/** Writes the parts that changed since they were last published, and returns the new digests. */
 async function show(
   app: App,
   subject: Subject,
@@ -156,7 +156,7 @@ async function show(
       await once('deployment', state, async () => {
         const { defaultBranch: branch } = await forge.repository(repo)
         const { pending = '' } = parts
-        // The end of the one before may have come since it was shown, and another one in its place.
+        // The previous job may have ended and been replaced since it was last published.
         const past = pending === job ? undefined : await deploymentOf(app, cluster, pending)
         if (past && past.commit !== state.commit) await forge.deployment(repo, { ...past, branch })
         await forge.deployment(repo, { ...state, branch })
@@ -183,7 +183,7 @@ async function show(
   if (comment !== undefined) {
     await once('plan', comment, () => forge.upsertComment(subject.repo, subject.number, 'plan', comment))
   }
-  // A check belongs to a commit of an open pull; after the merge, deployments tell how it goes.
+  // Checks belong to open pull requests. After the merge, deployments report progress.
   if (pull.state === 'open') await once('check', check, () => forge.upsertCheck(subject.repo, subject.number, check))
   return parts
 }
@@ -209,7 +209,7 @@ async function deploymentOf(app: App, cluster: string, id: string) {
   }
 }
 
-/** Forges cut descriptions of deployments at 140 characters. */
+/** Forges truncate deployment descriptions at 140 characters. */
 function describe(job: Job, now: number): string {
   switch (job.state) {
     case 'waiting':
@@ -219,7 +219,7 @@ function describe(job: Job, now: number): string {
     case 'running':
       return offlineSince(job, now) === undefined
         ? `running on ${job.runner}`
-        : `running, but runner ${job.runner} has fallen silent`
+        : `running, but runner ${job.runner} is offline`
     case 'queued':
     case 'succeeded':
     case 'superseded':

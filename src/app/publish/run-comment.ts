@@ -19,7 +19,7 @@ import { keyStatus, appTokenRows, runnerKeyRows } from '../rotation/key-status.t
 import { plannerMismatch } from '../jobs/planner-mismatch.ts'
 import { eligibleRunners, enrolledRunners } from '../jobs/eligible-runners.ts'
 
-/** The run comment of a pull: its jobs and the answer to the last command; `undefined` before there is either. */
+/** A pull request's run comment: its jobs and the reply to the last command. `undefined` if there is neither. */
 export async function runComment(app: App, pull: PullRequestDocument, limit: number): Promise<string | undefined> {
   const enrolled = await enrolledRunners(app, pull.repo)
   const now = await app.store.now()
@@ -58,7 +58,7 @@ export async function runComment(app: App, pull: PullRequestDocument, limit: num
   return reportRun({ runs, behind, ...keyParts, ...(answer && { answer }), mark, now: app.clock.now(), limit })
 }
 
-/** Replacements of keys that this pull asked for, with the board of the clusters that it is about. */
+/** The rotations that involve this pull request, and the key table of its clusters. */
 async function keySections(
   app: App,
   pull: PullRequestDocument,
@@ -87,7 +87,7 @@ async function keySections(
   }
 }
 
-/** Clusters that a merged pull changes and that another run keeps waiting. */
+/** Clusters that a merged pull request changes but has no job for, with the reason. */
 async function clustersBehind(app: App, pull: PullRequestDocument): Promise<readonly QueuedChange[]> {
   if (pull.state !== 'merged') return []
   const behind: QueuedChange[] = []

@@ -5,17 +5,17 @@ import { type App, forgeOf } from '../app.ts'
 import { type Derived, deriveText } from '../repository/derive-cluster.ts'
 
 /**
- * What merging a pull would do where the default branch has changed the cluster file since they parted: the pull's own
- * file alone would undo what is newer. The bundle stays that of the pull's file, since it is committed beside it.
- * @param derived - What the file at the pull's head means.
+ * Plans the merge result when the default branch has also changed the cluster file, since the pull request's file alone
+ * would revert that change. The bundle still comes from the pull request's file, because it is committed next to it.
+ * @param derived - The result for the file at the pull request's head.
  */
 export async function deriveMerged(
   app: App,
   info: RepoInfo,
   derived: Derived,
-  commits: { readonly parted: string; readonly tip: string; readonly head: string },
+  commits: { readonly mergeBase: string; readonly tip: string; readonly head: string },
 ): Promise<Derived> {
-  // Mistakes that the pull's own file has are told on its lines.
+  // Errors in the pull request's own file are reported with their line numbers.
   if (derived.spec === undefined) return derived
   const { cluster, file, facts } = derived
   const at = async (commit: string): Promise<string | undefined> =>
@@ -23,10 +23,10 @@ export async function deriveMerged(
   const { plan: _, ...own } = derived
   const tip = await at(commits.tip)
   const text =
-    tip === undefined ? undefined : mergeText((await at(commits.parted)) ?? '', (await at(commits.head)) ?? '', tip)
+    tip === undefined ? undefined : mergeText((await at(commits.mergeBase)) ?? '', (await at(commits.head)) ?? '', tip)
   if (text === undefined) return { ...own, problems: [conflict(info, file)] }
   const merged = deriveText(info, text, cluster, facts)
-  // Lines of a text that is in no commit would mislead.
+  // Line numbers would mislead, because the merged text is in no commit.
   const where = `${file} merged with ${info.defaultBranch}`
   const problems = merged.problems.map(({ code, what, remedy, retry }): ProblemFields => {
     return { code, what, where, ...(remedy !== undefined && { remedy }), retry }
@@ -37,9 +37,9 @@ export async function deriveMerged(
 function conflict({ defaultBranch }: RepoInfo, file: string): ProblemFields {
   return {
     code: 'pull.conflict',
-    what: `${defaultBranch} has changed this file as well, and the two changes do not merge by themselves`,
+    what: `this file conflicts with changes on ${defaultBranch}`,
     where: file,
-    remedy: `Merge ${defaultBranch} into the branch of this pull and settle them there.`,
+    remedy: `Merge ${defaultBranch} into this branch and resolve the conflict.`,
     retry: 'never',
   }
 }

@@ -1,54 +1,27 @@
 import { backupState, describeBackup } from '../../core/model/backup-state.ts'
-import { bundle, type BundleChange, emptyAppsWarning } from '../../core/model/bundle.ts'
+import { bundle, emptyAppsWarning } from '../../core/model/bundle.ts'
 import { describeKeyType } from '../../core/rotation/key-type.ts'
 import { disruptsNodes, describeWindow } from '../../core/policy/maintenance-window.ts'
-import type { StepDurations } from '../../core/planner/step-durations.ts'
 import { stricter, whyMergeWaits } from '../../core/policy/policy.ts'
 import { fit } from '../../core/report/fit.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { type Next, reportPlan } from '../../core/report/plan.ts'
 import type { PullRequest } from '../../ports/forge.ts'
+import { requestTerm } from '../forge-terms.ts'
 import type { Derived } from '../repository/derive-cluster.ts'
-import type { KeyTypeMismatch } from '../rotation/deploy-key-records.ts'
+import type { AffectedCluster } from './affected-clusters.ts'
 import type { LoadedPolicy } from '../repository/policy.ts'
 
-/** One cluster that a pull touches. */
-export type AffectedCluster = { readonly cluster: string } & (
-  | {
-      readonly kind: 'planned'
-      readonly derived: Derived
-      /** What steps took at this cluster before; nothing for a pull from a fork. */
-      readonly pace: StepDurations
-      /** The deploy key in use is of another kind than the spec asks for. */
-      readonly otherKeyType?: KeyTypeMismatch
-      /** What the pull does to the bundle, from where it parted from the default branch. */
-      readonly bundleChanges: readonly BundleChange[]
-      /** Bundle files that its head still lacks. */
-      readonly missing: readonly BundleChange[]
-      /** The folder of the user's own manifests, when there is nothing in it. */
-      readonly emptyApps?: string
-      /** What is to be said of credentials of its components that the pull does not bring. */
-      readonly unsealed?: string
-      /** What is to be said of sealed files whose component goes. */
-      readonly leftSealed?: string
-      /** What is to be said of storage classes that Kubernetes does not change as the pull asks. */
-      readonly changedClasses?: string
-      /** Branch whose newer changes to the cluster file are planned with those of the pull. */
-      readonly mergedWith?: string
-    }
-  | { readonly kind: 'removed' }
-)
-
-/** The plan comment of a pull, from what was derived and what the policy says of it. */
+/** Renders the plan comment of a pull request. */
 export function planComment(input: {
   readonly pull: PullRequest
   readonly clusters: readonly AffectedCluster[]
-  /** Markdown about sealed files and the policy, and why nothing was planned: empty when there is nothing to say. */
+  /** Markdown shown above the plans: secrets, policy changes and why nothing was planned. May be empty. */
   readonly first: string
   readonly rules: LoadedPolicy
-  /** The policy that the pull would bring, where it changes it: its plans are held to both. */
+  /** The proposed policy, if the pull request changes it. Plans must satisfy both. */
   readonly brought: LoadedPolicy | undefined
-  /** Commit that brought the bundle onto the pull's branch. */
+  /** The commit that added the bundle to the branch. */
   readonly bundleCommit: string | undefined
   readonly docsUrl: string | undefined
   readonly limit: number
@@ -60,7 +33,7 @@ export function planComment(input: {
     return fit(cuttable(`${first}\n<sub>commit \`${pull.head.slice(0, 7)}\`</sub>\n`), input.limit)
   }
   if (input.clusters.length === 0) {
-    return `This pull touches no cluster any more.\n\n<sub>commit \`${pull.head.slice(0, 7)}\`</sub>\n`
+    return `This ${requestTerm(pull.repo)} no longer changes any cluster.\n\n<sub>commit \`${pull.head.slice(0, 7)}\`</sub>\n`
   }
   const clusters = input.clusters.map((entry) => {
     const { cluster } = entry
@@ -101,19 +74,19 @@ export function planComment(input: {
       limit,
     })
   if (first === '') return plan(input.limit)
-  // A leak comes before everything else, and gets up to half of the room.
+  // A leaked secret is reported first and gets up to half of the space.
   const kept = fit(cuttable(first), Math.floor(input.limit / 2))
   return `${kept}\n---\n\n${plan(input.limit - kept.length - SEPARATOR_CHARACTERS)}`
 }
 
-/** As it is, else with each item of a list as a paragraph: a text that is too long is cut between paragraphs. */
+/** Offers a variant with each list item as a paragraph, because long text is truncated between paragraphs. */
 function cuttable(text: string): readonly (() => string)[] {
   return [() => text, () => text.replaceAll('\n- ', '\n\n- ')]
 }
 
 const SEPARATOR_CHARACTERS = '\n---\n\n'.length
 
-/** A backup that is late is no matter of this plan, nor is a key of another kind, but its reader is the one to be told. */
+/** An overdue backup or a key type mismatch does not affect the plan, but the reviewer should know. */
 function warningsOf({
   derived: { cluster, spec, facts },
   otherKeyType,
@@ -132,7 +105,7 @@ function warningsOf({
     ...(otherKeyType === undefined
       ? []
       : [
-          `The deploy key stays ${describeKeyType(otherKeyType.present)} until it is replaced; comment \`/slipway rotate keys ${cluster}\` after the merge for one of ${describeKeyType(otherKeyType.wanted)}`,
+          `The deploy key stays ${describeKeyType(otherKeyType.present)} until it is rotated. After the merge, comment \`/slipway rotate keys ${cluster}\` to switch to ${describeKeyType(otherKeyType.wanted)}`,
         ]),
   ]
   return warnings.length === 0 ? {} : { warnings }
@@ -145,11 +118,11 @@ function nextOf(
   { plan, spec, facts }: Derived,
 ): Next {
   if (pull.fork) return { kind: 'fork' }
-  if (!policy) return { kind: 'blocked', why: 'The policy on the default branch cannot be read, so nothing is allowed' }
+  if (!policy) return { kind: 'blocked', why: 'The policy on the default branch is invalid, so no plan may run' }
   if (!plan) return { kind: 'merge' }
   const rules = brought?.policy ? stricter(policy, brought.policy) : policy
   if (plan.destroys.length > 0 && !rules.destroy.allowed) {
-    return { kind: 'blocked', why: 'The policy allows no destruction' }
+    return { kind: 'blocked', why: 'The policy forbids destructive changes' }
   }
   const why = whyMergeWaits(rules, plan)
   if (why !== undefined) return { kind: 'merge-then-apply', why }

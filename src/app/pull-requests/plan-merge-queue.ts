@@ -1,12 +1,13 @@
 import type { Check, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
 import { keys, RETENTION_MS, type MergeQueueDocument } from '../state/documents.ts'
-import { checkOf, planHead, withBundles } from './plan-pull-request.ts'
+import { checkOf } from './plan-check.ts'
+import { planHead, withBundles } from './plan-head.ts'
 import { schedulePublish } from '../publish/publish.ts'
 
 /**
- * Checks a commit that a merge queue made, as a pull is checked: pulls that are right by themselves may not be so together.
- * The queue waits for it, and takes out what fails.
+ * Checks a merge queue commit like a pull request, because changes that are valid separately may conflict. The queue
+ * waits for this check and removes entries that fail.
  */
 export async function planMergeQueueCommit(
   app: App,
@@ -23,7 +24,10 @@ export async function planMergeQueueCommit(
   return schedulePublish(app, { repo, kind: 'queued', commit })
 }
 
-/** Checks such a commit once more, if it is one. @param asked - See {@link Check}. */
+/**
+ * Re-runs the check if the commit is a known merge queue commit.
+ * @param asked - See {@link Check.asked}.
+ */
 export async function replanMergeQueueCommit(app: App, repo: RepoRef, commit: string, asked: string): Promise<void> {
   const stored = await app.store.get<MergeQueueDocument>(keys.queued(repo, commit))
   if (stored === undefined) return
@@ -37,19 +41,19 @@ async function queuedCheck(app: App, info: RepoInfo, commit: string): Promise<Ch
   const { defaultBranch } = info
   const head = { head: commit, baseBranch: defaultBranch, fork: false }
   const planned = await planHead(app, info, head)
-  // Nothing can be committed here, and a pull from a fork never brings its bundle: that is no reason to stop the queue.
+  // Slipway cannot commit here and a fork never gets its bundle, so an outdated bundle must not block the queue.
   const check = checkOf(head, withBundles(planned))
-  const seen = `This is \`${defaultBranch}\` as the merge queue would leave it, with the pulls that are ahead.`
+  const seen = `This checks \`${defaultBranch}\` as the merge queue would leave it, including the pull requests ahead in the queue.`
   if (check.state !== 'success') {
-    const remedy = `Where a pull has no such problem by itself, merge \`${defaultBranch}\` into its branch once those are merged, and correct it there.`
+    const remedy = `If the pull request passes on its own, wait for those to merge, then merge \`${defaultBranch}\` into its branch and fix the problem there.`
     return { ...check, summary: `${seen} ${remedy}\n\n${check.summary}` }
   }
   const stale = planned.clusters.flatMap((entry) =>
     entry.kind === 'planned' && entry.missing.length > 0 ? [entry.cluster] : [],
   )
   const later = [
-    'A plan that does more than the one that was reviewed waits for a person after the merge.',
-    ...(stale.length === 0 ? [] : [`The bundle of ${stale.join(', ')} has to be rendered again then.`]),
+    'A plan that does more than the reviewed one needs approval after the merge.',
+    ...(stale.length === 0 ? [] : [`The bundle of ${stale.join(', ')} must be rendered again after the merge.`]),
   ]
   return { ...check, summary: [seen, ...later].join(' ') }
 }

@@ -1,10 +1,10 @@
 import type { RepoRef } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
 
-/** Between two looks at a pull that waits for its merge; its webhook asks at once. */
+/** Poll interval for a pull request that a rotation waits for. Its webhook triggers an immediate check. */
 export const PULL_REQUEST_POLL_MS = 60_000
 
-/** How a pull of ours stands: what waits for it goes on with the commit of its merge. */
+/** The state of a pull request that Slipway opened, with the merge commit once it is merged. */
 export async function pullRequestStatus(
   app: App,
   repo: RepoRef,

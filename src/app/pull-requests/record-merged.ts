@@ -3,11 +3,11 @@ import { after, type App, forgeOf } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { affectedClusters, type ClusterTree, clusterTrees } from '../repository/cluster-tree.ts'
 import { keys, RETENTION_MS, type PullRequestDocument } from '../state/documents.ts'
-import { CHECK } from './plan-pull-request.ts'
+import { CHECK } from './plan-check.ts'
 
 /**
- * Writes down a pull that was merged before its last commit could be planned: which clusters it touches, and that nobody
- * reviewed any of it. Its run has a place to be told then, and people can ask for it there.
+ * Records a pull request that was merged before its last commit was planned: the clusters it touches, with no reviewed
+ * plans. That gives its run a place for comments and approval.
  */
 export async function recordMerged(app: App, repo: RepoRef, pull: PullRequest): Promise<void> {
   const forge = forgeOf(app, repo)
@@ -22,7 +22,7 @@ export async function recordMerged(app: App, repo: RepoRef, pull: PullRequest): 
     .map((cluster) => ({ cluster, was: before.get(cluster)?.specBlob, is: trees.get(cluster)?.specBlob }))
     .filter(({ was, is }) => was !== undefined || is !== undefined)
   const plannedAt = await app.store.now()
-  const title = 'merged before it was planned'
+  const title = 'Merged before it was planned'
   const document: PullRequestDocument = {
     repo: { forge: repo.forge, id: repo.id },
     number,

@@ -17,26 +17,27 @@ import {
 } from '../../secrets/sops/index.ts'
 import type { PullRequest, RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
+import { requestTerm } from '../forge-terms.ts'
 import { type FactsDocument, keys } from '../state/documents.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 import { identityRotationOf } from '../rotation/age-key.ts'
 
 const CONFIG = '.sops.yaml'
-/** Secret files of one pull that are read; a pull with more is refused rather than looked at in part. */
+/** Maximum secret files read per pull request. More fail the check, so that none is skipped. */
 const MAX_FILES = 100
-/** Longer files are no secrets that an engine would take; Flux ends at 5 MiB, forges show less. */
+/** No GitOps engine would accept much larger secrets: Flux stops at 5 MiB, and forges display less. */
 const MAX_FILE_CHARACTERS = 1024 * 1024
-/** What matching the keys of all these files may cost: about a second of one webhook. */
+/** Budget for matching the keys of all files: about one second per webhook. */
 const MAX_STEPS = 10_000_000
-/** Of a key that is not age: enough for a fingerprint or the name of one in a cloud. */
+/** Displayed length of a key that is not an age key: enough for a fingerprint or a cloud KMS key name. */
 const MAX_KEY_CHARACTERS = 120
 const CLUSTER = /^clusters\/([^/]+)\//
 
 /**
- * Holds the files that a pull changes against the rules for secrets: text only, so it is the same for forks. Which paths
- * are secret is said by the default branch, and by the pull where it adds to that: a pull cannot take a path out.
- * Recipients are those that the pull's own `.sops.yaml` names, since that is what counts once it is merged; who comes
- * and who goes by that is told.
+ * Audits the files that a pull request changes against the rules for secrets. It reads only text, so forks are treated
+ * the same. The default branch defines which paths are secret; a pull request can add paths but not remove them.
+ * Recipients come from the pull request's own `.sops.yaml`, which applies after the merge, and added or removed
+ * recipients are reported.
  * @param base - Tip of the default branch.
  */
 export async function reviewSecrets(
@@ -49,7 +50,7 @@ export async function reviewSecrets(
   try {
     return await reviewChange(app, info, pull, base)
   } catch (error) {
-    // Nothing, or not everything, was looked at, so nothing passes.
+    // The audit is incomplete, so the check fails.
     return { ...EMPTY_SECRETS_REVIEW, problems: [{ ...permanentProblem(error), file: CONFIG, line: 1, column: 1 }] }
   }
 }
@@ -63,12 +64,12 @@ async function reviewChange(
   const forge = forgeOf(app, info)
   const changed = await forge.changedFiles(info, base, pull.head)
   const problems: FileProblem[] = []
-  // A pull that repairs the rules is not held against what it repairs.
+  // A pull request that fixes `.sops.yaml` is not blamed for errors in the old one.
   const before = await configAt(app, info, base, changed.includes(CONFIG) ? undefined : problems)
   const after = changed.includes(CONFIG) ? await configAt(app, info, pull.head, problems) : before
   const rules = [before, after].map((config) => (config === undefined ? [] : [config]))
   const isSecret = (path: string): boolean => rules.some((configs) => isSecretPath(path, configs))
-  // New rules are for every sealed file, not for those alone that the pull touches.
+  // New rules apply to every encrypted file, not only to the changed ones.
   const touched = after === before ? changed : [...(await forge.listFiles(info, pull.head, '')).keys()]
   let secret: readonly string[]
   let others: readonly string[] = []
@@ -77,15 +78,15 @@ async function reviewChange(
     others = changed.filter((file) => !isSecret(file))
   } catch (error) {
     if (!(error instanceof Problem)) throw error
-    // Rules that nobody could have written by hand: nothing was looked at, so nothing passes.
+    // Pathological rules prevented the audit, so the check fails.
     problems.push({ ...error.toJSON(), file: CONFIG, line: 1, column: 1 })
     secret = []
   }
   if (secret.length > MAX_FILES)
     problems.push({
       code: 'secrets.too-many',
-      what: `${secret.length} secret files would have to be looked at, at most ${MAX_FILES} are`,
-      remedy: 'Split the pull.',
+      what: `${secret.length} secret files need checking, but the limit is ${MAX_FILES}`,
+      remedy: `Split this ${requestTerm(info)} into smaller ones.`,
       retry: 'never',
       file: secret[MAX_FILES] ?? '',
       line: 1,
@@ -136,10 +137,10 @@ function hasBlock(content: string, file: string): boolean {
   }
 }
 
-/** What the engine of a cluster may read, but for its bundle, which holds nothing secret. */
+/** Files that a cluster's GitOps engine may read, except the bundle, which holds no secrets. */
 const MANIFEST = /^clusters\/[^/]+\/(?!cluster\.yaml$|gitops\/).*\.(?:ya?ml|json)$/
 
-/** Kubernetes Secrets in clear among the manifests of clusters, which no rule names; {@link MAX_FILES} of them are read. */
+/** Finds plaintext Kubernetes Secrets in manifests that no rule covers. Reads at most {@link MAX_FILES} files. */
 async function plainSecrets(
   app: App,
   info: RepoInfo,
@@ -166,7 +167,7 @@ async function plainSecrets(
   return { problems, renames, unread }
 }
 
-/** `.sops.yaml` at a commit; what is wrong with it goes to `problems`, where there is such a list. */
+/** Reads `.sops.yaml` at a commit. Its errors are added to `problems`, if given. */
 async function configAt(
   app: App,
   info: RepoInfo,
@@ -201,8 +202,8 @@ async function textOf(
     if (text === undefined || text.length <= MAX_FILE_CHARACTERS) return text
     throw new Problem({
       code: 'forge.file-too-large',
-      what: `a secret file has ${text.length} characters, at most ${MAX_FILE_CHARACTERS} are read`,
-      remedy: 'Split it.',
+      what: `the secret file has ${text.length} characters, but the limit is ${MAX_FILE_CHARACTERS}`,
+      remedy: 'Split it into smaller files.',
       retry: 'never',
     })
   } catch (error) {
@@ -212,8 +213,8 @@ async function textOf(
 }
 
 /**
- * The recipient of each cluster that has secret files among these, as its runner told; two while its identity is
- * replaced, as the cluster opens what is sealed to either then.
+ * The age recipient of each cluster that owns one of these files, as reported by its runner. During a rotation there
+ * are two, because the cluster can decrypt with either key.
  */
 async function clusterRecipients(
   app: App,
@@ -227,7 +228,7 @@ async function clusterRecipients(
     const recipient = document?.value.facts.gitops?.recipient
     const rotation = (await identityRotationOf(app, info, name))?.rotation
     if (rotation !== undefined && 'old' in rotation) found.set(name, [rotation.old, rotation.fresh])
-    // The runner has not looked since.
+    // The facts predate the end of the rotation.
     else if (rotation?.state === 'done' && document !== undefined && rotation.at >= document.value.receivedAt)
       found.set(name, [rotation.fresh])
     else if (recipient !== undefined) found.set(name, [recipient])

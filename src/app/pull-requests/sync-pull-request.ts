@@ -9,7 +9,7 @@ import { schedulePublish } from '../publish/publish.ts'
 import { reconcileCredentialRotations } from '../rotation/credential.ts'
 import { reconcileIdentityForPullRequest } from '../rotation/age-key.ts'
 
-/** Brings what is known of a pull in step with the forge: plans it while it is open, follows its merge. */
+/** Syncs a pull request's document with the forge: plans it while it is open and handles its merge. */
 export async function syncPullRequest(
   app: App,
   repo: RepoRef,

@@ -8,13 +8,13 @@ export interface BundleDifference {
   readonly changes: readonly BundleChange[]
   /** What to commit: `null` deletes. */
   readonly files: ReadonlyMap<string, string | null>
-  /** The folder of the user's own manifests, when it holds nothing and gets no seed either. */
+  /** The directory for the user's own manifests, if it is empty and is not being seeded. */
   readonly emptyApps?: string
 }
 
 /**
- * How a commit's bundle differs from the wanted one. Files whose blob id is that of the wanted text are equal; only the
- * others are read. A seed outside the cluster's folder is left to the user.
+ * Compares a commit's bundle with the rendered one. Only files whose blob ID differs are read. A seed outside the
+ * cluster's directory is left to the user.
  */
 export async function bundleDifference(
   app: App,
@@ -53,7 +53,7 @@ export async function bundleDifference(
   }
 }
 
-/** The seed's folder, unless it holds anything: what a person has put there is theirs. */
+/** The seed's directory if it is empty. Existing content belongs to the user. */
 async function emptyFolderOf(
   app: App,
   repo: RepoRef,
@@ -65,7 +65,7 @@ async function emptyFolderOf(
   if (first === undefined) return undefined
   const folder = first.slice(0, first.lastIndexOf('/'))
   if ([...tree.files.keys()].some((path) => path.startsWith(`${folder}/`))) return undefined
-  // Of other folders the tree knows nothing.
+  // The tree covers only the cluster's own directory.
   const isOwn = folder.startsWith(`clusters/${tree.cluster}/`)
   return isOwn || (await forgeOf(app, repo).listFiles(repo, commit, folder)).size === 0 ? folder : undefined
 }

@@ -5,6 +5,7 @@ import { type ClusterText, collisions } from '../../core/spec/collisions.ts'
 import { parseClusterSpec } from '../../blueprint/spec.ts'
 import type { RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
+import { requestTerm } from '../forge-terms.ts'
 import { type ClusterTree, clusterTrees } from './cluster-tree.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 
@@ -15,16 +16,15 @@ interface ClustersAt {
 }
 
 /**
- * What the cluster files that a pull changes would take from the others of the default branch, and did not before. Those are read
- * only for such a pull, and the forge's client remembers them by their content.
- * @param changed - Clusters whose files the pull adds, changes or removes.
- * @param parted - Where the pull and the default branch parted.
+ * New collisions between the cluster files that a pull request changes and the others on the default branch. The other
+ * files are read only in that case, and the forge client caches them by blob ID.
+ * @param changed - Clusters whose files the pull request adds, changes or removes.
  */
 export async function clusterCollisions(
   app: App,
   info: RepoInfo,
   changed: readonly string[],
-  { head, base, parted }: { readonly head: ClustersAt; readonly base: ClustersAt; readonly parted: ClustersAt },
+  { head, base, mergeBase }: { readonly head: ClustersAt; readonly base: ClustersAt; readonly mergeBase: ClustersAt },
 ): Promise<readonly FileProblem[]> {
   const between = async (mine: ClustersAt, others: ClustersAt): Promise<readonly FileProblem[]> => {
     const names = [...mine.trees.keys()].filter((cluster) => changed.includes(cluster))
@@ -33,14 +33,14 @@ export async function clusterCollisions(
     return collisions(await clusterTexts(app, info, mine, names), await clusterTexts(app, info, others, rest))
   }
   const found = await between(head, base)
-  const had = found.length === 0 ? [] : await between(parted, parted)
+  const had = found.length === 0 ? [] : await between(mergeBase, mergeBase)
   return [
     ...found.filter(({ file, what }) => !had.some((old) => old.file === file && old.what === what)),
     ...(await renamedClusters(app, info, changed, { head, base })),
   ]
 }
 
-/** New clusters with machines of one whose file the pull removes: those stay that one's, so no run could take them over. */
+/** Detects a rename: a new cluster with machines of one whose file is removed. They stay owned by the old cluster. */
 async function renamedClusters(
   app: App,
   info: RepoInfo,
@@ -58,16 +58,15 @@ async function renamedClusters(
       .slice(0, 1)
       .map((taken) => ({
         ...taken,
-        what: `${taken.what}, whose file this pull removes`,
-        remedy:
-          'A cluster keeps its name: leave its folder where it was. If none of its machines is left, delete that folder in a pull of its own first.',
+        what: `${taken.what}, whose file this ${requestTerm(info)} removes`,
+        remedy: `A cluster cannot be renamed: restore its directory. If none of its machines remain, delete that directory in a separate ${requestTerm(info)} first.`,
       })),
   )
 }
 
 /**
- * What a merged cluster would take from others for machines that it does not have yet: of two pulls each may be right alone. One
- * that came later is told itself, and what the default branch has settled since counts no more.
+ * Collisions of a merged cluster's new machines with other clusters, since two pull requests can each be valid alone.
+ * The cluster that merged later gets the error, and a collision that the default branch has since resolved is ignored.
  */
 export async function mergedCollisions(
   app: App,
@@ -103,7 +102,7 @@ async function clusterTexts(
   try {
     texts = await forgeOf(app, info).readFiles(info, commit, names.map(clusterFile))
   } catch (error) {
-    // A file that cannot be read is a problem of the pull that brings it.
+    // An unreadable file is reported on the pull request that adds it.
     permanentProblem(error)
     return []
   }

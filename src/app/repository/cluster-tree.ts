@@ -9,10 +9,10 @@ export interface ClusterTree {
   readonly specBlob?: string
 }
 
-/** A folder that could be a cluster; others below `clusters/` are nobody's. */
+/** Matches a valid cluster directory; other directories below `clusters/` are ignored. */
 const CLUSTER = /^clusters\/([a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)\//
 
-/** Sorts the files of a commit (path → blob id) by the cluster that they belong to. */
+/** Groups a commit's files (path → blob ID) by cluster. */
 export function clusterTrees(files: ReadonlyMap<string, string>): ReadonlyMap<string, ClusterTree> {
   const folders = new Map<string, Map<string, string>>()
   for (const [path, blob] of files) {
@@ -31,7 +31,7 @@ export function clusterTrees(files: ReadonlyMap<string, string>): ReadonlyMap<st
   )
 }
 
-/** Clusters of which any file was added, changed or removed between two commits, in order of their names. */
+/** Sorted names of the clusters with any file added, changed or removed between two commits. */
 export function affectedClusters(
   before: ReadonlyMap<string, ClusterTree>,
   now: ReadonlyMap<string, ClusterTree>,
@@ -48,7 +48,7 @@ function sameFiles(a: ReadonlyMap<string, string> | undefined, b: ReadonlyMap<st
 
 const encoder = new TextEncoder()
 
-/** The id that Git gives a file of this text; SHA-256 repositories have ids of 64 digits. */
+/** The Git blob ID of a text, with the hash function of the ID `like` (64 digits for SHA-256). */
 export async function gitBlobId(text: string, like: string): Promise<string> {
   const body = encoder.encode(text)
   const head = encoder.encode(`blob ${body.length}\0`)

@@ -14,7 +14,7 @@ import { type App, forgeOf } from '../app.ts'
 import type { FactsDocument } from '../state/documents.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 
-/** What one cluster file at one commit means, with given facts. Parts that could not be worked out are absent. */
+/** The spec, bundle and plan derived from a cluster file and facts. Parts that could not be derived are absent. */
 export interface Derived {
   readonly cluster: string
   readonly file: string
@@ -22,13 +22,13 @@ export interface Derived {
   readonly spec?: ClusterSpec
   readonly bundle?: Bundle
   readonly components?: readonly Component[]
-  /** First content of the user's own folder, for a repository that has none. */
+  /** Initial content of the user's manifest directory, for a repository that has none. */
   readonly seed?: Bundle
   readonly plan?: Plan
   readonly facts?: FactsDocument
 }
 
-/** Reads a cluster file at a commit and works out plan and bundle: text in, values out, nothing is contacted. */
+/** Reads a cluster file at a commit and derives its plan and bundle. Contacts no machine. */
 export async function deriveCluster(
   app: App,
   info: RepoInfo,
@@ -45,13 +45,13 @@ export async function deriveCluster(
     return { ...base, problems: [permanentProblem(error)] }
   }
   if (text === undefined) {
-    const what = `${file} is not there at ${commit.slice(0, 7)}`
+    const what = `${file} does not exist at ${commit.slice(0, 7)}`
     return { ...base, problems: [{ code: 'spec.absent', what, where: file, retry: 'never' }] }
   }
   return deriveText(info, text, cluster, facts)
 }
 
-/** The same of a text that is in no commit yet. */
+/** Like {@link deriveCluster}, for text that is not in a commit. */
 export function deriveText(info: RepoInfo, text: string, cluster: string, facts: FactsDocument | undefined): Derived {
   const file = clusterFile(cluster)
   const base = { cluster, file, ...(facts === undefined ? {} : { facts }) }

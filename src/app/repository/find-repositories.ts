@@ -2,12 +2,12 @@ import { Problem } from '../../core/model/problem.ts'
 import type { RepoInfo } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
 
-/** Names listed in one problem, so that a person with many repositories can still read it. */
+/** Maximum repository names listed in an error. */
 const NAMES_SHOWN = 20
 
 /**
- * Repositories that the app was given, by `owner/name`; all of them when none is named.
- * @throws Problem `app.repository-unknown` with the names there are.
+ * Finds accessible repositories by `owner/name`, or returns all of them if `names` is empty.
+ * @throws Problem `app.repository-unknown` that lists the available names.
  */
 export async function findRepositories(app: App, names: readonly string[]): Promise<readonly RepoInfo[]> {
   const all: RepoInfo[] = []
@@ -19,7 +19,7 @@ export async function findRepositories(app: App, names: readonly string[]): Prom
     const known = all.slice(0, NAMES_SHOWN).map(({ fullName }) => fullName)
     throw new Problem({
       code: 'app.repository-unknown',
-      what: `"${name}" is not among the repositories that the app was given: ${known.join(', ') || 'there are none'}`,
+      what: `the app has no access to repository "${name}"; available repositories: ${known.join(', ') || 'none'}`,
       remedy: 'Install the GitHub App there, or give the GitLab token access to it.',
       retry: 'later',
     })

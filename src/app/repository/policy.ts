@@ -5,11 +5,11 @@ import type { RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 
-/** The repository's rules, or what is wrong with them: rules that cannot be read allow nothing. */
+/** The repository's policy or its errors. An invalid policy allows nothing. */
 export interface LoadedPolicy {
   readonly policy?: Policy
   readonly problems: readonly FileProblem[]
-  /** The file as it is, when there is one. */
+  /** The file's text, if it exists. */
   readonly text?: string
 }
 
@@ -33,7 +33,7 @@ function isSame(one: LoadedPolicy, other: LoadedPolicy): boolean {
   return one.text === other.text && (one.text !== undefined || one.problems.length === other.problems.length)
 }
 
-/** The policy that a pull would bring; `undefined` when it leaves the policy alone. */
+/** The policy that a pull request proposes; `undefined` if it does not change the policy. */
 export async function proposedPolicy(
   app: App,
   info: RepoInfo,
@@ -43,7 +43,7 @@ export async function proposedPolicy(
   const { base, head } = commits
   const brought = await readPolicy(app, info, head)
   if (isSame(brought, now)) return undefined
-  // It may be the default branch that has changed it since.
+  // The difference may come from a later change on the default branch.
   const parted = base === undefined ? undefined : await forgeOf(app, info).mergeBase(info, base, head)
   return parted !== undefined && isSame(brought, await readPolicy(app, info, parted)) ? undefined : brought
 }

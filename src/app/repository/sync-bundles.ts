@@ -8,19 +8,19 @@ import { type ClusterDocument, type JobDocument, keys } from '../state/documents
 import { openBundlePullRequest } from '../pull-requests/bundle-pull-request.ts'
 import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 
-/** Between two attempts at one bundle: the next sweep tries again, later ones more and more seldom. */
+/** Backoff after a failure: the next sweep retries, then at growing intervals. */
 const FIRST_WAIT_MS = 240_000
 const LONGEST_WAIT_MS = 3_600_000
 
 /**
- * Offers a bundle to each cluster whose folder has changed since it was last looked at, or the address where the GitOps
- * engine reads it. Trouble with one keeps no other waiting: it is logged, and tried again by a later sweep.
+ * Checks the bundle of each cluster whose directory, repository URL or branch has changed, and opens a pull request if
+ * it is outdated. A failure is logged and retried by a later sweep; it does not block other clusters.
  */
 export async function syncBundles(app: App, info: RepoInfo, head: string): Promise<void> {
   const trees = clusterTrees(await forgeOf(app, info).listFiles(info, head, 'clusters/'))
   await forEachDocument<ClusterDocument>(app.store, keys.clusters(info), async (cluster) => {
     const tree = trees.get(cluster.cluster)
-    // One that could not be considered yet has its turn after that.
+    // Skip a cluster until its desired state has been synced.
     if (tree?.specBlob === undefined || tree.specBlob !== cluster.wanted?.specBlob || cluster.orphaned) return
     await followBundle(app, info, head, tree, cluster)
   })
@@ -40,15 +40,15 @@ async function followBundle(
   if (before.tree === seen || (trouble !== undefined && !isDue(trouble.notBefore, now))) return
   const key = keys.cluster(info, tree.cluster)
   try {
-    // What was there before Slipway was is left alone until it changes.
+    // A cluster that predates Slipway's installation is left alone until it changes.
     const isNew = before.tree === undefined && before.wanted?.asked === 0
     const isThere = isNew || (await openBundlePullRequest(app, info, head, tree))
-    // Until the branch has the right bundle, that would point the engine back.
+    // Until the branch has the new bundle, the old one would point the engine back at the old address.
     const follows = isThere ? address : (before.follows ?? address)
     const moved = before.follows !== undefined && before.follows !== follows
     const asks = moved && (await hasRun(app, before))
     const { changed } = await updateDocument<ClusterDocument>(app.store, key, (current) => {
-      // Somebody else's look was faster.
+      // A concurrent sync was first.
       if (current?.wanted === undefined || current.tree !== before.tree) return undefined
       if (current.wanted.specBlob !== tree.specBlob) return undefined
       const { bundleTrouble: _, ...rest } = current
@@ -62,9 +62,9 @@ async function followBundle(
     })
     if (changed && moved) await reconcileCluster(app, info, tree.cluster)
   } catch (error) {
-    // The next cluster would get the same answer.
+    // The rate limit would hit the next cluster too.
     if (error instanceof Problem && error.code === 'forge.rate-limited') throw error
-    app.log.warn('offering a bundle', { repo: info.id, cluster: tree.cluster, error })
+    app.log.warn('failed to open a bundle pull request', { repo: info.id, cluster: tree.cluster, error })
     const attempts = (trouble?.attempts ?? 0) + 1
     const notBefore = after(now, Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** (attempts - 1)))
     const bundleTrouble = { tree: seen, attempts, notBefore }
@@ -74,10 +74,10 @@ async function followBundle(
   }
 }
 
-/** Whether a run has pointed the engine, or is about to. What has not begun, or was stopped, is planned anew before it does. */
+/** True if a run has configured the engine or is about to. Any other job is planned again before it does. */
 async function hasRun(app: App, { job: id, cancelledAt }: ClusterDocument): Promise<boolean> {
   if (id === undefined) return false
   const state = (await app.store.get<JobDocument>(keys.job(id)))?.value.job.state
-  // A job is forgotten in the end.
+  // The job's document may have expired.
   return state === undefined ? cancelledAt === undefined : state === 'succeeded' || state === 'running'
 }

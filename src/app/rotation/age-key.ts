@@ -3,6 +3,7 @@ import { Problem, type ProblemFields } from '../../core/model/problem.ts'
 import type { Cause } from '../../core/rotation/deploy-key.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
+import { requestTerm } from '../forge-terms.ts'
 import { updateDocument, forEachDocument, listAll } from '../state/update-document.ts'
 import { type FactsDocument, type IdentityRotationDocument, keys } from '../state/documents.ts'
 import { checkRotatable } from './deploy-key.ts'
@@ -19,8 +20,8 @@ import { PULL_REQUEST_POLL_MS, pullRequestStatus } from '../pull-requests/pull-r
 const KIND: RotationKind<IdentityRotation, IdentityEvent> = { key: keys.identityRotation, advance: advanceIdentity }
 
 /**
- * Starts the replacement of a cluster's age identity; one that goes on is left to go on, and offers its pull again when
- * that was closed. One whose identities its runner has no more can never end, and is begun anew.
+ * Starts rotating a cluster's age key. A rotation in progress continues, and opens a new pull request if its own was
+ * closed. If the runner has lost the rotation's keys, it can never finish and is restarted.
  * @throws Problem `rotation.no-identity`, `rotation.no-cluster` or `rotation.no-runner`
  */
 export async function requestIdentityRotation(
@@ -28,13 +29,13 @@ export async function requestIdentityRotation(
   repo: RepoRef,
   cluster: string,
   cause: Cause,
-): Promise<'started' | 'going-on'> {
+): Promise<'started' | 'in-progress'> {
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   if (facts?.facts.gitops?.recipient === undefined)
     throw new Problem({
       code: 'rotation.no-identity',
-      what: `${cluster} has no age identity, as far as a runner has seen`,
-      remedy: 'Set spec.gitops.secrets.sops and merge; the identity is made by that.',
+      what: `no runner has reported an age key for ${cluster}`,
+      remedy: 'Set spec.gitops.secrets.sops and merge; the run creates the key.',
       retry: 'later',
     })
   await checkRotatable(app, repo, cluster, facts.runner)
@@ -54,7 +55,7 @@ export async function requestIdentityRotation(
     const pull = await pullRequestStatus(app, repo, going.rotation.pull)
     if (pull.state === 'closed') await applyIdentityEvent(app, repo, cluster, { kind: 'stale', at: askedAt })
   }
-  return document?.value.rotation.id === id ? 'started' : 'going-on'
+  return document?.value.rotation.id === id ? 'started' : 'in-progress'
 }
 
 export async function identityRotationOf(
@@ -65,14 +66,14 @@ export async function identityRotationOf(
   return (await app.store.get<IdentityRotationDocument>(keys.identityRotation(repo, cluster)))?.value
 }
 
-/** Looks whether the pull of a rotation was merged. Repeating it changes nothing. */
+/** Checks whether a rotation's pull request was merged. Idempotent. */
 export async function reconcileIdentityRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
   const document = await identityRotationOf(app, repo, cluster)
   if (document?.rotation.state !== 'offered' || isPaused(document, await app.store.now())) return
   const { pull: number } = document.rotation
   const pull = await pullRequestStatus(app, repo, number)
   const at = await app.store.now()
-  // Somebody may have asked for another pull while the forge was asked about this one.
+  // A user may have requested a new pull request during that API call.
   const { rotation: now } = (await identityRotationOf(app, repo, cluster)) ?? {}
   if (now?.state !== 'offered' || now.pull !== number) return
   if (pull.state === 'merged') {
@@ -80,21 +81,21 @@ export async function reconcileIdentityRotation(app: App, repo: RepoRef, cluster
   } else if (pull.state === 'closed') {
     await recordIdentityFailure(app, repo, cluster, {
       code: 'rotation.pull-closed',
-      what: `pull ${number}, which seals the secrets of ${cluster} to its new identity, was closed`,
-      remedy: `Reopen and merge it, or comment \`/slipway rotate secrets ${cluster}\` for another one.`,
+      what: `${requestTerm(repo)} ${number}, which re-encrypts the secrets of ${cluster} with its new age key, was closed`,
+      remedy: `Reopen and merge it, or comment \`/slipway rotate secrets ${cluster}\` to open a new one.`,
       retry: 'later',
     })
   } else await pauseRotation(app, KIND, repo, cluster, PULL_REQUEST_POLL_MS, isOffered)
 }
 
-/** Goes on with every rotation that waits for its pull. */
+/** Reconciles every rotation that waits for its pull request. */
 export async function reconcileIdentityRotations(app: App): Promise<void> {
   await forEachDocument<IdentityRotationDocument>(app.store, 'identity-rotation/', async (value) => {
     await reconcileIdentityRotation(app, value.repo, value.rotation.cluster)
   })
 }
 
-/** A pull was merged or closed: the rotation that waits for it, if one does, need not wait any longer. */
+/** Immediately reconciles the rotation, if any, that waits for a pull request that was just merged or closed. */
 export async function reconcileIdentityForPullRequest(app: App, repo: RepoRef, pull: number): Promise<void> {
   for (const { value } of await listAll<IdentityRotationDocument>(app.store, keys.identityRotations(repo))) {
     if (value.rotation.state !== 'offered' || value.rotation.pull !== pull) continue

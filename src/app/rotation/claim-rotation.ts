@@ -13,15 +13,15 @@ import { credentialRotations } from './credential.ts'
 import { isPaused } from './rotation-document.ts'
 import { identityRotationOf } from './age-key.ts'
 
-/** How long one act may take: the longest waits a minute for a key to be let in. After that it may be asked for again. */
+/** Time limit of one task; the longest waits a minute for a key to be accepted. Afterwards it can be claimed again. */
 export const ROTATION_LEASE_MS = 150_000
 
-/** What stands in a cluster's lease while a rotation has it. */
+/** The `job` of a cluster's lease while a rotation holds it. */
 export const rotationLease = (id: string): string => `rotation/${id}`
 
 /**
- * Gives a rotation's next act to the runner that keeps the cluster's keys, under the cluster's lease, so that neither a
- * job nor a second rotation goes on meanwhile.
+ * Assigns a rotation's next task to the runner that holds the cluster's keys. The task takes the cluster's lease, so no
+ * job or other rotation runs at the same time.
  */
 export async function claimRotation(
   app: App,
@@ -57,10 +57,10 @@ export async function claimRotation(
   return { order: text, fence: lease.fence, signature: await app.signer.sign(rotationText(lease.fence, text)) }
 }
 
-/** The part of an order that depends on the rotation. */
+/** The part of a task request that depends on the rotation. */
 type Task = Omit<RotationTaskRequest, 'repository' | 'cluster' | 'expiresAt'>
 
-/** What this runner could do for a rotation now, if anything. */
+/** The task that this runner can do for a rotation now, if any. */
 function taskOf<R>(
   document: StoredRotation<R> | undefined,
   next: (rotation: R) => Task | undefined,

@@ -7,12 +7,13 @@ import { describeRotation } from '../../core/report/deploy-key-rotation.ts'
 import { shortFingerprint, revocationImpact } from '../../core/rotation/deploy-key.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
+import { requestTerm } from '../forge-terms.ts'
 import { revokeDeployKey } from './revoke-deploy-key.ts'
 import { requestRotation, keyInUse, rotationOf } from './deploy-key.ts'
 import { requestCredentialRotation } from './credential.ts'
 import { requestIdentityRotation, identityRotationOf } from './age-key.ts'
 
-/** Starts the replacement of a cluster's deploy key, and says how it stands. */
+/** Starts rotating a cluster's deploy key and returns the reply. */
 export async function rotateKeys(
   app: App,
   repo: RepoRef,
@@ -23,11 +24,11 @@ export async function rotateKeys(
   return told(cluster, async () => {
     await requestRotation(app, repo, cluster, { kind: 'person', login, pull })
     const document = await rotationOf(app, repo, cluster)
-    return document ? describeRotation(document.rotation) : 'nothing was asked of it yet.'
+    return document ? describeRotation(document.rotation) : 'has no rotation yet.'
   })
 }
 
-/** Starts the replacement of a cluster's age identity, and says how it stands. */
+/** Starts rotating a cluster's age key and returns the reply. */
 export async function rotateSecrets(
   app: App,
   repo: RepoRef,
@@ -40,11 +41,11 @@ export async function rotateSecrets(
     const document = await identityRotationOf(app, repo, cluster)
     return document
       ? describeIdentityRotation(document.rotation, pullRequestPrefix(repo.forge))
-      : 'nothing was asked of it yet.'
+      : 'has no rotation yet.'
   })
 }
 
-/** Starts the replacement of a component's credential. */
+/** Starts rotating a component's credential and returns the reply. */
 export async function rotateComponent(
   app: App,
   repo: RepoRef,
@@ -56,15 +57,15 @@ export async function rotateComponent(
   return told(cluster, async () => {
     const asked = await requestCredentialRotation(app, repo, cluster, component, { kind: 'person', login, pull })
     return asked === 'started'
-      ? `a new credential for ${inlineCode(component)} comes as a pull.`
-      : `the credential of ${inlineCode(component)} is being replaced already.`
+      ? `Slipway will open a ${requestTerm(repo)} with a new credential for ${inlineCode(component)}.`
+      : `the credential of ${inlineCode(component)} is already being rotated.`
   })
 }
 
 /**
- * Says what taking a key away breaks, and does it when somebody repeats the key's own letters. That may be another person
- * than the one who asked: whoever may do it may also do it at once, and a leak does not wait for who has gone to bed. The
- * letters guard against the wrong key, the policy against the wrong person, at each of the two comments.
+ * Explains the impact of revoking a deploy key, and revokes it once a user confirms with its short fingerprint. Any
+ * authorized user may confirm, because a leak cannot wait for the one who asked. The fingerprint guards against the
+ * wrong key, and the policy, checked for both comments, against the wrong user.
  */
 export async function revokeKeys(
   app: App,
@@ -78,16 +79,16 @@ export async function revokeKeys(
     const code = shortFingerprint(fingerprint)
     if (confirm === undefined)
       return [
-        'taking its deploy key away at once has these effects:\n',
+        'revoking its deploy key now has these effects:\n',
         ...revocationImpact(cluster).map((line) => `- ${plainText(line)}`),
-        `\nComment \`/slipway revoke keys ${cluster} ${code}\` to do it. \`/slipway rotate keys ${cluster}\` replaces the key without a gap.`,
+        `\nComment \`/slipway revoke keys ${cluster} ${code}\` to confirm. \`/slipway rotate keys ${cluster}\` replaces the key without an interruption.`,
       ].join('\n')
     if (confirm !== code)
-      return `${inlineCode(confirm)} is not the key that it uses now, so nothing was done. Comment \`/slipway revoke keys ${cluster}\` to see which is.`
+      return `${inlineCode(confirm)} does not match its current key, so nothing was revoked. Comment \`/slipway revoke keys ${cluster}\` to see the current key.`
     const revoked = await revokeDeployKey(app, repo, cluster, fingerprint, { kind: 'compromise', login, pull })
-    if (revoked.gone) return 'its key is taken away, and replaced.'
-    const { what, remedy } = revoked.problem ?? { what: 'the app has not come to it' }
-    return `**its key still works**, since it could not be removed: ${plainText(what)}. The app tries again by itself.${remedy === undefined ? '' : ` ${plainText(remedy)}`}`
+    if (revoked.gone) return 'its deploy key was revoked and is being replaced.'
+    const { what, remedy } = revoked.problem ?? { what: 'the removal has not been attempted yet' }
+    return `**its key still works** because it could not be removed: ${plainText(what)}. The app will retry.${remedy === undefined ? '' : ` ${plainText(remedy)}`}`
   })
 }
 

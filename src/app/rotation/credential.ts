@@ -4,6 +4,7 @@ import { Problem, type ProblemFields } from '../../core/model/problem.ts'
 import type { Cause } from '../../core/rotation/deploy-key.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
+import { requestTerm } from '../forge-terms.ts'
 import { updateDocument, forEachDocument, listAll } from '../state/update-document.ts'
 import { deriveCluster } from '../repository/derive-cluster.ts'
 import { type ClusterDocument, type CredentialRotationDocument, type FactsDocument, keys } from '../state/documents.ts'
@@ -25,8 +26,8 @@ const kindOf = (component: string): RotationKind<CredentialRotation, CredentialE
 })
 
 /**
- * Starts the replacement of a component's credential; one that goes on is left to go on, and offers its pull again when
- * that was closed.
+ * Starts rotating a component's credential. A rotation in progress continues, and opens a new pull request if its own
+ * was closed.
  * @throws Problem `rotation.no-credential`, `rotation.no-cluster` or `rotation.no-runner`
  */
 export async function requestCredentialRotation(
@@ -35,7 +36,7 @@ export async function requestCredentialRotation(
   cluster: string,
   component: string,
   cause: Cause,
-): Promise<'started' | 'going-on'> {
+): Promise<'started' | 'in-progress'> {
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   await checkRotatable(app, repo, cluster, facts?.runner ?? '')
   const commit = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.wanted?.commit ?? ''
@@ -45,7 +46,7 @@ export async function requestCredentialRotation(
     throw new Problem({
       code: 'rotation.no-credential',
       what: `${cluster} has no component ${component} with a credential`,
-      remedy: 'Name a component of its spec that declares one: valkey.',
+      remedy: 'Name a component in its spec that has a credential, such as valkey.',
       retry: 'later',
     })
   const id = app.random.id()
@@ -62,7 +63,7 @@ export async function requestCredentialRotation(
     (await pullRequestStatus(app, repo, going.rotation.pull)).state === 'closed'
   )
     await applyCredentialEvent(app, repo, going.rotation, { kind: 'stale', at: askedAt })
-  return document?.value.rotation.id === id ? 'started' : 'going-on'
+  return document?.value.rotation.id === id ? 'started' : 'in-progress'
 }
 
 export async function credentialRotations(
@@ -76,7 +77,7 @@ export async function credentialRotations(
 
 const isOffered = ({ state }: CredentialRotation): boolean => state === 'offered'
 
-/** Looks whether the pull of a rotation was merged. Repeating it changes nothing. */
+/** Checks whether a rotation's pull request was merged. Idempotent. */
 async function settleCredential(app: App, { repo, rotation, notBefore }: CredentialRotationDocument): Promise<void> {
   if (rotation.state !== 'offered' || isPaused({ notBefore }, await app.store.now())) return
   const pull = await pullRequestStatus(app, repo, rotation.pull)
@@ -86,14 +87,14 @@ async function settleCredential(app: App, { repo, rotation, notBefore }: Credent
   else if (pull.state === 'closed')
     await recordCredentialFailure(app, repo, rotation, {
       code: 'rotation.pull-closed',
-      what: `pull ${rotation.pull}, with the new credential of ${rotation.component}, was closed`,
-      remedy: `Reopen and merge it, or comment \`/slipway rotate credentials ${rotation.component}\` for another one.`,
+      what: `${requestTerm(repo)} ${rotation.pull}, which has the new credential of ${rotation.component}, was closed`,
+      remedy: `Reopen and merge it, or comment \`/slipway rotate credentials ${rotation.component}\` to open a new one.`,
       retry: 'later',
     })
   else await pauseRotation(app, kindOf(rotation.component), repo, rotation.cluster, PULL_REQUEST_POLL_MS, isOffered)
 }
 
-/** Goes on with every rotation that waits for its pull; those of one pull at once. */
+/** Reconciles every rotation that waits for its pull request, or, with `merged`, that one's rotations immediately. */
 export async function reconcileCredentialRotations(
   app: App,
   merged?: { readonly repo: RepoRef; readonly pull: number },

@@ -8,8 +8,7 @@ import { updateDocument } from '../state/update-document.ts'
 import { type DeployKeysDocument, keys } from '../state/documents.ts'
 
 /**
- * Registers a public key read-only for a cluster and records it: only what is recorded here is ever removed. Repeating
- * it changes nothing.
+ * Registers a cluster's public key as read-only and records it. Only recorded keys are ever removed. Idempotent.
  * @param publicKey - `ssh-ed25519 AAAA…` or `ssh-rsa AAAA…`, without comment.
  */
 export async function recordDeployKey(
@@ -33,13 +32,13 @@ export async function recordedKeys(
   return (await app.store.get<DeployKeysDocument>(keys.deployKeys(repo, cluster)))?.value.keys ?? []
 }
 
-/** The kind of the key in use, and the one that the spec asks for. */
+/** The type of the key in use, and the type that the spec requests. */
 export interface KeyTypeMismatch {
   readonly present: KeyType
   readonly wanted: KeyType
 }
 
-/** Set when a cluster's newest registered key is of another kind than its spec asks for. */
+/** Returns the mismatch if a cluster's newest registered key has a different type than its spec requests. */
 export async function keyTypeMismatch(
   app: Pick<App, 'store'>,
   repo: RepoRef,
@@ -52,8 +51,8 @@ export async function keyTypeMismatch(
 }
 
 /**
- * Records the key that a cluster uses when an earlier release registered it without a record: the forge must list it
- * under a title of ours.
+ * Records a cluster's key that an earlier release registered without a record. The forge must list it under one of
+ * Slipway's titles.
  */
 export async function adoptDeployKey(
   app: App,
@@ -74,7 +73,7 @@ export async function adoptDeployKey(
   return undefined
 }
 
-/** Takes a key that is gone from the forge off the record. */
+/** Deletes the record of a key that was removed from the forge. */
 export async function forgetDeployKey(app: App, repo: RepoRef, cluster: string, id: string): Promise<void> {
   await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) =>
     now?.keys.some((key) => key.id === id) === true

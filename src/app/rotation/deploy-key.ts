@@ -10,6 +10,7 @@ import {
 } from '../../core/rotation/deploy-key.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
+import { forgeLabel } from '../forge-terms.ts'
 import { updateDocument, forEachDocument, listAll } from '../state/update-document.ts'
 import { adoptDeployKey, forgetDeployKey, recordDeployKey, recordedKeys } from './deploy-key-records.ts'
 import {
@@ -21,15 +22,15 @@ import {
 } from '../state/documents.ts'
 import { applyRotationEvent, isPaused, type RotationKind, recordRotationFailure } from './rotation-document.ts'
 
-/** States that the app itself moves a rotation through in one go; each needs one turn. */
+/** Upper bound on the transitions that the app performs in one reconciliation. */
 const TURNS = 6
 
-export type RotationRequest = 'started' | 'going-on' | 'hurried'
+export type RotationRequest = 'started' | 'in-progress' | 'expedited'
 
 /**
- * Starts the replacement of a cluster's deploy key; one that goes on is left to go on, or hurried when the old key is in
- * wrong hands. One that cannot end any more, or would leave the key that is in wrong hands, is begun anew: every key on
- * record is an old one then.
+ * Starts rotating a cluster's deploy key. A rotation in progress continues, and is expedited if the old key is
+ * compromised. One that cannot finish, or that would leave the compromised key in place, is restarted with every
+ * recorded key marked as old.
  * @throws Problem `rotation.no-cluster`, `rotation.no-key` or `rotation.no-runner`.
  */
 export async function requestRotation(
@@ -42,16 +43,16 @@ export async function requestRotation(
   await checkRotatable(app, repo, cluster, inUse.runner)
   const going = await rotationOf(app, repo, cluster)
   if (going && !isFinished(going.rotation) && !isPast(going, inUse, cause)) {
-    if (cause.kind !== 'compromise' || going.rotation.cause.kind === 'compromise') return 'going-on'
+    if (cause.kind !== 'compromise' || going.rotation.cause.kind === 'compromise') return 'in-progress'
     await applyDeployKeyEvent(app, repo, cluster, { kind: 'compromised', cause })
     await reconcileRotation(app, repo, cluster)
-    return 'hurried'
+    return 'expedited'
   }
   if (!(await adoptDeployKey(app, repo, cluster, inUse.fingerprint)))
     throw problem(
       'rotation.key-unknown',
-      `the forge lists no deploy key ${inUse.fingerprint} that Slipway registered for ${cluster}`,
-      'Comment `/slipway apply` so that it is registered, then rotate it.',
+      `${forgeLabel(repo)} lists no deploy key ${inUse.fingerprint} that Slipway registered for ${cluster}`,
+      'Comment `/slipway apply` to register it, then rotate it.',
     )
   const old = await recordedKeys(app, repo, cluster)
   const id = app.random.id()
@@ -66,15 +67,15 @@ export async function requestRotation(
           notBefore: askedAt,
         },
   )
-  if (!changed) return 'going-on'
-  app.log.info('rotation asked', { cluster, cause: cause.kind })
+  if (!changed) return 'in-progress'
+  app.log.info('rotation requested', { cluster, cause: cause.kind })
   await reconcileRotation(app, repo, cluster)
   return 'started'
 }
 
 /**
- * Whether a rotation cannot bring about what is asked now: its keys are with another runner, or gone from the one that it
- * counts on, or the key that the cluster uses is none of its old ones and would stay.
+ * True if a rotation cannot satisfy the new request: its keys are on another runner or were lost, or the key in use is
+ * not among its old keys and would remain.
  */
 function isPast({ rotation, runner }: RotationDocument, inUse: KeyInUse, cause: Cause): boolean {
   const isOld = rotation.old.some(({ fingerprint }) => fingerprint === inUse.fingerprint)
@@ -83,32 +84,35 @@ function isPast({ rotation, runner }: RotationDocument, inUse: KeyInUse, cause: 
   return runner !== inUse.runner || lost || (!isOld && (!isFresh || cause.kind === 'compromise'))
 }
 
-/** The key that a cluster uses, and the runner that keeps it. */
+/** The key that a cluster uses, and the runner that stores it. */
 interface KeyInUse {
   readonly fingerprint: string
   readonly runner: string
 }
 
 /**
- * That a cluster is there and the runner with its keys may work.
+ * Asserts that the cluster exists and that the runner with its keys is not revoked.
  * @throws Problem `rotation.no-cluster` or `rotation.no-runner`
  */
 export async function checkRotatable(app: App, repo: RepoRef, cluster: string, runner: string): Promise<void> {
   const document = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value
   if (!document?.wanted || document.orphaned)
-    throw problem('rotation.no-cluster', `there is no cluster ${cluster} on the default branch`, 'Name one that is.')
+    throw problem(
+      'rotation.no-cluster',
+      `there is no cluster ${cluster} on the default branch`,
+      'Check the cluster name.',
+    )
   const known = (await app.store.get<RunnerDocument>(keys.runner(runner)))?.value
   if (!known || known.revoked !== undefined)
     throw problem(
       'rotation.no-runner',
-      `the keys of ${cluster} are with runner "${runner}", which is revoked`,
-      'Enrol the runner again, with its state folder as it was.',
+      `the keys of ${cluster} are stored on runner "${runner}", which is revoked`,
+      'Enrol the runner again with its existing state directory.',
     )
 }
 
 /**
- * The key that a cluster uses and the runner that keeps it: what the last rotation gave it, unless a runner has looked
- * since.
+ * The key that a cluster uses and the runner that stores it: from the last rotation, unless the facts are newer.
  * @throws Problem `rotation.no-key`
  */
 export async function keyInUse(app: Pick<App, 'store'>, repo: RepoRef, cluster: string): Promise<KeyInUse> {
@@ -117,8 +121,8 @@ export async function keyInUse(app: Pick<App, 'store'>, repo: RepoRef, cluster: 
   if (!facts || seen?.registered !== true)
     throw problem(
       'rotation.no-key',
-      `${cluster} has no registered deploy key yet, as far as a runner has seen`,
-      'Merge the cluster and let its plan run; the key is made by that.',
+      `no runner has reported a registered deploy key for ${cluster} yet`,
+      'Merge the cluster and let its plan run; the run creates the key.',
     )
   const last = await rotationOf(app, repo, cluster)
   return last?.rotation.state === 'done' && last.rotation.at >= facts.receivedAt
@@ -126,7 +130,7 @@ export async function keyInUse(app: Pick<App, 'store'>, repo: RepoRef, cluster: 
     : { fingerprint: seen.fingerprint, runner: facts.runner }
 }
 
-/** How far the newest rotation of a cluster's key is. */
+/** The newest rotation of a cluster's deploy key. */
 export async function rotationOf(
   app: Pick<App, 'store'>,
   repo: RepoRef,
@@ -136,8 +140,8 @@ export async function rotationOf(
 }
 
 /**
- * Does what is the app's part of a rotation now, if anything is. Repeating it changes nothing; what does not go is told
- * in the rotation and tried again later, with every key as it was.
+ * Performs the app's pending part of a rotation, if any. Idempotent. A failure is recorded in the rotation and retried
+ * later, with all keys unchanged.
  */
 export async function reconcileRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
   for (let turn = 0; turn < TURNS; turn += 1) {
@@ -156,7 +160,7 @@ export async function reconcileRotation(app: App, repo: RepoRef, cluster: string
   }
 }
 
-/** Goes on with every rotation of which a crash or a refusal has left the app's part undone. */
+/** Resumes every rotation whose app-side work was interrupted by a crash or an API error. */
 export async function reconcileRotations(app: App): Promise<void> {
   await forEachDocument<RotationDocument>(app.store, 'rotation/', async (value) => {
     if (!isFinished(value.rotation)) await reconcileRotation(app, value.repo, value.rotation.cluster)
@@ -165,18 +169,18 @@ export async function reconcileRotations(app: App): Promise<void> {
 
 const KIND: RotationKind<Rotation, RotationEvent> = { key: keys.rotation, advance: advanceRotation }
 
-/** Takes what happened into the rotation, and shows it. */
+/** Applies an event to the rotation and publishes the result. */
 export function applyDeployKeyEvent(app: App, repo: RepoRef, cluster: string, event: RotationEvent): Promise<void> {
   return applyRotationEvent(app, KIND, repo, cluster, event)
 }
 
-/** Says what keeps a rotation from going on, and waits a while before the next try. */
+/** Records why a rotation is blocked and delays the next attempt. */
 export function recordDeployKeyFailure(app: App, repo: RepoRef, cluster: string, why: ProblemFields): Promise<void> {
   return recordRotationFailure(app, KIND, repo, cluster, why)
 }
 
 async function register(app: App, { repo, rotation }: RotationDocument): Promise<RotationEvent> {
-  if (rotation.state !== 'minted') throw new TypeError('only what is made can be registered')
+  if (rotation.state !== 'minted') throw new TypeError('cannot register a key before it is generated')
   return { kind: 'registered', key: await recordDeployKey(app, repo, rotation.cluster, rotation.publicKey) }
 }
 
@@ -188,7 +192,7 @@ async function removeOld(app: App, { repo, rotation }: RotationDocument): Promis
     if (other !== undefined)
       throw problem(
         'rotation.key-shared',
-        `cluster ${other} uses deploy key ${key.fingerprint} too`,
+        `cluster ${other} also uses deploy key ${key.fingerprint}`,
         `Rotate the key of ${other} first: /slipway rotate keys ${other}`,
       )
     const outcome = await forgeOf(app, repo).removeDeployKey(repo, key)
@@ -201,7 +205,7 @@ async function removeOld(app: App, { repo, rotation }: RotationDocument): Promis
 const freshOf = (rotation: Rotation): string | undefined =>
   'fresh' in rotation ? rotation.fresh.fingerprint : undefined
 
-/** Another cluster of the repository that was seen with the same key. */
+/** Another cluster in the repository whose facts show the same key. */
 export async function clusterSharingKey(
   app: App,
   repo: RepoRef,

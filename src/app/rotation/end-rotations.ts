@@ -3,16 +3,16 @@ import type { App } from '../app.ts'
 import { listAll } from '../state/update-document.ts'
 import { keys } from '../state/documents.ts'
 
-/** Attempts to forget one; somebody else's write comes in between at most now and then. */
+/** Attempts to delete one document; conflicts are rare. */
 const ATTEMPTS = 5
 
-/** Forgets every replacement of a key of a cluster that ends: there is nothing left to give a new one to. */
+/** Deletes all rotations of a cluster that is being destroyed. */
 export async function endRotations(app: App, repo: RepoRef, cluster: string): Promise<void> {
   const credentials = await listAll(app.store, keys.credentialRotations(repo, cluster))
   const others = [
     keys.rotation(repo, cluster),
     keys.identityRotation(repo, cluster),
-    // A cluster of that name that comes later has credentials of its own age.
+    // A later cluster with the same name must not inherit the age of these credentials.
     keys.credentials(repo, cluster),
   ]
   for (const key of [...others, ...credentials.map((one) => one.key)]) await forget(app, key)

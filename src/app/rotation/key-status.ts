@@ -27,7 +27,7 @@ import {
   type RunnerDocument,
 } from '../state/documents.ts'
 
-/** One cluster's keys, and how their replacement stands. */
+/** One cluster's keys and their rotations. */
 export interface KeyStatus {
   readonly repo: RepoRef
   readonly cluster: string
@@ -37,7 +37,7 @@ export interface KeyStatus {
   readonly credentialRotations: readonly CredentialRotation[]
 }
 
-/** The keys of every cluster that the app knows, or of one repository's; from the store alone. */
+/** The keys of every cluster, or of one repository's clusters. Reads only the store. */
 export async function keyStatus(app: Pick<App, 'store'>, repo?: RepoRef): Promise<readonly KeyStatus[]> {
   const found: KeyStatus[] = []
   const prefix = repo === undefined ? 'cluster/' : keys.clusters(repo)
@@ -70,10 +70,7 @@ export async function keyStatus(app: Pick<App, 'store'>, repo?: RepoRef): Promis
   return found
 }
 
-/**
- * The keys with which runners read repositories, or one of them. Nobody replaces those but a person who enrols the
- * runner again.
- */
+/** The runners' Git keys, optionally for one repository. They are rotated only by enrolling the runner again. */
 export async function runnerKeyRows(app: Pick<App, 'store'>, repo?: RepoRef): Promise<readonly KeyRow[]> {
   const runners = await listAll<RunnerDocument>(app.store, 'runner/')
   const rows = runners
@@ -94,12 +91,12 @@ async function runnerKeyRow(runner: string, publicKey: string, since: string): P
     what: 'Git key',
     key,
     since,
-    note: 'replaced by enrolling again',
+    note: 'rotated by enrolling again',
     state: 'in use',
   }
 }
 
-/** The app's own credentials at the forges of the clusters that it knows, or at one forge. */
+/** The app's own credentials for every forge that has a cluster, or for one forge. */
 export async function appTokenRows(app: Pick<App, 'store'>, forge?: ForgeName): Promise<readonly KeyRow[]> {
   const cluster = 'the app itself'
   const tokens = (await listAll<AppTokenDocument>(app.store, 'own-token/'))
@@ -109,17 +106,17 @@ export async function appTokenRows(app: Pick<App, 'store'>, forge?: ForgeName): 
       what: `token for ${at}`,
       key: token.name,
       ...(token.createdAt === undefined ? {} : { since: token.createdAt }),
-      ...(token.expiresAt === undefined ? { note: `${at} names no end` } : { due: token.expiresAt }),
+      ...(token.expiresAt === undefined ? { note: `has no expiry date` } : { due: token.expiresAt }),
       state: 'in use',
     }))
   const clusters = await listAll<ClusterDocument>(app.store, 'cluster/')
   const github = forge === undefined ? clusters.some(({ value }) => value.repo.forge === 'github') : forge === 'github'
-  // GitHub tells an App neither how old its key is nor which one it uses.
+  // GitHub's API reports neither the age of an App's key nor which key is in use.
   const key: KeyRow = {
     cluster,
     what: 'private key of the GitHub App',
     key: 'SLIPWAY_GITHUB_PRIVATE_KEY',
-    note: 'has no end; its age is shown on the page of the App',
+    note: 'does not expire; see the settings page of the App for its age',
     state: 'in use',
   }
   return github ? [...tokens, key] : tokens

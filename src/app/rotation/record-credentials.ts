@@ -9,8 +9,8 @@ import { updateDocument } from '../state/update-document.ts'
 import { type CredentialsDocument, keys, type KnownCredential } from '../state/documents.ts'
 
 /**
- * Notes which components of a cluster have a credential in the repository, and since when: a component counts once
- * every file that it declares is there. Looks into the repository only when its default branch has moved.
+ * Records which components of a cluster have a credential in the repository, and since when. A component counts once
+ * all its declared files exist. Reads the repository only if the default branch has moved.
  * @param head - Commit at the tip of the default branch.
  */
 export async function recordCredentials(
@@ -23,7 +23,7 @@ export async function recordCredentials(
   const noted = (await app.store.get<CredentialsDocument>(key))?.value
   if (noted?.head === head) return noted.credentials
   const seen = await look(app, info, cluster, head)
-  // A file that cannot be read says nothing about what is on the cluster.
+  // An invalid spec says nothing about the cluster's credentials.
   if (seen === undefined) return noted?.credentials ?? []
   const since = await app.store.now()
   const { document } = await updateDocument<CredentialsDocument>(app.store, key, (now) => ({
@@ -35,7 +35,7 @@ export async function recordCredentials(
   return document?.value.credentials ?? []
 }
 
-/** Notes that a component's credential was replaced: its age is known after the replacement is forgotten, too. */
+/** Records when a credential was rotated, so that its age is known after the rotation's document expires. */
 export async function recordCredentialRotated(
   app: Pick<App, 'store'>,
   repo: RepoRef,

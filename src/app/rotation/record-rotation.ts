@@ -17,13 +17,13 @@ import { credentialRotations, applyCredentialEvent, recordCredentialFailure } fr
 import { applyIdentityEvent, identityRotationOf, recordIdentityFailure } from './age-key.ts'
 import { repositoryOf } from '../runner-api/upload-facts.ts'
 
-/** An engine that has not fetched for this long after the switch needs a person; both keys stay valid. */
+/** If the engine has not fetched this long after the switch, a user must investigate. Both keys stay valid. */
 export const VERIFY_WITHIN_MS = 600_000
 
 /**
- * Takes in what became of an act, frees the cluster, and does what is the app's part next. A report that comes twice, or
- * after somebody took the cluster since, changes nothing. One that is merely late still counts: nothing else was done to
- * the cluster, which the fence proves.
+ * Records the result of a rotation task, releases the lease and performs the app's next part. A duplicate report, or
+ * one after the lease was taken over, changes nothing. A late report still counts, because the fence proves that
+ * nothing else ran on the cluster.
  * @throws Problem `run.lease-lost`, `run.deploy-key`
  */
 export async function recordRotation(
@@ -43,7 +43,7 @@ export async function recordRotation(
   if (document === undefined || document.runner !== runner.id || !holds)
     throw new Problem({
       code: 'run.lease-lost',
-      what: `the rotation of a key of ${cluster}: runner "${runner.id}" does not hold its lease`,
+      what: `cannot record the key rotation of ${cluster}: runner "${runner.id}" does not hold its lease`,
       retry: 'never',
     })
   if (deployKey?.rotation.id === id) await recordDeployKey(app, repo, deployKey.rotation, result)
@@ -73,7 +73,7 @@ async function recordDeployKey(
     case 'forgotten':
       return applyDeployKeyEvent(app, repo, cluster, await eventOf(result, rotation, at))
     case 'trouble':
-      // Wire and core say the same; an absent member and an `undefined` one are the same in JSON.
+      // The wire and core types differ only in absent versus `undefined` fields, which JSON does not distinguish.
       return recordDeployKeyFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
     case 'waiting':
       if (rotation.state === 'delivered' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
@@ -164,8 +164,8 @@ async function recordCredential(
       if (rotation.state === 'merged' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
         await recordCredentialFailure(app, repo, rotation, {
           code: 'rotation.not-restarted',
-          what: `the new credential of ${component} is merged and not in use in ${cluster} yet; ${redact(result.message ?? 'nothing newer was said')}`,
-          remedy: 'See that the engine and the component run; it goes on by itself.',
+          what: `the new credential of ${component} is merged but not in use in ${cluster} yet; ${redact(result.message ?? 'no newer status was reported')}`,
+          remedy: 'Check that the GitOps engine and the component are running. The rotation continues automatically.',
           retry: 'later',
         })
       return
@@ -186,25 +186,32 @@ async function recordCredential(
 function otherRotation(cluster: string): Problem {
   return new Problem({
     code: 'wire.malformed',
-    what: `a report for ${cluster} does not fit the act that was asked`,
+    what: `a rotation report for ${cluster} does not match the requested task`,
     remedy: 'Run the same release of app and runner.',
     retry: 'never',
   })
 }
 
 function notApplied({ cluster }: IdentityRotation, message: string | undefined): ProblemFields {
-  const said = message === undefined ? 'its engine has not applied the merge' : `its engine says: ${redact(message)}`
+  const status =
+    message === undefined
+      ? 'its GitOps engine has not applied the merge'
+      : `its GitOps engine reports: ${redact(message)}`
   return {
     code: 'rotation.not-applied',
-    what: `the secrets of ${cluster} are sealed to its new identity and not opened with it yet; ${said}`,
-    remedy: 'The cluster has both identities, so nothing has stopped. See that the engine runs; it goes on by itself.',
+    what: `the secrets of ${cluster} are encrypted with its new age key but have not been decrypted with it yet; ${status}`,
+    remedy:
+      'The cluster has both keys, so nothing is interrupted. Check that the GitOps engine is running. The rotation continues automatically.',
     retry: 'later',
   }
 }
 
 type Step = Extract<RotationReport['result'], { readonly kind: 'minted' | 'delivered' | 'fetched' | 'forgotten' }>
 
-/** What an act of the runner brings about. @throws Problem `run.deploy-key` */
+/**
+ * Converts a runner's task result to a rotation event.
+ * @throws Problem `run.deploy-key`
+ */
 export async function eventOf(result: Step, rotation: Rotation, at: string): Promise<RotationEvent> {
   const fingerprint = 'fresh' in rotation ? rotation.fresh.fingerprint : ''
   switch (result.kind) {
@@ -228,12 +235,15 @@ export async function eventOf(result: Step, rotation: Rotation, at: string): Pro
 }
 
 export function notFetched({ cluster }: Rotation, message: string | undefined): ProblemFields {
-  const said = message === undefined ? 'its engine has said nothing newer' : `its engine says: ${redact(message)}`
+  const status =
+    message === undefined
+      ? 'its GitOps engine has reported no newer status'
+      : `its GitOps engine reports: ${redact(message)}`
   return {
     code: 'rotation.not-verified',
-    what: `${cluster} was given its new deploy key and has not fetched with it yet; ${said}`,
+    what: `${cluster} has its new deploy key but has not fetched with it yet; ${status}`,
     remedy:
-      'Both keys are valid, so nothing has stopped. See that the engine runs and reaches the forge; it goes on by itself.',
+      'Both keys are valid, so nothing is interrupted. Check that the GitOps engine is running and can reach the repository. The rotation continues automatically.',
     retry: 'later',
   }
 }

@@ -17,22 +17,22 @@ import { missingBundle } from '../pull-requests/bundle-pull-request.ts'
 
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
 
-/** What a runner sealed anew, and for whom. */
+/** Files that a runner re-encrypted, with the old and the new (`fresh`) recipient. */
 export interface ReencryptedFiles {
   readonly id: string
   readonly cluster: string
   readonly old: string
   readonly fresh: string
-  /** Commit of the default branch that the files were made from. */
+  /** The default branch commit that the files are based on. */
   readonly commit: string
   readonly files: Readonly<Record<string, string>>
 }
 
 /**
- * Opens a pull with the files that a runner sealed to a cluster's new recipient. Nothing is taken on trust but what only
- * a key could prove: every path was there and sealed to the old recipient, every file is sealed everywhere, to the same
- * recipients with the new one in the place of the old, and `.sops.yaml` says the same with that one change.
- * @returns The pull, or `undefined` when the branch has moved on: the runner is asked again.
+ * Opens a pull request with the files that a runner re-encrypted. It verifies everything that can be checked without a
+ * key: each path existed and was encrypted to the old recipient, each file is fully encrypted to the same recipients
+ * with the new one replacing the old, and `.sops.yaml` has only that change.
+ * @returns The pull request's number, or `undefined` if the branch has moved and the runner must try again.
  * @throws Problem `rotation.files` that names the file.
  */
 export async function openReencryptionPullRequest(
@@ -46,16 +46,16 @@ export async function openReencryptionPullRequest(
     branch: `slipway/identity-${cluster}-${shortId(id)}-${commit.slice(0, 8)}`,
     commit,
     files,
-    title: `${cluster}: secrets sealed to its new identity`,
+    title: `Re-encrypt the secrets of ${cluster} with its new age key`,
     body: bodyOf(sealed),
     check: (before) => check(sealed, before),
   })
 }
 
 /**
- * Opens a pull with the new value of a component's credential, sealed by a runner: the one file where that credential
- * stands, sealed everywhere, to those whom `.sops.yaml` names.
- * @returns The pull, or `undefined` when the branch has moved on: the runner is asked again.
+ * Opens a pull request with a component's new credential, encrypted by a runner. Only the credential's own files may
+ * change, and they must be fully encrypted to the recipients in `.sops.yaml`.
+ * @returns The pull request's number, or `undefined` if the branch has moved and the runner must try again.
  * @throws Problem `rotation.files` that names the file.
  */
 export async function openCredentialPullRequest(
@@ -72,10 +72,10 @@ export async function openCredentialPullRequest(
     branch: `slipway/credential-${cluster}-${component}-${shortId(id)}-${commit.slice(0, 8)}`,
     commit,
     files,
-    title: `${cluster}: new credential for ${component}`,
-    body: `A new value for the credential of \`${component}\`, made and sealed on your network. Once this is merged and applied, what reads it is restarted; the old value is worth nothing then.`,
+    title: `Rotate the credential of ${component} in ${cluster}`,
+    body: `A new credential for \`${component}\`, generated and encrypted on your network. After this is merged and applied, the workloads that use it are restarted and the old value stops working.`,
     check(before) {
-      if (config === undefined) throw wrong('.sops.yaml', 'is not there')
+      if (config === undefined) throw wrong('.sops.yaml', 'does not exist')
       const placed = parseConfigFile('.sops.yaml', config)
       for (const [path, text] of Object.entries(files)) {
         if (!declared.includes(path) || !before.has(path)) throw wrong(path, `holds no credential of ${component}`)
@@ -96,7 +96,10 @@ async function openSealedPull(
     readonly files: Readonly<Record<string, string>>
     readonly title: string
     readonly body: string
-    /** @throws Problem for a file that is not to be taken; gets the files as they were. */
+    /**
+     * Receives the previous contents of the files.
+     * @throws Problem if a file is not acceptable.
+     */
     readonly check: (before: ReadonlyMap<string, string>) => void
   },
 ): Promise<number | undefined> {
@@ -107,29 +110,33 @@ async function openSealedPull(
   if ((await forge.branchHead(repo, branch)) === undefined && head !== commit) return undefined
   offer.check(await forge.readFiles(repo, commit, Object.keys(files)))
   await forge.createBranch(repo, branch, commit).catch(async (error: unknown) => {
-    // Left by an attempt whose end was lost.
+    // An interrupted attempt may have created the branch.
     if ((await forge.branchHead(repo, branch)) === undefined) throw error
   })
-  // Nothing comes back when the commit is there already: an earlier attempt got this far.
-  const message = `${title}\n\nSealed by the runner.`
-  // With what its check would ask for next: a newer Slipway renders other bundles.
+  // `commitFiles` does nothing if an earlier attempt already made the commit.
+  const message = `${title}\n\nEncrypted by the runner.`
+  // Include the bundle, or the check would fail after a Slipway upgrade that renders it differently.
   const bundle = await missingBundle(app, info, commit, offer.cluster)
   await forge.commitFiles(repo, branch, commit, new Map([...bundle, ...Object.entries(files)]), message)
   const pull = await forge.openPull(repo, { branch, base: info.defaultBranch, title, body })
-  app.log.info('sealed files offered', { branch, pull: pull.number, files: Object.keys(files).length })
+  app.log.info('opened a pull request with encrypted files', {
+    branch,
+    pull: pull.number,
+    files: Object.keys(files).length,
+  })
   return pull.number
 }
 
-/** Enough of an id for a branch of its own. */
+/** Enough of an ID to make a branch name unique. */
 const shortId = (id: string): string => id.replace(/[^A-Za-z0-9]/g, '').slice(0, 8)
 
 function bodyOf({ cluster, old, fresh, files }: ReencryptedFiles): string {
   const count = Object.keys(files).length
   return [
-    `The cluster \`${cluster}\` has a new age identity beside its old one. This pull seals ${count === 1 ? 'the file' : `the ${count} files`} that it opens to the new one, with new data keys; the values are the same.`,
+    `The cluster \`${cluster}\` has a new age key in addition to its old one. This change re-encrypts ${count === 1 ? 'its file' : `its ${count} files`} with the new key and new data keys. The secret values are unchanged.`,
     `- new recipient: \`${fresh}\`\n- old recipient: \`${old}\``,
-    'Once this is merged and the engine has applied it, the old identity is dropped. Until then the cluster opens both.',
-    'Whoever had the old identity could read what was in the repository: after a leak, change the secrets themselves too.',
+    'After this is merged and the GitOps engine has applied it, the old key is deleted. Until then the cluster can decrypt with both.',
+    'The old key can still decrypt the Git history. If it leaked, also change the secrets themselves.',
   ].join('\n\n')
 }
 
@@ -140,15 +147,15 @@ function check(sealed: ReencryptedFiles, before: ReadonlyMap<string, string>): v
     const was = before.get(path)
     if (was === undefined) throw wrong(path, 'is not in the repository')
     if (CONFIG.test(path)) {
-      if (text !== was.replaceAll(old, fresh)) throw wrong(path, 'has other changes than the recipient')
+      if (text !== was.replaceAll(old, fresh)) throw wrong(path, 'has changes other than the recipient')
       continue
     }
     const options = { file: path, format: formatOf(path) }
     const recipients = inspectFile(was, options).keyGroups.map(({ age }) => age.map(({ recipient }) => recipient))
     const wanted = recipients.map((group) => replaceRecipient(group, sealed))
-    if (!recipients.flat().includes(old)) throw wrong(path, 'was not sealed to the old recipient')
+    if (!recipients.flat().includes(old)) throw wrong(path, 'was not encrypted to the old recipient')
     const now = inspectFile(text, options).keyGroups.map(({ age }) => age.map(({ recipient }) => recipient))
-    if (sorted(now) !== sorted(wanted)) throw wrong(path, 'is sealed to other recipients than before')
+    if (sorted(now) !== sorted(wanted)) throw wrong(path, 'is encrypted to different recipients than before')
     const config = nearestConfig(configs, path)
     const [first] = auditFile(text, {
       ...options,
@@ -170,8 +177,8 @@ function sorted(groups: readonly (readonly string[])[]): string {
 function wrong(path: string, what: string): Problem {
   return new Problem({
     code: 'rotation.files',
-    what: `what the runner sealed is refused: ${path} ${what}`,
-    remedy: 'Bring the file into step with .sops.yaml (slipway secrets check), then it is tried again.',
+    what: `rejected the files that the runner encrypted: ${path} ${what}`,
+    remedy: 'Make the file match .sops.yaml (see `slipway secrets check`). The rotation then retries automatically.',
     retry: 'later',
   })
 }

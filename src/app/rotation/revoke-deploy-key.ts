@@ -4,15 +4,15 @@ import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
 import { requestRotation, rotationOf } from './deploy-key.ts'
 
-/** What became of a key that somebody took away. */
+/** The result of revoking a key. */
 export type Revoked =
   | { readonly gone: true }
-  /** The forge still lets it in; the app goes on trying. */
+  /** The forge still accepts the key; the app keeps retrying. */
   | { readonly gone: false; readonly problem?: ProblemFields }
 
 /**
- * Takes the deploy key that a cluster uses away from the forge and starts its replacement, and says whether it is gone.
- * @param fingerprint - Of the key that the person confirmed.
+ * Removes a cluster's deploy key from the forge and starts a rotation to replace it.
+ * @param fingerprint - The key that the user confirmed.
  * @throws Problem as {@link requestRotation}
  */
 export async function revokeDeployKey(

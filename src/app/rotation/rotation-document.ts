@@ -8,15 +8,15 @@ import { RETENTION_MS, type StoredRotation } from '../state/documents.ts'
 import { schedulePublish } from '../publish/publish.ts'
 import { PULL_REQUEST_POLL_MS } from '../pull-requests/pull-request-status.ts'
 
-/** Between two tries of what did not go: long enough to spare the forge, short enough to go on within a minute. */
+/** Delay after a failure: long enough to spare the forge, short enough to resume within a minute. */
 export const ROTATION_RETRY_MS = 30_000
 
-/** Whether nobody shall try to go on with a rotation yet. */
+/** True if the rotation's next attempt is not due yet. */
 export function isPaused({ notBefore }: Pick<StoredRotation<unknown>, 'notBefore'>, now: Instant): boolean {
   return !isDue(notBefore, now, Math.max(ROTATION_RETRY_MS, PULL_REQUEST_POLL_MS))
 }
 
-/** One kind of rotation: where it is kept, and its pure transition. */
+/** One kind of rotation: its store key and its pure transition function. */
 export interface RotationKind<R, E> {
   key(repo: RepoRef, cluster: string): string
   advance(rotation: R, event: E | Trouble): R
@@ -34,7 +34,7 @@ interface Known {
   readonly trouble?: unknown
 }
 
-/** Takes what happened into a rotation, and shows it. */
+/** Applies an event to a rotation and publishes the result. */
 export async function applyRotationEvent<R extends Known, E extends { readonly kind: string }>(
   app: App,
   kind: RotationKind<R, E>,
@@ -51,17 +51,17 @@ export async function applyRotationEvent<R extends Known, E extends { readonly k
       const rotation = kind.advance(now.rotation, event)
       return rotation === now.rotation ? undefined : { ...now, rotation, notBefore: at }
     },
-    // What goes on is never forgotten; what is over stays on the board for as long as jobs do.
+    // A rotation in progress never expires. A finished one stays in the key table as long as jobs are retained.
     (next) => (next.rotation.state === 'done' ? { expiresAt: after(at, RETENTION_MS) } : undefined),
   )
   if (!changed || !document) return
   const { rotation } = document.value
-  app.log.info('rotation', { cluster, state: rotation.state, event: event.kind })
+  app.log.info('rotation advanced', { cluster, state: rotation.state, event: event.kind })
   const pull = rotation.cause.kind === 'calendar' ? undefined : rotation.cause.pull
   if (pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: pull })
 }
 
-/** Says what keeps a rotation from going on, and waits a while before the next try. */
+/** Records why a rotation is blocked and delays the next attempt. */
 export async function recordRotationFailure<R extends Known, E extends { readonly kind: string }>(
   app: App,
   kind: RotationKind<R, E>,
@@ -70,13 +70,13 @@ export async function recordRotationFailure<R extends Known, E extends { readonl
   why: ProblemFields,
 ): Promise<void> {
   await applyRotationEvent(app, kind, repo, cluster, { kind: 'trouble', problem: why, at: await app.store.now() })
-  // Whoever asked for it again since then has taken the trouble away.
+  // A new request in the meantime has cleared the failure and must not be delayed.
   await pauseRotation(app, kind, repo, cluster, ROTATION_RETRY_MS, ({ trouble }) => trouble !== undefined)
 }
 
 /**
- * The document of a rotation that somebody asks for: a new one, or the one that goes on. That goes over to the runner that
- * has the cluster's keys now, when the one that had them was replaced.
+ * The document after a rotation is requested: a new rotation, or the one in progress. If the runner was replaced, the
+ * rotation in progress moves to the runner that now holds the cluster's keys.
  * @returns `undefined` when nothing changes.
  */
 export function requestedRotation<R extends Known>(
@@ -88,8 +88,8 @@ export function requestedRotation<R extends Known>(
 }
 
 /**
- * Lets nobody try for a while.
- * @param holds - Whether what the pause is for is still so; somebody else may have taken it further.
+ * Delays a rotation's next attempt.
+ * @param holds - Whether the reason for the pause still applies; another writer may have advanced the rotation.
  */
 export async function pauseRotation<R extends Known, E>(
   app: App,

@@ -18,10 +18,7 @@ import { requestRotation, keyInUse } from './deploy-key.ts'
 import { requestCredentialRotation, credentialRotations } from './credential.ts'
 import { requestIdentityRotation, identityRotationOf } from './age-key.ts'
 
-/**
- * Starts the replacement of keys that are older than the policy of the default branch lets them become. A policy that
- * cannot be read starts nothing.
- */
+/** Starts rotating keys that are older than the default branch's policy allows. An invalid policy starts nothing. */
 export async function startScheduledRotations(app: App, info: RepoInfo, head: string): Promise<void> {
   const { policy } = await readPolicy(app, info, head)
   if (!policy) return
@@ -43,14 +40,14 @@ export async function startScheduledRotations(app: App, info: RepoInfo, head: st
       await requestRotation(app, repo, cluster, { kind: 'calendar', every })
     } catch (error) {
       if (!(error instanceof Problem)) throw error
-      // A cluster that is not there yet has no key, and is no news.
+      // A cluster that has not been created yet has no key.
       if (error.code === 'rotation.no-key') return
-      app.log.warn('a key is due and cannot be replaced', { cluster, problem: error.what })
+      app.log.warn('cannot start the scheduled rotation of a deploy key', { cluster, problem: error.what })
     }
   })
 }
 
-/** Notes since when a cluster has its recipient, and starts the replacement when that is too long ago. */
+/** Records when a cluster's age recipient was first observed, and starts a rotation when it is due. */
 async function identityByCalendar(app: App, repo: RepoRef, cluster: string, every: string | undefined): Promise<void> {
   const recipient = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value.facts.gitops?.recipient
   if (recipient === undefined) return
@@ -59,18 +56,18 @@ async function identityByCalendar(app: App, repo: RepoRef, cluster: string, ever
     known?.recipient === recipient ? undefined : { recipient, since: now },
   )
   if (every === undefined || document === undefined || dueAt(document.value.since, every) > now) return
-  // One that goes on may wait for a pull that people have closed: they alone ask for another.
+  // A rotation in progress may wait for a pull request that users closed. Only a user can request a new one.
   const going = await identityRotationOf(app, repo, cluster)
   if (going !== undefined && going.rotation.state !== 'done') return
   try {
     await requestIdentityRotation(app, repo, cluster, { kind: 'calendar', every })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
-    app.log.warn('an identity is due and cannot be replaced', { cluster, problem: error.what })
+    app.log.warn('cannot start the scheduled rotation of an age key', { cluster, problem: error.what })
   }
 }
 
-/** Notes which credentials a cluster has, and starts the replacement of those that nobody has to know and that are due. */
+/** Records a cluster's credentials and starts rotating the generated ones that are due. */
 async function credentialsByCalendar(
   app: App,
   info: RepoInfo,
@@ -91,7 +88,7 @@ async function credentialsByCalendar(
       await requestCredentialRotation(app, repo, cluster, component, { kind: 'calendar', every })
     } catch (error) {
       if (!(error instanceof Problem)) throw error
-      app.log.warn('a credential is due and cannot be replaced', { cluster, component, problem: error.what })
+      app.log.warn('cannot start the scheduled rotation of a credential', { cluster, component, problem: error.what })
     }
   }
 }

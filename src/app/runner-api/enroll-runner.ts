@@ -4,19 +4,20 @@ import { Problem } from '../../core/model/problem.ts'
 import { type EnrollResponse, type EnrollRequest, type RepositoryOffer, WIRE } from '../../core/model/wire.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
+import { forgeLabel } from '../forge-terms.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { keys, type RunnerDocument, type TokenDocument } from '../state/documents.ts'
 import { isPublicKey } from '../../secrets/signing.ts'
 
-/** An enrolment token is typed or pasted at once; an hour leaves room for a walk to the machine. */
+/** An enrolment token is used right away; an hour leaves time to walk to the machine. */
 export const TOKEN_MS = 3_600_000
 
-/** What marks a token, so that logs can redact it. */
+/** Token prefix, by which logs redact it. */
 const TOKEN_MARK = 'slw_'
 
 /**
- * Makes a one-time token with which a runner enrols for these repositories. Only its hash is kept.
- * @throws Problem `token.repositories`, also for several of a forge that takes the runner's key for one only
+ * Creates a one-time token that enrols a runner for these repositories. Only its hash is stored.
+ * @throws Problem `token.repositories`, also for several repositories on a forge that allows a key on only one
  */
 export async function createToken(
   app: App,
@@ -25,8 +26,8 @@ export async function createToken(
   if (repositories.length === 0 || new Set(repositories.map((repo) => repo.id)).size !== repositories.length) {
     throw new Problem({
       code: 'token.repositories',
-      what: 'a token needs at least one repository, and none of them twice',
-      remedy: 'Name the repositories that the runner shall work for, as owner/name.',
+      what: 'a token needs at least one repository, without duplicates',
+      remedy: 'Name each repository that the runner will serve once, as owner/name.',
       retry: 'never',
     })
   }
@@ -34,8 +35,8 @@ export async function createToken(
   if (new Set(single.map(({ forge }) => forge)).size !== single.length)
     throw new Problem({
       code: 'token.repositories',
-      what: `a runner enrols with one key for a token, and ${single[0]?.forge ?? ''} takes a key for one repository only`,
-      remedy: 'Make a token for each of them, and enrol the runner with one after the other.',
+      what: `a runner enrols with one key per token, and ${forgeLabel(single[0]!)} allows a key on only one repository`,
+      remedy: 'Create one token per repository and enrol the runner with each in turn.',
       retry: 'never',
     })
   const createdAt = await app.store.now()
@@ -47,8 +48,8 @@ export async function createToken(
 }
 
 /**
- * Takes a runner in: remembers its signing key, registers its read-only Git key, tells it where to work. The same
- * runner may repeat the request when the answer was lost; anybody else finds the token used.
+ * Enrols a runner: stores its signing key, registers its read-only Git key and returns its repositories. The same
+ * runner may retry if the response was lost; any other runner finds the token used.
  */
 export async function enrollRunner(app: App, token: string, request: EnrollRequest): Promise<EnrollResponse> {
   const hash = sha256Hex(token)
@@ -80,14 +81,14 @@ export async function enrollRunner(app: App, token: string, request: EnrollReque
       knownHosts: [...info.git.knownHosts],
     })
   }
-  // Last, so that nothing counts on a key that a forge did not take.
+  // Written last, so that nothing relies on a key that the forge rejected.
   const { document } = await updateDocument<RunnerDocument>(app.store, keys.runner(request.name), (known) => {
     needFree(known, request)
     const others = known?.revoked === undefined ? (known?.repositories ?? []) : []
     const before = known?.revoked === undefined ? (known?.gitKeys ?? []) : []
     const isOffered = (old: RepoRef): boolean =>
       repositories.some(({ forge, id }) => forge === old.forge && id === old.id)
-    // The same request again has the same key, and its answer was lost.
+    // A retry after a lost response has the same key.
     const since = before.find(({ publicKey }) => publicKey === request.gitKey)?.since ?? now
     return {
       id: request.name,
@@ -106,7 +107,7 @@ export async function enrollRunner(app: App, token: string, request: EnrollReque
   return { wire: WIRE, runner: document!.value.id, appKey: app.signer.publicKey, repositories: offers }
 }
 
-/** Takes a runner's right to ask away. Its deploy key stays at the forge: removing it is a person's decision there. */
+/** Revokes a runner's access to the app. Its deploy key stays on the forge until a user removes it. */
 export async function revokeRunner(app: Pick<App, 'store'>, id: string): Promise<boolean> {
   const now = await app.store.now()
   const { changed } = await updateDocument<RunnerDocument>(app.store, keys.runner(id), (known) =>
@@ -119,7 +120,7 @@ async function checkSigningKey(key: string): Promise<void> {
   if (await isPublicKey(key)) return
   throw new Problem({
     code: 'runner.signing-key',
-    what: 'enrolling a runner: its signing key is not an Ed25519 public key',
+    what: 'cannot enrol the runner: its signing key is not an Ed25519 public key',
     retry: 'never',
   })
 }
@@ -128,7 +129,7 @@ function checkGitKey(key: string): void {
   if (keyTypeOf(key) !== undefined) return
   throw new Problem({
     code: 'runner.git-key',
-    what: 'enrolling a runner: its Git key is neither an Ed25519 nor an RSA 4096 public key',
+    what: 'cannot enrol the runner: its Git key is neither an Ed25519 nor an RSA 4096 public key',
     retry: 'never',
   })
 }
@@ -137,17 +138,17 @@ function tokenRefused(): Problem {
   return new Problem({
     code: 'token.refused',
     what: 'this enrolment token is unknown, older than an hour, or was used by another runner',
-    remedy: "Make a fresh one on the app's host: slipway token create",
+    remedy: "Create a new token on the app's host: slipway token create",
     retry: 'never',
   })
 }
 
-/** @throws Problem `runner.name-taken` by another one */
+/** @throws Problem `runner.name-taken` if another runner has the name */
 function needFree(known: RunnerDocument | undefined, { name, signingKey }: EnrollRequest): void {
   if (known === undefined || known.revoked !== undefined || known.signingKey === signingKey) return
   throw new Problem({
     code: 'runner.name-taken',
-    what: `a runner called "${name}" is enrolled already`,
+    what: `a runner named "${name}" is already enrolled`,
     remedy: `Choose another name, or revoke the old one: slipway runner revoke ${name}`,
     retry: 'never',
   })

@@ -1,4 +1,4 @@
-import type { PollResponse, PollRequest, SignedJob, SignedRotation } from '../../core/model/wire.ts'
+import type { PollResponse, PollRequest } from '../../core/model/wire.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App } from '../app.ts'
 import { updateDocument, forEachDocument, listAll } from '../state/update-document.ts'
@@ -14,97 +14,106 @@ import {
 } from '../state/documents.ts'
 import { plannerMismatch } from '../jobs/planner-mismatch.ts'
 import { eligibleRunners, enrolledRunners } from '../jobs/eligible-runners.ts'
+import {
+  factsAreOutdated,
+  isRecentlyPlanned,
+  mayClaimJob,
+  mayClaimRotation,
+  mayRequestFacts,
+  type PolledCluster,
+  pollResponse,
+  type PollResult,
+} from './decide-poll.ts'
 
-/** How soon a runner asks again: at once while something goes on, seldom otherwise; each costs a few reads. */
-const PACE_BUSY_MS = 1_000
-const PACE_IDLE_MS = 5_000
-
-/** Somebody is at work on a pull that was planned this recently, and will soon merge it. */
-const PULL_ATTENTION_MS = 300_000
-
-/** Facts older than this are asked for again. */
-const FACTS_AGE_MS = 600_000
-
-/**
- * The same while an open pull changes the cluster, so that reviewers see it as it is. Pulls from forks do not count: a
- * text that is anybody's never causes a look at the machines.
- */
-const FACTS_FOR_PULL_AGE_MS = 120_000
-
-/** Between two requests for facts of one cluster: gathering them takes seconds to a minute. */
+/** Minimum interval between requests for one cluster's facts. Gathering them takes up to a minute. */
 const FACTS_RETRY_MS = 30_000
 
-/** Most clusters asked about in one answer, as the wire allows. */
-const FACTS_WANTED = 50
-
-/** How exactly the time of a runner's last sign of life is kept: a write for every poll would be wasted. */
+/** Precision of a runner's `lastSeen`, which avoids a write on every poll. */
 const SEEN_PRECISION_MS = 10_000
 
-/** Answers a runner that asks what to do. */
+/** Handles a runner's poll: assigns it a job or a rotation task, or asks it for facts. */
 export async function poll(app: App, runner: RunnerDocument, request: PollRequest): Promise<PollResponse> {
-  await noteSeen(app, runner, request)
+  await recordHeartbeat(app, runner, request)
   const now = await app.store.now()
-  const wanted: { repository: string; cluster: string; commit: string }[] = []
-  const mismatch = plannerMismatch(runner.id, request.planners)
-  const notes = mismatch === undefined ? [] : [mismatch]
-  let job: SignedJob | undefined
-  let rotation: SignedRotation | undefined
-  let busy = !request.idle
-
+  const result: PollResult = { factsRequests: [], notes: [], hasActiveJob: false, hasRecentPlan: false }
   for (const repo of runner.repositories) {
-    const pulls = (await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo))).map(({ value }) => value)
-    const changed = new Set(pulls.flatMap((pull) => pull.clusters))
-    if (pulls.some(({ plannedAt }) => after(plannedAt, PULL_ATTENTION_MS) > now)) busy = true
-    const runners = await enrolledRunners(app, repo)
-    await forEachDocument<ClusterDocument>(app.store, keys.clusters(repo), async (cluster) => {
-      const current = cluster.job && (await app.store.get<JobDocument>(keys.job(cluster.job)))?.value.job
-      const state = current ? current.state : undefined
-      // A job may wait days for an outdated runner, which need not poll faster meanwhile.
-      if (mismatch === undefined && (state === 'queued' || state === 'running')) busy = true
-      const forOthers = !eligibleRunners(runners, cluster.cluster, now).some(({ id }) => id === runner.id)
-      let factsWanted = false
-      if (request.idle && !job && !forOthers) {
-        const claim = await claimJob(app, cluster, runner, request)
-        if (claim.outcome === 'given') job = claim.job
-        if (claim.outcome === 'not-yet') {
-          notes.push(claim.why)
-          factsWanted = claim.factsWanted
-        }
-      }
-      if (request.idle && !job && !rotation && state !== 'running' && !cluster.orphaned)
-        rotation = await claimRotation(app, cluster, runner)
-      if (cluster.wanted === undefined || cluster.orphaned || (state === 'running' && !factsWanted) || job) return
-      if (forOthers) return
-      const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster.cluster)))?.value
-      const ageMs = changed.has(cluster.cluster) ? FACTS_FOR_PULL_AGE_MS : FACTS_AGE_MS
-      const { look } = cluster.wanted
-      factsWanted ||= look !== undefined && (facts === undefined || facts.receivedAt < look.since)
-      if ((factsWanted || stale(facts, now, ageMs)) && (await mayAsk(app, repo, cluster.cluster, now))) {
-        wanted.push({ repository: repo.id, cluster: cluster.cluster, commit: cluster.wanted.commit })
-      }
-    })
+    const repository = await loadRepository(app, repo)
+    result.hasRecentPlan ||= repository.openPullRequests.some((open) => isRecentlyPlanned(open, now))
+    const context = { ...repository, runner, request, now }
+    await forEachDocument<ClusterDocument>(app.store, keys.clusters(repo), (cluster) =>
+      pollCluster(app, context, cluster, result),
+    )
   }
+  return pollResponse(result, request.idle, plannerMismatch(runner.id, request.planners))
+}
+
+interface RepositoryState {
+  readonly repo: RepoRef
+  readonly openPullRequests: readonly OpenPullRequestDocument[]
+  readonly runners: readonly RunnerDocument[]
+}
+
+interface PollContext extends RepositoryState {
+  readonly runner: RunnerDocument
+  readonly request: PollRequest
+  readonly now: string
+}
+
+async function loadRepository(app: App, repo: RepoRef): Promise<RepositoryState> {
+  const open = await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo))
+  return { repo, openPullRequests: open.map(({ value }) => value), runners: await enrolledRunners(app, repo) }
+}
+
+async function loadCluster(
+  app: App,
+  { runners, runner, now }: PollContext,
+  cluster: ClusterDocument,
+): Promise<PolledCluster> {
+  const job = cluster.job ? await app.store.get<JobDocument>(keys.job(cluster.job)) : undefined
   return {
-    ...(job === undefined ? {} : { job }),
-    ...(rotation === undefined || job !== undefined ? {} : { rotation }),
-    // A runner with a job to do looks at the cluster anyway.
-    factsWanted: job ? [] : wanted.slice(0, FACTS_WANTED),
-    paceMs: busy || rotation !== undefined || wanted.length > 0 ? PACE_BUSY_MS : PACE_IDLE_MS,
-    ...(notes.length === 0 ? {} : { note: notes.join('; ').slice(0, 4_000) }),
+    jobState: job?.value.job.state,
+    orphaned: cluster.orphaned,
+    eligible: eligibleRunners(runners, cluster.cluster, now).some(({ id }) => id === runner.id),
   }
 }
 
-/** Whether to ask for facts now: a site that cannot be looked at must not be asked with every poll. */
-async function mayAsk(app: App, repo: RepoRef, cluster: string, now: string): Promise<boolean> {
+/** Adds to `result` after each write, so that a claim is still delivered if a later read finds an invalid document. */
+async function pollCluster(
+  app: App,
+  context: PollContext,
+  cluster: ClusterDocument,
+  result: PollResult,
+): Promise<void> {
+  const { repo, runner, request, now } = context
+  const { cluster: name, wanted: desired } = cluster
+  const state = await loadCluster(app, context, cluster)
+  result.hasActiveJob ||= state.jobState === 'queued' || state.jobState === 'running'
+
+  const claim = mayClaimJob(state, request.idle, result) ? await claimJob(app, cluster, runner, request) : undefined
+  if (claim?.outcome === 'claimed') result.job = claim.job
+  if (claim?.outcome === 'not-yet') result.notes.push(claim.why)
+  if (mayClaimRotation(state, request.idle, result)) {
+    const rotation = await claimRotation(app, cluster, runner)
+    if (rotation) result.rotation = rotation
+  }
+
+  const requiredForClaim = claim?.outcome === 'not-yet' && claim.factsWanted
+  if (desired === undefined || !mayRequestFacts(state, requiredForClaim, result)) return
+  const facts = (await app.store.get<FactsDocument>(keys.facts(repo, name)))?.value
+  const inReview = context.openPullRequests.some(({ clusters }) => clusters.includes(name))
+  if (!requiredForClaim && !factsAreOutdated(facts, desired, inReview, now)) return
+  if (await reserveFactsRequest(app, repo, name, now)) {
+    result.factsRequests.push({ repository: repo.id, cluster: name, commit: desired.commit })
+  }
+}
+
+/** Rate-limits requests for facts, so that an unreachable site is not probed on every poll. */
+async function reserveFactsRequest(app: App, repo: RepoRef, cluster: string, now: string): Promise<boolean> {
   const key = keys.factsAsked(repo, cluster)
   return (await app.store.put(key, { at: now }, undefined, { expiresAt: after(now, FACTS_RETRY_MS) })) !== undefined
 }
 
-function stale(facts: FactsDocument | undefined, now: string, ageMs: number): boolean {
-  return facts === undefined || after(facts.receivedAt, ageMs) < now
-}
-
-async function noteSeen(app: App, runner: RunnerDocument, request: PollRequest): Promise<void> {
+async function recordHeartbeat(app: App, runner: RunnerDocument, request: PollRequest): Promise<void> {
   const now = await app.store.now()
   await updateDocument<RunnerDocument>(app.store, keys.runner(runner.id), (known) => {
     if (!known) return undefined

@@ -19,20 +19,20 @@ import { schedulePublish } from '../publish/publish.ts'
 import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 import { storeFacts } from './upload-facts.ts'
 
-/** Output kept of one job: a cluster's first run prints well under 1 MB, a loop that went wrong prints for ever. */
+/** Output stored per job. A cluster's first run prints well under 1 MB, but a runaway loop never stops. */
 const LOG_CHARACTERS = 4_000_000
 
-/** Pieces that it is kept in: a runner sends one a second at most, so these last for more than an hour. */
+/** Chunks stored per job. A runner sends at most one per second, so this covers more than an hour. */
 const LOG_CHUNKS = 5_000
-/** Those that stay whatever follows. */
+/** Leading chunks that are never dropped. */
 const FIRST_CHUNKS = 20
 
 type Running = Extract<Job, { state: 'running' }>
 
 /**
- * Takes in what a runner reports. The lease is renewed first, so that nobody else can start meanwhile; then output and
- * events are kept. Events that were seen before change nothing, so a report may be repeated until it is acknowledged.
- * A run that ends gives its facts, frees the cluster, and lets the next request have its turn.
+ * Records a runner's report. It renews the lease first, so that no other runner can start, then stores the output and
+ * events. Duplicate events are ignored, so a runner may resend until acknowledged. When the run ends, its facts are
+ * stored, the lease is released and the cluster is reconciled.
  */
 export async function recordEvents(
   app: App,
@@ -42,18 +42,18 @@ export async function recordEvents(
 ): Promise<EventsResponse> {
   const key = keys.job(id)
   const stored = (await app.store.get<JobDocument>(key))?.value
-  // A job's id stands in links on pulls, so knowing it proves nothing.
+  // Job IDs appear in links on pull requests, so knowing one proves nothing.
   if (!stored || stored.fence !== request.fence || stored.runner !== runner) return lost(0)
   const { job } = stored
   if (job.state !== 'running') {
     const answer = over(job, request)
-    // What was printed last may follow the end.
+    // The last output may arrive after the final event.
     const log = await keepOutput(app, stored, request)
     if (log !== stored.log) {
       const expiresAt = after(await app.store.now(), RETENTION_MS)
       await updateDocument<JobDocument>(app.store, key, (current) => current && { ...current, log }, { expiresAt })
     }
-    // The answer to the end of the run was lost, and with it perhaps what follows from it.
+    // The response to the final report was lost, so its effects may be incomplete.
     if (answer.lease === 'held') await finishJob(app, stored, cleanEvents(request))
     return answer
   }
@@ -99,7 +99,7 @@ export async function recordEvents(
   return over(next.job, request)
 }
 
-/** The effects of an ended run; each is safe to repeat, and the sweep repeats what a crash left out. */
+/** The effects of a finished run. Each is idempotent, and the sweep completes them after a crash. */
 async function finishJob(app: App, document: JobDocument, events: readonly RunEvent[]): Promise<void> {
   const { job, repo, fence } = document
   const { cluster, id } = job.order
@@ -109,11 +109,11 @@ async function finishJob(app: App, document: JobDocument, events: readonly RunEv
   }
   await recordStepDurations(app, document)
   await releaseCluster(app, document)
-  app.log.info('job over', { job: id, cluster, state: job.state, fence })
+  app.log.info('job finished', { job: id, cluster, state: job.state, fence })
   for (const subject of subjectsOf(document)) {
     await schedulePublish(app, subject)
   }
-  app.defer('settle', () => reconcileCluster(app, repo, cluster))
+  app.defer('reconcile cluster', () => reconcileCluster(app, repo, cluster))
 }
 
 function subjectsOf({ job, repo }: JobDocument): readonly Subject[] {
@@ -122,9 +122,9 @@ function subjectsOf({ job, repo }: JobDocument): readonly Subject[] {
   return pull === undefined ? [deployment] : [{ repo, kind: 'run', number: pull }, deployment]
 }
 
-/** Events in order, free texts redacted; names of steps stay what they are, since progress is kept by them. */
+/** Sorts events and redacts their free text. Step IDs stay intact because progress is keyed by them. */
 function cleanEvents({ events }: EventsRequest): readonly RunEvent[] {
-  // Wire and core say the same; an absent member and an `undefined` one are the same in JSON.
+  // The wire and core types differ only in absent versus `undefined` fields, which JSON does not distinguish.
   const clean = (events as readonly RunEvent[]).map((event): RunEvent => {
     switch (event.kind) {
       case 'step-progress':
@@ -145,10 +145,10 @@ function cleanEvents({ events }: EventsRequest): readonly RunEvent[] {
   return clean.sort((a, b) => a.seq - b.seq)
 }
 
-/** A job after one more event of its run. */
+/** Applies one run event to a job. */
 function follow(job: Job, event: RunEvent): Job {
   if (job.state === 'stopped' && event.kind === 'finished' && event.seq > job.progress.lastSeq) {
-    // A refusal says why and is followed by the end.
+    // A `refused` event carries the reason and is followed by `finished`.
     return { ...job, progress: { ...job.progress, lastSeq: event.seq } }
   }
   if (job.state !== 'running' || event.seq <= job.progress.lastSeq) return job
@@ -173,14 +173,14 @@ function follow(job: Job, event: RunEvent): Job {
 const stoppedWithoutWord: ProblemFields = {
   code: 'run.stopped',
   what: 'the run stopped before all steps were done',
-  remedy: 'Read its output, then comment "/slipway apply" to go on.',
+  remedy: 'Check the run\'s output, then comment "/slipway apply" to resume.',
   retry: 'later',
 }
 
 /**
- * Keeps a piece of output. Where it comes to more than is kept, that goes from the middle: what a run began with and its last
- * words say most. A piece that was written but not counted is written over when it is sent again.
- * @returns What is kept of the job from then on.
+ * Stores a chunk of output. Over the limit, chunks are dropped from the middle, because the start and the end of a run
+ * are the most useful. A chunk that was written but not counted is overwritten when it is resent.
+ * @returns The job's updated log counters.
  */
 async function keepOutput(app: App, { job, log }: JobDocument, request: EventsRequest): Promise<JobDocument['log']> {
   if (!request.log) return log
@@ -209,7 +209,7 @@ function lost(acknowledged: number): EventsResponse {
   return { lease: 'lost', cancel: false, acknowledged }
 }
 
-/** The report that ended a job may be repeated when its answer was lost; anything newer comes too late. */
+/** The response for a finished job. Its final report may be resent after a lost response; newer events are too late. */
 function over(job: Job, request: EventsRequest): EventsResponse {
   const lastSeq = 'progress' in job ? job.progress.lastSeq : 0
   const repeated = request.events.length > 0 && request.events.every((event) => event.seq <= lastSeq)

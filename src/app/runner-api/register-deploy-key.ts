@@ -6,8 +6,8 @@ import { recordDeployKey } from '../rotation/deploy-key-records.ts'
 import { type ClusterDocument, type JobDocument, keys, type RunnerDocument } from '../state/documents.ts'
 
 /**
- * Registers the public half of a cluster's deploy key, read-only, for the runner that holds the cluster's lease.
- * @throws Problem `run.lease-lost`, `run.deploy-key`, or what the forge says.
+ * Registers a cluster's public deploy key as read-only, for the runner that holds the cluster's lease.
+ * @throws Problem `run.lease-lost`, `run.deploy-key`, or a forge error.
  */
 export async function registerDeployKey(
   app: App,
@@ -28,8 +28,8 @@ export async function registerDeployKey(
 }
 
 /**
- * The running job of a runner that holds its cluster's lease.
- * @param doing - `registering`, `removing`
+ * Asserts that the runner holds the cluster's lease, and returns its running job.
+ * @param doing - The operation, for the error message.
  */
 export async function assertLease(
   app: App,

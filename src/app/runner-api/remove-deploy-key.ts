@@ -7,15 +7,15 @@ import { assertLease } from './register-deploy-key.ts'
 import { clusterSharingKey } from '../rotation/deploy-key.ts'
 
 /**
- * Removes the deploy keys of a cluster that ends, for the runner that holds the cluster's lease: the one that it names,
- * and those of a replacement that was going on, which ends with the cluster. Only keys that this app registered for that
- * cluster are ever removed, and none that another cluster was seen with; what is gone already is fine.
- * @throws Problem `run.lease-lost`, or what the forge says.
+ * Removes the deploy keys of a destroyed cluster, for the runner that holds its lease: the named key and those of any
+ * rotation in progress, which is abandoned. It removes only keys that this app registered for the cluster and that no
+ * other cluster uses. A key that is already gone is not an error.
+ * @throws Problem `run.lease-lost`, or a forge error.
  */
 export async function removeDeployKey(app: App, runner: RunnerDocument, request: DeployKeyRemoval): Promise<void> {
   const { cluster } = request
   const { repo } = await assertLease(app, runner, request, 'removing')
-  // First, so that it registers nothing more.
+  // End rotations first, so that they register no more keys.
   await endRotations(app, repo, cluster)
   await adoptDeployKey(app, repo, cluster, request.fingerprint)
   for (const key of await recordedKeys(app, repo, cluster)) {

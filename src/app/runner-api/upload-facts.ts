@@ -15,7 +15,8 @@ import {
   type RunnerDocument,
 } from '../state/documents.ts'
 import { planPullRequest } from '../pull-requests/plan-pull-request.ts'
-import { AWAITING_FACTS, reconcileCluster } from '../jobs/reconcile-cluster.ts'
+import { AWAITING_FACTS } from '../jobs/plan-job.ts'
+import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 
 /** The runner's repository with this id. @throws Problem `runner.repository` */
 export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
@@ -23,13 +24,13 @@ export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
   if (repo) return repo
   throw new Problem({
     code: 'runner.repository',
-    what: `runner "${runner.id}" was not enrolled for repository ${id}`,
+    what: `runner "${runner.id}" is not enrolled for repository ${id}`,
     remedy: 'Enrol it for that repository: slipway token create, then slipway runner enroll.',
     retry: 'never',
   })
 }
 
-/** Keeps what a runner saw of a cluster, and plans again what depends on it. */
+/** Stores a cluster's facts and replans whatever depends on them. */
 export async function uploadFacts(app: App, runner: RunnerDocument, repository: string, facts: Facts): Promise<void> {
   const repo = repositoryOf(runner, repository)
   const changed = await storeFacts(app, repo, runner.id, facts)
@@ -37,7 +38,7 @@ export async function uploadFacts(app: App, runner: RunnerDocument, repository: 
     app.defer('plan with new facts', () => planWithNewFacts(app, repo, facts.cluster))
 }
 
-/** Whether somebody asked for another look, and waits for it even where nothing has changed. */
+/** True if a user requested a refresh, which must complete even if the facts are unchanged. */
 async function isAwaited(app: App, repo: RepoRef, cluster: string): Promise<boolean> {
   const job = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.job
   const state = job === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(job)))?.value.job
@@ -45,8 +46,8 @@ async function isAwaited(app: App, repo: RepoRef, cluster: string): Promise<bool
 }
 
 /**
- * Keeps the newest facts of a cluster.
- * @returns Whether they say something else than before, their time aside.
+ * Stores the newest facts of a cluster.
+ * @returns True if anything but their timestamp changed.
  */
 export async function storeFacts(app: App, repo: RepoRef, runner: string, facts: Facts): Promise<boolean> {
   const receivedAt = await app.store.now()
@@ -54,7 +55,7 @@ export async function storeFacts(app: App, repo: RepoRef, runner: string, facts:
   const clean = withCleanStatus(facts)
   let changed = false
   await updateDocument<FactsDocument>(app.store, keys.facts(repo, facts.cluster), (known) => {
-    // An upload that took long must not hide a newer one of the same runner; nor one of a clock that was ahead all others.
+    // A slow upload must not replace a newer one from the same runner, unless that one is dated in the future.
     const sane = known !== undefined && Date.parse(known.facts.takenAt) <= Date.parse(receivedAt) + CLOCK_SKEW_MS
     if (sane && known.runner === runner && known.facts.takenAt > facts.takenAt) return undefined
     changed = !known || known.runner !== runner || content(known.facts) !== content(clean)
@@ -63,7 +64,7 @@ export async function storeFacts(app: App, repo: RepoRef, runner: string, facts:
   return changed
 }
 
-/** Facts are allow-listed by their schema; the one free text among them is the engine's own. */
+/** The schema allow-lists the facts. Their only free text is the GitOps engine's status message. */
 function withCleanStatus(facts: Facts): Facts {
   const { gitops } = facts
   if (gitops?.status?.message === undefined) return facts
@@ -76,7 +77,7 @@ function content(facts: Facts): string {
 
 async function planWithNewFacts(app: App, repo: RepoRef, cluster: string): Promise<void> {
   if (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster))) await reconcileCluster(app, repo, cluster)
-  // Pulls from forks are not among these: what they are told must not depend on facts.
+  // Pull requests from forks are not in this index: their comments must not depend on facts.
   for (const { value: pull } of await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo))) {
     if (pull.clusters.includes(cluster)) await planPullRequest(app, repo, pull.number, { afresh: true })
   }

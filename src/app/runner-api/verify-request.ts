@@ -4,7 +4,7 @@ import { after, type App } from '../app.ts'
 import { keys, type RunnerDocument } from '../state/documents.ts'
 import { verifySignature } from '../../secrets/signing.ts'
 
-/** A runner's request as it arrived; `bodySha256` over the raw bytes, 64 hexadecimal digits. */
+/** A runner's request as received. `bodySha256` is the hex digest of the raw body. */
 export interface RunnerRequest {
   readonly method: string
   readonly path: string
@@ -15,13 +15,13 @@ export interface RunnerRequest {
   readonly bodySha256: string
 }
 
-/** A request may come from as far ahead as it may later be old; a second more, so that the ends do not meet. */
+/** A timestamp is accepted from one skew ahead to one skew behind. The extra second closes the boundary. */
 const NONCE_MS = 2 * CLOCK_SKEW_MS + 1_000
 
 const NONCE = /^[A-Za-z0-9_-]{16,128}$/
 
 /**
- * Finds out which runner is asking. A request is taken once: its nonce is remembered for as long as its time counts.
+ * Authenticates a runner's request. Its nonce is stored for as long as its timestamp is valid, which prevents replay.
  * @throws Problem `runner.not-authorized` without saying which part was wrong, or `runner.clock`.
  */
 export async function verifyRequest(app: App, request: RunnerRequest): Promise<RunnerDocument> {
@@ -38,8 +38,9 @@ export async function verifyRequest(app: App, request: RunnerRequest): Promise<R
   if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS)) {
     throw new Problem({
       code: 'runner.clock',
-      what: `runner "${runner.id}" says it is ${request.time}, here it is ${now}`,
-      remedy: 'Set the clock of the runner (chrony or systemd-timesyncd); two minutes apart is too much.',
+      what: `the clock of runner "${runner.id}" reads ${request.time}, but the app's reads ${now}`,
+      remedy:
+        "Synchronize the runner's clock (chrony or systemd-timesyncd). The clocks may differ by at most two minutes.",
       retry: 'later',
     })
   }
@@ -54,7 +55,7 @@ function notAuthorized(): Problem {
   return new Problem({
     code: 'runner.not-authorized',
     what: 'this request is not from an enrolled runner',
-    remedy: 'Enrol the runner again with a fresh token: slipway token create, then slipway runner enroll.',
+    remedy: 'Enrol the runner again with a new token: slipway token create, then slipway runner enroll.',
     retry: 'never',
   })
 }

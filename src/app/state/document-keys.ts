@@ -1,7 +1,7 @@
 import { sha256Hex } from '../../core/canonical.ts'
 import type { ForgeName, RepoRef } from '../../ports/forge.ts'
 
-/** Ids come from forges and people: what could not stand in a key is written in its place as a digest. */
+/** IDs come from forges and users. One that is not safe in a key is replaced by its digest. */
 function segment(text: string): string {
   return /^[A-Za-z0-9._~-]{1,100}$/.test(text) ? text : `h.${sha256Hex(text)}`
 }

@@ -59,7 +59,7 @@ const PullRequestDocument = z.object({
   jobs: TextByName,
   /** For a cluster without a job: the pull request whose job includes this one's change. */
   heldBy: z.record(z.string(), z.int()).exactOptional(),
-  /** The reply to the last comment command. */
+  /** The reply to the last comment command; `to` is the login of its author. */
   answer: z.object({ text: z.string(), at: Timestamp, to: z.string() }).exactOptional(),
 })
 export type PullRequestDocument = Infer<typeof PullRequestDocument>
@@ -79,7 +79,7 @@ const Approval = z.object({
     z.object({
       login: z.string(),
       at: Timestamp,
-      /** Set by `/slipway destroy`. Only these approvals count towards destroying a whole cluster. */
+      /** The command that gave the approval. Only `/slipway destroy` counts towards destroying a whole cluster. */
       word: z.literal('destroy').exactOptional(),
     }),
   ),
@@ -97,14 +97,14 @@ const DesiredState = z.object({
   /** Set if the merge also changed the policy: the previous policy and the digest of the new one. */
   newPolicy: z.object({ before: Policy, digest: z.string() }).exactOptional(),
   /**
-   * Rises with every merge and every request to retry; each number gets at most one job. 0 for a spec that was there
-   * before Slipway was installed.
+   * The request generation. It rises with every merge and every retry, and each generation gets at most one job. 0 for
+   * a spec that existed before Slipway was installed.
    */
   asked: z.int(),
   approval: Approval.exactOptional(),
   /**
-   * A user requested a refresh: only facts received since then count. With `only`, the remaining steps wait for approval
-   * even if the policy would run them on merge.
+   * A user requested a refresh: only facts received since then count. With `only`, the remaining steps wait for
+   * approval even if the policy would run them on merge.
    */
   look: z.object({ since: Timestamp, only: z.boolean() }).exactOptional(),
 })
@@ -114,10 +114,11 @@ export type DesiredState = Infer<typeof DesiredState>
 const ClusterDocument = z.object({
   repo: StoredRepo,
   cluster: z.string(),
+  /** The desired state. */
   wanted: DesiredState.exactOptional(),
   /** The newest job. */
   job: z.string().exactOptional(),
-  /** `asked` of the newest job, which outlives the job's own document. */
+  /** The request generation (`asked`) of the newest job. It outlives the job's own document. */
   served: z.int().exactOptional(),
   /** Time of the newest cancel command. An older apply command that is retried later has no effect. */
   cancelledAt: Timestamp.exactOptional(),
@@ -141,13 +142,13 @@ export type StoredPlan = Infer<typeof StoredPlan>
 const JobDocument = z.object({
   repo: StoredRepo,
   job: Job,
-  /** `asked` of the request that it serves. */
+  /** The request generation (`DesiredState.asked`) that it serves. */
   asked: z.int(),
   /** Fence and holder of its newest lease; 0 before the first. */
   fence: z.int(),
   runner: z.string().exactOptional(),
   plan: StoredPlan.exactOptional(),
-  /** Digest of what its state was decided from: request and facts. */
+  /** Digest of the desired state and the facts that its state was decided from. */
   decidedFrom: z.string().exactOptional(),
   /** When time alone changes that decision. A queued job is not handed out after this time. */
   turnsAt: Timestamp.exactOptional(),
@@ -160,6 +161,7 @@ export type JobDocument = Infer<typeof JobDocument>
 
 /** Step durations of a cluster. `pace/<forge>/<repository>/<cluster>` */
 const StepDurationsDocument = z.object({
+  /** Recent durations in seconds, by kind of step. */
   pace: z.record(z.string(), z.array(z.number())),
   /** The newest jobs that were counted; a runner may report the end of a job twice. */
   jobs: Names,
@@ -347,7 +349,7 @@ export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
   }),
 )
 
-/** How long jobs, their output and closed pulls are kept. */
+/** Retention period of jobs, their output and closed pull requests. */
 export const RETENTION_MS = 90 * 24 * 3_600_000
 
 /** The parts of a plan that a person approves. */

@@ -13,12 +13,12 @@ export interface ClusterStatus {
   readonly commit?: string
   readonly pull?: number
   readonly job?: Job
-  /** The job is running and its runner's lease has run out: when it was last heard of. */
+  /** Set if the job is running but its lease has expired: when its runner last reported. */
   readonly silentSince?: Instant
   readonly facts?: { readonly takenAt: Instant; readonly runner: string; readonly hash: string }
 }
 
-/** Every cluster that the app knows, in order of repository and name. */
+/** The status of every cluster, sorted by repository and name. */
 export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly ClusterStatus[]> {
   const found: ClusterStatus[] = []
   const now = Date.parse(await app.store.now())
@@ -49,7 +49,7 @@ export interface RunnerStatus {
   readonly revoked?: Instant
 }
 
-/** Every runner that ever enrolled, revoked ones included; public keys are left out because nobody reads them here. */
+/** Every runner that ever enrolled, including revoked ones, without their public keys. */
 export async function runnerStatus(app: Pick<App, 'store'>): Promise<readonly RunnerStatus[]> {
   const runners = await listAll<RunnerDocument>(app.store, 'runner/')
   return runners.map(({ value: { id, repositories, enrolledAt, lastSeen, version, revoked } }) => ({

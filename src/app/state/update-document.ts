@@ -2,19 +2,19 @@ import { Problem } from '../../core/model/problem.ts'
 import type { Store, Stored } from '../../ports/store.ts'
 import { isInvalidDocument } from './validated-store.ts'
 
-/** Attempts before giving up; each loss means that somebody else's write went through, so a few are plenty. */
+/** Each conflict means that another write succeeded, so few attempts are needed. */
 const ATTEMPTS = 30
 
-/** How long a document is kept; for ever where nothing is said. */
+/** Without `expiresAt`, the document never expires. */
 interface Kept {
   readonly expiresAt?: string
 }
 
 /**
- * Reads, decides, and writes unless somebody was faster, in which case it reads and decides again. `change` returns the
- * next value, or `undefined` to leave the document alone.
- * @param options - What holds for the document from then on, by its next value where that matters.
- * @returns The document as it is afterwards, and whether this call changed it.
+ * Read-modify-write with optimistic concurrency: on a conflict it reads again and calls `change` again. `change`
+ * returns the next value, or `undefined` to leave the document unchanged.
+ * @param options - The document's expiry, or a function that computes it from the next value.
+ * @returns The resulting document, and whether this call changed it.
  */
 export async function updateDocument<T>(
   store: Store,
@@ -32,12 +32,12 @@ export async function updateDocument<T>(
   }
   throw new Problem({
     code: 'store.contended',
-    what: `writing ${key}: somebody else was faster ${ATTEMPTS} times`,
+    what: `cannot write ${key}: it was modified concurrently ${ATTEMPTS} times`,
     retry: 'later',
   })
 }
 
-/** Most pages read by one listing: 20,000 documents, far beyond what one installation holds. */
+/** A listing reads at most 20,000 documents, far more than an installation holds. */
 const PAGES = 20
 const PAGE = 1_000
 

@@ -6,25 +6,25 @@ import { forgeProblem } from '../forge-problem.ts'
 
 export interface GithubConfig {
   readonly appId: string
-  /** PEM, PKCS#1 as GitHub hands it out or PKCS#8. */
+  /** PEM: PKCS#1, as GitHub provides it, or PKCS#8. */
   readonly privateKey: string
   readonly webhookSecrets: readonly string[]
   /** `https://api.github.com`, or `https://host/api/v3` of an Enterprise Server. */
   readonly apiUrl: string
-  /** Host that Git is served from over SSH, with its port when that is not 22; read from the API's answers by default. */
+  /** known_hosts lines of the SSH host. By default they are read from the API. */
   readonly sshKnownHosts?: readonly string[]
 }
 
 export type { Octokit }
 
-/** One repository as the REST API wants it named. */
+/** A repository's client, owner and name, as REST requests need them. */
 export interface Named {
   readonly octokit: Octokit
   readonly owner: string
   readonly repo: string
 }
 
-/** Names change rarely; a renamed repository answers 301 or 404 until this has passed. */
+/** How long a name is cached. Requests for a renamed repository get 301 or 404 until then. */
 const NAME_TTL_MS = 300_000
 
 /** One authenticated REST client for the app, and one per installation. */
@@ -35,18 +35,18 @@ export interface GithubClient {
   installation(id: number): Promise<Octokit>
   /** Client and current name of a repository. */
   named(repo: RepoRef): Promise<Named>
-  /** Remembers a repository's installation and name, learnt from a list. */
+  /** Caches a repository's installation and name. */
   learn(repoId: number, installation: number, fullName: string): void
   /** Login under which the app comments, `name[bot]`. */
   botLogin(): Promise<string>
-  /** Runs a request and turns its failure into a Problem that says what was being done. */
+  /** Runs a request and converts its failure to a Problem that names the operation. */
   ask<T>(doing: string, request: () => Promise<T>): Promise<T>
 }
 
 /** Version 2026-03-10 drops `merge_commit_sha` from pull requests, and GitHub moves its default version forward. */
 const API_VERSION = '2022-11-28'
 
-/** GitHub ends a request after ten seconds; the rest is the way there and back. */
+/** GitHub times out after ten seconds; the rest allows for network latency. */
 const REQUEST_TIMEOUT_MS = 20_000
 
 /** Every request passes through here, including those for installation tokens. */
@@ -99,7 +99,7 @@ export function githubClient(config: GithubConfig): GithubClient {
       if (found === undefined || found.until <= Date.now())
         throw new Problem({
           code: 'forge.not-installed',
-          what: `repository ${ref.id} is not one that the app is installed on`,
+          what: `the app is not installed on repository ${ref.id}`,
           remedy: 'Install the GitHub App on it.',
           retry: 'later',
         })
@@ -126,10 +126,10 @@ export function githubClient(config: GithubConfig): GithubClient {
   return client
 }
 
-/** Most installations that are looked through; one app of one's own has a handful. */
+/** Maximum installations scanned; a private app has only a few. */
 const MAX_INSTALLATIONS = 1_000
 
-/** Lists every repository of every installation, all pages of it, and remembers how to reach each. */
+/** Lists the repositories of every installation and caches the name and installation of each. */
 export async function learnRepositories(client: GithubClient): Promise<
   readonly {
     readonly id: number
@@ -173,10 +173,10 @@ function failureOf(error: unknown): {
     (status === 403 &&
       (headers['retry-after'] !== undefined ||
         headers['x-ratelimit-remaining'] === '0' ||
-        // Not every answer of this kind says how long to wait.
+        // Some secondary rate limit responses have no `Retry-After` header.
         /secondary rate limit/i.test(message)))
   const retryAfter = limited ? Number(headers['retry-after'] ?? 60) : undefined
-  // A connection that broke is reported by the client as status 500 without a response.
+  // Octokit reports a broken connection as status 500 without a response.
   return {
     status: record['response'] === undefined && status === 500 ? undefined : status,
     message,
@@ -184,7 +184,7 @@ function failureOf(error: unknown): {
   }
 }
 
-/** The HTTP status of a failure that `ask` has turned into a Problem. */
+/** True if the error is a Problem with this code. */
 export function isProblem(error: unknown, code: string): boolean {
   return error instanceof Problem && error.code === code
 }

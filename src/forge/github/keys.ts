@@ -5,7 +5,7 @@ import { heldBy, removed } from '../deploy-key.ts'
 import { ensured, reading } from '../forge-problem.ts'
 import { isProblem, type GithubClient } from './client.ts'
 
-/** A deploy key as GitHub lists and makes it. */
+/** A deploy key as GitHub returns it. */
 interface Listed {
   readonly id: number
   readonly title: string
@@ -61,7 +61,7 @@ export function githubKeys(client: GithubClient): ForgeKeys {
       }
       const registered = await ensured(find, async () => {
         try {
-          // GitHub's default is a key that may write.
+          // GitHub grants write access by default.
           const { data } = await client.ask(`registering a deploy key of ${owner}/${name}`, () =>
             octokit.rest.repos.createDeployKey({ owner, repo: name, title, key, read_only: true }),
           )
@@ -75,8 +75,8 @@ export function githubKeys(client: GithubClient): ForgeKeys {
             throw new Problem(
               {
                 code: 'forge.deploy-key-elsewhere',
-                what: `the public key is in use at GitHub already, but not at ${owner}/${name}`,
-                remedy: 'Remove it there, or have the runner make a new one.',
+                what: `the public key is already in use on GitHub, but not on ${owner}/${name}`,
+                remedy: 'Remove it from the other repository or account, or have the runner generate a new key.',
                 retry: 'never',
               },
               { cause: error },
@@ -88,8 +88,8 @@ export function githubKeys(client: GithubClient): ForgeKeys {
       if (!registered.readOnly)
         throw new Problem({
           code: 'forge.deploy-key-writable',
-          what: `deploy key "${registered.title}" of ${owner}/${name} may write`,
-          remedy: 'Delete it at GitHub; it is registered again, read-only.',
+          what: `deploy key "${registered.title}" of ${owner}/${name} has write access`,
+          remedy: 'Delete it on GitHub. The app registers it again as read-only.',
           retry: 'later',
         })
       return registered

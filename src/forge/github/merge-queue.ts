@@ -1,6 +1,6 @@
 /**
- * The branch whose merge queue keeps a commit in this ref, `refs/heads/gh-readonly-queue/<branch>/pr-<number>-<commit>`;
- * `undefined` for refs that people made.
+ * The target branch of a merge queue ref, `refs/heads/gh-readonly-queue/<branch>/pr-<number>-<commit>`; `undefined` for
+ * any other ref.
  * @see https://docs.github.com/repositories/configuring-branches-and-merges-in-your-repository/configuring-pull-request-merges/managing-a-merge-queue
  */
 export function queuedFor(ref: string): string | undefined {

@@ -6,12 +6,12 @@ import { hasMarker, withMarker } from '../marker.ts'
 import { isProblem, type GithubClient, type Named } from './client.ts'
 import { githubReader } from './reader.ts'
 
-/** GitHub takes 65,536 characters; the rest is headroom for how it counts. */
+/** GitHub allows 65,536 characters; the rest is headroom for how it counts them. */
 const COMMENT_LIMIT = 60_000
-/** Annotations in one request, and for one check in all: past that nobody reads them. */
+/** GitHub's limit of annotations per request, and Slipway's own limit per check. */
 const ANNOTATIONS_PER_REQUEST = 50
 const MAX_ANNOTATIONS = 200
-/** Titles and texts of a check. */
+/** Maximum lengths, in characters. */
 const CHECK_TEXT_LIMIT = 60_000
 const ANNOTATION_TEXT_LIMIT = 2_000
 const DESCRIPTION_LIMIT = 140
@@ -29,7 +29,7 @@ interface CheckRun {
 
 export function githubPublisher(client: GithubClient): ForgePublisher {
   const reader = githubReader(client)
-  /** Where a comment was last seen: a hint that saves listing them; verified before it is used. */
+  /** Cached comment IDs, which save a listing. Each is verified before use. */
   const hints = new Map<string, number>()
   const named = async <T>(repo: RepoRef, doing: string, request: (named: Named) => Promise<T>): Promise<T> => {
     const at = await client.named(repo)
@@ -127,7 +127,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
             repo: name,
             ref: check.commit,
             check_name: check.name,
-            // Anybody's app or workflow may make a check of this name; only ours may be changed, and counts.
+            // Any app or workflow can create a check with this name; only this app's own counts and can be updated.
             app_id: Number(client.config.appId),
             filter: 'latest',
             per_page: 10,
@@ -137,7 +137,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
       }
       const current = await reading(latest)
       if (current?.external_id === id) return
-      // Annotations only ever add up: a run is moved on while it is unfinished and has none but these, else followed by another.
+      // Annotations can only be appended. Reuse a run only if it is unfinished and has no other annotations.
       const goesOn = (run: CheckRun | undefined): run is CheckRun =>
         run !== undefined &&
         run.status !== 'completed' &&
@@ -194,7 +194,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         () => reading(find),
         async () => {
           const { data } = await named(repo, 'creating a deployment', ({ octokit, owner, repo: name }) =>
-            // Slipway has decided already whether to deploy: GitHub's own merging and status rules stay out of it.
+            // Slipway has already decided to deploy, so turn off GitHub's auto-merge and status requirements.
             octokit.rest.repos.createDeployment({
               owner,
               repo: name,
@@ -208,7 +208,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
           if (!('id' in data))
             throw new Problem({
               code: 'forge.refused',
-              what: `creating a deployment: ${data.message ?? 'refused'}`,
+              what: `creating a deployment: ${data.message ?? 'rejected'}`,
               retry: 'later',
             })
           return data.id
@@ -283,8 +283,8 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
       if (head !== commit)
         throw new Problem({
           code: 'forge.branch-taken',
-          what: `branch ${branch} is there already, at another commit`,
-          remedy: `Delete the branch ${branch} if nobody needs it.`,
+          what: `branch ${branch} already exists at a different commit`,
+          remedy: `Delete the branch ${branch} if it is no longer needed.`,
           retry: 'later',
         })
     },
@@ -293,14 +293,14 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
       const pull = await ensured(
         async () => (await reader.openPulls(repo)).find((open) => open.headBranch === branch && !open.fork),
         async () => {
-          const { data } = await named(repo, 'opening a pull', ({ octokit, owner, repo: name }) =>
+          const { data } = await named(repo, 'opening a pull request', ({ octokit, owner, repo: name }) =>
             octokit.rest.pulls.create({ owner, repo: name, head: branch, base, title, body }),
           )
           const opened = await reader.pull(repo, data.number)
           if (opened === undefined)
             throw new Problem({
               code: 'forge.unavailable',
-              what: `pull #${data.number} was opened but cannot be read`,
+              what: `pull request #${data.number} was opened but cannot be read`,
               retry: 'now',
             })
           return opened

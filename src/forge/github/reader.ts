@@ -7,17 +7,17 @@ import { LimitedCache } from '../limited-cache.ts'
 import { isProblem, learnRepositories, type GithubClient, type Named } from './client.ts'
 import { queuedFor } from './merge-queue.ts'
 
-/** Files read at once; more would count as abuse at the forge. */
+/** Concurrent file reads; more could trigger GitHub's secondary rate limit. */
 const PARALLEL_READS = 4
 /** Largest text file that is read. */
 const MAX_FILE_BYTES = 1024 * 1024
-/** Trees and blobs remembered; they are small and never change. */
+/** Cache size for trees and blobs, which are small and immutable. */
 const REMEMBERED = 500
 
-/** A comparison names this many files and says nothing of more. */
+/** GitHub truncates a comparison at this many files without saying so. */
 const COMPARED_FILES = 300
 
-/** Two histories: where they parted, and what the second one changed since, unless that was too much to be told. */
+/** The merge base of two commits, and the paths that the second changed unless the list was truncated. */
 interface Comparison {
   readonly parted: string
   readonly changed?: readonly string[]
@@ -28,7 +28,7 @@ interface TreeEntry {
   readonly mode: string
   readonly type: string
   readonly sha: string
-  /** Bytes, of files. */
+  /** Size in bytes; only files have one. */
   readonly size?: number
 }
 
@@ -50,9 +50,9 @@ export function githubReader(client: GithubClient): ForgeReader {
       if (data.truncated)
         throw new Problem({
           code: 'forge.tree-too-large',
-          what: `GitHub lists only a part of ${recursive ? 'this folder and what is in it' : 'this folder'}`,
+          what: `GitHub truncated the listing of ${recursive ? 'a directory and its subdirectories' : 'a directory'}`,
           remedy:
-            'Keep fewer than 100,000 files and folders in clusters/, and in the whole repository for new rules of secrets.',
+            'Keep fewer than 100,000 files and directories in clusters/. To change .sops.yaml, the whole repository must be below that limit.',
           retry: 'never',
         })
       return data.tree.flatMap((entry) =>
@@ -99,7 +99,7 @@ export function githubReader(client: GithubClient): ForgeReader {
       if (String(data.id) !== repo.id)
         throw new Problem({
           code: 'forge.not-found',
-          what: `${data.full_name} is another repository now`,
+          what: `the name ${data.full_name} now belongs to a different repository`,
           retry: 'later',
         })
       return repoInfo(data)
@@ -136,7 +136,7 @@ export function githubReader(client: GithubClient): ForgeReader {
                 ? (await tree(repo, commit, false)).filter(isText).find((each) => each.path === path)
                 : (await filesUnder(repo, commit, folder)).get(path)
             if (entry === undefined) return
-            // Before it is fetched: the file may be anybody's, and as large as GitHub takes them.
+            // Check before fetching: the file may come from a fork and be as large as GitHub allows.
             if ((entry.size ?? 0) > MAX_FILE_BYTES) throw fileTooLarge(path, entry.size)
             files.set(path, await blob(repo, path, entry.sha))
           }),
@@ -155,7 +155,7 @@ export function githubReader(client: GithubClient): ForgeReader {
     },
     async pull(repo, number) {
       try {
-        const { data } = await read(repo, 'reading a pull', ({ octokit, owner, repo: name }) =>
+        const { data } = await read(repo, 'reading a pull request', ({ octokit, owner, repo: name }) =>
           octokit.rest.pulls.get({ owner, repo: name, pull_number: number }),
         )
         return pullOf(repo, data)
@@ -165,13 +165,13 @@ export function githubReader(client: GithubClient): ForgeReader {
       }
     },
     async openPulls(repo) {
-      const listed = await read(repo, 'listing pulls', ({ octokit, owner, repo: name }) =>
+      const listed = await read(repo, 'listing pull requests', ({ octokit, owner, repo: name }) =>
         octokit.paginate(octokit.rest.pulls.list, { owner, repo: name, state: 'open', per_page: 100 }),
       )
       return listed.map((data) => pullOf(repo, data))
     },
     async mergedSince(repo, since) {
-      const { data } = await read(repo, 'listing merged pulls', ({ octokit, owner, repo: name }) =>
+      const { data } = await read(repo, 'listing merged pull requests', ({ octokit, owner, repo: name }) =>
         octokit.rest.pulls.list({
           owner,
           repo: name,
@@ -201,7 +201,7 @@ export function githubReader(client: GithubClient): ForgeReader {
       const listed = await read(repo, 'listing comments', ({ octokit, owner, repo: name }) =>
         octokit.paginate(octokit.rest.issues.listCommentsForRepo, { owner, repo: name, since, per_page: 100 }),
       )
-      // Issues have their comments there too, and an old comment that was edited is told again.
+      // The listing also includes issue comments, and old comments that were edited.
       return listed.flatMap((data) => {
         const number = /\/pull\/(\d+)#/.exec(data.html_url)?.[1]
         return number === undefined || Date.parse(data.created_at) < Date.parse(since)
@@ -238,7 +238,7 @@ export function githubReader(client: GithubClient): ForgeReader {
     })
   }
 
-  /** `ssh_url` is `git@host:owner/repo.git` or, with a port, already an address. */
+  /** `ssh_url` is `git@host:owner/repo.git`, or already an `ssh://` URL if it has a port. */
   async function repoInfo(data: {
     readonly id: number
     readonly full_name: string
@@ -263,7 +263,9 @@ export function githubReader(client: GithubClient): ForgeReader {
     }
   }
 
-  /** GitHub publishes its SSH host keys at `/meta`; RSA is left out, every client of today takes one of the others. */
+  /**
+   * GitHub publishes its SSH host keys at `/meta`. RSA is omitted, because every current client supports the others.
+   */
   async function hostKeys(repo: string, url: URL): Promise<readonly string[]> {
     if (client.config.sshKnownHosts !== undefined) return client.config.sshKnownHosts
     const { octokit } = await client.named({ forge: 'github', id: repo })
@@ -279,8 +281,8 @@ export function githubReader(client: GithubClient): ForgeReader {
 function fileTooLarge(path: string, bytes: number | null | undefined): Problem {
   return new Problem({
     code: 'forge.file-too-large',
-    what: `${path} has ${bytes} bytes, at most ${MAX_FILE_BYTES} are read`,
-    remedy: 'Make it smaller.',
+    what: `${path} has ${bytes} bytes, but the limit is ${MAX_FILE_BYTES}`,
+    remedy: 'Split the file or make it smaller.',
     retry: 'never',
   })
 }
@@ -340,7 +342,7 @@ export function commentOf(data: {
   }
 }
 
-/** Asked at the moment of acting. Who is unknown has no right; a refusal to answer says nothing of anybody's. */
+/** Never cached. An unknown user has no permission; any other API error is thrown, not taken as a denial. */
 async function permissionOf(client: GithubClient, repo: RepoRef, login: string): Promise<Permission> {
   const none: Permission = { login, level: 'none', bot: login.endsWith('[bot]') }
   if (!/^[\w.[\]-]+$/.test(login) || none.bot) return none

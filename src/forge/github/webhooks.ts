@@ -30,7 +30,7 @@ export function githubWebhooks({ appId, privateKey, apiUrl, webhookSecrets }: Gi
       if (!/^[\w-]{1,100}$/.test(delivery) || !/^sha256=[0-9a-f]{64}$/.test(signature))
         return { kind: 'refused', why: 'the delivery id or the signature is missing' }
       const text = exactText(body)
-      if (text === undefined || text === '') return { kind: 'refused', why: 'the body is empty, or not UTF-8' }
+      if (text === undefined || text === '') return { kind: 'refused', why: 'the body is empty or not UTF-8' }
       const verdicts = await Promise.all(verifiers.map((verifier) => verifier.verify(text, signature)))
       if (!verdicts.includes(true)) return { kind: 'refused', why: 'the signature does not match' }
 

@@ -7,7 +7,7 @@ import { reading } from '../forge-problem.ts'
 import type { GitlabClient } from './client.ts'
 import { MergeRequest } from './reader.ts'
 
-/** Discussions opened for one merge request; past that the comment alone tells. */
+/** Maximum discussions per merge request. Further problems appear only in the comment. */
 const MAX_DISCUSSIONS = 50
 /** Longest text of a problem in a discussion, in characters. */
 const MAX_TEXT = 2_000
@@ -28,8 +28,9 @@ const Diffs = z.array(
 )
 
 /**
- * GitLab has no annotations: each problem becomes a discussion on its line, found again by a hidden marker; one that no
- * longer applies is resolved. A file that the merge request leaves alone cannot hold one: the comment alone tells of it.
+ * GitLab has no annotations, so each problem becomes a discussion on its line, identified by a hidden marker and
+ * resolved when it no longer applies. A problem in a file that the merge request does not change appears only in the
+ * comment.
  */
 export async function syncAnnotations(
   client: GitlabClient,
@@ -63,7 +64,7 @@ export async function syncAnnotations(
   const { base_sha: baseSha, start_sha: startSha, head_sha: headSha } = merge.diff_refs ?? {}
   if (!baseSha || !startSha || !headSha) return
   const files = await reading(() =>
-    client.ask('reading what a merge request changes', Diffs, () =>
+    client.ask('reading the diff of a merge request', Diffs, () =>
       api.MergeRequests.allDiffs(project, number, { perPage: 100, maxPages: 10 }),
     ),
   )
@@ -92,8 +93,7 @@ export async function syncAnnotations(
 }
 
 /**
- * The number that a line of a changed file had before, which GitLab asks for where the line itself was left alone;
- * `undefined` for a line that the change adds.
+ * The old number of a line in a changed file, which GitLab requires for unchanged lines; `undefined` for an added line.
  * @param diff - Hunks, as `git diff` prints them.
  */
 export function lineBefore(diff: string, line: number): number | undefined {
@@ -101,7 +101,7 @@ export function lineBefore(diff: string, line: number): number | undefined {
   for (const text of diff.split('\n')) {
     const hunk = /^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@/.exec(text)
     if (hunk !== null) {
-      // Of a side without lines the number is that of the line before.
+      // For an empty range, the number is that of the preceding line.
       const start = (at: number): number => Number(hunk[at]) + (hunk[at + 1] === '0' ? 1 : 0)
       if (line < start(3)) break
       ;[old, now] = [start(1), start(3)]
@@ -121,8 +121,8 @@ function markerOf(problem: FileProblem): string {
 }
 
 /**
- * Problems quote the spec, so their text is shown as code on one line: nothing in it is rendered, and no line of it is
- * taken for a quick action, which GitLab would carry out with our token's rights.
+ * Problems quote the spec, so their text is shown as inline code. That way nothing in it is rendered or taken for a
+ * quick action, which GitLab would run with the app's permissions.
  */
 export function discussionBody(marker: string, problem: FileProblem): string {
   const remedy = problem.remedy === undefined ? '' : `\n\n→ ${inlineCode(problem.remedy, MAX_TEXT)}`

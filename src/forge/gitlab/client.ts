@@ -5,15 +5,15 @@ import { forgeProblem, type HttpFailure } from '../forge-problem.ts'
 import { GitlabRefusal, requestOnce } from './requester.ts'
 
 export interface GitlabConfig {
-  /** `https://gitlab.com` or a site's own, without `/api/v4`. */
+  /** `https://gitlab.com` or a self-managed instance, without `/api/v4`. */
   readonly url: string
   /** Project or group access token with the scope `api` and the role Maintainer. */
   readonly token: string
-  /** Accepted values of `X-Gitlab-Token`; two while one replaces the other. */
+  /** Accepted values of `X-Gitlab-Token`; two during a rotation. */
   readonly webhookSecrets: readonly string[]
   /** `whsec_…` signing tokens, where the instance signs its webhooks. */
   readonly signingTokens?: readonly string[]
-  /** known_hosts lines of the instance's SSH host; gitlab.com's are known. */
+  /** known_hosts lines of the instance's SSH host. Those of gitlab.com are built in. */
   readonly sshKnownHosts?: readonly string[]
 }
 
@@ -22,9 +22,9 @@ export type Api = InstanceType<typeof Gitlab>
 export interface GitlabClient {
   readonly api: Api
   readonly config: GitlabConfig
-  /** Runs a request, turns its failure into a Problem, and reads the answer through a schema. */
+  /** Runs a request, converts its failure to a Problem and validates the response. */
   ask<T>(doing: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T>
-  /** The token's own user: what our notes are found by. */
+  /** The token's user, by which the app finds its own notes. */
   self(): Promise<{ readonly id: number; readonly username: string }>
 }
 
@@ -47,14 +47,14 @@ export function gitlabClient(config: GitlabConfig): GitlabClient {
       if (parsed.success) return parsed.data
       throw new Problem({
         code: 'forge.unexpected-answer',
-        what: `${doing} at GitLab: the answer has no ${parsed.error.issues[0]?.path.join('.') ?? 'such form'}`,
-        remedy: 'See that the address is that of a GitLab 16 or newer.',
+        what: `${doing} on GitLab: the response has an invalid or missing ${parsed.error.issues[0]?.path.join('.') || 'body'}`,
+        remedy: 'Check that the URL points to GitLab 16 or newer.',
         retry: 'later',
       })
     },
     self: () =>
       (self ??= client
-        .ask('reading who the token belongs to', User, () => api.Users.showCurrentUser())
+        .ask("reading the token's user", User, () => api.Users.showCurrentUser())
         .catch((error: unknown) => {
           self = undefined
           throw error
@@ -65,7 +65,7 @@ export function gitlabClient(config: GitlabConfig): GitlabClient {
 
 function failureOf(error: unknown): HttpFailure {
   if (error instanceof GitlabRefusal) return error
-  // `fetch` says only that it failed; why is behind it.
+  // `fetch` throws a generic error; the reason is in its cause.
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
   return { status: undefined, message: cause instanceof Error ? cause.message || cause.name : String(cause) }
 }
@@ -74,7 +74,7 @@ export function isProblem(error: unknown, code: string): boolean {
   return error instanceof Problem && error.code === code
 }
 
-/** `undefined` where the forge answers 404. */
+/** Returns `undefined` for a 404 response. */
 export async function unlessMissing<T>(request: Promise<T>): Promise<T | undefined> {
   try {
     return await request

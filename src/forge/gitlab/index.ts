@@ -7,7 +7,7 @@ import { gitlabWebhooks } from './webhooks.ts'
 
 export type { GitlabConfig }
 
-/** GitLab with a project or group access token, by way of gitbeaker. */
+/** GitLab through Gitbeaker, with a project or group access token. */
 export function gitlabForge(config: GitlabConfig): Forge {
   const client = gitlabClient(config)
   return { ...gitlabReader(client), ...gitlabPublisher(client), ...gitlabKeys(client), ...gitlabWebhooks(client) }

@@ -17,7 +17,7 @@ const Key = z.looseObject({
 const Token = z.looseObject({
   name: z.string(),
   created_at: z.string().nullish(),
-  /** A date without a time; null where the instance lets tokens live for ever. */
+  /** A date without a time; null if the instance allows tokens that never expire. */
   expires_at: z.string().nullish(),
 })
 
@@ -64,15 +64,15 @@ export function gitlabKeys(client: GitlabClient): ForgeKeys {
             ),
           )
         } catch (error) {
-          // The wording differs between versions; the field that it names does not.
+          // The message differs between GitLab versions, but it always names this field.
           if (error instanceof Problem && error.code === 'forge.refused' && /fingerprint/.test(error.what)) {
             const there = await find()
             if (there !== undefined) return there
             throw new Problem(
               {
                 code: 'forge.deploy-key-elsewhere',
-                what: 'the public key is in use at GitLab already, but not at this project',
-                remedy: 'Remove it there, or have the runner make a new one.',
+                what: 'the public key is already in use on GitLab, but not in this project',
+                remedy: 'Remove it from the other repository or account, or have the runner generate a new key.',
                 retry: 'never',
               },
               { cause: error },
@@ -84,8 +84,8 @@ export function gitlabKeys(client: GitlabClient): ForgeKeys {
       if (!registered.readOnly)
         throw new Problem({
           code: 'forge.deploy-key-writable',
-          what: `deploy key "${registered.title}" may write`,
-          remedy: 'Delete it at GitLab; it is registered again, read-only.',
+          what: `deploy key "${registered.title}" has write access`,
+          remedy: 'Delete it on GitLab. The app registers it again as read-only.',
           retry: 'later',
         })
       return registered

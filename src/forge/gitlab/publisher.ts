@@ -7,10 +7,10 @@ import { syncAnnotations } from './annotations.ts'
 import { isProblem, type GitlabClient } from './client.ts'
 import { gitlabReader, MergeRequest } from './reader.ts'
 
-/** GitLab takes 1,000,000 characters, but a page of that size helps nobody. */
+/** GitLab allows 1,000,000 characters, but a comment that long is unreadable. */
 const COMMENT_LIMIT = 200_000
 const DESCRIPTION_LIMIT = 255
-/** A merge request hears of a push some moments after it, and of its pipeline later: seconds, more on a busy instance. */
+/** A merge request learns of a push, and then of its pipeline, after some seconds; longer on a busy instance. */
 const PIPELINE_WAITS_MS = [1_000, 2_000, 4_000, 8_000] as const
 const CI_FILE = '.gitlab-ci.yml'
 
@@ -66,9 +66,9 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
   }
 
   /**
-   * Where a status has to be for the merge request to show it and wait for it: in the pipeline that it calls its head.
-   * One that CI is about to make comes after us, and would leave ours behind; one that we make before the merge request
-   * knows the commit is never its head.
+   * Finds where to post a status so that the merge request shows it and waits for it: in its head pipeline. A pipeline
+   * that CI creates later would replace ours, and one created before the merge request knows the commit never becomes
+   * its head pipeline.
    */
   async function statusPlace(repo: RepoRef, number: number, commit: string): Promise<StatusPlace> {
     for (let attempt = 0; ; attempt++) {
@@ -78,7 +78,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
       const pipeline = merge.head_pipeline
       if (pipeline?.project_id === id(repo) && (await isAbout(repo, pipeline, commit)))
         return { commit: pipeline.sha, ref: pipeline.ref, pipeline: pipeline.id }
-      // The head of a fork is on no branch of this project, and its pipelines are the fork's.
+      // A fork's head is on no branch of this project, and its pipelines belong to the fork.
       if (merge.source_project_id !== merge.target_project_id)
         return { commit, ref: `refs/merge-requests/${number}/head` }
       const waitMs = PIPELINE_WAITS_MS[attempt]
@@ -88,7 +88,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
     }
   }
 
-  /** Pipelines of merged results and of merge trains run on a merge that GitLab makes of the commit. */
+  /** Merged results pipelines and merge trains run on a merge commit that GitLab creates from the commit. */
   async function isAbout(
     repo: RepoRef,
     { sha, ref }: { readonly sha: string; readonly ref: string },
@@ -146,7 +146,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
             }),
           )
         } catch (error) {
-          // The state machine of GitLab refuses a state that is there already.
+          // GitLab rejects a transition to the current state.
           if (!isProblem(error, 'forge.refused') || !/cannot transition/i.test((error as Problem).what)) throw error
         }
       }
@@ -160,7 +160,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
           api.Deployments.all(id(repo), { environment, orderBy: 'id', sort: 'desc', perPage: 20, maxPages: 1 }),
         )
         const newest = listed.find((deployment) => deployment.sha === commit)
-        // One that has ended never runs again: going on after a stop is a new one.
+        // A finished deployment cannot run again, so resuming creates a new one.
         return wanted === 'running' && newest?.status !== 'running' ? undefined : newest
       }
       const present = await ensured(
@@ -191,7 +191,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
         const commit = await client.ask('writing a commit', Commit, () =>
           api.Commits.create(id(repo), branch, message, actions),
         )
-        // Somebody pushed in between: what was committed belongs to another state of the branch and is looked at anew.
+        // If a user pushed in between, the commit has another parent and the caller must plan again.
         return commit.parent_ids?.[0] === expectedHead ? commit.id : undefined
       } catch (error) {
         const head = await reader.branchHead(repo, branch)
@@ -211,8 +211,8 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
       if (head !== commit)
         throw new Problem({
           code: 'forge.branch-taken',
-          what: `branch ${branch} is there already, at another commit`,
-          remedy: `Delete the branch ${branch} if nobody needs it.`,
+          what: `branch ${branch} already exists at a different commit`,
+          remedy: `Delete the branch ${branch} if it is no longer needed.`,
           retry: 'later',
         })
     },

@@ -13,7 +13,7 @@ import { changedPaths } from '../changed-paths.ts'
 import { LimitedCache } from '../limited-cache.ts'
 import { isProblem, unlessMissing, type GitlabClient } from './client.ts'
 
-/** Host keys of gitlab.com as it publishes them; its RSA key is left out, every client of today takes one of these. */
+/** The published host keys of gitlab.com. RSA is omitted, because every current client supports one of these. */
 const GITLAB_COM_KEYS = [
   'gitlab.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAfuCHKVTjquxvt6CM6tdG4SLp1Btn/nOeHHE5UOzRdf',
   'gitlab.com ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBFSMqzJeV9rUzU4kWitGjeR4PWSa29SPqJ1fVkhtj3Hw9xjLVXVYrU9QlYWrOLXBpQ6KWjbjTDTdDkoohFzgbEY=',
@@ -21,9 +21,9 @@ const GITLAB_COM_KEYS = [
 const PARALLEL_READS = 4
 const MAX_FILE_BYTES = 1024 * 1024
 const REMEMBERED = 500
-/** A comparison may end at this many files, GitLab's smallest limit of a difference. */
+/** A comparison may be truncated at this many files, GitLab's lowest diff limit. */
 const COMPARED_FILES = 1_000
-/** Pages of a listing, and entries of each: one that fills all of them may go on, so it is not believed. */
+/** A listing that fills all these pages may be incomplete, so it is rejected. */
 const MAX_PAGES = 100
 const PER_PAGE = 100
 
@@ -57,7 +57,7 @@ export const MergeRequest = z.looseObject({
   squash_commit_sha: z.string().nullish(),
   merged_at: z.string().nullish(),
   web_url: z.string(),
-  /** In a single one, not in a listing. */
+  /** Present for a single merge request, not in listings. */
   head_pipeline: z.looseObject({ id: z.int(), project_id: z.int(), sha: z.string(), ref: z.string() }).nullish(),
   diff_refs: z
     .looseObject({ base_sha: z.string().nullish(), start_sha: z.string().nullish(), head_sha: z.string().nullish() })
@@ -72,7 +72,7 @@ const Note = z.looseObject({
   system: z.boolean().nullish(),
 })
 const Users = z.array(z.looseObject({ id: z.int(), username: z.string(), state: z.string() }))
-/** Only a single user says whether it is a bot, which service accounts are as well. */
+/** Only the single-user endpoint reports `bot`, which is also true for service accounts. */
 const User = z.looseObject({ bot: z.boolean().nullish() })
 const Member = z.looseObject({ access_level: z.int() })
 
@@ -106,8 +106,11 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
       if ((listed?.length ?? 0) >= MAX_PAGES * PER_PAGE)
         throw new Problem({
           code: 'forge.tree-too-large',
-          what: `${prefix === '' ? 'the repository' : `${prefix}/`} has ${MAX_PAGES * PER_PAGE} files and folders or more, which are not listed`,
-          remedy: prefix === '' ? 'Move what has nothing to do with clusters elsewhere.' : `Keep fewer in ${prefix}/.`,
+          what: `${prefix === '' ? 'the repository' : `${prefix}/`} has ${MAX_PAGES * PER_PAGE} or more files and directories, too many to list`,
+          remedy:
+            prefix === ''
+              ? 'Move files that are unrelated to clusters to another repository.'
+              : `Keep fewer files in ${prefix}/.`,
           retry: 'never',
         })
       const files = (listed ?? []).filter(
@@ -159,7 +162,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
       try {
         return (await read('comparing commits', Commit, () => api.Repositories.mergeBase(id(repo), [a, b]))).id
       } catch (error) {
-        // A commit that a force push left behind is gone some weeks later, which GitLab answers with 400.
+        // GitLab prunes a commit some weeks after a force push, and then responds with 400.
         if (isProblem(error, 'forge.not-found') || /could not find ref/i.test(String(error))) return undefined
         throw error
       }
@@ -212,7 +215,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
       return note === undefined ? undefined : commentOf(note)
     },
     async commentsSince(repo, since) {
-      // A note touches its merge request.
+      // Adding a note updates its merge request's `updated_at`.
       const touched = await read('listing merge requests', z.array(z.looseObject({ iid: z.int() })), () =>
         api.MergeRequests.all({ projectId: id(repo), updatedAfter: since, perPage: 100, maxPages: 1 }),
       )
@@ -233,14 +236,14 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
       }
       return found
     },
-    /** Asked at the moment of acting. Who is unknown has no right; a refusal to answer says nothing of anybody's. */
+    /** Never cached. An unknown user has no permission; any other API error is thrown, not taken as a denial. */
     async permission(repo, login) {
       const none = { login, level: 'none', bot: false } as const
       if (!/^[\w.-]+$/.test(login)) return none
       const [user] = (await read('finding a user', Users, () => api.Users.all({ username: login }))).filter(
         (found) => found.username === login,
       )
-      // Who is blocked stays a member.
+      // A blocked user is still listed as a member.
       if (user?.state !== 'active') return none
       const { bot: isBot } = await read('reading a user', User, () => api.Users.show(user.id))
       const bot = isBot === true || user.id === (await client.self()).id
@@ -258,7 +261,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
       if (file.size > MAX_FILE_BYTES)
         throw new Problem({
           code: 'forge.file-too-large',
-          what: `${path} has ${file.size} bytes, at most ${MAX_FILE_BYTES} are read`,
+          what: `${path} has ${file.size} bytes, but the limit is ${MAX_FILE_BYTES}`,
           retry: 'never',
         })
       return new TextDecoder().decode(
@@ -295,7 +298,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
 
 function pullOf(repo: RepoRef, merge: z.infer<typeof MergeRequest>): PullRequest {
   const merged = merge.state === 'merged'
-  // A fast-forward merge makes no commit of its own: the head itself is on the branch.
+  // A fast-forward merge creates no commit: the head itself lands on the branch.
   const mergeCommit = merge.merge_commit_sha ?? merge.squash_commit_sha ?? merge.sha
   const baseCommit = merge.diff_refs?.base_sha
   return {

@@ -5,14 +5,14 @@ type RequesterFn = NonNullable<Options['requesterFn']>
 type Requester = ReturnType<RequesterFn>
 type Asked = NonNullable<Parameters<Requester['get']>[1]>
 
-/** GitLab's own limits end longer requests earlier; each page of a listing is a request of its own. */
+/** Per request, and so per page of a listing. GitLab's own limits end slow requests earlier. */
 const REQUEST_TIMEOUT_MS = 20_000
 
-/** GitLab said no. Holds nothing of the request, which carries the token. */
+/** An error response from GitLab. It holds nothing from the request, which carries the token. */
 export class GitlabRefusal extends Error {
-  override readonly name = 'GitlabRefusal'
+  override readonly name = 'GitlabApiError'
   readonly status: number
-  /** Seconds, where it asked to wait. */
+  /** Seconds to wait, for a rate limit. */
   readonly retryAfter: number | undefined
 
   constructor(status: number, message: string, retryAfter: number | undefined) {
@@ -23,8 +23,8 @@ export class GitlabRefusal extends Error {
 }
 
 /**
- * Sends each request once. Gitbeaker's own way repeats it ten times within seconds when GitLab answers 429 or 502, writes
- * too, whose effect may have happened; whether and when to ask again is decided by whoever asked.
+ * Sends each request once. Gitbeaker's default requester retries ten times within seconds on 429 or 502, even for
+ * writes that may have taken effect. Here the caller decides whether and when to retry.
  */
 export const requestOnce: RequesterFn = (service) => {
   const send =
@@ -34,7 +34,7 @@ export const requestOnce: RequesterFn = (service) => {
       url.search = queryOf(asked.searchParams ?? {})
       const headers = new Headers(service.headers)
       for (const [name, value] of Object.entries(service.authHeaders)) headers.set(name, await value())
-      // A form names its type itself, and Gitbeaker has named its fields.
+      // FormData sets its own content type, and Gitbeaker has already converted its field names.
       const form = asked.body instanceof FormData ? asked.body : undefined
       const body = form ?? (asked.body === undefined ? undefined : JSON.stringify(snakeCased(asked.body)))
       if (body !== undefined && form === undefined) headers.set('content-type', 'application/json')
@@ -54,7 +54,7 @@ export const requestOnce: RequesterFn = (service) => {
     patch: send('PATCH'),
     delete: send('DELETE'),
   }
-  // Its callers name the type of the body that they expect; what came is read through a schema later.
+  // Gitbeaker's callers assert the body's type; the client validates it with a schema afterwards.
   return each as Requester
 }
 
@@ -64,7 +64,7 @@ async function bodyOf(response: Response): Promise<unknown> {
   return type.startsWith('application/json') ? ((await response.json()) ?? {}) : response.text()
 }
 
-/** Longest refusal that is read as JSON, in characters; what is longer is a page for people. */
+/** Longest error body that is parsed as JSON, in characters. Anything longer is an HTML page. */
 const REFUSAL_CHARACTERS = 10_000
 
 async function refusalOf(response: Response): Promise<GitlabRefusal> {
@@ -77,12 +77,12 @@ async function refusalOf(response: Response): Promise<GitlabRefusal> {
   )
 }
 
-/** GitLab counts requests by the minute. */
+/** GitLab's rate limits are per minute. */
 const DEFAULT_WAIT_SECONDS = 60
 
 /**
- * GitLab says what is wrong with a token as `error_description`, anything else as `error` or `message`, which may be a
- * text, a list or lists by field.
+ * GitLab reports token errors in `error_description` and others in `error` or `message`, which may be a string, a list,
+ * or lists by field.
  */
 function saidIn(text: string): string {
   try {

@@ -3,7 +3,7 @@ import { concatBytes, equalBytes, fromBase64 } from '../../secrets/bytes.ts'
 import type { ForgeEvent, ForgeWebhooks, WebhookRequest } from '../../ports/forge.ts'
 import type { GitlabClient } from './client.ts'
 
-/** Signed deliveries older or newer than this are refused. */
+/** Signed deliveries whose timestamp is further off than this are rejected. */
 const SKEW_S = 300
 
 const Payload = z.looseObject({
@@ -43,7 +43,7 @@ export function gitlabWebhooks(client: GitlabClient, now: () => number = () => D
   }
 }
 
-/** Compares digests, so that the time tells nothing about where two values differ. */
+/** Compares digests, so that timing does not reveal where the values differ. */
 async function hasToken(given: string | undefined, secrets: readonly string[]): Promise<boolean> {
   if (given === undefined) return false
   const digest = async (text: string): Promise<Uint8Array> =>
@@ -91,7 +91,7 @@ function eventOf(name: string, delivery: string, text: string): ForgeEvent | und
   const base = { repo: { forge: 'gitlab' as const, id: String(id) }, delivery }
   if (name === 'Merge Request Hook' && object_attributes?.iid !== undefined)
     return { ...base, kind: 'pull-changed', number: object_attributes.iid }
-  // Edited notes never act: somebody else may have changed the words.
+  // Edited notes never run commands: another user may have changed the text.
   if (
     name === 'Note Hook' &&
     object_attributes?.noteable_type === 'MergeRequest' &&

@@ -1,15 +1,15 @@
 import { Problem } from '../../core/model/problem.ts'
 import { gitFed } from './git.ts'
 
-/** What is taken from one process; half of what git may print. */
+/** Bytes read per `git` process: half of its output limit. */
 const BYTES_AT_ONCE = 16 * 1024 * 1024
-/** Most that git prints beside the content of a blob: its id, its type and its size. */
+/** Upper bound for the header that git prints before a blob: its ID, type and size. */
 const HEADER_BYTES = 100
 
 /**
- * Reads blobs, many with one process. One that is not there is absent.
- * @param sizes - Blob id → bytes, as a listing of a commit tells them; none above 16 MiB.
- * @throws Problem `git.failed` with git's words, when one is broken above all.
+ * Reads blobs in batches. A missing blob is absent from the result.
+ * @param sizes - Blob ID → size in bytes, from a tree listing; none above 16 MiB.
+ * @throws Problem `git.failed` with git's error output, typically for a corrupt object.
  */
 export async function readBlobs(
   root: string,
@@ -41,7 +41,7 @@ function* portions(sizes: ReadonlyMap<string, number>): Iterable<readonly string
 }
 
 /**
- * The blobs in what `git cat-file --batch` printed: a line of id, type and size before each, a line end after it.
+ * Parses `git cat-file --batch` output: a header line with ID, type and size, the content, then a newline.
  * @see https://git-scm.com/docs/git-cat-file (BATCH OUTPUT)
  */
 function* batch(output: Buffer): Iterable<readonly [blob: string, content: Buffer]> {
@@ -54,7 +54,11 @@ function* batch(output: Buffer): Iterable<readonly [blob: string, content: Buffe
     }
     const [, blob, size] = /^([0-9a-f]{40,64}) blob (\d+)$/.exec(header) ?? []
     if (blob === undefined || end === -1)
-      throw new Problem({ code: 'git.failed', what: `git cat-file said ${JSON.stringify(header)}`, retry: 'never' })
+      throw new Problem({
+        code: 'git.failed',
+        what: `unexpected output from git cat-file: ${JSON.stringify(header)}`,
+        retry: 'never',
+      })
     at = end + 1 + Number(size)
     yield [blob, output.subarray(end + 1, at)]
     at += 1

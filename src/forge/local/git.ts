@@ -2,25 +2,25 @@ import { spawn } from 'node:child_process'
 import { Problem } from '../../core/model/problem.ts'
 import { redact } from '../../secrets/redact.ts'
 
-/** Listing and reading a repository takes well under a second; a hanging file system must not hold a command for ever. */
+/** Git normally takes well under a second here; a hung file system must not block a command forever. */
 const GIT_TIMEOUT_MS = 60_000
-/** Most that one `git` command may print; a tree listing of 100,000 files has about 10 MB. */
+/** Output limit of one `git` command. A tree listing of 100,000 files is about 10 MB. */
 const MAX_OUTPUT_BYTES = 32 * 1024 * 1024
 
-/** What git gave: its output, or its words when it ended with an error. */
+/** The output of a git command, or its exit code and error output. */
 export type GitResult =
   | { readonly ok: true; readonly output: Buffer }
   | { readonly ok: false; readonly exit: number; readonly words: string }
 
 /**
- * Runs git in a folder, to read only: no locks are taken, nobody is asked for a password.
- * @throws Problem `git.missing` when there is no git, `git.too-much` when it prints more than 32 MiB.
+ * Runs a read-only git command in a directory. It takes no locks and never prompts for a password.
+ * @throws Problem `git.missing` if git is not installed, `git.too-much` if it prints more than 32 MiB.
  */
 export function git(folder: string, ...args: readonly string[]): Promise<GitResult> {
   return gitFed('', folder, ...args)
 }
 
-/** The same, with a text that git finds on its standard input. */
+/** Like {@link git}, with text on standard input. */
 export function gitFed(input: string, folder: string, ...args: readonly string[]): Promise<GitResult> {
   return new Promise((resolve, reject) => {
     const child = spawn('git', ['-c', 'core.hooksPath=/dev/null', ...args], {
@@ -30,7 +30,7 @@ export function gitFed(input: string, folder: string, ...args: readonly string[]
       timeout: GIT_TIMEOUT_MS,
       killSignal: 'SIGKILL',
     })
-    // What ends before it has read everything says why in its status.
+    // If git exits before reading all input, its exit status explains why.
     child.stdin.on('error', () => undefined).end(input)
     const parts: Buffer[] = []
     let size = 0
@@ -46,7 +46,7 @@ export function gitFed(input: string, folder: string, ...args: readonly string[]
     child.on('error', (cause) =>
       reject(
         new Problem(
-          { code: 'git.missing', what: `starting git in ${folder}`, remedy: 'Install git.', retry: 'never' },
+          { code: 'git.missing', what: `cannot start git in ${folder}`, remedy: 'Install git.', retry: 'never' },
           { cause },
         ),
       ),

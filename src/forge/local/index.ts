@@ -9,8 +9,8 @@ import { filesAtCommit, type WorkingCopy } from './working-copy.ts'
 export const LOCAL: RepoRef = { forge: 'local', id: 'local' }
 
 /**
- * The reading half of a forge over a working copy: commits and files through `git`. It has no pulls, comments or people:
- * whoever is at the machine decides there. Publishing is the command line's: it prints.
+ * A read-only forge over a working copy, through `git`. It has no pull requests, comments or users: the local user
+ * decides, and the CLI prints the results.
  */
 export function localForge(copy: WorkingCopy): ForgeReader {
   const { root } = copy
@@ -32,7 +32,7 @@ export function localForge(copy: WorkingCopy): ForgeReader {
       if (repo.forge === LOCAL.forge && repo.id === LOCAL.id) return info()
       throw new Problem({
         code: 'forge.not-found',
-        what: `repository ${repo.forge}/${repo.id} is not here`,
+        what: `repository ${repo.forge}/${repo.id} is not this working copy`,
         retry: 'never',
       })
     },
@@ -67,19 +67,19 @@ export function localForge(copy: WorkingCopy): ForgeReader {
   }
 }
 
-/** What a command says that needs to know where the repository is hosted. */
+/** The error for a command that needs to know where the repository is hosted. */
 export function noOrigin(root: string, copy: Partial<WorkingCopy> = {}): Problem {
   const { underGit = true, unreadOrigin } = copy
   if (unreadOrigin !== undefined)
     return new Problem({
       code: 'git.no-origin',
-      what: `the remote "origin" of ${root} is "${unreadOrigin}", which is no address at a forge that the GitOps engine could follow`,
-      remedy: 'Give its address at the forge: git remote set-url origin git@github.com:OWNER/NAME.git',
+      what: `the remote "origin" of ${root} is "${unreadOrigin}", which is not a hosted repository that the GitOps engine can fetch`,
+      remedy: 'Set it to the GitHub or GitLab URL: git remote set-url origin git@github.com:OWNER/NAME.git',
       retry: 'never',
     })
   return new Problem({
     code: 'git.no-origin',
-    what: `the repository at ${root} has no remote "origin" at a forge, so there is no address for the GitOps engine`,
+    what: `the repository at ${root} has no remote "origin", so the GitOps engine has no URL to fetch from`,
     remedy: `Add it: ${underGit ? '' : 'git init; '}git remote add origin git@github.com:OWNER/NAME.git`,
     retry: 'never',
   })

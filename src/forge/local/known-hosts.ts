@@ -2,7 +2,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { Problem } from '../../core/model/problem.ts'
 
 /**
- * Host keys that the two public forges publish.
+ * Host keys that github.com and gitlab.com publish.
  * @see https://docs.github.com/en/authentication/keeping-your-account-and-data-secure/githubs-ssh-key-fingerprints
  * @see https://docs.gitlab.com/user/gitlab_com/#ssh-host-keys-fingerprints
  */
@@ -14,16 +14,16 @@ const PUBLISHED: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-/** Largest known_hosts file that is read; a person's own has a few hundred lines. */
+/** Size limit for a known_hosts file; a typical one has a few hundred lines. */
 const MAX_BYTES = 1024 * 1024
-/** Keys of one host; servers have three or four. */
+/** Maximum keys per host; servers have three or four. */
 const MAX_KEYS = 20
 
 /**
- * known_hosts lines of a forge's SSH host: from `file` where one is given, else the published ones.
- * @param host - `git.example`, with `:port` when it is not 22.
- * @returns nothing for a host of one's own without a file.
- * @throws Problem `git.known-hosts` when the file cannot be read or does not have the host.
+ * The known_hosts lines of a Git host: from `file` if given, otherwise the published ones.
+ * @param host - `git.example`, with `:port` unless it is 22.
+ * @returns An empty list for a self-hosted server without a file.
+ * @throws Problem `git.known-hosts` if the file cannot be read or lacks the host.
  */
 export function knownHosts(host: string, file: string | undefined): readonly string[] {
   if (file === undefined) return PUBLISHED[host] ?? []
@@ -32,7 +32,7 @@ export function knownHosts(host: string, file: string | undefined): readonly str
   if (!existsSync(file) || statSync(file).size > MAX_BYTES)
     throw new Problem({
       code: 'git.known-hosts',
-      what: `reading host keys from ${file}: it is not there, or is larger than 1 MiB`,
+      what: `cannot read host keys from ${file}: it does not exist or is larger than 1 MiB`,
       retry: 'never',
     })
   const lines = readFileSync(file, 'utf8')
@@ -44,8 +44,8 @@ export function knownHosts(host: string, file: string | undefined): readonly str
   if (lines.length === 0)
     throw new Problem({
       code: 'git.known-hosts',
-      what: `${file} has no key of ${wanted}`,
-      remedy: `Take it from a source that you trust; \`ssh-keyscan ${port === undefined ? '' : `-p ${port} `}${name}\` shows what answers.`,
+      what: `${file} has no host key for ${wanted}`,
+      remedy: `Add it from a source that you trust. \`ssh-keyscan ${port === undefined ? '' : `-p ${port} `}${name}\` shows the keys that the server presents.`,
       retry: 'never',
     })
   return lines

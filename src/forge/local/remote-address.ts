@@ -1,17 +1,17 @@
-/** Where a repository is hosted, worked out from the address of a Git remote. */
+/** Where a repository is hosted, parsed from a Git remote URL. */
 export interface RemoteAddress {
   /** `ssh://git@host[:port]/owner/name.git`, the form that the engines and the runner use. */
   readonly sshUrl: string
   readonly host: string
   /** `owner/name`; GitLab's groups may have more parts. */
   readonly path: string
-  /** Page of the repository at its forge, as far as the address tells. */
+  /** The repository's web page, inferred from the URL. */
   readonly webUrl: string
 }
 
 /**
- * Reads `https://host/owner/name.git`, `ssh://git@host:22/owner/name.git` and `git@host:owner/name.git`. Credentials in
- * an address are dropped. `undefined` for anything else, a path on this machine above all.
+ * Parses `https://host/owner/name.git`, `ssh://git@host:22/owner/name.git` and `git@host:owner/name.git`, dropping any
+ * credentials. Returns `undefined` for anything else, such as a local path.
  */
 export function remoteAddress(url: string): RemoteAddress | undefined {
   const short = /^(?:([\w.-]+)@)?([\w.-]+):(?!\/\/)([\w./~-]+)$/.exec(url)
@@ -32,7 +32,7 @@ export function remoteAddress(url: string): RemoteAddress | undefined {
   }
 }
 
-/** An address as it may be shown: what stands before its host, and behind its path, can be a password or a token. */
+/** A URL that is safe to display. The user info, query and fragment can hold a password or token. */
 export function withoutCredentials(url: string): string {
   if (/^[./~]/.test(url)) return url
   return url.replace(/^([\w+.-]+:\/\/)?.*@/, '$1').replace(/[?#].*$/, '')

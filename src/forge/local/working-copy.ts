@@ -6,41 +6,39 @@ import { git, gitLine } from './git.ts'
 import { knownHosts } from './known-hosts.ts'
 import { remoteAddress, withoutCredentials, type RemoteAddress } from './remote-address.ts'
 
-/** Files below one folder that are looked at; a repository of clusters has hundreds. */
+/** Maximum files listed below a directory; a cluster repository has hundreds. */
 const MAX_FILES = 20_000
-/** Larger files are no manifests. */
+/** Larger files are not manifests. */
 const MAX_FILE_BYTES = 1024 * 1024
 
-/** A folder with a repository in it, as a person works on it. */
+/** A user's local checkout. */
 export interface WorkingCopy {
-  /** Absolute path of the root; of the folder itself when it is under no Git. */
+  /** Absolute path of the repository root, or of the directory itself outside a Git repository. */
   readonly root: string
   readonly underGit: boolean
-  /** Where `origin` is, when there is one and its address can be read. */
+  /** The `origin` remote, if it exists and its URL can be parsed. */
   readonly origin?: RemoteAddress
-  /** The address of an `origin` that is at no forge, fit to be shown. */
+  /** The URL of an `origin` that cannot be parsed, without credentials. */
   readonly unreadOrigin?: string
-  /** What the engine will follow; absent without an origin. */
+  /** The repository that the GitOps engine will track; absent without an origin. */
   readonly repository?: Repository
   readonly branch: string
-  /** Nothing said which branch is the default one, and the current one was taken for it. */
+  /** The default branch is unknown, so the current branch is used. */
   readonly branchGuessed?: true
 }
 
-/** Names that Git gives a default branch; asked in this order when the remote has not told. */
+/** Common default branch names, tried in this order if `origin/HEAD` is not set. */
 const USUAL_BRANCHES: readonly string[] = ['main', 'master']
 
-/**
- * Finds the root of the repository that a folder belongs to, and nothing else: one question to git instead of three.
- */
+/** Finds only the repository root of a directory, with one git command instead of three. */
 export async function openFolder(folder: string): Promise<Pick<WorkingCopy, 'root' | 'underGit'>> {
   const root = await gitLine(folder, 'rev-parse', '--show-toplevel')
   return root === undefined ? { root: realpathSync(folder), underGit: false } : { root, underGit: true }
 }
 
 /**
- * Finds the repository that a folder belongs to.
- * @param knownHostsFile - Host keys of the origin, for a forge of one's own.
+ * Opens the repository that contains a directory.
+ * @param knownHostsFile - Host keys of a self-hosted origin.
  */
 export async function openWorkingCopy(folder: string, knownHostsFile?: string): Promise<WorkingCopy> {
   const [found, branch, url] = await Promise.all([
@@ -68,12 +66,12 @@ async function defaultBranch(folder: string): Promise<Pick<WorkingCopy, 'branch'
   }
   const found = there.get(told) || usual.find((ref) => there.has(ref))
   if (found !== undefined) return { branch: found.replace(/^refs\/(?:remotes\/origin|heads)\//, '') }
-  // The branch of a repository without a commit is no ref yet.
+  // In a repository without commits, the branch has no ref yet.
   const branch = (await gitLine(folder, 'symbolic-ref', '--quiet', '--short', 'HEAD')) ?? 'main'
   return USUAL_BRANCHES.includes(branch) ? { branch } : { branch, branchGuessed: true }
 }
 
-/** Paths of regular files as they are on disk below a folder. Symbolic links and Git's own files are left out. */
+/** Paths of the regular files on disk below a directory, without symbolic links and `.git`. */
 export function pathsOnDisk(root: string, prefix: string): readonly string[] {
   const paths: string[] = []
   const visit = (path: string): void => {
@@ -89,8 +87,9 @@ export function pathsOnDisk(root: string, prefix: string): readonly string[] {
 }
 
 /**
- * Where a path of the repository is written to.
- * @throws Problem `git.link` where a part of it is a symbolic link: any branch may bring one that leads to a file of the person.
+ * The absolute path to write a repository file to.
+ * @throws Problem `git.link` if any component is a symbolic link: a branch could add one that points to the user's
+ * files.
  */
 export function placeOnDisk(root: string, path: string): string {
   const parts = path.split('/')
@@ -99,23 +98,23 @@ export function placeOnDisk(root: string, path: string): string {
   if (link === undefined) return join(root, path)
   throw new Problem({
     code: 'git.link',
-    what: `${path} would be written through a symbolic link, into what is not of this repository`,
+    what: `cannot write ${path} through a symbolic link, which may point outside the repository`,
     where: link,
-    remedy: `Look where it leads, then take it away: rm ${link}`,
+    remedy: `Check where the link points, then remove it: rm ${link}`,
     retry: 'never',
   })
 }
 
-/** Paths given to one `git` command; far below what a command line may hold. */
+/** Paths per `git` command; far below the command line limit. */
 const PATHS_AT_ONCE = 200
 
-/** A file as a commit has it. */
+/** A file in a commit. */
 export interface FileAtCommit {
   readonly blob: string
   readonly bytes: number
 }
 
-/** Regular text files at a commit below folders, or these files themselves, by path. */
+/** The regular files in a commit that are at or below the given paths, by path. */
 export async function filesAtCommit(
   root: string,
   commit: string,

@@ -1,0 +1,109 @@
+import type { Instant } from '../../core/model/facts.ts'
+import type { Job } from '../../core/model/job.ts'
+import type { Stored } from '../../ports/store.ts'
+import { after, type App } from '../app.ts'
+import { schedulePublish } from '../publish/publish.ts'
+import {
+  type ClusterDocument,
+  type JobDocument,
+  keys,
+  type PullRequestDocument,
+  RETENTION_MS,
+  type StoredPlan,
+} from '../state/documents.ts'
+import { updateDocument } from '../state/update-document.ts'
+
+/** `again`: the stored state has changed, so the caller must load it and decide again. */
+export type WriteOutcome = 'done' | 'again'
+
+/**
+ * Writes a new job, supersedes the active one, and then makes the new job the cluster's current one. No runner can claim
+ * the job before that last write, so a crash in between leaves only an unreferenced document that expires.
+ */
+export async function createJob(
+  app: App,
+  cluster: Stored<ClusterDocument>,
+  created: JobDocument,
+  supersedes: JobDocument | undefined,
+  now: Instant,
+): Promise<WriteOutcome> {
+  const { id, commit } = created.job.order
+  await updateDocument<JobDocument>(app.store, keys.job(id), () => created, { expiresAt: after(now, RETENTION_MS) })
+  if (supersedes) {
+    const { order } = supersedes.job
+    if ((await replaceJob(app, supersedes, { order, state: 'superseded', byJob: id }, now)) === 'again') {
+      const previous = await app.store.get<JobDocument>(keys.job(order.id))
+      if (previous?.value.job.state !== 'superseded') return 'again'
+    }
+  }
+  const linked = await app.store.put(cluster.key, { ...cluster.value, job: id, served: created.asked }, cluster.version)
+  if (linked === undefined) {
+    // Another writer changed the cluster, so nothing refers to the new job.
+    const orphan = await app.store.get<JobDocument>(keys.job(id))
+    if (orphan !== undefined) await app.store.delete(orphan.key, orphan.version)
+    return 'again'
+  }
+  app.log.info('job created', { job: id, cluster: cluster.value.cluster, state: created.job.state, commit })
+  await linkToPullRequest(app, created)
+  await publishJob(app, created)
+  return 'done'
+}
+
+/** Writes a job's next state, unless it is unchanged or another writer changed the job since `before` was read. */
+export async function replaceJob(
+  app: App,
+  before: JobDocument,
+  job: Job,
+  now: Instant,
+  decision?: {
+    readonly plan: StoredPlan | undefined
+    readonly decidedFrom: string
+    readonly turnsAt: Instant | undefined
+  },
+): Promise<WriteOutcome> {
+  const decidedFrom = decision?.decidedFrom ?? before.decidedFrom
+  const turnsAt = decision?.turnsAt
+  const same = decidedFrom === before.decidedFrom && turnsAt === before.turnsAt
+  if (same && JSON.stringify(job) === JSON.stringify(before.job)) return 'done'
+  let next: JobDocument = before
+  const { changed } = await updateDocument<JobDocument>(
+    app.store,
+    keys.job(job.order.id),
+    (current) => {
+      if (!current || JSON.stringify(current) !== JSON.stringify(before)) return undefined
+      const { plan: old, turnsAt: _, ...rest } = current
+      // If planning failed, drop the old plan so that it cannot be approved.
+      const plan = decision === undefined ? old : decision.plan
+      next = {
+        ...rest,
+        job,
+        since: job.state === current.job.state && plan?.digest === old?.digest ? current.since : now,
+        ...(plan && { plan }),
+        ...(decidedFrom !== undefined && { decidedFrom }),
+        ...(turnsAt !== undefined && { turnsAt }),
+      }
+      return next
+    },
+    { expiresAt: after(now, RETENTION_MS) },
+  )
+  if (changed) await publishJob(app, next)
+  return 'again'
+}
+
+async function publishJob(app: App, { repo, job }: JobDocument): Promise<void> {
+  await schedulePublish(app, { repo, kind: 'deployment', cluster: job.order.cluster })
+  if (job.order.pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: job.order.pull })
+}
+
+/** Records the job on its pull request, so that the run comment shows it. */
+export async function linkToPullRequest(app: App, { repo, job }: JobDocument): Promise<void> {
+  const { pull, cluster, id } = job.order
+  if (pull === undefined) return
+  const { changed } = await updateDocument<PullRequestDocument>(
+    app.store,
+    keys.pull(repo, pull),
+    (now) => (now && now.jobs[cluster] !== id ? { ...now, jobs: { ...now.jobs, [cluster]: id } } : undefined),
+    { expiresAt: after(await app.store.now(), RETENTION_MS) },
+  )
+  if (changed) await schedulePublish(app, { repo, kind: 'run', number: pull })
+}

@@ -1,0 +1,130 @@
+import { missingCredentialWarnings, orphanedCredentialWarnings } from '../../core/encrypted-secret.ts'
+import { clusterMisnamed, misnamedClusterFile } from '../../core/layout.ts'
+import type { BundleChange } from '../../core/model/bundle.ts'
+import type { StepDurations } from '../../core/planner/step-durations.ts'
+import { storageClassWarnings } from '../../core/storage-class.ts'
+import type { BundleDifference } from '../repository/bundle-difference.ts'
+import { affectedClusters, type ClusterTree } from '../repository/cluster-tree.ts'
+import type { Derived } from '../repository/derive-cluster.ts'
+import type { KeyTypeMismatch } from '../rotation/deploy-key-records.ts'
+
+/** A cluster that a pull request touches. */
+export type AffectedCluster = { readonly cluster: string } & (
+  | {
+      readonly kind: 'planned'
+      readonly derived: Derived
+      /** The cluster's recorded step durations; empty for a fork. */
+      readonly pace: StepDurations
+      /** The deploy key in use has a different type than the spec requests. */
+      readonly otherKeyType?: KeyTypeMismatch
+      /** The bundle changes relative to the merge base. */
+      readonly bundleChanges: readonly BundleChange[]
+      /** Bundle files that its head still lacks. */
+      readonly missing: readonly BundleChange[]
+      /** The directory for the user's own manifests, if it is empty. */
+      readonly emptyApps?: string
+      /** Warning about component credentials that are missing from the repository. */
+      readonly unsealed?: string
+      /** Warning about encrypted files of a removed component. */
+      readonly leftSealed?: string
+      /** Warning about changes to immutable fields of storage classes. */
+      readonly changedClasses?: string
+      /** The base branch, if the plan includes its newer changes to the cluster file. */
+      readonly mergedWith?: string
+    }
+  | { readonly kind: 'removed' }
+)
+
+/** The clusters at one commit. `commit` is absent if there is no base branch or no merge base. */
+export interface CommitTrees {
+  readonly commit: string | undefined
+  readonly trees: ReadonlyMap<string, ClusterTree>
+}
+
+/** A pull request's head, the tip of its base branch, and their merge base. */
+export interface Comparison {
+  readonly head: CommitTrees & { readonly commit: string }
+  readonly base: CommitTrees
+  readonly mergeBase: CommitTrees
+}
+
+export type ClusterChange = { readonly cluster: string; readonly specChanged: boolean } & (
+  | {
+      readonly kind: 'present'
+      readonly tree: ClusterTree
+      /** The base branch has a different change to the spec, so the merge result must be planned. */
+      readonly baseChanged: boolean
+    }
+  /** `ignored`: a directory that never held a cluster. */
+  | { readonly kind: 'misnamed' | 'removed' | 'ignored' }
+)
+
+/** Classifies each directory below `clusters/` that differs between the merge base and the head. */
+export function classifyChanges({ head, base, mergeBase }: Comparison): readonly ClusterChange[] {
+  return affectedClusters(mergeBase.trees, head.trees).map((cluster): ClusterChange => {
+    const tree = head.trees.get(cluster)
+    const previous = mergeBase.trees.get(cluster)?.specBlob
+    const change = { cluster, specChanged: previous !== tree?.specBlob }
+    if (tree?.specBlob !== undefined) {
+      const tip = base.trees.get(cluster)?.specBlob
+      return { ...change, kind: 'present', tree, baseChanged: tip !== previous && tip !== tree.specBlob }
+    }
+    if (tree?.files.has(misnamedClusterFile(cluster)) === true) return { ...change, kind: 'misnamed' }
+    return { ...change, kind: previous === undefined ? 'ignored' : 'removed' }
+  })
+}
+
+/** The inputs of {@link planAffectedCluster}. */
+export interface LoadedCluster {
+  readonly tree: ClusterTree
+  readonly derived: Derived
+  /** Problems found outside the spec: collisions with other clusters and unreadable bundle files. */
+  readonly problems: Derived['problems']
+  /** The cluster at the merge base, if the spec has changed. */
+  readonly previous?: Derived | undefined
+  readonly durations?: StepDurations | undefined
+  /** The rendered bundle compared with the head, and with the merge base. */
+  readonly headDifference?: BundleDifference | undefined
+  readonly baseDifference?: BundleDifference | undefined
+  readonly otherKeyType?: KeyTypeMismatch | undefined
+  readonly mergedWith?: string | undefined
+}
+
+/** Decides what to report for a cluster and which bundle files may be committed. Any problem withholds plan and files. */
+export function planAffectedCluster(loaded: LoadedCluster): {
+  readonly affected: AffectedCluster
+  readonly bundleFiles: BundleDifference['files']
+} {
+  const { tree, problems, previous, headDifference, otherKeyType, mergedWith } = loaded
+  const { plan: _, ...withoutPlan } = loaded.derived
+  const derived: Derived =
+    problems.length === 0 ? loaded.derived : { ...withoutPlan, problems: [...withoutPlan.problems, ...problems] }
+  const { spec, components } = derived
+  const change = components && previous?.components && { before: previous.components, now: components }
+  const unsealed = spec && components && missingCredentialWarnings(spec, components, tree.files.keys())
+  const leftSealed = spec && change && orphanedCredentialWarnings(spec, change, new Set(tree.files.keys()))
+  const changedClasses = change && storageClassWarnings(change)
+  return {
+    affected: {
+      kind: 'planned',
+      cluster: tree.cluster,
+      derived,
+      pace: loaded.durations ?? {},
+      ...(unsealed !== undefined && { unsealed }),
+      ...(leftSealed !== undefined && { leftSealed }),
+      ...(changedClasses !== undefined && { changedClasses }),
+      ...(otherKeyType && { otherKeyType }),
+      bundleChanges: loaded.baseDifference?.changes ?? [],
+      missing: headDifference?.changes ?? [],
+      ...(headDifference?.emptyApps !== undefined && { emptyApps: headDifference.emptyApps }),
+      ...(mergedWith !== undefined && derived.plan && { mergedWith }),
+    },
+    bundleFiles: headDifference && derived.problems.length === 0 ? headDifference.files : new Map(),
+  }
+}
+
+/** Reports a cluster whose spec has the wrong file name. */
+export function misnamedCluster(cluster: string): AffectedCluster {
+  const derived = { cluster, file: misnamedClusterFile(cluster), problems: [clusterMisnamed(cluster)] }
+  return { kind: 'planned', cluster, derived, pace: {}, bundleChanges: [], missing: [] }
+}
