@@ -89,17 +89,17 @@ const FROM_FILE = [
  * @throws Problem `app.settings` that lists every missing or invalid setting, without its value.
  */
 export function readConfig(environment: Readonly<Record<string, string | undefined>>): AppConfig {
-  const wrong: string[] = []
+  const errors: string[] = []
   const given: Record<string, string | undefined> = { ...environment }
   const fileOf = (name: (typeof FROM_FILE)[number]): string | undefined => environment[`${name}_FILE`]
   for (const name of FROM_FILE) {
     const path = fileOf(name)
     if (path === undefined) continue
-    if (environment[name] !== undefined) wrong.push(`${name} and ${name}_FILE are both set: unset one`)
+    if (environment[name] !== undefined) errors.push(`${name} and ${name}_FILE are both set: unset one`)
     try {
       given[name] = readFileSync(path, 'utf8').trimEnd()
     } catch (error) {
-      wrong.push(
+      errors.push(
         `${name}_FILE: cannot be read (${error instanceof Error && 'code' in error ? String(error.code) : ''})`,
       )
     }
@@ -110,31 +110,31 @@ export function readConfig(environment: Readonly<Record<string, string | undefin
   const parsed = Environment.safeParse(given)
   for (const issue of parsed.error?.issues ?? []) {
     const missing = issue.code === 'invalid_type'
-    wrong.push(`${issue.path.join('.')}: ${missing ? 'is not set' : issue.message}`)
+    errors.push(`${issue.path.join('.')}: ${missing ? 'is not set' : issue.message}`)
   }
-  const need = (reason: string, ...names: readonly string[]): void => {
-    for (const name of names) if (given[name] === undefined) wrong.push(`${name}: is not set, and ${reason}`)
+  const requireSettings = (reason: string, ...names: readonly string[]): void => {
+    for (const name of names) if (given[name] === undefined) errors.push(`${name}: is not set, and ${reason}`)
   }
   const github = Object.keys(given).some((name) => /^SLIPWAY_GITHUB_(APP_ID|PRIVATE_KEY|WEBHOOK_SECRET)/.test(name))
   const gitlab = Object.keys(given).some((name) => /^SLIPWAY_GITLAB_(URL|TOKEN|WEBHOOK_SECRET)/.test(name))
   if (!github && !gitlab)
-    wrong.push('neither SLIPWAY_GITHUB_APP_ID nor SLIPWAY_GITLAB_URL is set: configure GitHub or GitLab')
+    errors.push('neither SLIPWAY_GITHUB_APP_ID nor SLIPWAY_GITLAB_URL is set: configure GitHub or GitLab')
   if (github) {
     const reason = 'GitHub needs it'
-    need(reason, 'SLIPWAY_GITHUB_APP_ID', 'SLIPWAY_GITHUB_PRIVATE_KEY', 'SLIPWAY_GITHUB_WEBHOOK_SECRET')
+    requireSettings(reason, 'SLIPWAY_GITHUB_APP_ID', 'SLIPWAY_GITHUB_PRIVATE_KEY', 'SLIPWAY_GITHUB_WEBHOOK_SECRET')
   }
   if (gitlab) {
-    need('GitLab needs it', 'SLIPWAY_GITLAB_URL', 'SLIPWAY_GITLAB_TOKEN', 'SLIPWAY_GITLAB_WEBHOOK_SECRET')
+    requireSettings('GitLab needs it', 'SLIPWAY_GITLAB_URL', 'SLIPWAY_GITLAB_TOKEN', 'SLIPWAY_GITLAB_WEBHOOK_SECRET')
     const url = given['SLIPWAY_GITLAB_URL'] ?? ''
     if (URL.canParse(url) && new URL(url).hostname !== 'gitlab.com')
-      need('only the host keys of gitlab.com are built in', 'SLIPWAY_GITLAB_KNOWN_HOSTS')
+      requireSettings('only the host keys of gitlab.com are built in', 'SLIPWAY_GITLAB_KNOWN_HOSTS')
   }
-  if (given['SLIPWAY_TLS_CERTIFICATE'] !== undefined) need('the certificate needs it', 'SLIPWAY_TLS_KEY')
-  if (given['SLIPWAY_TLS_KEY'] !== undefined) need('the key needs it', 'SLIPWAY_TLS_CERTIFICATE')
-  if (wrong.length > 0 || !parsed.success) {
+  if (given['SLIPWAY_TLS_CERTIFICATE'] !== undefined) requireSettings('the certificate needs it', 'SLIPWAY_TLS_KEY')
+  if (given['SLIPWAY_TLS_KEY'] !== undefined) requireSettings('the key needs it', 'SLIPWAY_TLS_CERTIFICATE')
+  if (errors.length > 0 || !parsed.success) {
     throw new Problem({
       code: 'app.settings',
-      what: `invalid app settings:\n${wrong.map((line) => `  ${line}`).join('\n')}`,
+      what: `invalid app settings:\n${errors.map((line) => `  ${line}`).join('\n')}`,
       where: 'environment',
       remedy: 'Fix these settings and restart the app. The guides in docs/how-to explain where each value comes from.',
       retry: 'never',
@@ -211,6 +211,6 @@ function withoutSlash(url: string): string {
 }
 
 function knownHosts(lines: string | undefined): { readonly knownHosts?: readonly string[] } {
-  const kept = (lines ?? '').split('\n').filter((line) => line.trim() !== '' && !line.startsWith('#'))
-  return kept.length === 0 ? {} : { knownHosts: kept }
+  const entries = (lines ?? '').split('\n').filter((line) => line.trim() !== '' && !line.startsWith('#'))
+  return entries.length === 0 ? {} : { knownHosts: entries }
 }

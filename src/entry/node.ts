@@ -58,7 +58,7 @@ export async function openApp(config: AppConfig, log: Log, clock: Clock = system
   }
   const store = sqliteStore(config.database)
   const stopping = new AbortController()
-  const going = new Set<Promise<void>>()
+  const pending = new Set<Promise<void>>()
   const app: App = {
     forges,
     store: validatedStore(store, log),
@@ -72,8 +72,8 @@ export async function openApp(config: AppConfig, log: Log, clock: Clock = system
       if (stopping.signal.aborted) return
       const done = work()
         .catch((error: unknown) => log.error(name, { error }))
-        .finally(() => going.delete(done))
-      going.add(done)
+        .finally(() => pending.delete(done))
+      pending.add(done)
     },
     stopping: stopping.signal,
   }
@@ -83,8 +83,8 @@ export async function openApp(config: AppConfig, log: Log, clock: Clock = system
     async close() {
       stopping.abort()
       const waiting = new AbortController()
-      const patience = sleep(STOP_MS, undefined, { signal: waiting.signal }).catch(() => undefined)
-      await Promise.race([Promise.allSettled(going), patience])
+      const deadline = sleep(STOP_MS, undefined, { signal: waiting.signal }).catch(() => undefined)
+      await Promise.race([Promise.allSettled(pending), deadline])
       waiting.abort()
       store.close()
     },
@@ -127,7 +127,7 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
   const renewCertificate =
     config.tls && 'setSecureContext' in server ? renewedCertificate(server, config.tls, log) : undefined
   const timer = new AbortController()
-  const sweepForEver = async (): Promise<void> => {
+  const sweepLoop = async (): Promise<void> => {
     // Webhooks sent while the app was down are lost, so the first sweep polls the forges.
     for (let first = true; !timer.signal.aborted; first = false) {
       renewCertificate?.()
@@ -135,7 +135,7 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
       await sleep(SWEEP_MS, undefined, { signal: timer.signal }).catch(() => undefined)
     }
   }
-  const sweeping = sweepForEver()
+  const sweeping = sweepLoop()
   return {
     app,
     address: { host: config.listen.host, port },

@@ -15,7 +15,7 @@ export function renewedCertificate(
 ): () => void {
   const { files } = tls
   let current = `${tls.certificate}\n${tls.key}`
-  let told = ''
+  let lastError = ''
   return () => {
     if (files === undefined) return
     try {
@@ -28,11 +28,11 @@ export function renewedCertificate(
         throw new Error(`${files.key} does not match the certificate ${files.certificate}`)
       server.setSecureContext({ cert, key })
       current = next
-      told = ''
+      lastError = ''
       log.info('certificate renewed', { until: leaf.validTo })
     } catch (error) {
-      if (String(error) !== told) log.warn('cannot load the renewed certificate; keeping the current one', { error })
-      told = String(error)
+      if (String(error) !== lastError) log.warn('cannot load the renewed certificate; keeping the current one', { error })
+      lastError = String(error)
     }
   }
 }

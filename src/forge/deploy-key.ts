@@ -15,19 +15,19 @@ export function heldBy(
  * @throws Problem `forge.deploy-key-stays`, or the API error.
  */
 export async function removed(
-  look: () => Promise<DeployKey | undefined>,
+  find: () => Promise<DeployKey | undefined>,
   remove: () => Promise<void>,
 ): Promise<'removed' | 'absent'> {
-  if ((await look()) === undefined) return 'absent'
-  let refusal: unknown
+  if ((await find()) === undefined) return 'absent'
+  let failure: unknown
   try {
     await remove()
   } catch (error) {
-    refusal = error
+    failure = error
   }
-  const left = await look()
+  const left = await find()
   if (left === undefined) return 'removed'
-  if (refusal !== undefined) throw refusal
+  if (failure !== undefined) throw failure
   throw new Problem({
     code: 'forge.deploy-key-stays',
     what: `the repository still lists deploy key "${left.title}" after its removal`,

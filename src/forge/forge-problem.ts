@@ -10,10 +10,10 @@ export interface HttpFailure {
 }
 
 /** Converts an API or network error to a Problem. `operation` describes the request. */
-export function forgeProblem(forge: string, doing: string, failure: HttpFailure, cause: unknown): Problem {
+export function forgeProblem(forge: string, operation: string, failure: HttpFailure, cause: unknown): Problem {
   const { status, retryAfter } = failure
-  const said = redactStart(failure.message, 300)
-  const what = `${doing} on ${forge}: ${status === undefined ? said : `HTTP ${status}, ${said}`}`
+  const detail = redactStart(failure.message, 300)
+  const what = `${operation} on ${forge}: ${status === undefined ? detail : `HTTP ${status}, ${detail}`}`
   const options = { cause }
   if (status === 401)
     return new Problem(
@@ -53,7 +53,7 @@ export function forgeProblem(forge: string, doing: string, failure: HttpFailure,
       },
       options,
     )
-  if (status === undefined && /certificate/i.test(said))
+  if (status === undefined && /certificate/i.test(detail))
     return new Problem(
       {
         code: 'forge.certificate',
@@ -73,17 +73,17 @@ export function forgeProblem(forge: string, doing: string, failure: HttpFailure,
 }
 
 /** Attempts for an idempotent request, and the delays between them. */
-const READ_TRIES = 3
-const READ_WAIT_MS = [200, 1_000] as const
+const MAX_ATTEMPTS = 3
+const RETRY_DELAYS_MS = [200, 1_000] as const
 
 /** Retries an idempotent request after a transient error. Other writes use {@link ensureExists}. */
-export async function reading<T>(ask: () => Promise<T>): Promise<T> {
+export async function reading<T>(request: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await ask()
+      return await request()
     } catch (error) {
-      if (!(error instanceof Problem) || error.retry !== 'now' || attempt === READ_TRIES) throw error
-      await new Promise((resolve) => setTimeout(resolve, READ_WAIT_MS[attempt - 1] ?? 1_000))
+      if (!(error instanceof Problem) || error.retry !== 'now' || attempt === MAX_ATTEMPTS) throw error
+      await new Promise((resolve) => setTimeout(resolve, RETRY_DELAYS_MS[attempt - 1] ?? 1_000))
     }
   }
 }
@@ -92,15 +92,15 @@ export async function reading<T>(ask: () => Promise<T>): Promise<T> {
  * Creates a resource unless it exists. After a transient error it looks the resource up again before it retries,
  * because the request may have succeeded and only its response been lost.
  */
-export async function ensured<T>(look: () => Promise<T | undefined>, act: () => Promise<T>): Promise<T> {
-  const before = await look()
+export async function ensured<T>(find: () => Promise<T | undefined>, create: () => Promise<T>): Promise<T> {
+  const before = await find()
   if (before !== undefined) return before
   try {
-    return await act()
+    return await create()
   } catch (error) {
     if (!(error instanceof Problem) || error.retry !== 'now') throw error
-    const after = await look()
+    const after = await find()
     if (after !== undefined) return after
-    return act()
+    return create()
   }
 }

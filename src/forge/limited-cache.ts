@@ -10,14 +10,14 @@ export class LimitedCache<T> {
     this.#limit = limit
   }
 
-  get(id: string, make: () => Promise<T>): Promise<T> {
+  get(id: string, load: () => Promise<T>): Promise<T> {
     const known = this.#entries.get(id)
     if (known !== undefined) return known
-    const made = make()
-    this.#entries.set(id, made)
-    made.catch(() => this.#entries.delete(id))
+    const loading = load()
+    this.#entries.set(id, loading)
+    loading.catch(() => this.#entries.delete(id))
     const oldest = this.#entries.keys().next()
     if (this.#entries.size > this.#limit && oldest.done !== true) this.#entries.delete(oldest.value)
-    return made
+    return loading
   }
 }

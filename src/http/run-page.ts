@@ -24,7 +24,7 @@ export async function runPage(app: App, id: string): Promise<Markup | undefined>
   const output = (await listAll<LogDocument>(app.store, keys.logs(id))).map(({ value }) => value.text).join('')
   const { order } = job
   const now = Date.parse(await app.store.now())
-  const [sign, state, look] = STATES[job.state]
+  const [icon, state, cssClass] = STATES[job.state]
   const progress = 'progress' in job ? job.progress : undefined
   const about = [
     ...(order.pull === undefined
@@ -36,8 +36,8 @@ export async function runPage(app: App, id: string): Promise<Markup | undefined>
   ]
   return page(
     `${order.cluster}: ${state} · Slipway`,
-    html`<h1>${order.cluster}: <span class="${look}">${sign} ${state}</span></h1>
-      ${told(job, now)}
+    html`<h1>${order.cluster}: <span class="${cssClass}">${icon} ${state}</span></h1>
+      ${lead(job, now)}
       ${job.state === 'running' && progress !== undefined && progress.total > 0 ? html`<progress value="${progress.done.length}" max="${progress.total}"></progress>` : ''}
       <p class="quiet">${about.map((part, at) => html`${at === 0 ? '' : ' · '}${part}`)}</p>
       ${plan === undefined ? '' : steps(plan, progress)}
@@ -73,19 +73,19 @@ function steps(plan: NonNullable<JobDocument['plan']>, progress: Progress | unde
   return html`<h2>${plan.steps.length} steps</h2>
     <table>
       ${plan.steps.map(({ id, summary }) => {
-        const [sign, how] = row(id)
+        const [icon, status] = row(id)
         return html`<tr title="${id}">
-          <td>${sign}</td>
+          <td>${icon}</td>
           <td><code>${stepLabels(id).target}</code></td>
           <td>${summary}</td>
-          <td class="quiet">${how}</td>
+          <td class="quiet">${status}</td>
         </tr>`
       })}
     </table>`
 }
 
 /** The page's lead: the job's state, or its problem and remedy. */
-function told(job: Job, now: number): Markup {
+function lead(job: Job, now: number): Markup {
   switch (job.state) {
     case 'waiting':
       return problem(job.why)

@@ -44,7 +44,7 @@ export function runnerApi(app: App): Hono {
   const api = new Hono()
 
   api.post('/enroll', (c) =>
-    answered(app, c, async () => {
+    respond(app, c, async () => {
       const token = /^Bearer (slw_[A-Za-z0-9_-]{20,200})$/.exec(c.req.header('authorization') ?? '')?.[1]
       if (token === undefined) {
         throw new Problem({
@@ -79,7 +79,7 @@ export function runnerApi(app: App): Hono {
   )
   api.post('/rotations', (c) => signed(app, c, RotationReport, (runner, report) => recordRotation(app, runner, report)))
   api.all('*', (c) =>
-    answered(app, c, () =>
+    respond(app, c, () =>
       Promise.reject(
         new Problem({
           code: 'http.no-such-path',
@@ -96,9 +96,9 @@ function signed<S extends z.ZodType>(
   app: App,
   c: Context,
   schema: S,
-  answer: (runner: RunnerDocument, request: z.infer<S>) => Promise<unknown>,
+  handle: (runner: RunnerDocument, request: z.infer<S>) => Promise<unknown>,
 ): Promise<Response> {
-  return answered(app, c, async () => {
+  return respond(app, c, async () => {
     const body = await rawBody(c.req.raw, BODY_BYTES)
     const runner = await verifyRequest(app, {
       method: c.req.method,
@@ -109,11 +109,11 @@ function signed<S extends z.ZodType>(
       signature: c.req.header('slipway-signature') ?? '',
       bodySha256: await sha256(body),
     })
-    return answer(runner, parse(schema, body))
+    return handle(runner, parse(schema, body))
   })
 }
 
-async function answered(app: App, c: Context, work: () => Promise<unknown>): Promise<Response> {
+async function respond(app: App, c: Context, work: () => Promise<unknown>): Promise<Response> {
   let status: 200 | 400 | 401 | 403 | 404 | 409 | 413 | 500 | 502 | 503 = 200
   let value: unknown
   try {

@@ -26,7 +26,7 @@ export interface SqliteStore extends Store {
   close(): void
 }
 
-function opened(path: string): DatabaseSync {
+function openDatabase(path: string): DatabaseSync {
   try {
     return new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS })
   } catch (cause) {
@@ -49,7 +49,7 @@ function opened(path: string): DatabaseSync {
  * @throws Problem `format.too-new`, before anything is written.
  */
 export function sqliteStore(path: string): SqliteStore {
-  const database = opened(path)
+  const database = openDatabase(path)
   let format: number
   try {
     format = readFormat(database, path)

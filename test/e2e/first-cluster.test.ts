@@ -73,7 +73,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
     const pull = await site.openPull({ [FILE]: words })
     expect(await site.plan(pull)).toContain('### `home`: nothing to change')
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
-    expect(await site.run(pull)).toContain('nothing had to be changed')
+    expect(await site.run(pull)).toContain('no changes were needed')
     expect(site.effects()).toEqual({ inits: 1, joins: 2, vmsMade: 3 })
   })
 

@@ -11,7 +11,7 @@ export async function applyAgain(
 ): Promise<{ readonly plan: string; readonly run: string }> {
   const say = (text: string): Promise<unknown> => site.forge.comment(REPOSITORY, pull.number, 'ada', text)
   await say('/slipway plan')
-  const plan = await site.run(pull, (body) => body.includes('this is left to do now'))
+  const plan = await site.run(pull, (body) => body.includes('the refresh found pending changes'))
   await say('/slipway apply')
   const run = await site.run(pull, (body) => /### .*: (done|failed|refused)/.test(body))
   return { plan, run }

@@ -120,7 +120,7 @@ describe.skipIf(missing !== undefined)(
       expect(await site.stepsLeft(spec)).toEqual([])
       const { plan, run } = await change(spec)
       expect(plan).toContain('### `home`: nothing to change')
-      expect(run).toContain('nothing had to be changed')
+      expect(run).toContain('no changes were needed')
       expect(await lives(spec, 'cp-1', 'w-1', 'w-2')).toEqual(before)
     })
 

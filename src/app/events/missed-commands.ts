@@ -7,7 +7,7 @@ import { HANDLING_MS } from './receive-webhook.ts'
 import { runCommand } from './run-command.ts'
 
 /** Matches the retry period of a webhook delivery. No user expects an older command to run. */
-const LATE_MS = 2 * 3_600_000
+const MAX_COMMAND_AGE_MS = 2 * 3_600_000
 
 /** Allowed clock skew between the forge and the app. A comment that is read twice runs once. */
 const OVERLAP_MS = 300_000
@@ -19,11 +19,11 @@ const OVERLAP_MS = 300_000
 export async function runMissedCommands(app: App, repo: RepoRef): Promise<void> {
   const now = await app.store.now()
   const key = keys.commentsRead(repo)
-  const read = (await app.store.get<CommentsReadDocument>(key))?.value
+  const cursor = (await app.store.get<CommentsReadDocument>(key))?.value
   // Newer comments may still be delivered by webhook.
   const until = after(now, -HANDLING_MS)
-  if (read !== undefined) {
-    const since = [after(read.until, -OVERLAP_MS), after(now, -LATE_MS)].sort().at(-1)!
+  if (cursor !== undefined) {
+    const since = [after(cursor.until, -OVERLAP_MS), after(now, -MAX_COMMAND_AGE_MS)].sort().at(-1)!
     const comments = (await forgeOf(app, repo).commentsSince(repo, since))
       .filter(({ writtenAt, authorIsBot }) => writtenAt <= until && !authorIsBot)
       .filter(({ body }) => readCommands(body).length > 0)

@@ -11,9 +11,9 @@ const OVERLAP_MS = 300_000
 export async function syncMissedMerges(app: App, repo: RepoRef): Promise<void> {
   const until = await app.store.now()
   const key = keys.mergesRead(repo)
-  const read = (await app.store.get<MergesReadDocument>(key))?.value
+  const cursor = (await app.store.get<MergesReadDocument>(key))?.value
   // Ignore merges from before the app was installed.
-  const merged = read === undefined ? [] : await forgeOf(app, repo).mergedSince(repo, after(read.until, -OVERLAP_MS))
+  const merged = cursor === undefined ? [] : await forgeOf(app, repo).mergedSince(repo, after(cursor.until, -OVERLAP_MS))
   let failed = false
   for (const number of merged) {
     if ((await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value.state === 'merged') continue

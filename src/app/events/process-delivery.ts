@@ -15,7 +15,7 @@ const FIRST_WAIT_MS = 30_000
 const LONGEST_WAIT_MS = 1_800_000
 
 /** How long a processed delivery is stored. Users can redeliver for three days on GitHub and seven on GitLab. */
-const REMEMBER_MS = 8 * 24 * 3_600_000
+const DELIVERY_RETENTION_MS = 8 * 24 * 3_600_000
 
 /** Processes a stored webhook. Idempotent: the payload only says what to read from the forge. */
 export async function processDelivery(app: App, key: string): Promise<void> {
@@ -25,7 +25,7 @@ export async function processDelivery(app: App, key: string): Promise<void> {
   const now = await app.store.now()
   let outcome: DeliveryDocument['outcome'] = 'processed'
   try {
-    await actOn(app, event, receivedAt)
+    await handleEvent(app, event, receivedAt)
   } catch (error) {
     const final = attempts + 1 >= ATTEMPTS || (error instanceof Problem && error.retry === 'never')
     app.log[final ? 'error' : 'warn']('failed to process a delivery', {
@@ -35,15 +35,15 @@ export async function processDelivery(app: App, key: string): Promise<void> {
     })
     if (!final) {
       const waitMs = Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** attempts)
-      const again: InboxDocument = { ...stored.value, attempts: attempts + 1, notBefore: after(now, waitMs) }
-      await app.store.put(key, again, stored.version)
+      const retry: InboxDocument = { ...stored.value, attempts: attempts + 1, notBefore: after(now, waitMs) }
+      await app.store.put(key, retry, stored.version)
       return
     }
     outcome = 'given-up'
   }
   const done: DeliveryDocument = { processedAt: now, outcome }
   await app.store.put(keys.delivery(event.repo.forge, event.delivery), done, undefined, {
-    expiresAt: after(now, REMEMBER_MS),
+    expiresAt: after(now, DELIVERY_RETENTION_MS),
   })
   await app.store.delete(key, stored.version)
 }
@@ -52,21 +52,21 @@ export async function processDelivery(app: App, key: string): Promise<void> {
  * GitHub shows a re-requested check as pending until it is written again, even with the same result. For a fork or a
  * merge queue commit, the event names only the commit.
  */
-async function checkAgain(
+async function rerunCheck(
   app: App,
   { repo, commit, delivery, ...event }: Extract<ForgeEvent, { kind: 'check-rerequested' }>,
 ): Promise<void> {
-  const number = event.number ?? (await pullAt(app, repo, commit))
+  const number = event.number ?? (await findPullRequestByHead(app, repo, commit))
   if (number === undefined) return replanMergeQueueCommit(app, repo, commit, delivery)
   return syncPullRequest(app, repo, number, { afresh: true, asked: delivery })
 }
 
-async function pullAt(app: App, repo: RepoRef, commit: string): Promise<number | undefined> {
+async function findPullRequestByHead(app: App, repo: RepoRef, commit: string): Promise<number | undefined> {
   const pulls = await listAll<PullRequestDocument>(app.store, keys.pulls(repo))
   return pulls.find(({ value }) => value.state === 'open' && value.head === commit)?.value.number
 }
 
-async function actOn(app: App, event: ForgeEvent, receivedAt: Instant): Promise<void> {
+async function handleEvent(app: App, event: ForgeEvent, receivedAt: Instant): Promise<void> {
   switch (event.kind) {
     case 'ping':
       return
@@ -77,7 +77,7 @@ async function actOn(app: App, event: ForgeEvent, receivedAt: Instant): Promise<
     case 'branch-pushed':
       return syncDefaultBranch(app, event.repo)
     case 'check-rerequested':
-      return checkAgain(app, event)
+      return rerunCheck(app, event)
     case 'merge-queued':
       return planMergeQueueCommit(app, event.repo, event)
     default:

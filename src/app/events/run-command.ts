@@ -51,13 +51,13 @@ export async function runCommand(
   if (!comment || comment.authorIsBot) return
   const commands = readCommands(comment.body)
   if (commands.length === 0) return
-  const person = await forge.permission(repo, comment.author)
-  if (person.bot || (person.level !== 'write' && person.level !== 'admin')) {
+  const user = await forge.permission(repo, comment.author)
+  if (user.bot || (user.level !== 'write' && user.level !== 'admin')) {
     // Do not reply, so that unauthorized users cannot make the app post comments.
     app.log.info('ignored a command from a user without write permission', {
       repo: repo.id,
       number,
-      level: person.level,
+      level: user.level,
     })
     return
   }
@@ -70,27 +70,27 @@ export async function runCommand(
     return
   }
 
-  const answers = [...(known?.begun ?? [])]
-  const note = async (begun?: readonly string[]): Promise<Instant> => {
+  const replies = [...(known?.begun ?? [])]
+  const saveProgress = async (begun?: readonly string[]): Promise<Instant> => {
     const at = await app.store.now()
     const document: CommandDocument = { at, ...(begun && { begun }) }
     await updateDocument<CommandDocument>(app.store, key, () => document, { expiresAt: after(at, RETENTION_MS) })
     return at
   }
   const { policy } = await readPolicy(app, await forge.repository(repo))
-  const said: Said = { author: comment.author, level: person.level, receivedAt, pull: number, policy }
-  const left = commands.slice(answers.length)
-  if (comment.edited && left.length > 0) answers.push(EDITED)
-  for (const command of comment.edited ? [] : left) {
-    const rules = ['apply', 'cancel', 'destroy', 'rotate', 'revoke'].includes(command.kind)
-    if (rules && !(policy && mayApply(policy, comment.author, person.level))) {
-      answers.push(`The policy does not allow ${inlineCode(comment.author)} to run that command.`)
-    } else answers.push((await carryOut(app, repo, command, said)).join('\n\n'))
+  const context: CommandContext = { author: comment.author, level: user.level, receivedAt, pull: number, policy }
+  const remaining = commands.slice(replies.length)
+  if (comment.edited && remaining.length > 0) replies.push(EDITED)
+  for (const command of comment.edited ? [] : remaining) {
+    const needsPolicy = ['apply', 'cancel', 'destroy', 'rotate', 'revoke'].includes(command.kind)
+    if (needsPolicy && !(policy && mayApply(policy, comment.author, user.level))) {
+      replies.push(`The policy does not allow ${inlineCode(comment.author)} to run that command.`)
+    } else replies.push((await executeCommand(app, repo, command, context)).join('\n\n'))
     // Record progress, so that a retry skips this command.
-    await note(answers)
+    await saveProgress(replies)
   }
   const now = await app.store.now()
-  const text = answers.filter((answer) => answer !== '').join('\n\n')
+  const text = replies.filter((answer) => answer !== '').join('\n\n')
   await updateDocument<PullRequestDocument>(
     app.store,
     pullKey,
@@ -101,12 +101,12 @@ export async function runCommand(
     },
     { expiresAt: after(now, RETENTION_MS) },
   )
-  await note()
+  await saveProgress()
   await schedulePublish(app, { repo, kind: 'run', number })
 }
 
-async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): Promise<readonly string[]> {
-  const { author, pull: number } = said
+async function executeCommand(app: App, repo: RepoRef, command: Command, context: CommandContext): Promise<readonly string[]> {
+  const { author, pull: number } = context
   if (command.kind === 'unknown') {
     return [
       'Unknown command. `/slipway` accepts `plan`, `apply`, `status`, `cancel` and `rotate keys|secrets|credentials` with optional cluster names, and `destroy` and `revoke keys` with one cluster name.',
@@ -122,34 +122,34 @@ async function carryOut(app: App, repo: RepoRef, command: Command, said: Said): 
   const named = command.kind === 'destroy' ? [command.cluster] : command.clusters
   const names = named.length > 0 ? named : touched
   if (names.length === 0) return [`This ${requestTerm(repo)} changes no cluster. Add a cluster name to the command.`]
-  const answers: string[] = []
+  const replies: string[] = []
   if (command.kind === 'rotate') {
     if (command.what === 'credentials') {
       const { component } = command
-      for (const name of names) answers.push(await rotateComponent(app, repo, number, name, component, author))
-      return answers
+      for (const name of names) replies.push(await rotateComponent(app, repo, number, name, component, author))
+      return replies
     }
     const rotate = command.what === 'keys' ? rotateKeys : rotateSecrets
-    for (const name of names) answers.push(await rotate(app, repo, number, name, author))
-    return answers
+    for (const name of names) replies.push(await rotate(app, repo, number, name, author))
+    return replies
   }
   for (const name of names) {
     const cluster = (await app.store.get<ClusterDocument>(keys.cluster(repo, name)))?.value
     if (!cluster?.wanted || cluster.orphaned) {
-      answers.push(
+      replies.push(
         pull?.state === 'open'
           ? `${inlineCode(name)}: is not merged yet. Merge this ${requestTerm(repo)} to run its plan.`
           : `${inlineCode(name)}: there is no such cluster on the default branch.`,
       )
       continue
     }
-    answers.push(`\`${name}\`: ${await act(app, cluster, command.kind, said)}`)
+    replies.push(`\`${name}\`: ${await executeForCluster(app, cluster, command.kind, context)}`)
   }
-  return answers
+  return replies
 }
 
 /** A command's author and permission, when and where it was received, and the policy in force. */
-interface Said {
+interface CommandContext {
   readonly author: string
   readonly level: Permission['level']
   readonly receivedAt: Instant
@@ -157,11 +157,11 @@ interface Said {
   readonly policy: Policy | undefined
 }
 
-async function act(
+async function executeForCluster(
   app: App,
   cluster: ClusterDocument,
   kind: 'apply' | 'cancel' | 'destroy' | 'plan' | 'status',
-  said: Said,
+  context: CommandContext,
 ): Promise<string> {
   const stored = cluster.job === undefined ? undefined : await app.store.get<JobDocument>(keys.job(cluster.job))
   const state = stored?.value.job.state
@@ -169,32 +169,32 @@ async function act(
     case 'status':
       if (!stored) return 'has no job yet.'
       return stored.value.job.state === 'running' && stored.value.job.leaseUntil <= (await app.store.now())
-        ? runningAlready(stored.value.job, await app.store.now())
+        ? describeRunning(stored.value.job, await app.store.now())
         : describe(stored.value)
     case 'cancel':
-      return cancel(app, cluster, stored?.value, said)
+      return cancel(app, cluster, stored?.value, context)
     case 'plan':
       return state === 'running' || state === 'queued'
-        ? act(app, cluster, 'status', said)
-        : lookAgain(app, cluster, stored?.value)
+        ? executeForCluster(app, cluster, 'status', context)
+        : replan(app, cluster, stored?.value)
     case 'apply':
     case 'destroy':
-      if (stoppedSince(cluster, said.receivedAt, await app.store.now()))
+      if (cancelledSince(cluster, context.receivedAt, await app.store.now()))
         return 'was cancelled after your comment, so it was not started. Comment again to start it.'
       if (state === 'queued') return 'is already queued.'
-      if (stored?.value.job.state === 'running') return runningAlready(stored.value.job, await app.store.now())
-      return apply(app, cluster, stored?.value, said, kind)
+      if (stored?.value.job.state === 'running') return describeRunning(stored.value.job, await app.store.now())
+      return apply(app, cluster, stored?.value, context, kind)
     default:
       return kind satisfies never
   }
 }
 
 /** True if a cancel command arrived after this one. Future timestamps from a skewed clock are ignored. */
-function stoppedSince({ cancelledAt }: ClusterDocument, receivedAt: Instant, now: Instant): boolean {
+function cancelledSince({ cancelledAt }: ClusterDocument, receivedAt: Instant, now: Instant): boolean {
   return cancelledAt !== undefined && receivedAt < cancelledAt && cancelledAt <= now
 }
 
-function runningAlready(job: Extract<Job, { state: 'running' }>, now: Instant): string {
+function describeRunning(job: Extract<Job, { state: 'running' }>, now: Instant): string {
   const since = offlineSince(job, Date.parse(now))
   if (since === undefined) return 'is already running.'
   const runner = inlineCode(job.runner)
@@ -209,40 +209,40 @@ async function apply(
   app: App,
   cluster: ClusterDocument,
   stored: JobDocument | undefined,
-  { author: login, level, pull, policy, receivedAt }: Said,
-  word: 'apply' | 'destroy',
+  { author: login, level, pull, policy, receivedAt }: CommandContext,
+  command: 'apply' | 'destroy',
 ): Promise<string> {
-  const waits = stored?.job.state === 'waiting'
-  const ends = stored?.plan !== undefined && destroysCluster(stored.plan)
-  if (word === 'destroy' && !ends)
+  const isWaiting = stored?.job.state === 'waiting'
+  const destroysAll = stored?.plan !== undefined && destroysCluster(stored.plan)
+  if (command === 'destroy' && !destroysAll)
     return 'is not marked for destruction. Merge `lifecycle: destroy` into its cluster file first.'
   if (stored?.job.state === 'succeeded' && stored.asked === cluster.wanted?.asked)
     return 'is up to date as of the last facts. Comment `/slipway plan` to refresh them.'
   const from = stored?.plan && stored.job.order.pull
   if (from !== undefined && from !== pull)
-    return `the plan belongs to ${pullRequestPrefix(cluster.repo.forge)}${from}, so nothing was started. Review it and comment \`/slipway ${ends ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
-  if (waits && stored.plan !== undefined && receivedAt < stored.since && !(await neverShown(app, stored, receivedAt)))
+    return `the plan belongs to ${pullRequestPrefix(cluster.repo.forge)}${from}, so nothing was started. Review it and comment \`/slipway ${destroysAll ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
+  if (isWaiting && stored.plan !== undefined && receivedAt < stored.since && !(await wasUnpublished(app, stored, receivedAt)))
     return 'the plan changed after your comment, so nothing was started. Review it and comment again.'
-  if (word === 'apply' && waits && ends)
+  if (command === 'apply' && isWaiting && destroysAll)
     return `this plan destroys the cluster. To approve it, comment \`/slipway destroy ${cluster.cluster}\`.`
   const before = cluster.wanted && policy && policyBefore(cluster.wanted, policy)
   if (before && !mayApply(before, login, level))
     return `this merge changed the policy, and the previous policy does not allow ${inlineCode(login)} to run that command.`
   const at = await app.store.now()
-  await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (now) => {
-    if (!now?.wanted || now.job !== cluster.job || now.cancelledAt !== cluster.cancelledAt) return undefined
-    const { wanted } = now
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) => {
+    if (!current?.wanted || current.job !== cluster.job || current.cancelledAt !== cluster.cancelledAt) return undefined
+    const { wanted: desired } = current
     const approval =
-      stored?.plan && approve(wanted.approval, stored.plan, { login, at, ...(word === 'destroy' && { word }) })
-    const asked = waits ? wanted.asked : wanted.asked + 1
-    return { ...now, wanted: { ...wanted, asked, ...(approval && { approval }) } }
+      stored?.plan && approve(desired.approval, stored.plan, { login, at, ...(command === 'destroy' && { word: command }) })
+    const asked = isWaiting ? desired.asked : desired.asked + 1
+    return { ...current, wanted: { ...desired, asked, ...(approval && { approval }) } }
   })
   await reconcileCluster(app, cluster.repo, cluster.cluster)
-  const settled = await newestJob(app, cluster)
+  const reconciled = await newestJob(app, cluster)
   // The blocking problem may have been fixed since the facts were gathered.
-  if (settled?.job.state === 'waiting' && settled.plan === undefined && settled.job.why.code !== AWAITING_FACTS.code) {
+  if (reconciled?.job.state === 'waiting' && reconciled.plan === undefined && reconciled.job.why.code !== AWAITING_FACTS.code) {
     const current = (await app.store.get<ClusterDocument>(keys.cluster(cluster.repo, cluster.cluster)))?.value
-    if (current !== undefined) await askToLook(app, current, false)
+    if (current !== undefined) await requestRefresh(app, current, false)
   }
   const job = await newestJob(app, cluster)
   return job ? describe(job) : 'has no job yet.'
@@ -252,7 +252,7 @@ async function apply(
  * True if no plan had been published when the command arrived, because the app learned of the merge later. A
  * destructive plan must still be reviewed first.
  */
-async function neverShown(app: App, { repo, job, plan }: JobDocument, receivedAt: Instant): Promise<boolean> {
+async function wasUnpublished(app: App, { repo, job, plan }: JobDocument, receivedAt: Instant): Promise<boolean> {
   const { pull: number } = job.order
   if (number === undefined || plan?.destroys.length !== 0) return false
   const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
@@ -268,10 +268,10 @@ async function newestJob(app: App, { repo, cluster }: ClusterDocument): Promise<
  * Requests fresh facts and a new plan, when the last job has ended or planning failed. Earlier approvals were based on
  * the old facts, so they are dropped.
  */
-async function lookAgain(app: App, cluster: ClusterDocument, stored: JobDocument | undefined): Promise<string> {
+async function replan(app: App, cluster: ClusterDocument, stored: JobDocument | undefined): Promise<string> {
   if (stored?.job.state === 'waiting' && stored.plan !== undefined && cluster.wanted?.look?.only !== true)
     return describe(stored)
-  await askToLook(app, cluster, true)
+  await requestRefresh(app, cluster, true)
   const pull = cluster.wanted?.pull
   return `is being refreshed. Pending changes will be shown ${pull === undefined ? 'by `/slipway status`' : `in the run comment on ${pullRequestPrefix(cluster.repo.forge)}${pull}`}.`
 }
@@ -280,13 +280,13 @@ async function lookAgain(app: App, cluster: ClusterDocument, stored: JobDocument
  * Holds the job until newer facts arrive.
  * @param only - Any changes that are found wait for approval.
  */
-async function askToLook(app: App, { repo, cluster, job }: ClusterDocument, only: boolean): Promise<void> {
+async function requestRefresh(app: App, { repo, cluster, job }: ClusterDocument, only: boolean): Promise<void> {
   const since = await app.store.now()
-  await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (now) => {
-    if (!now?.wanted || now.job !== job) return undefined
-    if (!only) return { ...now, wanted: { ...now.wanted, look: { since, only: now.wanted.look?.only ?? false } } }
-    const { approval: _, ...wanted } = now.wanted
-    return { ...now, wanted: { ...wanted, asked: wanted.asked + 1, look: { since, only } } }
+  await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) => {
+    if (!current?.wanted || current.job !== job) return undefined
+    if (!only) return { ...current, wanted: { ...current.wanted, look: { since, only: current.wanted.look?.only ?? false } } }
+    const { approval: _, ...desired } = current.wanted
+    return { ...current, wanted: { ...desired, asked: desired.asked + 1, look: { since, only } } }
   })
   await reconcileCluster(app, repo, cluster)
 }
@@ -295,15 +295,15 @@ async function askToLook(app: App, { repo, cluster, job }: ClusterDocument, only
 function approve(
   before: Approval | undefined,
   { digest, machines, destroys }: StoredPlan,
-  person: Approval['people'][number],
+  user: Approval['people'][number],
 ): Approval {
   const others = before?.plan.digest === digest ? before.people : []
-  const own = others.find(({ login }) => login.toLowerCase() === person.login.toLowerCase())
+  const own = others.find(({ login }) => login.toLowerCase() === user.login.toLowerCase())
   return {
     plan: { digest, machines, destroys },
     people: [
       ...others.filter((other) => other !== own),
-      own?.word === undefined ? person : { ...person, word: own.word },
+      own?.word === undefined ? user : { ...user, word: own.word },
     ],
   }
 }
@@ -312,11 +312,11 @@ async function cancel(
   app: App,
   cluster: ClusterDocument,
   stored: JobDocument | undefined,
-  { author: by, receivedAt }: Said,
+  { author: by, receivedAt }: CommandContext,
 ): Promise<string> {
   const at = await app.store.now()
   await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) =>
-    !current || stoppedSince(current, receivedAt, at) ? undefined : { ...current, cancelledAt: receivedAt },
+    !current || cancelledSince(current, receivedAt, at) ? undefined : { ...current, cancelledAt: receivedAt },
   )
   const id = cluster.job
   if (id === undefined || !stored || !['waiting', 'queued', 'running'].includes(stored.job.state)) {
@@ -325,8 +325,8 @@ async function cancel(
   // A restart needs all approvals again.
   await updateDocument<ClusterDocument>(app.store, keys.cluster(cluster.repo, cluster.cluster), (current) => {
     if (current?.wanted?.approval === undefined) return undefined
-    const { approval: _, ...wanted } = current.wanted
-    return { ...current, wanted }
+    const { approval: _, ...desired } = current.wanted
+    return { ...current, wanted: desired }
   })
   const now = await app.store.now()
   const { document } = await updateDocument<JobDocument>(

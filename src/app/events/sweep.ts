@@ -29,7 +29,7 @@ import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 export const FORGE_SWEEP_MS = 240_000
 
 /** A job that ended longer ago is not published again. */
-const SHOW_AGAIN_MS = 3_600_000
+const REPUBLISH_MS = 3_600_000
 
 /**
  * Completes work that a crash interrupted and finds changes whose webhook was lost. Every part reconciles from the
@@ -48,7 +48,7 @@ export async function sweep(
   for (const { value } of await listAll<ClusterDocument>(app.store, 'cluster/')) {
     await guarded(app, 'cluster', async () => {
       await reconcileCluster(app, value.repo, value.cluster, { unlessDecided: options.replan !== true })
-      await showAgain(app, value, now)
+      await republishJob(app, value, now)
     })
   }
   await guarded(app, 'rotations', () => reconcileRotations(app))
@@ -56,7 +56,7 @@ export async function sweep(
   await guarded(app, 'credential rotations', () => reconcileCredentialRotations(app))
   if (await forgesAreDue(app, now, options.forges ?? false)) {
     for (const forge of app.forges.values()) {
-      await guarded(app, `token for ${forge.name}`, () => noteOwnToken(app, forge))
+      await guarded(app, `token for ${forge.name}`, () => recordAppToken(app, forge))
       await guarded(app, forge.name, async () => {
         for (const info of await forge.repositories())
           await guarded(app, info.fullName, () => sweepRepository(app, info))
@@ -70,11 +70,11 @@ export async function sweep(
  * Republishes jobs whose report depends on when a runner was last seen: queued ones, and running ones whose runner is
  * offline. Also recently ended ones, in case a crash prevented publishing.
  */
-async function showAgain(app: App, { repo, cluster, job: id }: ClusterDocument, now: string): Promise<void> {
+async function republishJob(app: App, { repo, cluster, job: id }: ClusterDocument, now: string): Promise<void> {
   const document = id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value
   if (!document) return
-  const silent = document.job.state === 'running' && document.job.leaseUntil <= now
-  if (document.job.state !== 'queued' && !silent && after(document.since, SHOW_AGAIN_MS) < now) return
+  const offline = document.job.state === 'running' && document.job.leaseUntil <= now
+  if (document.job.state !== 'queued' && !offline && after(document.since, REPUBLISH_MS) < now) return
   await schedulePublish(app, { repo, kind: 'deployment', cluster })
   const { pull } = document.job.order
   if (pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: pull })
@@ -88,18 +88,18 @@ async function forgesAreDue(app: App, now: string, always: boolean): Promise<boo
 }
 
 /** Records when the app's own token expires, for the key table. */
-async function noteOwnToken(app: App, forge: Forge): Promise<void> {
+async function recordAppToken(app: App, forge: Forge): Promise<void> {
   const token = await forge.ownToken?.()
   if (token === undefined) return
-  await updateDocument<AppTokenDocument>(app.store, keys.ownToken(forge.name), (now) =>
-    JSON.stringify(now?.token) === JSON.stringify(token) ? undefined : { forge: forge.name, token },
+  await updateDocument<AppTokenDocument>(app.store, keys.ownToken(forge.name), (current) =>
+    JSON.stringify(current?.token) === JSON.stringify(token) ? undefined : { forge: forge.name, token },
   )
 }
 
 async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
   const forge = forgeOf(app, info)
   // Anyone can open a pull request, so a failure on one must not block syncing the branch.
-  const follow = (number: number): Promise<void> =>
+  const sync = (number: number): Promise<void> =>
     guarded(app, `${info.fullName}#${number}`, () => syncPullRequest(app, info, number))
   const open = await forge.openPulls(info)
   const known = new Map(
@@ -107,21 +107,21 @@ async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
   )
   for (const pull of open) {
     const document = known.get(pull.number)
-    if (document?.head !== pull.head || document.state !== 'open') await follow(pull.number)
+    if (document?.head !== pull.head || document.state !== 'open') await sync(pull.number)
   }
   const stillOpen = new Set(open.map(({ number }) => number))
   for (const document of known.values()) {
-    if (document.state === 'open' && !stillOpen.has(document.number)) await follow(document.number)
+    if (document.state === 'open' && !stillOpen.has(document.number)) await sync(document.number)
   }
   // Only open pull requests can be in the merge queue.
   if (open.length > 0) await guarded(app, `merge queue of ${info.fullName}`, () => sweepMergeQueue(app, info))
   await guarded(app, `merges of ${info.fullName}`, () => syncMissedMerges(app, info))
   await guarded(app, `commands of ${info.fullName}`, () => runMissedCommands(app, info))
   const head = await forge.branchHead(info, info.defaultBranch)
-  const seen = (await app.store.get<BranchDocument>(keys.branch(info)))?.value
+  const synced = (await app.store.get<BranchDocument>(keys.branch(info)))?.value
   if (head === undefined) return
   await guarded(app, `branch of ${info.fullName}`, () =>
-    head === seen?.commit ? syncBundles(app, info, head) : syncDefaultBranch(app, info),
+    head === synced?.commit ? syncBundles(app, info, head) : syncDefaultBranch(app, info),
   )
   await startScheduledRotations(app, info, head)
 }

@@ -40,7 +40,7 @@ export async function claimJob(
   const { job } = stored
   const now = await app.store.now()
   if (job.state !== 'queued' && job.state !== 'running') return { outcome: 'nothing' }
-  if (held(cluster, runner.id, now)) return { outcome: 'nothing' }
+  if (leasedByOther(cluster, runner.id, now)) return { outcome: 'nothing' }
   if (job.state === 'running' && job.cancelAsked) return { outcome: 'nothing' }
   if (job.state === 'queued' && job.order.expiresAt <= now) return { outcome: 'nothing' }
   if (job.state === 'queued' && stored.turnsAt !== undefined && stored.turnsAt <= now) return { outcome: 'nothing' }
@@ -52,19 +52,19 @@ export async function claimJob(
   if ((job.state === 'queued' || stored.runner !== runner.id) && job.order.factsHash !== undefined) {
     if (request.facts[`${repo.id}/${name}`] !== job.order.factsHash) {
       const facts = (await app.store.get<FactsDocument>(keys.facts(repo, name)))?.value
-      const whose = facts && facts.runner !== runner.id ? `runner "${facts.runner}"` : 'an earlier refresh'
-      return { outcome: 'not-yet', why: `the plan for ${name} is based on facts from ${whose}`, factsWanted: true }
+      const source = facts && facts.runner !== runner.id ? `runner "${facts.runner}"` : 'an earlier refresh'
+      return { outcome: 'not-yet', why: `the plan for ${name} is based on facts from ${source}`, factsWanted: true }
     }
   }
 
   const until = after(now, LEASE_MS)
-  const taken = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
-    if (!current || current.job !== id || held(current, runner.id, now)) return undefined
+  const leased = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
+    if (!current || current.job !== id || leasedByOther(current, runner.id, now)) return undefined
     const fence = nextFence(current.fence, Date.parse(now))
     return { ...current, fence, lease: { job: id, runner: runner.id, fence, until } }
   })
-  const lease = taken.document?.value.lease
-  if (!taken.changed || !lease) return { outcome: 'nothing' }
+  const lease = leased.document?.value.lease
+  if (!leased.changed || !lease) return { outcome: 'nothing' }
 
   const started = await updateDocument<JobDocument>(
     app.store,
@@ -92,19 +92,19 @@ export async function claimJob(
     },
     { expiresAt: after(now, RETENTION_MS) },
   )
-  const given = started.document?.value
-  if (!started.changed || !given) return { outcome: 'nothing' }
+  const claimed = started.document?.value
+  if (!started.changed || !claimed) return { outcome: 'nothing' }
   app.log.info('job claimed', { job: id, cluster: name, runner: runner.id, fence: lease.fence })
   await schedulePublish(app, { repo, kind: 'deployment', cluster: name })
-  if (given.job.order.pull !== undefined)
-    await schedulePublish(app, { repo, kind: 'run', number: given.job.order.pull })
+  if (claimed.job.order.pull !== undefined)
+    await schedulePublish(app, { repo, kind: 'run', number: claimed.job.order.pull })
 
-  const order = canonical(given.job.order)
+  const order = canonical(claimed.job.order)
   const signature = await app.signer.sign(jobText(lease.fence, order))
   return { outcome: 'claimed', job: { order, fence: lease.fence, leaseUntil: until, signature } }
 }
 
 /** True if another runner holds an unexpired lease. */
-function held(cluster: ClusterDocument, runner: string, now: string): boolean {
+function leasedByOther(cluster: ClusterDocument, runner: string, now: string): boolean {
   return cluster.lease !== undefined && cluster.lease.runner !== runner && cluster.lease.until > now
 }

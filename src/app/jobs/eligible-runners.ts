@@ -13,7 +13,7 @@ export async function enrolledRunners(app: App, repo: RepoRef): Promise<readonly
 }
 
 /** A runner that has been offline for longer may have been replaced. */
-const AWAY_MS = 4 * 24 * 3_600_000
+const MAX_OFFLINE_MS = 4 * 24 * 3_600_000
 
 /**
  * The runners that may serve a cluster. Prefers recently seen runners whose `runner.yaml` allows it or that have not
@@ -25,9 +25,9 @@ export function eligibleRunners(
   cluster: string,
   now: string,
 ): readonly RunnerDocument[] {
-  const isThere = ({ lastSeen }: RunnerDocument): boolean => lastSeen === undefined || lastSeen > after(now, -AWAY_MS)
-  const naming = runners.filter(({ clusters }) => clusters?.includes(cluster))
-  const there = runners.filter((runner) => isThere(runner) && (runner.clusters ?? ['*']).includes('*'))
-  const ready = [...naming.filter(isThere), ...there.filter((runner) => !naming.includes(runner))]
-  return [ready, naming, runners].find((some) => some.length > 0) ?? []
+  const isRecentlySeen = ({ lastSeen }: RunnerDocument): boolean => lastSeen === undefined || lastSeen > after(now, -MAX_OFFLINE_MS)
+  const named = runners.filter(({ clusters }) => clusters?.includes(cluster))
+  const wildcard = runners.filter((runner) => isRecentlySeen(runner) && (runner.clusters ?? ['*']).includes('*'))
+  const ready = [...named.filter(isRecentlySeen), ...wildcard.filter((runner) => !named.includes(runner))]
+  return [ready, named, runners].find((group) => group.length > 0) ?? []
 }

@@ -18,10 +18,10 @@ export type PolicyDecision = ({ readonly run: true } | { readonly run: false; re
 }
 
 /** Most risks named in one sentence; the plan comment lists them all. */
-const RISKS_NAMED = 5
+const MAX_LISTED_RISKS = 5
 
 /** Maximum machines named in one sentence; more rarely change between two merges. */
-const WORK_NAMED = 20
+const MAX_LISTED_MACHINES = 20
 
 /**
  * Evaluates the policy for a plan derived from the merged commit. The plan may run if it equals the reviewed plan or
@@ -30,30 +30,30 @@ const WORK_NAMED = 20
  */
 export function evaluatePolicy(
   rules: LoadedPolicy,
-  wanted: DesiredState,
+  desired: DesiredState,
   plan: Plan,
-  now: Instant,
+  current: Instant,
   window: MaintenanceWindow | undefined,
 ): PolicyDecision {
-  const verdict = judgeBy(rules, wanted, plan, now, window)
-  const before = rules.policy && policyBefore(wanted, rules.policy)
-  if (!rules.policy || !before) return verdict
-  const both = judgeBy({ policy: stricter(before, rules.policy), problems: [] }, wanted, plan, now, window)
-  if (both.run || (!verdict.run && verdict.why.what === both.why.what)) return both
+  const decision = evaluateRules(rules, desired, plan, current, window)
+  const before = rules.policy && policyBefore(desired, rules.policy)
+  if (!rules.policy || !before) return decision
+  const both = evaluateRules({ policy: stricter(before, rules.policy), problems: [] }, desired, plan, current, window)
+  if (both.run || (!decision.run && decision.why.what === both.why.what)) return both
   const what = `${both.why.what} (under the policy from before this merge; the new policy applies to later merges)`
   return { ...both, why: { ...both.why, what } }
 }
 
 /** The previous policy, if this cluster's merge introduced the current one. A later policy change ends its effect. */
-export function policyBefore({ newPolicy }: DesiredState, now: Policy): Policy | undefined {
-  return newPolicy?.digest === digest(now) ? newPolicy.before : undefined
+export function policyBefore({ newPolicy }: DesiredState, current: Policy): Policy | undefined {
+  return newPolicy?.digest === digest(current) ? newPolicy.before : undefined
 }
 
-function judgeBy(
+function evaluateRules(
   rules: LoadedPolicy,
-  wanted: DesiredState,
+  desired: DesiredState,
   plan: Plan,
-  now: Instant,
+  current: Instant,
   window: MaintenanceWindow | undefined,
 ): PolicyDecision {
   const { policy } = rules
@@ -65,38 +65,38 @@ function judgeBy(
   }
   const destructive = plan.destroys.length > 0
   if (destructive && !policy.destroy.allowed) {
-    return wait('policy.destroy', `${lost(plan)}, but the policy forbids destructive changes`, {
+    return wait('policy.destroy', `${describeDestruction(plan)}, but the policy forbids destructive changes`, {
       remedy: 'Revert the change, or set `spec.destroy.allowed` in the policy in a separate merge.',
     })
   }
-  const people = approvers(wanted, plan)
-  if (destructive) return judgeDestruction(policy, people, plan, now)
-  if (people.length > 0) return { run: true }
-  if (wanted.look?.only === true) return wait('plan.looked', `the refresh found pending changes: ${work(plan)}`, apply)
+  const counted = approvers(desired, plan)
+  if (destructive) return evaluateDestruction(policy, counted, plan, current)
+  if (counted.length > 0) return { run: true }
+  if (desired.look?.only === true) return wait('plan.looked', `the refresh found pending changes: ${describeChanges(plan)}`, APPLY_REMEDY)
 
-  const { review } = wanted
+  const { review } = desired
   if (review === undefined) {
     const what =
-      wanted.pull === undefined
+      desired.pull === undefined
         ? 'the change was pushed to the default branch without a plan'
         : 'the change came from a fork, or its last commit was not planned before the merge'
-    return wait('plan.not-reviewed', `this plan was not reviewed: ${what}`, apply)
+    return wait('plan.not-reviewed', `this plan was not reviewed: ${what}`, APPLY_REMEDY)
   }
   if (review.digest !== plan.digest) {
     const risks = addedRisk(review, plan)
     if (risks.length > 0) {
-      const more = risks.length > RISKS_NAMED ? ` and ${risks.length - RISKS_NAMED} more` : ''
-      const moved = `${risks.slice(0, RISKS_NAMED).join('; ')}${more}`
-      return wait('plan.moved', `the plan differs from the reviewed plan: ${moved}`, apply)
+      const more = risks.length > MAX_LISTED_RISKS ? ` and ${risks.length - MAX_LISTED_RISKS} more` : ''
+      const differences = `${risks.slice(0, MAX_LISTED_RISKS).join('; ')}${more}`
+      return wait('plan.moved', `the plan differs from the reviewed plan: ${differences}`, APPLY_REMEDY)
     }
   }
   const why = whyMergeWaits(policy, plan)
-  if (why !== undefined) return wait('policy.merge', `this plan needs approval after the merge: ${why}`, apply)
-  return window === undefined ? { run: true } : judgeHour(window, now)
+  if (why !== undefined) return wait('policy.merge', `this plan needs approval after the merge: ${why}`, APPLY_REMEDY)
+  return window === undefined ? { run: true } : evaluateWindow(window, current)
 }
 
-function judgeHour(window: MaintenanceWindow, now: Instant): PolicyDecision {
-  const state = windowAt(window, Date.parse(now))
+function evaluateWindow(window: MaintenanceWindow, current: Instant): PolicyDecision {
+  const state = windowAt(window, Date.parse(current))
   if (state.open) return { run: true, turnsAt: new Date(state.until).toISOString() }
   const from = new Date(state.from).toISOString()
   const start = `${from.slice(0, 10)} ${from.slice(11, 16)} UTC`
@@ -105,32 +105,32 @@ function judgeHour(window: MaintenanceWindow, now: Instant): PolicyDecision {
   return { ...wait('plan.window', what, rest), turnsAt: from }
 }
 
-const apply = { remedy: 'Comment "/slipway apply" to run the current plan.' }
+const APPLY_REMEDY = { remedy: 'Comment "/slipway apply" to run the current plan.' }
 
-function judgeDestruction(policy: Policy, asked: readonly Approved[], plan: Plan, now: Instant): PolicyDecision {
+function evaluateDestruction(policy: Policy, approvedBy: readonly Approver[], plan: Plan, current: Instant): PolicyDecision {
   const { approvals, coolingOff } = policy.destroy
-  const ends = destroysCluster(plan)
-  const people = ends ? asked.filter(({ word }) => word === 'destroy') : asked
-  const missing = approvals - people.length
+  const destroysAll = destroysCluster(plan)
+  const counted = destroysAll ? approvedBy.filter(({ word }) => word === 'destroy') : approvedBy
+  const missing = approvals - counted.length
   if (missing > 0) {
-    const who = people.length === 0 ? '' : ` (${people.map(({ login }) => login).join(', ')})`
+    const who = counted.length === 0 ? '' : ` (${counted.map(({ login }) => login).join(', ')})`
     return wait(
       'policy.approvals',
-      `${lost(plan)}; it needs ${approvals} approval${approvals === 1 ? '' : 's'} and has ${people.length}${who}`,
+      `${describeDestruction(plan)}; it needs ${approvals} approval${approvals === 1 ? '' : 's'} and has ${counted.length}${who}`,
       {
-        remedy: `To approve, comment "/slipway ${ends ? `destroy ${plan.cluster}` : 'apply'}". See \`spec.destroy.approvals\` in the policy.`,
+        remedy: `To approve, comment "/slipway ${destroysAll ? `destroy ${plan.cluster}` : 'apply'}". See \`spec.destroy.approvals\` in the policy.`,
       },
     )
   }
   const last =
-    people
+    counted
       .map(({ at }) => at)
       .sort((a, b) => (a < b ? -1 : 1))
-      .at(-1) ?? now
+      .at(-1) ?? current
   const start = new Date(Date.parse(last) + durationSeconds(coolingOff) * 1_000).toISOString()
-  if (start > now) {
+  if (start > current) {
     const rest = { remedy: 'Comment "/slipway cancel" to stop it.' }
-    return { ...wait('policy.cooling-off', `${lost(plan)}; it starts at ${start}`, rest), turnsAt: start }
+    return { ...wait('policy.cooling-off', `${describeDestruction(plan)}; it starts at ${start}`, rest), turnsAt: start }
   }
   return { run: true }
 }
@@ -140,30 +140,30 @@ export function destroysCluster({ destroys }: Pick<Review, 'destroys'>): boolean
   return destroys.some(({ kind }) => kind === 'cluster')
 }
 
-type Approved = NonNullable<DesiredState['approval']>['people'][number]
+type Approver = NonNullable<DesiredState['approval']>['people'][number]
 
 /** The users who approved this plan, or an earlier one that was at least as risky. */
-function approvers({ approval }: DesiredState, plan: Plan): readonly Approved[] {
+function approvers({ approval }: DesiredState, plan: Plan): readonly Approver[] {
   if (!approval) return []
   const same = approval.plan.digest === plan.digest || addedRisk(approval.plan, plan).length === 0
   return same ? approval.people : []
 }
 
-function lost(plan: Plan): string {
-  const names = plan.destroys.slice(0, RISKS_NAMED).map(({ kind, name }) => `${kind} ${name}`)
-  const more = plan.destroys.length > RISKS_NAMED ? ` and ${plan.destroys.length - RISKS_NAMED} more` : ''
+function describeDestruction(plan: Plan): string {
+  const names = plan.destroys.slice(0, MAX_LISTED_RISKS).map(({ kind, name }) => `${kind} ${name}`)
+  const more = plan.destroys.length > MAX_LISTED_RISKS ? ` and ${plan.destroys.length - MAX_LISTED_RISKS} more` : ''
   return `the plan destroys ${names.join(', ')}${more}`
 }
 
 /** Summarizes a plan's changes, for a refresh whose plan no comment shows. */
-function work(plan: Plan): string {
+function describeChanges(plan: Plan): string {
   const machines = plan.machines
     .filter(({ change }) => change !== 'untouched')
     .map(({ machine, summary }) => `${machine}: ${summary}`)
   const whole = clusterChange(plan)?.summary
   const all = whole === undefined ? machines : [...machines, whole]
-  const more = all.length > WORK_NAMED ? `; and ${all.length - WORK_NAMED} more` : ''
-  return `${all.slice(0, WORK_NAMED).join('; ')}${more}`
+  const more = all.length > MAX_LISTED_MACHINES ? `; and ${all.length - MAX_LISTED_MACHINES} more` : ''
+  return `${all.slice(0, MAX_LISTED_MACHINES).join('; ')}${more}`
 }
 
 function wait(code: string, what: string, rest: Pick<ProblemFields, 'where' | 'remedy'>): PolicyDecision {

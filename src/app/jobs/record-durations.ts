@@ -4,16 +4,16 @@ import { updateDocument } from '../state/update-document.ts'
 import { type JobDocument, keys, type StepDurationsDocument } from '../state/documents.ts'
 
 /** How many counted job IDs to store: far more than can finish before a runner repeats a report. */
-const REMEMBERED = 20
+const MAX_RECORDED_JOBS = 20
 
 /** Records the step durations of a finished run, once, to estimate later plans. */
 export async function recordStepDurations(app: App, { repo, job, plan }: JobDocument): Promise<void> {
   const { id, cluster } = job.order
   if (!('progress' in job) || plan === undefined || job.progress.done.length === 0) return
   const { progress } = job
-  await updateDocument<StepDurationsDocument>(app.store, keys.pace(repo, cluster), (now = { pace: {}, jobs: [] }) =>
-    now.jobs.includes(id)
+  await updateDocument<StepDurationsDocument>(app.store, keys.pace(repo, cluster), (current = { pace: {}, jobs: [] }) =>
+    current.jobs.includes(id)
       ? undefined
-      : { pace: updateDurations(now.pace, progress, plan.steps), jobs: [...now.jobs, id].slice(-REMEMBERED) },
+      : { pace: updateDurations(current.pace, progress, plan.steps), jobs: [...current.jobs, id].slice(-MAX_RECORDED_JOBS) },
   )
 }

@@ -18,10 +18,10 @@ import { schedulePublish } from '../publish/publish.ts'
 import { reconcileCluster } from './reconcile-cluster.ts'
 
 /** Maximum pull requests checked when tracing a change to its origin. */
-const CANDIDATES = 10
+const MAX_CANDIDATES = 10
 
 /** Attempts after a write conflict. Each conflict means that a concurrent sync succeeded. */
-const TURNS = 5
+const MAX_ATTEMPTS = 5
 
 /**
  * Records each cluster's desired state from the default branch. Pushes, merges and the sweep all call this, in any
@@ -30,8 +30,8 @@ const TURNS = 5
  * file on the branch. Without such a pull request the change is unreviewed and needs approval.
  */
 export async function syncDefaultBranch(app: App, repo: RepoRef): Promise<void> {
-  for (let turn = 0; turn < TURNS; turn += 1) {
-    if (await considerOnce(app, repo)) return
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+    if (await syncOnce(app, repo)) return
   }
   app.log.warn('default branch kept changing during sync', { repo: repo.id })
 }
@@ -40,9 +40,9 @@ export async function syncDefaultBranch(app: App, repo: RepoRef): Promise<void> 
  * Reads the store before the branch and replaces only what it read, so a slow sync never overwrites a newer commit.
  * @returns False on a write conflict.
  */
-async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
+async function syncOnce(app: App, repo: RepoRef): Promise<boolean> {
   const forge = forgeOf(app, repo)
-  const seen = (await app.store.get<BranchDocument>(keys.branch(repo)))?.value
+  const synced = (await app.store.get<BranchDocument>(keys.branch(repo)))?.value
   const known = new Map(
     (await listAll<ClusterDocument>(app.store, keys.clusters(repo))).map(({ value }) => [value.cluster, value]),
   )
@@ -50,36 +50,36 @@ async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
   const head = await forge.branchHead(repo, info.defaultBranch)
   if (head === undefined) return true
   const trees = clusterTrees(await forge.listFiles(repo, head, 'clusters/'))
-  const policy = (await readPolicy(app, info, head)).policy ?? seen?.policy
+  const policy = (await readPolicy(app, info, head)).policy ?? synced?.policy
   const newPolicy =
-    seen?.policy && policy && digest(seen.policy) !== digest(policy)
-      ? { before: seen.policy, digest: digest(policy) }
+    synced?.policy && policy && digest(synced.policy) !== digest(policy)
+      ? { before: synced.policy, digest: digest(policy) }
       : undefined
 
   // Every recorded commit was the tip at some time, so one merge-base request detects a force push.
   const rewritten =
-    seen !== undefined && seen.commit !== head && (await forge.mergeBase(repo, seen.commit, head)) !== seen.commit
+    synced !== undefined && synced.commit !== head && (await forge.mergeBase(repo, synced.commit, head)) !== synced.commit
 
-  let settled = true
+  let consistent = true
   const failures: unknown[] = []
   for (const before of known.values()) {
-    if (trees.get(before.cluster)?.specBlob === undefined) settled = (await orphan(app, before)) && settled
+    if (trees.get(before.cluster)?.specBlob === undefined) consistent = (await markOrphaned(app, before)) && consistent
   }
   for (const tree of trees.values()) {
     const { specBlob } = tree
     if (specBlob === undefined) continue
-    const look = {
+    const atTip = {
       info,
       head,
       tree,
       specBlob,
       newPolicy,
       rewritten,
-      firstLook: seen === undefined,
+      firstLook: synced === undefined,
       before: known.get(tree.cluster),
     }
     try {
-      settled = (await considerCluster(app, look)) && settled
+      consistent = (await syncCluster(app, atTip)) && consistent
     } catch (error) {
       // The rate limit would hit the next cluster too.
       if (error instanceof Problem && error.code === 'forge.rate-limited') throw error
@@ -87,10 +87,10 @@ async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
       failures.push(error)
     }
   }
-  if (!settled) return false
+  if (!consistent) return false
   if (failures.length === 0) {
     await updateDocument<BranchDocument>(app.store, keys.branch(repo), (current) =>
-      current?.commit !== seen?.commit || current?.commit === head
+      current?.commit !== synced?.commit || current?.commit === head
         ? undefined
         : { commit: head, ...(policy && { policy }) },
     )
@@ -102,7 +102,7 @@ async function considerOnce(app: App, repo: RepoRef): Promise<boolean> {
 }
 
 /** One cluster at the branch tip, with its document as read before the tip. */
-interface Look {
+interface ClusterAtTip {
   readonly info: RepoInfo
   readonly head: string
   readonly tree: ClusterTree
@@ -116,41 +116,41 @@ interface Look {
 }
 
 /** True if the desired state is the same in both documents. */
-function unmoved(before: ClusterDocument | undefined, now: ClusterDocument | undefined): boolean {
+function hasSameDesiredState(before: ClusterDocument | undefined, now: ClusterDocument | undefined): boolean {
   const asked = (document: ClusterDocument | undefined): string =>
     canonical([document?.wanted ?? null, document?.orphaned ?? null])
   return asked(before) === asked(now)
 }
 
-async function considerCluster(app: App, look: Look): Promise<boolean> {
-  const { info, head, tree, specBlob, firstLook } = look
-  const before = look.rewritten ? await movedToTip(app, look) : look.before
+async function syncCluster(app: App, atTip: ClusterAtTip): Promise<boolean> {
+  const { info, head, tree, specBlob, firstLook } = atTip
+  const before = atTip.rewritten ? await moveToTip(app, atTip) : atTip.before
   const repo: RepoRef = { forge: info.forge, id: info.id }
   const { cluster } = tree
   const key = keys.cluster(repo, cluster)
   const same = before?.wanted?.specBlob === specBlob && !before.orphaned
   let pushedOver: readonly PullRequestDocument[] = []
   if (!same || before.wanted?.pull === undefined) {
-    const pulls = await pullsWithoutJob(app, info, cluster, specBlob)
-    const origin = await originOf(app, info, pulls, cluster, specBlob)
+    const pulls = await candidatePullRequests(app, info, cluster, specBlob)
+    const origin = await findOrigin(app, info, pulls, cluster, specBlob)
     const others = pulls.filter(
       ({ changes, number, state }) => state === 'merged' && changes?.includes(cluster) && number !== origin?.pull,
     )
-    if (origin?.pull !== undefined) for (const { number } of others) await hold(app, repo, cluster, number, origin.pull)
+    if (origin?.pull !== undefined) for (const { number } of others) await recordIncludedBy(app, repo, cluster, number, origin.pull)
     if (!same || origin !== undefined) {
-      const { changed } = await updateDocument<ClusterDocument>(app.store, key, (now) => {
-        if (!unmoved(before, now)) return undefined
-        const old = now?.wanted
-        const newPolicy = same ? old?.newPolicy : look.newPolicy
+      const { changed } = await updateDocument<ClusterDocument>(app.store, key, (current) => {
+        if (!hasSameDesiredState(before, current)) return undefined
+        const old = current?.wanted
+        const newPolicy = same ? old?.newPolicy : atTip.newPolicy
         const asked = same && old !== undefined && old.asked > 0 ? old.asked : (old?.asked ?? 0) + 1
-        const wanted: DesiredState = {
+        const desired: DesiredState = {
           commit: head,
           specBlob,
           ...origin,
           ...(newPolicy && { newPolicy }),
-          asked: firstLook && origin === undefined && now === undefined ? 0 : asked,
+          asked: firstLook && origin === undefined && current === undefined ? 0 : asked,
         }
-        return { fence: 0, ...now, repo, cluster, wanted, orphaned: false }
+        return { fence: 0, ...current, repo, cluster, wanted: desired, orphaned: false }
       })
       if (!changed) return false
     }
@@ -164,14 +164,14 @@ async function considerCluster(app: App, look: Look): Promise<boolean> {
 /**
  * Moves the desired commit to the new tip if the spec is identical. Runners reject commits that are not on the branch.
  */
-async function movedToTip(
+async function moveToTip(
   app: App,
-  { info, head, tree, specBlob, before }: Look,
+  { info, head, tree, specBlob, before }: ClusterAtTip,
 ): Promise<ClusterDocument | undefined> {
   if (before?.wanted?.specBlob !== specBlob) return before
   const { commit } = before.wanted
-  const moved = await updateDocument<ClusterDocument>(app.store, keys.cluster(info, tree.cluster), (now) =>
-    now?.wanted?.commit === commit ? { ...now, wanted: { ...now.wanted, commit: head } } : undefined,
+  const moved = await updateDocument<ClusterDocument>(app.store, keys.cluster(info, tree.cluster), (current) =>
+    current?.wanted?.commit === commit ? { ...current, wanted: { ...current.wanted, commit: head } } : undefined,
   )
   return moved.changed ? moved.document?.value : before
 }
@@ -179,7 +179,7 @@ async function movedToTip(
 /**
  * Candidate origins of this spec, newest first: pull requests with an identical file, and merged ones that change it.
  */
-async function pullsWithoutJob(
+async function candidatePullRequests(
   app: App,
   info: RepoInfo,
   cluster: string,
@@ -193,22 +193,22 @@ async function pullsWithoutJob(
         clusters[cluster] === specBlob || (state === 'merged' && changes.includes(cluster)),
     )
     .sort((a, b) => b.number - a.number)
-    .slice(0, CANDIDATES)
+    .slice(0, MAX_CANDIDATES)
 }
 
 /** Records that a later pull request's job includes the change of one that got no job of its own. */
-async function hold(app: App, repo: RepoRef, cluster: string, number: number, by: number): Promise<void> {
+async function recordIncludedBy(app: App, repo: RepoRef, cluster: string, number: number, by: number): Promise<void> {
   await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, number),
-    (now) => (now ? { ...now, heldBy: { ...now.heldBy, [cluster]: by } } : undefined),
+    (current) => (current ? { ...current, heldBy: { ...current.heldBy, [cluster]: by } } : undefined),
     { expiresAt: after(await app.store.now(), RETENTION_MS) },
   )
   await schedulePublish(app, { repo, kind: 'run', number })
 }
 
 /** The merged pull request that introduced exactly this spec, and its reviewed plan. */
-async function originOf(
+async function findOrigin(
   app: App,
   info: RepoInfo,
   pulls: readonly PullRequestDocument[],
@@ -232,11 +232,11 @@ async function originOf(
 }
 
 /** Marks a cluster whose file was removed as orphaned. Its machines are left untouched. */
-async function orphan(app: App, before: ClusterDocument): Promise<boolean> {
+async function markOrphaned(app: App, before: ClusterDocument): Promise<boolean> {
   const { repo, cluster } = before
   if (!before.orphaned) {
-    const { changed } = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (now) =>
-      now && unmoved(before, now) ? { ...now, orphaned: true } : undefined,
+    const { changed } = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) =>
+      current && hasSameDesiredState(before, current) ? { ...current, orphaned: true } : undefined,
     )
     if (!changed) return false
     app.log.info('cluster file was removed from the default branch', { repo: repo.id, cluster })

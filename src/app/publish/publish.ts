@@ -24,7 +24,7 @@ const FIRST_WAIT_MS = 10_000
 const LONGEST_WAIT_MS = 1_800_000
 
 /** A permanently rejected update is dropped. A later change may succeed, but it waits this long. */
-const REFUSED_WAIT_MS = 300_000
+const REJECTED_WAIT_MS = 300_000
 
 /** Minimum interval between edits of a comment. Forges allow about 80 content writes a minute per installation. */
 export const PUBLISH_INTERVAL_MS = 3_000
@@ -73,46 +73,46 @@ export async function publish(
   const dirtyKey = `dirty/${path(subject)}`
   const shownKey = `shown/${path(subject)}`
   const writer = app.random.id()
-  const mine = (shown: ShownDocument | undefined): boolean => shown?.writer?.id === writer
+  const holdsLock = (shown: ShownDocument | undefined): boolean => shown?.writer?.id === writer
 
   for (let round = 0; round < rounds; round += 1) {
     if (app.stopping.aborted || (await app.store.get(dirtyKey)) === undefined) return
     const now = await app.store.now()
-    const taken = await updateDocument<ShownDocument>(app.store, shownKey, (shown) =>
-      (shown?.writer && !mine(shown) && !isDue(shown.writer.until, now)) ||
+    const locked = await updateDocument<ShownDocument>(app.store, shownKey, (shown) =>
+      (shown?.writer && !holdsLock(shown) && !isDue(shown.writer.until, now)) ||
       (shown?.trouble && !isDue(shown.trouble.notBefore, now))
         ? undefined
         : { parts: {}, ...shown, writer: { id: writer, until: after(now, WRITER_MS) } },
     )
-    if (!taken.changed) return
+    if (!locked.changed) return
     try {
-      const shown = taken.document!.value
+      const shown = locked.document!.value
       const waitMs = shown.at === undefined ? 0 : Date.parse(shown.at) + PUBLISH_INTERVAL_MS - Date.parse(now)
       if (waitMs > 0) await app.clock.sleep(Math.min(waitMs, PUBLISH_INTERVAL_MS), app.stopping)
       const dirty = app.stopping.aborted ? undefined : await app.store.get<DirtyDocument>(dirtyKey)
       if (dirty) {
-        const parts = await show(app, subject, shown.parts).catch(async (error: unknown) => {
-          const trouble = troubleAfter(error, shown.trouble?.attempts ?? 0, await app.store.now())
-          const kept = await updateDocument<ShownDocument>(app.store, shownKey, (current) =>
-            current && mine(current) ? { ...current, trouble } : undefined,
+        const parts = await writeChangedParts(app, subject, shown.parts).catch(async (error: unknown) => {
+          const backoff = backoffAfter(error, shown.trouble?.attempts ?? 0, await app.store.now())
+          const saved = await updateDocument<ShownDocument>(app.store, shownKey, (current) =>
+            current && holdsLock(current) ? { ...current, trouble: backoff } : undefined,
           )
-          if (kept.changed && trouble.attempts === 0) await app.store.delete(dirtyKey, dirty.version)
+          if (saved.changed && backoff.attempts === 0) await app.store.delete(dirtyKey, dirty.version)
           throw error
         })
         const at = await app.store.now()
-        const kept = await updateDocument<ShownDocument>(app.store, shownKey, (current) => {
-          if (!current || !mine(current)) return undefined
+        const saved = await updateDocument<ShownDocument>(app.store, shownKey, (current) => {
+          if (!current || !holdsLock(current)) return undefined
           const { trouble: _, ...rest } = current
           return { ...rest, parts, at }
         })
-        if (kept.changed) await app.store.delete(dirtyKey, dirty.version)
+        if (saved.changed) await app.store.delete(dirtyKey, dirty.version)
       }
     } finally {
       await updateDocument<ShownDocument>(
         app.store,
         shownKey,
         (current) => {
-          if (!current || !mine(current)) return undefined
+          if (!current || !holdsLock(current)) return undefined
           const { writer: _, ...rest } = current
           return rest
         },
@@ -123,10 +123,10 @@ export async function publish(
 }
 
 /** The retry state after a failure: the number of attempts (0 means given up) and the time of the next one. */
-function troubleAfter(error: unknown, before: number, now: string): NonNullable<ShownDocument['trouble']> {
+function backoffAfter(error: unknown, before: number, now: string): NonNullable<ShownDocument['trouble']> {
   const attempts = before + 1
   if (error instanceof Problem && error.retry === 'never')
-    return { attempts: 0, notBefore: after(now, REFUSED_WAIT_MS) }
+    return { attempts: 0, notBefore: after(now, REJECTED_WAIT_MS) }
   return {
     attempts: attempts >= ATTEMPTS ? 0 : attempts,
     notBefore: after(now, Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** before)),
@@ -134,7 +134,7 @@ function troubleAfter(error: unknown, before: number, now: string): NonNullable<
 }
 
 /** Writes the parts that changed since they were last published, and returns the new digests. */
-async function show(
+async function writeChangedParts(
   app: App,
   subject: Subject,
   before: Readonly<Record<string, string>>,

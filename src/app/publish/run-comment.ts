@@ -29,7 +29,7 @@ export async function runComment(app: App, pull: PullRequestDocument, limit: num
     if (!document) continue
     const { job, plan } = document
     const facts = (await app.store.get<FactsDocument>(keys.facts(pull.repo, cluster)))?.value.facts
-    const pace = (await app.store.get<StepDurationsDocument>(keys.pace(pull.repo, cluster)))?.value.pace
+    const durations = (await app.store.get<StepDurationsDocument>(keys.pace(pull.repo, cluster)))?.value.pace
     const runners = eligibleRunners(enrolled, cluster, now)
     const runnerSeen = runners
       .flatMap(({ lastSeen }) => (lastSeen === undefined ? [] : [lastSeen]))
@@ -42,7 +42,7 @@ export async function runComment(app: App, pull: PullRequestDocument, limit: num
       runners: runners.length,
       ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
       ...(plan && { steps: plan.steps }),
-      ...(pace && { pace }),
+      ...(durations && { pace: durations }),
       ...(facts && job.state === 'succeeded' && { facts }),
       ...(runnerSeen !== undefined && { runnerSeen }),
       ...(job.state === 'running' && !enrolled.some((runner) => runner.id === job.runner) && { holderRevoked: true }),
@@ -51,11 +51,11 @@ export async function runComment(app: App, pull: PullRequestDocument, limit: num
   }
   const { answer } = pull
   const keyParts = await keySections(app, pull)
-  const behind = await clustersBehind(app, pull)
-  if (runs.length === 0 && behind.length === 0 && keyParts.rotations.length === 0 && answer === undefined)
+  const queued = await queuedChanges(app, pull)
+  if (runs.length === 0 && queued.length === 0 && keyParts.rotations.length === 0 && answer === undefined)
     return undefined
   const mark = pullRequestPrefix(pull.repo.forge)
-  return reportRun({ runs, behind, ...keyParts, ...(answer && { answer }), mark, now: app.clock.now(), limit })
+  return reportRun({ runs, behind: queued, ...keyParts, ...(answer && { answer }), mark, now: app.clock.now(), limit })
 }
 
 /** The rotations that involve this pull request, and the key table of its clusters. */
@@ -77,35 +77,35 @@ async function keySections(
       : []),
   ])
   const about = new Set([...sections.map(({ cluster }) => cluster), ...Object.keys(pull.jobs)])
-  const board = all.filter(({ cluster }) => about.has(cluster)).flatMap((one) => one.keys)
+  const rows = all.filter(({ cluster }) => about.has(cluster)).flatMap((one) => one.keys)
   return {
     rotations: sections.map(({ text }) => text),
     keys:
-      board.length === 0
+      rows.length === 0
         ? []
-        : [...board, ...(await runnerKeyRows(app, pull.repo)), ...(await appTokenRows(app, pull.repo.forge))],
+        : [...rows, ...(await runnerKeyRows(app, pull.repo)), ...(await appTokenRows(app, pull.repo.forge))],
   }
 }
 
 /** Clusters that a merged pull request changes but has no job for, with the reason. */
-async function clustersBehind(app: App, pull: PullRequestDocument): Promise<readonly QueuedChange[]> {
+async function queuedChanges(app: App, pull: PullRequestDocument): Promise<readonly QueuedChange[]> {
   if (pull.state !== 'merged') return []
-  const behind: QueuedChange[] = []
+  const queued: QueuedChange[] = []
   for (const cluster of Object.keys(pull.clusters).filter((name) => pull.jobs[name] === undefined)) {
     const by = pull.heldBy?.[cluster]
     if (by !== undefined) {
-      behind.push({ cluster, why: 'covered', by })
+      queued.push({ cluster, why: 'covered', by })
       continue
     }
     const document = (await app.store.get<ClusterDocument>(keys.cluster(pull.repo, cluster)))?.value
-    const { wanted, job: id } = document ?? {}
+    const { wanted: desired, job: id } = document ?? {}
     const ahead = id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value
-    if (wanted === undefined || ahead === undefined || document?.orphaned === true) continue
+    if (desired === undefined || ahead === undefined || document?.orphaned === true) continue
     const { state } = ahead.job
-    if (wanted.pull === pull.number && state === 'running' && ahead.asked < wanted.asked)
-      behind.push({ cluster, why: 'runs-first', job: ahead.job })
-    if (wanted.pull === undefined && state === 'waiting' && pull.changes?.includes(cluster) === true)
-      behind.push({ cluster, why: 'pushed-over' })
+    if (desired.pull === pull.number && state === 'running' && ahead.asked < desired.asked)
+      queued.push({ cluster, why: 'runs-first', job: ahead.job })
+    if (desired.pull === undefined && state === 'waiting' && pull.changes?.includes(cluster) === true)
+      queued.push({ cluster, why: 'pushed-over' })
   }
-  return behind
+  return queued
 }

@@ -28,8 +28,8 @@ export async function openBundlePullRequest(
   const { changes, files } = await bundleDifference(app, info, head, tree, bundle, seed)
   if (changes.length === 0) return true
   if (!(await readPolicy(app, info)).policy?.bundles.commit) return false
-  if (await isOffered(app, info, head, tree, { bundle, seed })) return false
-  const branch = `${offerBranches(cluster)}${head.slice(0, COMMIT_DIGITS)}`
+  if (await hasOpenPullRequest(app, info, head, tree, { bundle, seed })) return false
+  const branch = `${branchPrefix(cluster)}${head.slice(0, COMMIT_DIGITS)}`
   if ((await forge.branchHead(info, branch)) === undefined) await forge.createBranch(info, branch, head)
   // Returns `undefined` if an earlier attempt already made the commit.
   await forge.commitFiles(info, branch, head, files, bundleMessage(cluster))
@@ -64,14 +64,14 @@ async function deriveWithFacts(app: App, info: RepoInfo, commit: string, cluster
 }
 
 /** Branch name prefix of a cluster's bundle pull requests; the abbreviated commit follows. */
-const offerBranches = (cluster: string): string => `slipway/bundle-${cluster}-`
+const branchPrefix = (cluster: string): string => `slipway/bundle-${cluster}-`
 const COMMIT_DIGITS = 12
 
 /**
  * True if an open pull request already has the complete bundle and can be merged. It would conflict if the spec or the
  * bundle has changed on the default branch since.
  */
-async function isOffered(
+async function hasOpenPullRequest(
   app: App,
   info: RepoInfo,
   head: string,
@@ -83,19 +83,19 @@ async function isOffered(
   const treeAt = async (commit: string): Promise<ClusterTree | undefined> =>
     clusterTrees(await forge.listFiles(info, commit, 'clusters/')).get(cluster)
   for (const pull of await forge.openPulls(info)) {
-    if (pull.headBranch.slice(0, -COMMIT_DIGITS) !== offerBranches(cluster)) continue
+    if (pull.headBranch.slice(0, -COMMIT_DIGITS) !== branchPrefix(cluster)) continue
     if (pull.fork || pull.baseBranch !== info.defaultBranch) continue
-    const parted = await forge.mergeBase(info, head, pull.head)
-    const [before, offered] = [parted && (await treeAt(parted)), await treeAt(pull.head)]
-    if (!before || !offered || specAndBundle(before) !== specAndBundle(tree)) continue
-    if ((await bundleDifference(app, info, pull.head, offered, bundle, seed)).files.size === 0) return true
+    const mergeBase = await forge.mergeBase(info, head, pull.head)
+    const [before, proposed] = [mergeBase && (await treeAt(mergeBase)), await treeAt(pull.head)]
+    if (!before || !proposed || specAndBundle(before) !== specAndBundle(tree)) continue
+    if ((await bundleDifference(app, info, pull.head, proposed, bundle, seed)).files.size === 0) return true
   }
   return false
 }
 
 function specAndBundle({ cluster, specBlob, files }: ClusterTree): string {
-  const folder = `${gitopsDirectory({ name: cluster })}/`
-  return canonical([specBlob ?? null, Object.fromEntries([...files].filter(([path]) => path.startsWith(folder)))])
+  const directory = `${gitopsDirectory({ name: cluster })}/`
+  return canonical([specBlob ?? null, Object.fromEntries([...files].filter(([path]) => path.startsWith(directory)))])
 }
 
 /** Message of every commit that writes a bundle. */

@@ -8,20 +8,20 @@ import type { PlannedHead, ProposedHead } from './plan-head.ts'
 export const CHECK = 'slipway'
 
 /** Maximum annotations on one check. */
-const ANNOTATIONS = 200
+const MAX_ANNOTATIONS = 200
 
 /** GitHub limits check summaries to 65,535 characters. */
 const SUMMARY_CHARACTERS = 60_000
 
-export function checkOf(pull: ProposedHead, { clusters, brought, secrets, unplanned }: PlannedHead): Check {
+export function checkOf(pull: ProposedHead, { clusters, brought: proposed, secrets, unplanned }: PlannedHead): Check {
   const planned = clusters.flatMap((cluster) => (cluster.kind === 'planned' ? [cluster] : []))
   const annotations = [
     ...(unplanned === undefined ? [] : [unplanned]),
-    ...(brought?.problems ?? []),
+    ...(proposed?.problems ?? []),
     ...secrets.problems,
-    ...planned.flatMap(({ derived }) => derived.problems.map((problem) => onFile(derived, problem))),
+    ...planned.flatMap(({ derived }) => derived.problems.map((problem) => withPosition(derived, problem))),
   ]
-  const stale = planned.filter(({ missing }) => missing.length > 0)
+  const outdated = planned.filter(({ missing }) => missing.length > 0)
   const base = { name: CHECK, commit: pull.head }
   if (annotations.length > 0) {
     const s = annotations.length === 1 ? '' : 's'
@@ -30,14 +30,14 @@ export function checkOf(pull: ProposedHead, { clusters, brought, secrets, unplan
       state: 'failure',
       title: `${annotations.length} problem${s}; nothing was changed`,
       summary: reportProblems({ problems: annotations, limit: SUMMARY_CHARACTERS }),
-      annotations: annotations.slice(0, ANNOTATIONS),
+      annotations: annotations.slice(0, MAX_ANNOTATIONS),
     }
   }
-  if (stale.length > 0 && !pull.fork) {
+  if (outdated.length > 0 && !pull.fork) {
     return {
       ...base,
       state: 'failure',
-      title: `Outdated bundle: ${stale.map(({ cluster }) => cluster).join(', ')}`,
+      title: `Outdated bundle: ${outdated.map(({ cluster }) => cluster).join(', ')}`,
       summary:
         'Run `slipway render` and commit the result, or set `spec.bundles.commit` in the policy so that Slipway commits it.',
       annotations: [],
@@ -57,6 +57,6 @@ export function checkOf(pull: ProposedHead, { clusters, brought, secrets, unplan
 }
 
 /** A problem without a position is reported on the first line of the cluster file. */
-function onFile(derived: Derived, problem: Derived['problems'][number]): FileProblem {
+function withPosition(derived: Derived, problem: Derived['problems'][number]): FileProblem {
   return { file: derived.file, line: 1, column: 1, ...problem }
 }

@@ -28,9 +28,9 @@ export function planComment(input: {
   /** Epoch milliseconds. */
   readonly now: number
 }): string {
-  const { pull, rules, brought, bundleCommit, docsUrl, now, first } = input
+  const { pull, rules, brought: proposed, bundleCommit, docsUrl, now, first } = input
   if (input.clusters.length === 0 && first !== '') {
-    return fit(cuttable(`${first}\n<sub>commit \`${pull.head.slice(0, 7)}\`</sub>\n`), input.limit)
+    return fit(truncationVariants(`${first}\n<sub>commit \`${pull.head.slice(0, 7)}\`</sub>\n`), input.limit)
   }
   if (input.clusters.length === 0) {
     return `This ${requestTerm(pull.repo)} no longer changes any cluster.\n\n<sub>commit \`${pull.head.slice(0, 7)}\`</sub>\n`
@@ -38,22 +38,22 @@ export function planComment(input: {
   const clusters = input.clusters.map((entry) => {
     const { cluster } = entry
     if (entry.kind === 'removed') return { cluster, problems: [], removed: true, next: { kind: 'merge' } as const }
-    const { derived, bundleChanges, pace, mergedWith } = entry
-    const { plan, facts, spec, bundle: wanted } = derived
+    const { derived, bundleChanges, pace: durations, mergedWith } = entry
+    const { plan, facts, spec, bundle: rendered } = derived
     return {
       cluster,
       problems: derived.problems,
       ...(plan && { plan }),
-      pace,
+      pace: durations,
       ...(facts && { facts: { takenAt: facts.facts.takenAt, runner: facts.runner } }),
       ...(spec &&
-        wanted && {
+        rendered && {
           bundle: {
             engine: spec.gitops.engine,
             changes: bundleChanges,
             files: bundle(
               Object.fromEntries(
-                bundleChanges.flatMap(({ path }) => (wanted.has(path) ? [[path, wanted.get(path)!]] : [])),
+                bundleChanges.flatMap(({ path }) => (rendered.has(path) ? [[path, rendered.get(path)!]] : [])),
               ),
             ),
             ...(bundleCommit !== undefined && { commit: bundleCommit }),
@@ -61,7 +61,7 @@ export function planComment(input: {
         }),
       ...warningsOf(entry),
       ...(mergedWith !== undefined && { mergedWith }),
-      next: nextOf(pull, rules, brought, derived),
+      next: nextOf(pull, rules, proposed, derived),
     }
   })
   const plan = (limit: number): string =>
@@ -75,12 +75,12 @@ export function planComment(input: {
     })
   if (first === '') return plan(input.limit)
   // A leaked secret is reported first and gets up to half of the space.
-  const kept = fit(cuttable(first), Math.floor(input.limit / 2))
-  return `${kept}\n---\n\n${plan(input.limit - kept.length - SEPARATOR_CHARACTERS)}`
+  const preamble = fit(truncationVariants(first), Math.floor(input.limit / 2))
+  return `${preamble}\n---\n\n${plan(input.limit - preamble.length - SEPARATOR_CHARACTERS)}`
 }
 
 /** Offers a variant with each list item as a paragraph, because long text is truncated between paragraphs. */
-function cuttable(text: string): readonly (() => string)[] {
+function truncationVariants(text: string): readonly (() => string)[] {
   return [() => text, () => text.replaceAll('\n- ', '\n\n- ')]
 }
 
@@ -114,13 +114,13 @@ function warningsOf({
 function nextOf(
   pull: PullRequest,
   { policy }: LoadedPolicy,
-  brought: LoadedPolicy | undefined,
+  proposed: LoadedPolicy | undefined,
   { plan, spec, facts }: Derived,
 ): Next {
   if (pull.fork) return { kind: 'fork' }
   if (!policy) return { kind: 'blocked', why: 'The policy on the default branch is invalid, so no plan may run' }
   if (!plan) return { kind: 'merge' }
-  const rules = brought?.policy ? stricter(policy, brought.policy) : policy
+  const rules = proposed?.policy ? stricter(policy, proposed.policy) : policy
   if (plan.destroys.length > 0 && !rules.destroy.allowed) {
     return { kind: 'blocked', why: 'The policy forbids destructive changes' }
   }

@@ -53,13 +53,13 @@ export interface PlannedHead extends PlannedClusters {
 export async function planHead(app: App, info: RepoInfo, pull: ProposedHead): Promise<PlannedHead> {
   const base = await forgeOf(app, info).branchHead(info, pull.baseBranch)
   const policy = await readPolicy(app, info, base)
-  const brought = await proposedPolicy(app, info, { base, head: pull.head }, policy)
+  const proposed = await proposedPolicy(app, info, { base, head: pull.head }, policy)
   const secrets = await reviewSecrets(app, info, pull, base)
   try {
-    return { ...(await planClusters(app, info, pull, base, policy)), policy, brought, secrets }
+    return { ...(await planClusters(app, info, pull, base, policy)), policy, brought: proposed, secrets }
   } catch (error) {
     const unplanned = { ...permanentProblem(error), file: 'clusters', line: 1, column: 1 }
-    return { clusters: [], trees: new Map(), changes: [], toCommit: new Map(), policy, brought, secrets, unplanned }
+    return { clusters: [], trees: new Map(), changes: [], toCommit: new Map(), policy, brought: proposed, secrets, unplanned }
   }
 }
 

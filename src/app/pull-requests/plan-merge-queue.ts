@@ -43,17 +43,17 @@ async function queuedCheck(app: App, info: RepoInfo, commit: string): Promise<Ch
   const planned = await planHead(app, info, head)
   // Slipway cannot commit here and a fork never gets its bundle, so an outdated bundle must not block the queue.
   const check = checkOf(head, withBundles(planned))
-  const seen = `This checks \`${defaultBranch}\` as the merge queue would leave it, including the pull requests ahead in the queue.`
+  const scope = `This checks \`${defaultBranch}\` as the merge queue would leave it, including the pull requests ahead in the queue.`
   if (check.state !== 'success') {
     const remedy = `If the pull request passes on its own, wait for those to merge, then merge \`${defaultBranch}\` into its branch and fix the problem there.`
-    return { ...check, summary: `${seen} ${remedy}\n\n${check.summary}` }
+    return { ...check, summary: `${scope} ${remedy}\n\n${check.summary}` }
   }
-  const stale = planned.clusters.flatMap((entry) =>
+  const outdated = planned.clusters.flatMap((entry) =>
     entry.kind === 'planned' && entry.missing.length > 0 ? [entry.cluster] : [],
   )
-  const later = [
+  const afterMerge = [
     'A plan that does more than the reviewed one needs approval after the merge.',
-    ...(stale.length === 0 ? [] : [`The bundle of ${stale.join(', ')} must be rendered again after the merge.`]),
+    ...(outdated.length === 0 ? [] : [`The bundle of ${outdated.join(', ')} must be rendered again after the merge.`]),
   ]
-  return { ...check, summary: [seen, ...later].join(' ') }
+  return { ...check, summary: [scope, ...afterMerge].join(' ') }
 }

@@ -1,6 +1,7 @@
 import { Problem, type ProblemFields } from '../../core/model/problem.ts'
 import { reportPolicyChange } from '../../core/report/policy.ts'
 import { problemList } from '../../core/report/problem.ts'
+import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { reportSecrets } from '../../core/report/secrets.ts'
 import type { PullRequest, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
@@ -26,7 +27,7 @@ import { planHead, type PlannedHead, withBundles } from './plan-head.ts'
 const OWN_BRANCHES = /^slipway\/(?:bundle|identity|credential)-/
 
 /** Attempts when the head or the document changes during planning. After that, the next webhook or sweep plans it. */
-const TURNS = 5
+const MAX_ATTEMPTS = 5
 
 /**
  * Plans an open pull request, publishes the result as a comment and a check, and commits the bundle to its branch. A
@@ -40,7 +41,7 @@ export async function planPullRequest(
 ): Promise<void> {
   const forge = forgeOf(app, repo)
   let committed: string | undefined
-  for (let turn = 0; turn < TURNS; turn += 1) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const key = keys.pull(repo, number)
     const before = await app.store.get<PullRequestDocument>(key)
     const found = await forge.pull(repo, number)
@@ -63,13 +64,13 @@ export async function planPullRequest(
         if (committed === undefined) continue
         planned = withBundles(planned)
       } catch (error) {
-        planned = { ...planned, uncommitted: refusedCommit(pull, error) }
+        planned = { ...planned, uncommitted: rejectedCommit(pull, error) }
       }
     }
     const head = committed ?? pull.head
-    const made = await documentOf(app, info, { ...pull, head }, planned, before?.value, committed)
+    const built = await buildDocument(app, info, { ...pull, head }, planned, before?.value, committed)
     const { asked } = options
-    const document = asked === undefined ? made : { ...made, check: { ...made.check, asked } }
+    const document = asked === undefined ? built : { ...built, check: { ...built.check, asked } }
     const expiresAt = after(document.plannedAt, RETENTION_MS)
     if ((await app.store.put(key, document, before?.version, { expiresAt })) === undefined) continue
     if (!pull.fork) {
@@ -99,7 +100,7 @@ function commitBundles(app: App, pull: PullRequest, { clusters, toCommit }: Plan
 }
 
 /** Branch rules may reject the app's commit; the plan is still published. Transient errors are rethrown. */
-function refusedCommit(pull: PullRequest, error: unknown): ProblemFields {
+function rejectedCommit(pull: PullRequest, error: unknown): ProblemFields {
   if (!(error instanceof Problem) || !['forge.refused', 'forge.forbidden'].includes(error.code)) throw error
   return {
     code: error.code,
@@ -110,7 +111,7 @@ function refusedCommit(pull: PullRequest, error: unknown): ProblemFields {
   }
 }
 
-async function documentOf(
+async function buildDocument(
   app: App,
   info: RepoInfo,
   pull: PullRequest,
@@ -118,7 +119,7 @@ async function documentOf(
   before: PullRequestDocument | undefined,
   committed: string | undefined,
 ): Promise<PullRequestDocument> {
-  const { clusters, trees, changes, policy, brought, secrets, unplanned, uncommitted } = planned
+  const { clusters, trees, changes, policy, brought: proposed, secrets, unplanned, uncommitted } = planned
   const bundleCommit = committed ?? (before?.head === pull.head ? before.bundleCommit : undefined)
   const reviews: Record<string, Review> = {}
   for (const cluster of clusters) {
@@ -129,7 +130,7 @@ async function documentOf(
     ...(unplanned === undefined ? [] : [`### Nothing was planned\n\n${problemList([unplanned])}\n`]),
     reportSecrets(secrets),
     uncommitted === undefined ? '' : `### The bundle was not committed\n\n${problemList([uncommitted])}\n`,
-    ...(policy.policy && brought?.policy ? [reportPolicyChange(policy.policy, brought.policy)] : []),
+    ...(policy.policy && proposed?.policy ? [reportPolicyChange(policy.policy, proposed.policy, pullRequestPrefix(pull.repo.forge))] : []),
   ].filter((part) => part !== '')
   const comment =
     clusters.length > 0 || first.length > 0 || before?.comment !== undefined
@@ -138,7 +139,7 @@ async function documentOf(
           clusters,
           first: first.join('\n'),
           rules: policy,
-          brought,
+          brought: proposed,
           bundleCommit,
           docsUrl: app.settings.docsUrl,
           limit: forgeOf(app, info).commentLimit,

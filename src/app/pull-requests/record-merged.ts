@@ -13,9 +13,9 @@ export async function recordMerged(app: App, repo: RepoRef, pull: PullRequest): 
   const forge = forgeOf(app, repo)
   const { number, head, fork, baseBranch, baseCommit } = pull
   if (baseBranch !== (await forge.repository(repo)).defaultBranch) return
-  const parted = baseCommit && (await forge.mergeBase(repo, baseCommit, head))
-  const before = parted
-    ? clusterTrees(await forge.listFiles(repo, parted, 'clusters/'))
+  const mergeBase = baseCommit && (await forge.mergeBase(repo, baseCommit, head))
+  const before = mergeBase
+    ? clusterTrees(await forge.listFiles(repo, mergeBase, 'clusters/'))
     : new Map<string, ClusterTree>()
   const trees = clusterTrees(await forge.listFiles(repo, head, 'clusters/'))
   const specs = affectedClusters(before, trees)
@@ -39,7 +39,7 @@ export async function recordMerged(app: App, repo: RepoRef, pull: PullRequest): 
   await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, number),
-    (now) => (now?.head === head ? undefined : { ...now, ...document, jobs: now?.jobs ?? {} }),
+    (current) => (current?.head === head ? undefined : { ...current, ...document, jobs: current?.jobs ?? {} }),
     { expiresAt: after(plannedAt, RETENTION_MS) },
   )
 }

@@ -98,8 +98,8 @@ async function reviewChange(
   for (const file of secret.slice(0, MAX_FILES)) {
     const content = await textOf(app, info, pull.head, file, problems)
     if (content === undefined) continue
-    const placed = after ?? before
-    const config = placed === undefined ? undefined : nearestConfig([placed], file)
+    const effective = after ?? before
+    const config = effective === undefined ? undefined : nearestConfig([effective], file)
     const cluster = CLUSTER.exec(file)?.[1] ?? ''
     const recipients = required.get(cluster)
     try {
@@ -112,22 +112,22 @@ async function reviewChange(
         required: recipients === undefined ? [] : [{ recipients, who: `the cluster ${cluster}` }],
       })
       problems.push(...found)
-      if (found.some(({ code }) => code === 'sops.not-sealed') && hasBlock(content, file)) partly.push(file)
+      if (found.some(({ code }) => code === 'sops.not-sealed') && hasSopsMetadata(content, file)) partly.push(file)
     } catch (error) {
       if (!(error instanceof Problem)) throw error
       problems.push({ ...error.toJSON(), file, line: 1, column: 1 })
     }
   }
-  const plain = await plainSecrets(app, info, pull.head, others, after ?? before)
+  const plain = await findPlaintextSecrets(app, info, pull.head, others, after ?? before)
   return {
     ...plain,
     partly,
     problems: [...problems, ...plain.problems],
-    ...(after === before ? { added: [], removed: [] } : comings(before, after)),
+    ...(after === before ? { added: [], removed: [] } : recipientChanges(before, after)),
   }
 }
 
-function hasBlock(content: string, file: string): boolean {
+function hasSopsMetadata(content: string, file: string): boolean {
   try {
     inspectFile(content, { file, format: formatOf(file) })
     return true
@@ -141,7 +141,7 @@ function hasBlock(content: string, file: string): boolean {
 const MANIFEST = /^clusters\/[^/]+\/(?!cluster\.yaml$|gitops\/).*\.(?:ya?ml|json)$/
 
 /** Finds plaintext Kubernetes Secrets in manifests that no rule covers. Reads at most {@link MAX_FILES} files. */
-async function plainSecrets(
+async function findPlaintextSecrets(
   app: App,
   info: RepoInfo,
   commit: string,
@@ -236,7 +236,7 @@ async function clusterRecipients(
   return found
 }
 
-function comings(
+function recipientChanges(
   before: ConfigFile | undefined,
   after: ConfigFile | undefined,
 ): { readonly added: readonly string[]; readonly removed: readonly string[] } {

@@ -24,7 +24,7 @@ export async function syncPullRequest(
   const { document } = await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, number),
-    (now) => (now && now.state !== pull.state ? { ...now, state: pull.state } : undefined),
+    (current) => (current && current.state !== pull.state ? { ...current, state: pull.state } : undefined),
     { expiresAt: after(await app.store.now(), RETENTION_MS) },
   )
   const open = await app.store.get(keys.openPull(repo, number))

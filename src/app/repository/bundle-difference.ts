@@ -24,19 +24,19 @@ export async function bundleDifference(
   rendered: Bundle,
   seed: Bundle = new Map(),
 ): Promise<BundleDifference> {
-  const folder = `${gitopsDirectory({ name: tree.cluster })}/`
-  const emptyApps = await emptyFolderOf(app, repo, commit, tree, seed)
-  const there = {
+  const directory = `${gitopsDirectory({ name: tree.cluster })}/`
+  const emptyApps = await emptySeedDirectory(app, repo, commit, tree, seed)
+  const exists = {
     apps: emptyApps === undefined,
-    bundle: [...tree.files.keys()].some((path) => path.startsWith(folder)),
+    bundle: [...tree.files.keys()].some((path) => path.startsWith(directory)),
   }
-  const seeded = isSeeded(there) && emptyApps?.startsWith(`clusters/${tree.cluster}/`) === true
-  const wanted: Bundle = new Map([...rendered, ...(seeded ? seed : [])])
+  const seeded = isSeeded(exists) && emptyApps?.startsWith(`clusters/${tree.cluster}/`) === true
+  const desired: Bundle = new Map([...rendered, ...(seeded ? seed : [])])
   const present = new Map<string, string>()
   const unread: string[] = []
   for (const [path, blob] of tree.files) {
-    if (!path.startsWith(folder)) continue
-    const text = wanted.get(path)
+    if (!path.startsWith(directory)) continue
+    const text = desired.get(path)
     if (text !== undefined && (await gitBlobId(text, blob)) === blob) present.set(path, text)
     else if (text === undefined) present.set(path, '')
     else unread.push(path)
@@ -45,16 +45,16 @@ export async function bundleDifference(
     const texts = await forgeOf(app, repo).readFiles(repo, commit, unread)
     for (const path of unread) present.set(path, texts.get(path) ?? '')
   }
-  const changes = bundleChanges(present, wanted)
+  const changes = bundleChanges(present, desired)
   return {
     changes,
-    files: new Map(changes.map(({ path }) => [path, wanted.get(path) ?? null])),
+    files: new Map(changes.map(({ path }) => [path, desired.get(path) ?? null])),
     ...(emptyApps === undefined || seeded ? {} : { emptyApps }),
   }
 }
 
 /** The seed's directory if it is empty. Existing content belongs to the user. */
-async function emptyFolderOf(
+async function emptySeedDirectory(
   app: App,
   repo: RepoRef,
   commit: string,
@@ -63,9 +63,9 @@ async function emptyFolderOf(
 ): Promise<string | undefined> {
   const [first] = seed.keys()
   if (first === undefined) return undefined
-  const folder = first.slice(0, first.lastIndexOf('/'))
-  if ([...tree.files.keys()].some((path) => path.startsWith(`${folder}/`))) return undefined
+  const directory = first.slice(0, first.lastIndexOf('/'))
+  if ([...tree.files.keys()].some((path) => path.startsWith(`${directory}/`))) return undefined
   // The tree covers only the cluster's own directory.
-  const isOwn = folder.startsWith(`clusters/${tree.cluster}/`)
-  return isOwn || (await forgeOf(app, repo).listFiles(repo, commit, folder)).size === 0 ? folder : undefined
+  const isOwn = directory.startsWith(`clusters/${tree.cluster}/`)
+  return isOwn || (await forgeOf(app, repo).listFiles(repo, commit, directory)).size === 0 ? directory : undefined
 }

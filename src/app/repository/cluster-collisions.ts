@@ -51,14 +51,14 @@ async function renamedClusters(
     changed.filter((name) => trees.get(name)?.specBlob !== undefined && other.trees.get(name)?.specBlob === undefined)
   const [added, removed] = [onlyIn(head, base), onlyIn(base, head)]
   if (added.length === 0 || removed.length === 0) return []
-  const fresh = await clusterTexts(app, info, head, added)
+  const newClusters = await clusterTexts(app, info, head, added)
   const old = (await clusterTexts(app, info, base, removed)).filter(({ spec }) => spec?.lifecycle !== 'destroy')
-  return fresh.flatMap((one) =>
+  return newClusters.flatMap((one) =>
     collisions([one], old)
       .slice(0, 1)
-      .map((taken) => ({
-        ...taken,
-        what: `${taken.what}, whose file this ${requestTerm(info)} removes`,
+      .map((collision) => ({
+        ...collision,
+        what: `${collision.what}, whose file this ${requestTerm(info)} removes`,
         remedy: `A cluster cannot be renamed: restore its directory. If none of its machines remain, delete that directory in a separate ${requestTerm(info)} first.`,
       })),
   )
@@ -81,13 +81,13 @@ export async function mergedCollisions(
   const [mine] = await clusterTexts(app, info, merged, [cluster])
   const has = machinesIn(facts)
   if (mine?.spec === undefined || mine.spec.machines.every(({ name }) => has.has(name))) return []
-  const taken = async (where: ClustersAt): Promise<readonly FileProblem[]> => {
+  const collision = async (where: ClustersAt): Promise<readonly FileProblem[]> => {
     const others = [...where.trees.keys()].filter((name) => name !== cluster)
     return collisions([{ ...mine, has }], await clusterTexts(app, info, where, others))
   }
-  const found = await taken(merged)
+  const found = await collision(merged)
   const tip = found.length === 0 ? undefined : await forge.branchHead(info, info.defaultBranch)
-  return tip === undefined || tip === commit ? found : taken(await at(tip))
+  return tip === undefined || tip === commit ? found : collision(await at(tip))
 }
 
 async function clusterTexts(

@@ -14,19 +14,19 @@ const CLUSTER = /^clusters\/([a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)\//
 
 /** Groups a commit's files (path → blob ID) by cluster. */
 export function clusterTrees(files: ReadonlyMap<string, string>): ReadonlyMap<string, ClusterTree> {
-  const folders = new Map<string, Map<string, string>>()
+  const directories = new Map<string, Map<string, string>>()
   for (const [path, blob] of files) {
     const cluster = CLUSTER.exec(path)?.[1]
     if (cluster === undefined) continue
-    const folder = folders.get(cluster) ?? new Map<string, string>()
-    folders.set(cluster, folder.set(path, blob))
+    const directory = directories.get(cluster) ?? new Map<string, string>()
+    directories.set(cluster, directory.set(path, blob))
   }
   return new Map(
-    [...folders]
+    [...directories]
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([cluster, folder]) => {
-        const specBlob = folder.get(clusterFile(cluster))
-        return [cluster, { cluster, files: folder, ...(specBlob === undefined ? {} : { specBlob }) }]
+      .map(([cluster, directory]) => {
+        const specBlob = directory.get(clusterFile(cluster))
+        return [cluster, { cluster, files: directory, ...(specBlob === undefined ? {} : { specBlob }) }]
       }),
   )
 }

@@ -38,12 +38,12 @@ export async function proposedPolicy(
   app: App,
   info: RepoInfo,
   commits: { readonly base: string | undefined; readonly head: string },
-  now: LoadedPolicy,
+  current: LoadedPolicy,
 ): Promise<LoadedPolicy | undefined> {
   const { base, head } = commits
-  const brought = await readPolicy(app, info, head)
-  if (isSame(brought, now)) return undefined
+  const proposed = await readPolicy(app, info, head)
+  if (isSame(proposed, current)) return undefined
   // The difference may come from a later change on the default branch.
-  const parted = base === undefined ? undefined : await forgeOf(app, info).mergeBase(info, base, head)
-  return parted !== undefined && isSame(brought, await readPolicy(app, info, parted)) ? undefined : brought
+  const mergeBase = base === undefined ? undefined : await forgeOf(app, info).mergeBase(info, base, head)
+  return mergeBase !== undefined && isSame(proposed, await readPolicy(app, info, mergeBase)) ? undefined : proposed
 }

@@ -22,11 +22,11 @@ export async function syncBundles(app: App, info: RepoInfo, head: string): Promi
     const tree = trees.get(cluster.cluster)
     // Skip a cluster until its desired state has been synced.
     if (tree?.specBlob === undefined || tree.specBlob !== cluster.wanted?.specBlob || cluster.orphaned) return
-    await followBundle(app, info, head, tree, cluster)
+    await syncBundle(app, info, head, tree, cluster)
   })
 }
 
-async function followBundle(
+async function syncBundle(
   app: App,
   info: RepoInfo,
   head: string,
@@ -34,30 +34,30 @@ async function followBundle(
   before: ClusterDocument,
 ): Promise<void> {
   const address = digest([info.git.sshUrl, info.git.branch])
-  const seen = digest([address, [...tree.files].sort(([a], [b]) => (a < b ? -1 : 1))])
-  const trouble = before.bundleTrouble?.tree === seen ? before.bundleTrouble : undefined
+  const treeDigest = digest([address, [...tree.files].sort(([a], [b]) => (a < b ? -1 : 1))])
+  const failure = before.bundleTrouble?.tree === treeDigest ? before.bundleTrouble : undefined
   const now = await app.store.now()
-  if (before.tree === seen || (trouble !== undefined && !isDue(trouble.notBefore, now))) return
+  if (before.tree === treeDigest || (failure !== undefined && !isDue(failure.notBefore, now))) return
   const key = keys.cluster(info, tree.cluster)
   try {
     // A cluster that predates Slipway's installation is left alone until it changes.
     const isNew = before.tree === undefined && before.wanted?.asked === 0
-    const isThere = isNew || (await openBundlePullRequest(app, info, head, tree))
+    const upToDate = isNew || (await openBundlePullRequest(app, info, head, tree))
     // Until the branch has the new bundle, the old one would point the engine back at the old address.
-    const follows = isThere ? address : (before.follows ?? address)
+    const follows = upToDate ? address : (before.follows ?? address)
     const moved = before.follows !== undefined && before.follows !== follows
-    const asks = moved && (await hasRun(app, before))
+    const needsRun = moved && (await hasRun(app, before))
     const { changed } = await updateDocument<ClusterDocument>(app.store, key, (current) => {
       // A concurrent sync was first.
       if (current?.wanted === undefined || current.tree !== before.tree) return undefined
       if (current.wanted.specBlob !== tree.specBlob) return undefined
       const { bundleTrouble: _, ...rest } = current
-      const { wanted } = current
+      const { wanted: desired } = current
       return {
         ...rest,
-        tree: seen,
+        tree: treeDigest,
         follows,
-        wanted: asks ? { ...wanted, commit: head, asked: wanted.asked + 1 } : wanted,
+        wanted: needsRun ? { ...desired, commit: head, asked: desired.asked + 1 } : desired,
       }
     })
     if (changed && moved) await reconcileCluster(app, info, tree.cluster)
@@ -65,9 +65,9 @@ async function followBundle(
     // The rate limit would hit the next cluster too.
     if (error instanceof Problem && error.code === 'forge.rate-limited') throw error
     app.log.warn('failed to open a bundle pull request', { repo: info.id, cluster: tree.cluster, error })
-    const attempts = (trouble?.attempts ?? 0) + 1
+    const attempts = (failure?.attempts ?? 0) + 1
     const notBefore = after(now, Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** (attempts - 1)))
-    const bundleTrouble = { tree: seen, attempts, notBefore }
+    const bundleTrouble = { tree: treeDigest, attempts, notBefore }
     await updateDocument<ClusterDocument>(app.store, key, (current) =>
       current !== undefined && current.tree === before.tree ? { ...current, bundleTrouble } : undefined,
     )

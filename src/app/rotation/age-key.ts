@@ -29,7 +29,7 @@ export async function requestIdentityRotation(
   repo: RepoRef,
   cluster: string,
   cause: Cause,
-): Promise<'started' | 'in-progress'> {
+): Promise<'started' | 'going-on'> {
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   if (facts?.facts.gitops?.recipient === undefined)
     throw new Problem({
@@ -45,17 +45,17 @@ export async function requestIdentityRotation(
   const { document } = await updateDocument<IdentityRotationDocument>(
     app.store,
     keys.identityRotation(repo, cluster),
-    (now) => {
-      const fresh = { repo, rotation, runner: facts.runner, notBefore: askedAt }
-      return now?.rotation.trouble?.problem.code === 'rotation.other-identity' ? fresh : requestedRotation(now, fresh)
+    (current) => {
+      const requested = { repo, rotation, runner: facts.runner, notBefore: askedAt }
+      return current?.rotation.trouble?.problem.code === 'rotation.other-identity' ? requested : requestedRotation(current, requested)
     },
   )
-  const going = await identityRotationOf(app, repo, cluster)
-  if (going?.rotation.state === 'offered') {
-    const pull = await pullRequestStatus(app, repo, going.rotation.pull)
+  const existing = await identityRotationOf(app, repo, cluster)
+  if (existing?.rotation.state === 'offered') {
+    const pull = await pullRequestStatus(app, repo, existing.rotation.pull)
     if (pull.state === 'closed') await applyIdentityEvent(app, repo, cluster, { kind: 'stale', at: askedAt })
   }
-  return document?.value.rotation.id === id ? 'started' : 'in-progress'
+  return document?.value.rotation.id === id ? 'started' : 'going-on'
 }
 
 export async function identityRotationOf(

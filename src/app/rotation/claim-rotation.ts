@@ -39,14 +39,14 @@ export async function claimRotation(
 
   const until = after(now, ROTATION_LEASE_MS)
   const job = rotationLease(task.id)
-  const taken = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
+  const leased = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
     if (!current || (current.lease !== undefined && current.lease.runner !== runner.id && current.lease.until > now))
       return undefined
     const fence = nextFence(current.fence, Date.parse(now))
     return { ...current, fence, lease: { job, runner: runner.id, fence, until } }
   })
-  const lease = taken.document?.value.lease
-  if (!taken.changed || lease?.job !== job) return undefined
+  const lease = leased.document?.value.lease
+  if (!leased.changed || lease?.job !== job) return undefined
   const order: RotationTaskRequest = {
     repository: repo.id,
     cluster: name,
@@ -72,11 +72,11 @@ function taskOf<R>(
 }
 
 function deployKeyTask(rotation: Rotation): Task | undefined {
-  const move = nextAction(rotation)
-  if (move.by !== 'runner') return undefined
+  const action = nextAction(rotation)
+  if (action.by !== 'runner') return undefined
   return {
     id: rotation.id,
-    act: move.act,
+    act: action.act,
     ...('fresh' in rotation && { fingerprint: rotation.fresh.fingerprint }),
     ...(rotation.state === 'delivered' && { stamp: rotation.stamp }),
   }
@@ -90,11 +90,11 @@ function credentialTask(rotation: CredentialRotation): Task | undefined {
 }
 
 function identityTask(rotation: IdentityRotation): Task | undefined {
-  const move = nextIdentityAction(rotation)
-  if (move.by !== 'runner') return undefined
+  const action = nextIdentityAction(rotation)
+  if (action.by !== 'runner') return undefined
   return {
     id: rotation.id,
-    act: move.act,
+    act: action.act,
     ...('old' in rotation && { old: rotation.old, fresh: rotation.fresh }),
     ...(rotation.state === 'merged' && { commit: rotation.commit }),
   }

@@ -21,7 +21,7 @@ export async function rotateKeys(
   cluster: string,
   login: string,
 ): Promise<string> {
-  return told(cluster, async () => {
+  return replyFor(cluster, async () => {
     await requestRotation(app, repo, cluster, { kind: 'person', login, pull })
     const document = await rotationOf(app, repo, cluster)
     return document ? describeRotation(document.rotation) : 'has no rotation yet.'
@@ -36,7 +36,7 @@ export async function rotateSecrets(
   cluster: string,
   login: string,
 ): Promise<string> {
-  return told(cluster, async () => {
+  return replyFor(cluster, async () => {
     await requestIdentityRotation(app, repo, cluster, { kind: 'person', login, pull })
     const document = await identityRotationOf(app, repo, cluster)
     return document
@@ -54,9 +54,9 @@ export async function rotateComponent(
   component: string,
   login: string,
 ): Promise<string> {
-  return told(cluster, async () => {
-    const asked = await requestCredentialRotation(app, repo, cluster, component, { kind: 'person', login, pull })
-    return asked === 'started'
+  return replyFor(cluster, async () => {
+    const outcome = await requestCredentialRotation(app, repo, cluster, component, { kind: 'person', login, pull })
+    return outcome === 'started'
       ? `Slipway will open a ${requestTerm(repo)} with a new credential for ${inlineCode(component)}.`
       : `the credential of ${inlineCode(component)} is already being rotated.`
   })
@@ -74,7 +74,7 @@ export async function revokeKeys(
   { cluster, confirm }: Extract<Command, { kind: 'revoke' }>,
   login: string,
 ): Promise<string> {
-  return told(cluster, async () => {
+  return replyFor(cluster, async () => {
     const { fingerprint } = await keyInUse(app, repo, cluster)
     const code = shortFingerprint(fingerprint)
     if (confirm === undefined)
@@ -92,7 +92,7 @@ export async function revokeKeys(
   })
 }
 
-async function told(cluster: string, work: () => Promise<string>): Promise<string> {
+async function replyFor(cluster: string, work: () => Promise<string>): Promise<string> {
   try {
     return `${inlineCode(cluster)}: ${await work()}`
   } catch (error) {

@@ -36,7 +36,7 @@ export async function requestCredentialRotation(
   cluster: string,
   component: string,
   cause: Cause,
-): Promise<'started' | 'in-progress'> {
+): Promise<'started' | 'going-on'> {
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   await checkRotatable(app, repo, cluster, facts?.runner ?? '')
   const commit = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.wanted?.commit ?? ''
@@ -55,15 +55,15 @@ export async function requestCredentialRotation(
   const { document } = await updateDocument<CredentialRotationDocument>(
     app.store,
     keys.credentialRotation(repo, cluster, component),
-    (now) => requestedRotation(now, { repo, rotation, runner: facts.runner, notBefore: askedAt }),
+    (current) => requestedRotation(current, { repo, rotation, runner: facts.runner, notBefore: askedAt }),
   )
-  const [going] = (await credentialRotations(app, repo, cluster)).filter((one) => one.rotation.component === component)
+  const [existing] = (await credentialRotations(app, repo, cluster)).filter((one) => one.rotation.component === component)
   if (
-    going?.rotation.state === 'offered' &&
-    (await pullRequestStatus(app, repo, going.rotation.pull)).state === 'closed'
+    existing?.rotation.state === 'offered' &&
+    (await pullRequestStatus(app, repo, existing.rotation.pull)).state === 'closed'
   )
-    await applyCredentialEvent(app, repo, going.rotation, { kind: 'stale', at: askedAt })
-  return document?.value.rotation.id === id ? 'started' : 'in-progress'
+    await applyCredentialEvent(app, repo, existing.rotation, { kind: 'stale', at: askedAt })
+  return document?.value.rotation.id === id ? 'started' : 'going-on'
 }
 
 export async function credentialRotations(
@@ -78,7 +78,7 @@ export async function credentialRotations(
 const isOffered = ({ state }: CredentialRotation): boolean => state === 'offered'
 
 /** Checks whether a rotation's pull request was merged. Idempotent. */
-async function settleCredential(app: App, { repo, rotation, notBefore }: CredentialRotationDocument): Promise<void> {
+async function reconcileCredential(app: App, { repo, rotation, notBefore }: CredentialRotationDocument): Promise<void> {
   if (rotation.state !== 'offered' || isPaused({ notBefore }, await app.store.now())) return
   const pull = await pullRequestStatus(app, repo, rotation.pull)
   const at = await app.store.now()
@@ -101,9 +101,9 @@ export async function reconcileCredentialRotations(
 ) {
   await forEachDocument<CredentialRotationDocument>(app.store, 'credential-rotation/', async (value) => {
     const { rotation, repo } = value
-    if (merged === undefined) await settleCredential(app, value)
+    if (merged === undefined) await reconcileCredential(app, value)
     else if (rotation.state === 'offered' && rotation.pull === merged.pull && repo.id === merged.repo.id)
-      await settleCredential(app, { ...value, notBefore: '' })
+      await reconcileCredential(app, { ...value, notBefore: '' })
   })
 }
 

@@ -20,7 +20,7 @@ export async function recordDeployKey(
   const fingerprint = await sshFingerprint(publicKey)
   const key = await forgeOf(app, repo).registerDeployKey(repo, deployKeyTitle(cluster, fingerprint), publicKey)
   const registeredAt = key.createdAt ?? (await app.store.now())
-  return note(app, repo, cluster, { id: key.id, title: key.title, publicKey, fingerprint, registeredAt })
+  return saveKey(app, repo, cluster, { id: key.id, title: key.title, publicKey, fingerprint, registeredAt })
 }
 
 /** Keys that this app registered for a cluster, newest last. */
@@ -46,8 +46,8 @@ export async function keyTypeMismatch(
 ): Promise<KeyTypeMismatch | undefined> {
   const newest = (await recordedKeys(app, repo, spec.name)).at(-1)
   const present = newest && keyTypeOf(newest.publicKey)
-  const wanted = spec.gitops.keyType ?? DEFAULT_KEY_TYPE
-  return present === undefined || present === wanted ? undefined : { present, wanted }
+  const desired = spec.gitops.keyType ?? DEFAULT_KEY_TYPE
+  return present === undefined || present === desired ? undefined : { present, wanted: desired }
 }
 
 /**
@@ -68,28 +68,28 @@ export async function adoptDeployKey(
     const publicKey = key.publicKey.split(' ').slice(0, 2).join(' ')
     if ((await sshFingerprint(publicKey)) !== fingerprint) continue
     const registeredAt = key.createdAt ?? (await app.store.now())
-    return note(app, repo, cluster, { id: key.id, title: key.title, publicKey, fingerprint, registeredAt })
+    return saveKey(app, repo, cluster, { id: key.id, title: key.title, publicKey, fingerprint, registeredAt })
   }
   return undefined
 }
 
 /** Deletes the record of a key that was removed from the forge. */
 export async function forgetDeployKey(app: App, repo: RepoRef, cluster: string, id: string): Promise<void> {
-  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) =>
-    now?.keys.some((key) => key.id === id) === true
-      ? { ...now, keys: now.keys.filter((key) => key.id !== id) }
+  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (current) =>
+    current?.keys.some((key) => key.id === id) === true
+      ? { ...current, keys: current.keys.filter((key) => key.id !== id) }
       : undefined,
   )
 }
 
-async function note(app: App, repo: RepoRef, cluster: string, key: RecordedKey): Promise<RecordedKey> {
-  let kept = key
-  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (now) => {
-    const known = now?.keys.find(({ id, fingerprint }) => id === key.id && fingerprint === key.fingerprint)
-    kept = known ?? key
+async function saveKey(app: App, repo: RepoRef, cluster: string, key: RecordedKey): Promise<RecordedKey> {
+  let saved = key
+  await updateDocument<DeployKeysDocument>(app.store, keys.deployKeys(repo, cluster), (current) => {
+    const known = current?.keys.find(({ id, fingerprint }) => id === key.id && fingerprint === key.fingerprint)
+    saved = known ?? key
     if (known) return undefined
-    const others = (now?.keys ?? []).filter(({ fingerprint }) => fingerprint !== key.fingerprint)
+    const others = (current?.keys ?? []).filter(({ fingerprint }) => fingerprint !== key.fingerprint)
     return { repo, cluster, keys: [...others, key] }
   })
-  return kept
+  return saved
 }

@@ -23,9 +23,10 @@ import {
 import { applyRotationEvent, isPaused, type RotationKind, recordRotationFailure } from './rotation-document.ts'
 
 /** Upper bound on the transitions that the app performs in one reconciliation. */
-const TURNS = 6
+const MAX_ATTEMPTS = 6
 
-export type RotationRequest = 'started' | 'in-progress' | 'expedited'
+/** Printed by `--json`. `going-on`: a rotation was already in progress; `hurried`: it now removes the old key first. */
+export type RotationRequest = 'started' | 'going-on' | 'hurried'
 
 /**
  * Starts rotating a cluster's deploy key. A rotation in progress continues, and is expedited if the old key is
@@ -41,12 +42,12 @@ export async function requestRotation(
 ): Promise<RotationRequest> {
   const inUse = await keyInUse(app, repo, cluster)
   await checkRotatable(app, repo, cluster, inUse.runner)
-  const going = await rotationOf(app, repo, cluster)
-  if (going && !isFinished(going.rotation) && !isPast(going, inUse, cause)) {
-    if (cause.kind !== 'compromise' || going.rotation.cause.kind === 'compromise') return 'in-progress'
+  const existing = await rotationOf(app, repo, cluster)
+  if (existing && !isFinished(existing.rotation) && !isObsolete(existing, inUse, cause)) {
+    if (cause.kind !== 'compromise' || existing.rotation.cause.kind === 'compromise') return 'going-on'
     await applyDeployKeyEvent(app, repo, cluster, { kind: 'compromised', cause })
     await reconcileRotation(app, repo, cluster)
-    return 'expedited'
+    return 'hurried'
   }
   if (!(await adoptDeployKey(app, repo, cluster, inUse.fingerprint)))
     throw problem(
@@ -57,8 +58,8 @@ export async function requestRotation(
   const old = await recordedKeys(app, repo, cluster)
   const id = app.random.id()
   const askedAt = await app.store.now()
-  const { changed } = await updateDocument<RotationDocument>(app.store, keys.rotation(repo, cluster), (now) =>
-    now && !isFinished(now.rotation) && now.rotation.id !== going?.rotation.id
+  const { changed } = await updateDocument<RotationDocument>(app.store, keys.rotation(repo, cluster), (current) =>
+    current && !isFinished(current.rotation) && current.rotation.id !== existing?.rotation.id
       ? undefined
       : {
           repo,
@@ -67,7 +68,7 @@ export async function requestRotation(
           notBefore: askedAt,
         },
   )
-  if (!changed) return 'in-progress'
+  if (!changed) return 'going-on'
   app.log.info('rotation requested', { cluster, cause: cause.kind })
   await reconcileRotation(app, repo, cluster)
   return 'started'
@@ -77,11 +78,11 @@ export async function requestRotation(
  * True if a rotation cannot satisfy the new request: its keys are on another runner or were lost, or the key in use is
  * not among its old keys and would remain.
  */
-function isPast({ rotation, runner }: RotationDocument, inUse: KeyInUse, cause: Cause): boolean {
+function isObsolete({ rotation, runner }: RotationDocument, inUse: KeyInUse, cause: Cause): boolean {
   const isOld = rotation.old.some(({ fingerprint }) => fingerprint === inUse.fingerprint)
-  const isFresh = freshOf(rotation) === inUse.fingerprint
+  const isNew = newFingerprint(rotation) === inUse.fingerprint
   const lost = rotation.trouble?.problem.code === 'rotation.other-key'
-  return runner !== inUse.runner || lost || (!isOld && (!isFresh || cause.kind === 'compromise'))
+  return runner !== inUse.runner || lost || (!isOld && (!isNew || cause.kind === 'compromise'))
 }
 
 /** The key that a cluster uses, and the runner that stores it. */
@@ -117,8 +118,8 @@ export async function checkRotatable(app: App, repo: RepoRef, cluster: string, r
  */
 export async function keyInUse(app: Pick<App, 'store'>, repo: RepoRef, cluster: string): Promise<KeyInUse> {
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
-  const seen = facts?.facts.gitops?.deployKey
-  if (!facts || seen?.registered !== true)
+  const observed = facts?.facts.gitops?.deployKey
+  if (!facts || observed?.registered !== true)
     throw problem(
       'rotation.no-key',
       `no runner has reported a registered deploy key for ${cluster} yet`,
@@ -127,7 +128,7 @@ export async function keyInUse(app: Pick<App, 'store'>, repo: RepoRef, cluster: 
   const last = await rotationOf(app, repo, cluster)
   return last?.rotation.state === 'done' && last.rotation.at >= facts.receivedAt
     ? { fingerprint: last.rotation.fresh.fingerprint, runner: last.runner }
-    : { fingerprint: seen.fingerprint, runner: facts.runner }
+    : { fingerprint: observed.fingerprint, runner: facts.runner }
 }
 
 /** The newest rotation of a cluster's deploy key. */
@@ -144,13 +145,13 @@ export async function rotationOf(
  * later, with all keys unchanged.
  */
 export async function reconcileRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
-  for (let turn = 0; turn < TURNS; turn += 1) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const document = await rotationOf(app, repo, cluster)
     if (!document) return
-    const move = nextAction(document.rotation)
-    if (move.by !== 'app' || isPaused(document, await app.store.now())) break
+    const action = nextAction(document.rotation)
+    if (action.by !== 'app' || isPaused(document, await app.store.now())) break
     try {
-      const event = move.act === 'register' ? await register(app, document) : await removeOld(app, document)
+      const event = action.act === 'register' ? await register(app, document) : await removeOld(app, document)
       await applyDeployKeyEvent(app, repo, cluster, event)
     } catch (error) {
       if (!(error instanceof Problem)) throw error
@@ -187,7 +188,7 @@ async function register(app: App, { repo, rotation }: RotationDocument): Promise
 async function removeOld(app: App, { repo, rotation }: RotationDocument): Promise<RotationEvent> {
   const { cluster } = rotation
   for (const key of rotation.old) {
-    if (key.fingerprint === freshOf(rotation)) continue
+    if (key.fingerprint === newFingerprint(rotation)) continue
     const other = await clusterSharingKey(app, repo, cluster, key)
     if (other !== undefined)
       throw problem(
@@ -202,7 +203,7 @@ async function removeOld(app: App, { repo, rotation }: RotationDocument): Promis
   return { kind: 'old-removed', at: await app.store.now() }
 }
 
-const freshOf = (rotation: Rotation): string | undefined =>
+const newFingerprint = (rotation: Rotation): string | undefined =>
   'fresh' in rotation ? rotation.fresh.fingerprint : undefined
 
 /** Another cluster in the repository whose facts show the same key. */

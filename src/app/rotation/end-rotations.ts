@@ -15,10 +15,10 @@ export async function endRotations(app: App, repo: RepoRef, cluster: string): Pr
     // A later cluster with the same name must not inherit the age of these credentials.
     keys.credentials(repo, cluster),
   ]
-  for (const key of [...others, ...credentials.map((one) => one.key)]) await forget(app, key)
+  for (const key of [...others, ...credentials.map((one) => one.key)]) await deleteDocument(app, key)
 }
 
-async function forget(app: App, key: string): Promise<void> {
+async function deleteDocument(app: App, key: string): Promise<void> {
   for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
     const stored = await app.store.get(key)
     if (stored === undefined || (await app.store.delete(key, stored.version))) return

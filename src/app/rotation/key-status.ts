@@ -47,7 +47,7 @@ export async function keyStatus(app: Pick<App, 'store'>, repo?: RepoRef): Promis
     const identityRotation = (await app.store.get<IdentityRotationDocument>(keys.identityRotation(at, cluster)))?.value
       .rotation
     const recipient = (await app.store.get<RecipientDocument>(keys.recipient(at, cluster)))?.value
-    const calendar = (await app.store.get<PolicyDocument>(keys.policy(at)))?.value.rotation
+    const schedule = (await app.store.get<PolicyDocument>(keys.policy(at)))?.value.rotation
     const facts = (await app.store.get<FactsDocument>(keys.facts(at, cluster)))?.value.facts
     const credentials = (await app.store.get<CredentialsDocument>(keys.credentials(at, cluster)))?.value.credentials
     const credentialRotations = (
@@ -57,9 +57,9 @@ export async function keyStatus(app: Pick<App, 'store'>, repo?: RepoRef): Promis
       repo: at,
       cluster,
       keys: [
-        ...deployKeyRows(cluster, await recordedKeys(app, at, cluster), rotation, calendar?.deployKeys),
-        ...identityRows(cluster, recipient, identityRotation, calendar?.ageIdentities),
-        ...credentialRows(cluster, credentials ?? [], credentialRotations, calendar?.credentials),
+        ...deployKeyRows(cluster, await recordedKeys(app, at, cluster), rotation, schedule?.deployKeys),
+        ...identityRows(cluster, recipient, identityRotation, schedule?.ageIdentities),
+        ...credentialRows(cluster, credentials ?? [], credentialRotations, schedule?.credentials),
         ...certificateRows(cluster, facts),
       ],
       credentialRotations,
@@ -77,8 +77,8 @@ export async function runnerKeyRows(app: Pick<App, 'store'>, repo?: RepoRef): Pr
     .filter(({ value }) => value.revoked === undefined)
     .map(async ({ value: { name, gitKey, gitKeys, repositories, enrolledAt } }) => {
       const known = gitKeys ?? repositories.map((one) => ({ ...one, publicKey: gitKey, since: enrolledAt }))
-      const asked = known.filter(({ forge, id }) => repo === undefined || (forge === repo.forge && id === repo.id))
-      const distinct = new Map(asked.map(({ publicKey, since }) => [publicKey, since]))
+      const matching = known.filter(({ forge, id }) => repo === undefined || (forge === repo.forge && id === repo.id))
+      const distinct = new Map(matching.map(({ publicKey, since }) => [publicKey, since]))
       return Promise.all([...distinct].map(([publicKey, since]) => runnerKeyRow(name, publicKey, since)))
     })
   return (await Promise.all(rows)).flat()

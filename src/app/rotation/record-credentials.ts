@@ -20,16 +20,16 @@ export async function recordCredentials(
   head: string,
 ): Promise<readonly KnownCredential[]> {
   const key = keys.credentials(info, cluster)
-  const noted = (await app.store.get<CredentialsDocument>(key))?.value
-  if (noted?.head === head) return noted.credentials
-  const seen = await look(app, info, cluster, head)
+  const recorded = (await app.store.get<CredentialsDocument>(key))?.value
+  if (recorded?.head === head) return recorded.credentials
+  const observed = await findCredentials(app, info, cluster, head)
   // An invalid spec says nothing about the cluster's credentials.
-  if (seen === undefined) return noted?.credentials ?? []
+  if (observed === undefined) return recorded?.credentials ?? []
   const since = await app.store.now()
-  const { document } = await updateDocument<CredentialsDocument>(app.store, key, (now) => ({
+  const { document } = await updateDocument<CredentialsDocument>(app.store, key, (current) => ({
     head,
-    credentials: seen.map(
-      (one) => now?.credentials.find(({ component }) => component === one.component) ?? { ...one, since },
+    credentials: observed.map(
+      (one) => current?.credentials.find(({ component }) => component === one.component) ?? { ...one, since },
     ),
   }))
   return document?.value.credentials ?? []
@@ -46,17 +46,17 @@ export async function recordCredentialRotated(
   await updateDocument<CredentialsDocument>(
     app.store,
     keys.credentials(repo, cluster),
-    (now) =>
-      now && {
-        ...now,
-        credentials: now.credentials.map((one) =>
+    (current) =>
+      current && {
+        ...current,
+        credentials: current.credentials.map((one) =>
           one.component === component && one.since < at ? { ...one, since: at } : one,
         ),
       },
   )
 }
 
-async function look(
+async function findCredentials(
   app: App,
   info: RepoInfo,
   cluster: string,

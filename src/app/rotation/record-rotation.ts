@@ -85,7 +85,7 @@ async function recordDeployKey(
     case 'stale':
     case 'applied':
     case 'restarted':
-      throw otherRotation(cluster)
+      throw unexpectedResult(cluster)
     default:
       return result satisfies never
   }
@@ -104,10 +104,10 @@ async function recordIdentity(
       return applyIdentityEvent(app, repo, cluster, { kind: 'delivered', old: result.old, fresh: result.fresh, at })
     case 'sealed': {
       if (rotation.state !== 'delivered') return
-      const { old, fresh } = rotation
+      const { old, fresh: created } = rotation
       try {
         const { commit, files } = result
-        const pull = await openReencryptionPullRequest(app, repo, { id, cluster, old, fresh, commit, files })
+        const pull = await openReencryptionPullRequest(app, repo, { id, cluster, old, fresh: created, commit, files })
         if (pull !== undefined) await applyIdentityEvent(app, repo, cluster, { kind: 'offered', pull, at })
       } catch (error) {
         if (!(error instanceof Problem)) throw error
@@ -130,7 +130,7 @@ async function recordIdentity(
     case 'delivered':
     case 'fetched':
     case 'restarted':
-      throw otherRotation(cluster)
+      throw unexpectedResult(cluster)
     default:
       return result satisfies never
   }
@@ -177,13 +177,13 @@ async function recordCredential(
     case 'nothing-sealed':
     case 'stale':
     case 'applied':
-      throw otherRotation(cluster)
+      throw unexpectedResult(cluster)
     default:
       return result satisfies never
   }
 }
 
-function otherRotation(cluster: string): Problem {
+function unexpectedResult(cluster: string): Problem {
   return new Problem({
     code: 'wire.malformed',
     what: `a rotation report for ${cluster} does not match the requested task`,

@@ -38,17 +38,17 @@ export interface ReencryptedFiles {
 export async function openReencryptionPullRequest(
   app: App,
   repo: RepoRef,
-  sealed: ReencryptedFiles,
+  encrypted: ReencryptedFiles,
 ): Promise<number | undefined> {
-  const { cluster, id, commit, files } = sealed
-  return openSealedPull(app, repo, {
+  const { cluster, id, commit, files } = encrypted
+  return openWithEncryptedFiles(app, repo, {
     cluster,
     branch: `slipway/identity-${cluster}-${shortId(id)}-${commit.slice(0, 8)}`,
     commit,
     files,
     title: `Re-encrypt the secrets of ${cluster} with its new age key`,
-    body: bodyOf(sealed),
-    check: (before) => check(sealed, before),
+    body: bodyOf(encrypted),
+    check: (before) => check(encrypted, before),
   })
 }
 
@@ -61,13 +61,13 @@ export async function openReencryptionPullRequest(
 export async function openCredentialPullRequest(
   app: App,
   repo: RepoRef,
-  sealed: Pick<ReencryptedFiles, 'id' | 'cluster' | 'commit' | 'files'> & { readonly component: string },
+  encrypted: Pick<ReencryptedFiles, 'id' | 'cluster' | 'commit' | 'files'> & { readonly component: string },
 ): Promise<number | undefined> {
-  const { cluster, component, id, commit, files } = sealed
+  const { cluster, component, id, commit, files } = encrypted
   const { spec } = await deriveCluster(app, await forgeOf(app, repo).repository(repo), commit, cluster, undefined)
   const declared = spec === undefined ? [] : credentialsOf(spec, component).map(({ file }) => file)
   const config = (await forgeOf(app, repo).readFiles(repo, commit, ['.sops.yaml'])).get('.sops.yaml')
-  return openSealedPull(app, repo, {
+  return openWithEncryptedFiles(app, repo, {
     cluster,
     branch: `slipway/credential-${cluster}-${component}-${shortId(id)}-${commit.slice(0, 8)}`,
     commit,
@@ -75,21 +75,21 @@ export async function openCredentialPullRequest(
     title: `Rotate the credential of ${component} in ${cluster}`,
     body: `A new credential for \`${component}\`, generated and encrypted on your network. After this is merged and applied, the workloads that use it are restarted and the old value stops working.`,
     check(before) {
-      if (config === undefined) throw wrong('.sops.yaml', 'does not exist')
-      const placed = parseConfigFile('.sops.yaml', config)
+      if (config === undefined) throw invalidFile('.sops.yaml', 'does not exist')
+      const rules = parseConfigFile('.sops.yaml', config)
       for (const [path, text] of Object.entries(files)) {
-        if (!declared.includes(path) || !before.has(path)) throw wrong(path, `holds no credential of ${component}`)
-        const [first] = auditFile(text, { file: path, format: formatOf(path), rule: findRule(placed, path) })
-        if (first !== undefined) throw wrong(path, first.what)
+        if (!declared.includes(path) || !before.has(path)) throw invalidFile(path, `holds no credential of ${component}`)
+        const [first] = auditFile(text, { file: path, format: formatOf(path), rule: findRule(rules, path) })
+        if (first !== undefined) throw invalidFile(path, first.what)
       }
     },
   })
 }
 
-async function openSealedPull(
+async function openWithEncryptedFiles(
   app: App,
   repo: RepoRef,
-  offer: {
+  request: {
     readonly cluster: string
     readonly branch: string
     readonly commit: string
@@ -103,12 +103,12 @@ async function openSealedPull(
     readonly check: (before: ReadonlyMap<string, string>) => void
   },
 ): Promise<number | undefined> {
-  const { branch, commit, files, title, body } = offer
+  const { branch, commit, files, title, body } = request
   const forge = forgeOf(app, repo)
   const info = await forge.repository(repo)
   const head = await forge.branchHead(repo, info.defaultBranch)
   if ((await forge.branchHead(repo, branch)) === undefined && head !== commit) return undefined
-  offer.check(await forge.readFiles(repo, commit, Object.keys(files)))
+  request.check(await forge.readFiles(repo, commit, Object.keys(files)))
   await forge.createBranch(repo, branch, commit).catch(async (error: unknown) => {
     // An interrupted attempt may have created the branch.
     if ((await forge.branchHead(repo, branch)) === undefined) throw error
@@ -116,7 +116,7 @@ async function openSealedPull(
   // `commitFiles` does nothing if an earlier attempt already made the commit.
   const message = `${title}\n\nEncrypted by the runner.`
   // Include the bundle, or the check would fail after a Slipway upgrade that renders it differently.
-  const bundle = await missingBundle(app, info, commit, offer.cluster)
+  const bundle = await missingBundle(app, info, commit, request.cluster)
   await forge.commitFiles(repo, branch, commit, new Map([...bundle, ...Object.entries(files)]), message)
   const pull = await forge.openPull(repo, { branch, base: info.defaultBranch, title, body })
   app.log.info('opened a pull request with encrypted files', {
@@ -130,39 +130,39 @@ async function openSealedPull(
 /** Enough of an ID to make a branch name unique. */
 const shortId = (id: string): string => id.replace(/[^A-Za-z0-9]/g, '').slice(0, 8)
 
-function bodyOf({ cluster, old, fresh, files }: ReencryptedFiles): string {
+function bodyOf({ cluster, old, fresh: newRecipient, files }: ReencryptedFiles): string {
   const count = Object.keys(files).length
   return [
     `The cluster \`${cluster}\` has a new age key in addition to its old one. This change re-encrypts ${count === 1 ? 'its file' : `its ${count} files`} with the new key and new data keys. The secret values are unchanged.`,
-    `- new recipient: \`${fresh}\`\n- old recipient: \`${old}\``,
+    `- new recipient: \`${newRecipient}\`\n- old recipient: \`${old}\``,
     'After this is merged and the GitOps engine has applied it, the old key is deleted. Until then the cluster can decrypt with both.',
     'The old key can still decrypt the Git history. If it leaked, also change the secrets themselves.',
   ].join('\n\n')
 }
 
-function check(sealed: ReencryptedFiles, before: ReadonlyMap<string, string>): void {
-  const { files, old, fresh } = sealed
+function check(encrypted: ReencryptedFiles, before: ReadonlyMap<string, string>): void {
+  const { files, old, fresh: newRecipient } = encrypted
   const configs = Object.entries(files).flatMap(([path, text]) => (CONFIG.test(path) ? [configAt(path, text)] : []))
   for (const [path, text] of Object.entries(files)) {
     const was = before.get(path)
-    if (was === undefined) throw wrong(path, 'is not in the repository')
+    if (was === undefined) throw invalidFile(path, 'is not in the repository')
     if (CONFIG.test(path)) {
-      if (text !== was.replaceAll(old, fresh)) throw wrong(path, 'has changes other than the recipient')
+      if (text !== was.replaceAll(old, newRecipient)) throw invalidFile(path, 'has changes other than the recipient')
       continue
     }
     const options = { file: path, format: formatOf(path) }
     const recipients = inspectFile(was, options).keyGroups.map(({ age }) => age.map(({ recipient }) => recipient))
-    const wanted = recipients.map((group) => replaceRecipient(group, sealed))
-    if (!recipients.flat().includes(old)) throw wrong(path, 'was not encrypted to the old recipient')
+    const expected = recipients.map((group) => replaceRecipient(group, encrypted))
+    if (!recipients.flat().includes(old)) throw invalidFile(path, 'was not encrypted to the old recipient')
     const now = inspectFile(text, options).keyGroups.map(({ age }) => age.map(({ recipient }) => recipient))
-    if (sorted(now) !== sorted(wanted)) throw wrong(path, 'is encrypted to different recipients than before')
+    if (sorted(now) !== sorted(expected)) throw invalidFile(path, 'is encrypted to different recipients than before')
     const config = nearestConfig(configs, path)
     const [first] = auditFile(text, {
       ...options,
       rule: config === undefined ? undefined : findRule(config, path),
-      required: [{ recipients: [fresh], who: `the cluster ${sealed.cluster}` }],
+      required: [{ recipients: [newRecipient], who: `the cluster ${encrypted.cluster}` }],
     })
-    if (first !== undefined) throw wrong(path, first.what)
+    if (first !== undefined) throw invalidFile(path, first.what)
   }
 }
 
@@ -174,7 +174,7 @@ function sorted(groups: readonly (readonly string[])[]): string {
   return JSON.stringify(groups.map((group) => [...group].sort()))
 }
 
-function wrong(path: string, what: string): Problem {
+function invalidFile(path: string, what: string): Problem {
   return new Problem({
     code: 'rotation.files',
     what: `rejected the files that the runner encrypted: ${path} ${what}`,

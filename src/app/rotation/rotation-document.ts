@@ -19,37 +19,37 @@ export function isPaused({ notBefore }: Pick<StoredRotation<unknown>, 'notBefore
 /** One kind of rotation: its store key and its pure transition function. */
 export interface RotationKind<R, E> {
   key(repo: RepoRef, cluster: string): string
-  advance(rotation: R, event: E | Trouble): R
+  advance(rotation: R, event: E | FailureEvent): R
 }
 
-interface Trouble {
+interface FailureEvent {
   readonly kind: 'trouble'
   readonly problem: ProblemFields
   readonly at: Instant
 }
 
-interface Known {
+interface BaseRotation {
   readonly state: string
   readonly cause: Cause
   readonly trouble?: unknown
 }
 
 /** Applies an event to a rotation and publishes the result. */
-export async function applyRotationEvent<R extends Known, E extends { readonly kind: string }>(
+export async function applyRotationEvent<R extends BaseRotation, E extends { readonly kind: string }>(
   app: App,
   kind: RotationKind<R, E>,
   repo: RepoRef,
   cluster: string,
-  event: E | Trouble,
+  event: E | FailureEvent,
 ): Promise<void> {
   const at = await app.store.now()
   const { document, changed } = await updateDocument<StoredRotation<R>>(
     app.store,
     kind.key(repo, cluster),
-    (now) => {
-      if (!now) return undefined
-      const rotation = kind.advance(now.rotation, event)
-      return rotation === now.rotation ? undefined : { ...now, rotation, notBefore: at }
+    (current) => {
+      if (!current) return undefined
+      const rotation = kind.advance(current.rotation, event)
+      return rotation === current.rotation ? undefined : { ...current, rotation, notBefore: at }
     },
     // A rotation in progress never expires. A finished one stays in the key table as long as jobs are retained.
     (next) => (next.rotation.state === 'done' ? { expiresAt: after(at, RETENTION_MS) } : undefined),
@@ -62,7 +62,7 @@ export async function applyRotationEvent<R extends Known, E extends { readonly k
 }
 
 /** Records why a rotation is blocked and delays the next attempt. */
-export async function recordRotationFailure<R extends Known, E extends { readonly kind: string }>(
+export async function recordRotationFailure<R extends BaseRotation, E extends { readonly kind: string }>(
   app: App,
   kind: RotationKind<R, E>,
   repo: RepoRef,
@@ -79,19 +79,19 @@ export async function recordRotationFailure<R extends Known, E extends { readonl
  * rotation in progress moves to the runner that now holds the cluster's keys.
  * @returns `undefined` when nothing changes.
  */
-export function requestedRotation<R extends Known>(
+export function requestedRotation<R extends BaseRotation>(
   now: StoredRotation<R> | undefined,
-  fresh: StoredRotation<R>,
+  requested: StoredRotation<R>,
 ): StoredRotation<R> | undefined {
-  if (now === undefined || now.rotation.state === 'done') return fresh
-  return now.runner === fresh.runner ? undefined : { ...now, runner: fresh.runner, notBefore: fresh.notBefore }
+  if (now === undefined || now.rotation.state === 'done') return requested
+  return now.runner === requested.runner ? undefined : { ...now, runner: requested.runner, notBefore: requested.notBefore }
 }
 
 /**
  * Delays a rotation's next attempt.
  * @param holds - Whether the reason for the pause still applies; another writer may have advanced the rotation.
  */
-export async function pauseRotation<R extends Known, E>(
+export async function pauseRotation<R extends BaseRotation, E>(
   app: App,
   kind: RotationKind<R, E>,
   repo: RepoRef,
@@ -100,7 +100,7 @@ export async function pauseRotation<R extends Known, E>(
   holds: (rotation: R) => boolean,
 ): Promise<void> {
   const at = await app.store.now()
-  await updateDocument<StoredRotation<R>>(app.store, kind.key(repo, cluster), (now) =>
-    now && now.rotation.state !== 'done' && holds(now.rotation) ? { ...now, notBefore: after(at, ms) } : undefined,
+  await updateDocument<StoredRotation<R>>(app.store, kind.key(repo, cluster), (current) =>
+    current && current.rotation.state !== 'done' && holds(current.rotation) ? { ...current, notBefore: after(at, ms) } : undefined,
   )
 }

@@ -24,15 +24,15 @@ export async function startScheduledRotations(app: App, info: RepoInfo, head: st
   if (!policy) return
   const { rotation } = policy
   const repo = { forge: info.forge, id: info.id }
-  await updateDocument<PolicyDocument>(app.store, keys.policy(repo), (now) =>
-    JSON.stringify(now?.rotation) === JSON.stringify(rotation) ? undefined : { repo, rotation },
+  await updateDocument<PolicyDocument>(app.store, keys.policy(repo), (current) =>
+    JSON.stringify(current?.rotation) === JSON.stringify(rotation) ? undefined : { repo, rotation },
   )
   const now = await app.store.now()
   await forEachDocument<ClusterDocument>(app.store, keys.clusters(repo), async (value) => {
     const { cluster } = value
     if (value.orphaned || value.wanted === undefined) return
-    await identityByCalendar(app, repo, cluster, rotation.ageIdentities)
-    await credentialsByCalendar(app, info, cluster, head, rotation.credentials)
+    await rotateAgeKeyIfDue(app, repo, cluster, rotation.ageIdentities)
+    await rotateCredentialsIfDue(app, info, cluster, head, rotation.credentials)
     try {
       const key = await adoptDeployKey(app, repo, cluster, (await keyInUse(app, repo, cluster)).fingerprint)
       const every = rotation.deployKeys
@@ -48,7 +48,7 @@ export async function startScheduledRotations(app: App, info: RepoInfo, head: st
 }
 
 /** Records when a cluster's age recipient was first observed, and starts a rotation when it is due. */
-async function identityByCalendar(app: App, repo: RepoRef, cluster: string, every: string | undefined): Promise<void> {
+async function rotateAgeKeyIfDue(app: App, repo: RepoRef, cluster: string, every: string | undefined): Promise<void> {
   const recipient = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value.facts.gitops?.recipient
   if (recipient === undefined) return
   const now = await app.store.now()
@@ -57,8 +57,8 @@ async function identityByCalendar(app: App, repo: RepoRef, cluster: string, ever
   )
   if (every === undefined || document === undefined || dueAt(document.value.since, every) > now) return
   // A rotation in progress may wait for a pull request that users closed. Only a user can request a new one.
-  const going = await identityRotationOf(app, repo, cluster)
-  if (going !== undefined && going.rotation.state !== 'done') return
+  const existing = await identityRotationOf(app, repo, cluster)
+  if (existing !== undefined && existing.rotation.state !== 'done') return
   try {
     await requestIdentityRotation(app, repo, cluster, { kind: 'calendar', every })
   } catch (error) {
@@ -68,7 +68,7 @@ async function identityByCalendar(app: App, repo: RepoRef, cluster: string, ever
 }
 
 /** Records a cluster's credentials and starts rotating the generated ones that are due. */
-async function credentialsByCalendar(
+async function rotateCredentialsIfDue(
   app: App,
   info: RepoInfo,
   cluster: string,
@@ -82,8 +82,8 @@ async function credentialsByCalendar(
   const rotations = (await credentialRotations(app, repo, cluster)).map(({ rotation }) => rotation)
   for (const { component, givenByPerson, since } of known) {
     const last = rotations.find((rotation) => rotation.component === component)
-    const going = last !== undefined && last.state !== 'done'
-    if (givenByPerson || going || dueAt(credentialSince(since, last), every) > now) continue
+    const existing = last !== undefined && last.state !== 'done'
+    if (givenByPerson || existing || dueAt(credentialSince(since, last), every) > now) continue
     try {
       await requestCredentialRotation(app, repo, cluster, component, { kind: 'calendar', every })
     } catch (error) {

@@ -13,7 +13,7 @@ import { isPublicKey } from '../../secrets/signing.ts'
 export const TOKEN_MS = 3_600_000
 
 /** Token prefix, by which logs redact it. */
-const TOKEN_MARK = 'slw_'
+const TOKEN_PREFIX = 'slw_'
 
 /**
  * Creates a one-time token that enrols a runner for these repositories. Only its hash is stored.
@@ -41,7 +41,7 @@ export async function createToken(
     })
   const createdAt = await app.store.now()
   const expiresAt = after(createdAt, TOKEN_MS)
-  const token = `${TOKEN_MARK}${app.random.id()}`
+  const token = `${TOKEN_PREFIX}${app.random.id()}`
   const document: TokenDocument = { repositories: repositories.map(({ forge, id }) => ({ forge, id })), createdAt }
   await app.store.put(keys.token(sha256Hex(token)), document, undefined, { expiresAt })
   return { token, expiresAt }
@@ -57,17 +57,17 @@ export async function enrollRunner(app: App, token: string, request: EnrollReque
   checkGitKey(request.gitKey)
   const stored = await app.store.get<TokenDocument>(keys.token(hash))
   const used = stored?.value.usedBy
-  if (!stored || (used !== undefined && used !== request.signingKey)) throw tokenRefused()
+  if (!stored || (used !== undefined && used !== request.signingKey)) throw tokenRejected()
   const expiresAt = after(stored.value.createdAt, TOKEN_MS)
   if (used === undefined) {
     const taken: TokenDocument = { ...stored.value, usedBy: request.signingKey }
     if ((await app.store.put(keys.token(hash), taken, stored.version, { expiresAt })) === undefined)
-      throw tokenRefused()
+      throw tokenRejected()
   }
 
   const { repositories } = stored.value
   const now = await app.store.now()
-  needFree((await app.store.get<RunnerDocument>(keys.runner(request.name)))?.value, request)
+  assertNameAvailable((await app.store.get<RunnerDocument>(keys.runner(request.name)))?.value, request)
   const offers: RepositoryOffer[] = []
   for (const repo of repositories) {
     const forge = forgeOf(app, repo)
@@ -83,10 +83,10 @@ export async function enrollRunner(app: App, token: string, request: EnrollReque
   }
   // Written last, so that nothing relies on a key that the forge rejected.
   const { document } = await updateDocument<RunnerDocument>(app.store, keys.runner(request.name), (known) => {
-    needFree(known, request)
+    assertNameAvailable(known, request)
     const others = known?.revoked === undefined ? (known?.repositories ?? []) : []
     const before = known?.revoked === undefined ? (known?.gitKeys ?? []) : []
-    const isOffered = (old: RepoRef): boolean =>
+    const isEnrolling = (old: RepoRef): boolean =>
       repositories.some(({ forge, id }) => forge === old.forge && id === old.id)
     // A retry after a lost response has the same key.
     const since = before.find(({ publicKey }) => publicKey === request.gitKey)?.since ?? now
@@ -95,9 +95,9 @@ export async function enrollRunner(app: App, token: string, request: EnrollReque
       name: request.name,
       signingKey: request.signingKey,
       gitKey: request.gitKey,
-      repositories: [...others.filter((old) => !isOffered(old)), ...repositories],
+      repositories: [...others.filter((old) => !isEnrolling(old)), ...repositories],
       gitKeys: [
-        ...before.filter((old) => !isOffered(old)),
+        ...before.filter((old) => !isEnrolling(old)),
         ...repositories.map((repo) => ({ ...repo, publicKey: request.gitKey, since })),
       ],
       enrolledAt: now,
@@ -134,7 +134,7 @@ function checkGitKey(key: string): void {
   })
 }
 
-function tokenRefused(): Problem {
+function tokenRejected(): Problem {
   return new Problem({
     code: 'token.refused',
     what: 'this enrolment token is unknown, older than an hour, or was used by another runner',
@@ -144,7 +144,7 @@ function tokenRefused(): Problem {
 }
 
 /** @throws Problem `runner.name-taken` if another runner has the name */
-function needFree(known: RunnerDocument | undefined, { name, signingKey }: EnrollRequest): void {
+function assertNameAvailable(known: RunnerDocument | undefined, { name, signingKey }: EnrollRequest): void {
   if (known === undefined || known.revoked !== undefined || known.signingKey === signingKey) return
   throw new Problem({
     code: 'runner.name-taken',

@@ -43,19 +43,19 @@ export async function recordEvents(
   const key = keys.job(id)
   const stored = (await app.store.get<JobDocument>(key))?.value
   // Job IDs appear in links on pull requests, so knowing one proves nothing.
-  if (!stored || stored.fence !== request.fence || stored.runner !== runner) return lost(0)
+  if (!stored || stored.fence !== request.fence || stored.runner !== runner) return leaseLost(0)
   const { job } = stored
   if (job.state !== 'running') {
-    const answer = over(job, request)
+    const response = finishedResponse(job, request)
     // The last output may arrive after the final event.
-    const log = await keepOutput(app, stored, request)
+    const log = await storeOutput(app, stored, request)
     if (log !== stored.log) {
       const expiresAt = after(await app.store.now(), RETENTION_MS)
       await updateDocument<JobDocument>(app.store, key, (current) => current && { ...current, log }, { expiresAt })
     }
     // The response to the final report was lost, so its effects may be incomplete.
-    if (answer.lease === 'held') await finishJob(app, stored, cleanEvents(request))
-    return answer
+    if (response.lease === 'held') await finishJob(app, stored, redactedEvents(request))
+    return response
   }
   const { repo } = stored
   const { cluster } = job.order
@@ -67,27 +67,27 @@ export async function recordEvents(
       ? { ...current, lease: { ...current.lease, until } }
       : undefined,
   )
-  if (!lease.changed) return lost(job.progress.lastSeq)
+  if (!lease.changed) return leaseLost(job.progress.lastSeq)
 
-  const log = await keepOutput(app, stored, request)
-  const events = cleanEvents(request)
-  const fresh = events.filter((event) => event.seq > job.progress.lastSeq)
+  const log = await storeOutput(app, stored, request)
+  const events = redactedEvents(request)
+  const unseen = events.filter((event) => event.seq > job.progress.lastSeq)
   const { document } = await updateDocument<JobDocument>(
     app.store,
     key,
     (current) => {
       if (!current || current.fence !== request.fence || current.job.state !== 'running') return undefined
       const running: Running = { ...current.job, leaseUntil: until }
-      const next = events.reduce(follow, running as Job)
+      const next = events.reduce(applyEvent, running as Job)
       const since = next.state === 'running' ? current.since : now
       return { ...current, log, job: next, since }
     },
     { expiresAt: after(now, RETENTION_MS) },
   )
   const next = document?.value
-  if (!next || next.fence !== request.fence) return lost(job.progress.lastSeq)
+  if (!next || next.fence !== request.fence) return leaseLost(job.progress.lastSeq)
   if (next.job.state === 'running') {
-    if (fresh.length > 0) for (const subject of subjectsOf(next)) await schedulePublish(app, subject)
+    if (unseen.length > 0) for (const subject of subjectsOf(next)) await schedulePublish(app, subject)
     return {
       lease: 'held',
       leaseUntil: until,
@@ -96,7 +96,7 @@ export async function recordEvents(
     }
   }
   await finishJob(app, next, events)
-  return over(next.job, request)
+  return finishedResponse(next.job, request)
 }
 
 /** The effects of a finished run. Each is idempotent, and the sweep completes them after a crash. */
@@ -123,7 +123,7 @@ function subjectsOf({ job, repo }: JobDocument): readonly Subject[] {
 }
 
 /** Sorts events and redacts their free text. Step IDs stay intact because progress is keyed by them. */
-function cleanEvents({ events }: EventsRequest): readonly RunEvent[] {
+function redactedEvents({ events }: EventsRequest): readonly RunEvent[] {
   // The wire and core types differ only in absent versus `undefined` fields, which JSON does not distinguish.
   const clean = (events as readonly RunEvent[]).map((event): RunEvent => {
     switch (event.kind) {
@@ -146,7 +146,7 @@ function cleanEvents({ events }: EventsRequest): readonly RunEvent[] {
 }
 
 /** Applies one run event to a job. */
-function follow(job: Job, event: RunEvent): Job {
+function applyEvent(job: Job, event: RunEvent): Job {
   if (job.state === 'stopped' && event.kind === 'finished' && event.seq > job.progress.lastSeq) {
     // A `refused` event carries the reason and is followed by `finished`.
     return { ...job, progress: { ...job.progress, lastSeq: event.seq } }
@@ -164,13 +164,13 @@ function follow(job: Job, event: RunEvent): Job {
     case 'cancelled':
       return { order, state: 'cancelled', by: 'request', progress }
     case 'stopped':
-      return { order, state: 'stopped', problem: progress.failed[0]?.problem ?? stoppedWithoutWord, progress }
+      return { order, state: 'stopped', problem: progress.failed[0]?.problem ?? STOPPED_WITHOUT_REASON, progress }
     default:
       return event satisfies never
   }
 }
 
-const stoppedWithoutWord: ProblemFields = {
+const STOPPED_WITHOUT_REASON: ProblemFields = {
   code: 'run.stopped',
   what: 'the run stopped before all steps were done',
   remedy: 'Check the run\'s output, then comment "/slipway apply" to resume.',
@@ -182,7 +182,7 @@ const stoppedWithoutWord: ProblemFields = {
  * are the most useful. A chunk that was written but not counted is overwritten when it is resent.
  * @returns The job's updated log counters.
  */
-async function keepOutput(app: App, { job, log }: JobDocument, request: EventsRequest): Promise<JobDocument['log']> {
+async function storeOutput(app: App, { job, log }: JobDocument, request: EventsRequest): Promise<JobDocument['log']> {
   if (!request.log) return log
   const key = (chunk: number): string => `${keys.logs(job.order.id)}${String(chunk).padStart(8, '0')}`
   const text = redact(request.log)
@@ -205,12 +205,12 @@ async function keepOutput(app: App, { job, log }: JobDocument, request: EventsRe
   return { chunks, characters, dropped, droppedChunks }
 }
 
-function lost(acknowledged: number): EventsResponse {
+function leaseLost(acknowledged: number): EventsResponse {
   return { lease: 'lost', cancel: false, acknowledged }
 }
 
 /** The response for a finished job. Its final report may be resent after a lost response; newer events are too late. */
-function over(job: Job, request: EventsRequest): EventsResponse {
+function finishedResponse(job: Job, request: EventsRequest): EventsResponse {
   const lastSeq = 'progress' in job ? job.progress.lastSeq : 0
   const repeated = request.events.length > 0 && request.events.every((event) => event.seq <= lastSeq)
   return { lease: repeated ? 'held' : 'lost', cancel: job.state === 'cancelled', acknowledged: lastSeq }

@@ -29,13 +29,13 @@ export async function registerDeployKey(
 
 /**
  * Asserts that the runner holds the cluster's lease, and returns its running job.
- * @param doing - The operation, for the error message.
+ * @param operation - The operation, for the error message.
  */
 export async function assertLease(
   app: App,
   runner: RunnerDocument,
   request: { readonly job: string; readonly fence: number; readonly cluster: string },
-  doing: string,
+  operation: string,
 ): Promise<JobDocument> {
   const job = (await app.store.get<JobDocument>(keys.job(request.job)))?.value
   const cluster = job && (await app.store.get<ClusterDocument>(keys.cluster(job.repo, request.cluster)))?.value
@@ -49,7 +49,7 @@ export async function assertLease(
   if (job && holds) return job
   throw new Problem({
     code: 'run.lease-lost',
-    what: `${doing} a deploy key for ${request.cluster}: runner "${runner.id}" does not hold its lease`,
+    what: `${operation} a deploy key for ${request.cluster}: runner "${runner.id}" does not hold its lease`,
     retry: 'never',
   })
 }

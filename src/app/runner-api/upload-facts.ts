@@ -34,12 +34,12 @@ export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
 export async function uploadFacts(app: App, runner: RunnerDocument, repository: string, facts: Facts): Promise<void> {
   const repo = repositoryOf(runner, repository)
   const changed = await storeFacts(app, repo, runner.id, facts)
-  if (changed || (await isAwaited(app, repo, facts.cluster)))
+  if (changed || (await isRefreshPending(app, repo, facts.cluster)))
     app.defer('plan with new facts', () => planWithNewFacts(app, repo, facts.cluster))
 }
 
 /** True if a user requested a refresh, which must complete even if the facts are unchanged. */
-async function isAwaited(app: App, repo: RepoRef, cluster: string): Promise<boolean> {
+async function isRefreshPending(app: App, repo: RepoRef, cluster: string): Promise<boolean> {
   const job = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.job
   const state = job === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(job)))?.value.job
   return state?.state === 'waiting' && state.why.code === AWAITING_FACTS.code
@@ -52,26 +52,26 @@ async function isAwaited(app: App, repo: RepoRef, cluster: string): Promise<bool
 export async function storeFacts(app: App, repo: RepoRef, runner: string, facts: Facts): Promise<boolean> {
   const receivedAt = await app.store.now()
   const hash = digest(facts)
-  const clean = withCleanStatus(facts)
+  const redacted = withRedactedStatus(facts)
   let changed = false
   await updateDocument<FactsDocument>(app.store, keys.facts(repo, facts.cluster), (known) => {
     // A slow upload must not replace a newer one from the same runner, unless that one is dated in the future.
-    const sane = known !== undefined && Date.parse(known.facts.takenAt) <= Date.parse(receivedAt) + CLOCK_SKEW_MS
-    if (sane && known.runner === runner && known.facts.takenAt > facts.takenAt) return undefined
-    changed = !known || known.runner !== runner || content(known.facts) !== content(clean)
-    return { facts: clean, hash, runner, receivedAt }
+    const plausible = known !== undefined && Date.parse(known.facts.takenAt) <= Date.parse(receivedAt) + CLOCK_SKEW_MS
+    if (plausible && known.runner === runner && known.facts.takenAt > facts.takenAt) return undefined
+    changed = !known || known.runner !== runner || contentDigest(known.facts) !== contentDigest(redacted)
+    return { facts: redacted, hash, runner, receivedAt }
   })
   return changed
 }
 
 /** The schema allow-lists the facts. Their only free text is the GitOps engine's status message. */
-function withCleanStatus(facts: Facts): Facts {
+function withRedactedStatus(facts: Facts): Facts {
   const { gitops } = facts
   if (gitops?.status?.message === undefined) return facts
   return { ...facts, gitops: { ...gitops, status: { ...gitops.status, message: redact(gitops.status.message) } } }
 }
 
-function content(facts: Facts): string {
+function contentDigest(facts: Facts): string {
   return digest({ ...facts, takenAt: '' })
 }
 

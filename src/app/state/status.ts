@@ -25,7 +25,7 @@ export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly C
   await forEachDocument<ClusterDocument>(app.store, 'cluster/', async (value) => {
     const job = value.job === undefined ? undefined : await app.store.get<JobDocument>(keys.job(value.job))
     const facts = (await app.store.get<FactsDocument>(keys.facts(value.repo, value.cluster)))?.value
-    const silent = job?.value.job.state === 'running' ? offlineSince(job.value.job, now) : undefined
+    const offline = job?.value.job.state === 'running' ? offlineSince(job.value.job, now) : undefined
     found.push({
       repo: value.repo,
       cluster: value.cluster,
@@ -33,7 +33,7 @@ export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly C
       ...(value.wanted === undefined ? {} : { commit: value.wanted.commit }),
       ...(value.wanted?.pull === undefined ? {} : { pull: value.wanted.pull }),
       ...(job === undefined ? {} : { job: job.value.job }),
-      ...(silent === undefined ? {} : { silentSince: silent }),
+      ...(offline === undefined ? {} : { silentSince: offline }),
       ...(facts && { facts: { takenAt: facts.facts.takenAt, runner: facts.runner, hash: facts.hash } }),
     })
   })

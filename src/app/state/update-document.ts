@@ -6,7 +6,7 @@ import { isInvalidDocument } from './validated-store.ts'
 const ATTEMPTS = 30
 
 /** Without `expiresAt`, the document never expires. */
-interface Kept {
+interface Expiry {
   readonly expiresAt?: string
 }
 
@@ -19,15 +19,15 @@ interface Kept {
 export async function updateDocument<T>(
   store: Store,
   key: string,
-  change: (now: T | undefined) => T | undefined,
-  options?: Kept | ((next: T) => Kept | undefined),
+  change: (current: T | undefined) => T | undefined,
+  options?: Expiry | ((next: T) => Expiry | undefined),
 ): Promise<{ readonly document: Stored<T> | undefined; readonly changed: boolean }> {
   for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
-    const now = await store.get<T>(key)
-    const value = change(now?.value)
-    if (value === undefined) return { document: now, changed: false }
-    const kept = typeof options === 'function' ? options(value) : options
-    const version = await store.put(key, value, now?.version, kept)
+    const current = await store.get<T>(key)
+    const value = change(current?.value)
+    if (value === undefined) return { document: current, changed: false }
+    const expiry = typeof options === 'function' ? options(value) : options
+    const version = await store.put(key, value, current?.version, expiry)
     if (version !== undefined) return { document: { key, value, version }, changed: true }
   }
   throw new Problem({

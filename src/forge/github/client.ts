@@ -40,7 +40,7 @@ export interface GithubClient {
   /** Login under which the app comments, `name[bot]`. */
   botLogin(): Promise<string>
   /** Runs a request and converts its failure to a Problem that names the operation. */
-  ask<T>(doing: string, request: () => Promise<T>): Promise<T>
+  ask<T>(operation: string, request: () => Promise<T>): Promise<T>
 }
 
 /** Version 2026-03-10 drops `merge_commit_sha` from pull requests, and GitHub moves its default version forward. */
@@ -114,12 +114,12 @@ export function githubClient(config: GithubConfig): GithubClient {
           bot = undefined
           throw error
         })),
-    async ask(doing, request) {
+    async ask(operation, request) {
       try {
         return await request()
       } catch (error) {
         if (error instanceof Problem) throw error
-        throw forgeProblem('GitHub', doing, failureOf(error), error)
+        throw forgeProblem('GitHub', operation, failureOf(error), error)
       }
     },
   }

@@ -70,8 +70,8 @@ export function githubKeys(client: GithubClient): ForgeKeys {
           if (isProblem(error, 'forge.refused') && /Deploy keys are disabled/i.test((error as Problem).what))
             throw deployKeysDisabled(owner, name, error)
           if (isProblem(error, 'forge.refused') && /already in use/.test((error as Problem).what)) {
-            const there = await find()
-            if (there !== undefined) return there
+            const existing = await find()
+            if (existing !== undefined) return existing
             throw new Problem(
               {
                 code: 'forge.deploy-key-elsewhere',

@@ -30,10 +30,10 @@ interface CheckRun {
 export function githubPublisher(client: GithubClient): ForgePublisher {
   const reader = githubReader(client)
   /** Cached comment IDs, which save a listing. Each is verified before use. */
-  const hints = new Map<string, number>()
-  const named = async <T>(repo: RepoRef, doing: string, request: (named: Named) => Promise<T>): Promise<T> => {
+  const commentIds = new Map<string, number>()
+  const named = async <T>(repo: RepoRef, operation: string, request: (named: Named) => Promise<T>): Promise<T> => {
     const at = await client.named(repo)
-    return client.ask(`${doing} of ${at.owner}/${at.repo}`, () => request(at))
+    return client.ask(`${operation} of ${at.owner}/${at.repo}`, () => request(at))
   }
 
   async function findComment(
@@ -46,23 +46,23 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
       readonly user: { readonly login: string } | null
       readonly body?: string | undefined | null
     }): boolean => comment.user?.login === bot && hasMarker(topic, comment.body ?? '')
-    const hint = hints.get(`${repo.id}/${number}/${topic}`)
-    if (hint !== undefined) {
+    const cachedId = commentIds.get(`${repo.id}/${number}/${topic}`)
+    if (cachedId !== undefined) {
       const { data } = await named(repo, 'reading a comment', ({ octokit, owner, repo: name }) =>
-        octokit.rest.issues.getComment({ owner, repo: name, comment_id: hint }),
+        octokit.rest.issues.getComment({ owner, repo: name, comment_id: cachedId }),
       ).catch((error: unknown) => {
         if (isProblem(error, 'forge.not-found')) return { data: undefined }
         throw error
       })
       if (data !== undefined && ours(data)) return { id: data.id, body: data.body ?? '', url: data.html_url }
-      hints.delete(`${repo.id}/${number}/${topic}`)
+      commentIds.delete(`${repo.id}/${number}/${topic}`)
     }
     const comments = await named(repo, 'listing comments', ({ octokit, owner, repo: name }) =>
       octokit.paginate(octokit.rest.issues.listComments, { owner, repo: name, issue_number: number, per_page: 100 }),
     )
     const found = comments.find(ours)
     if (found === undefined) return undefined
-    hints.set(`${repo.id}/${number}/${topic}`, found.id)
+    commentIds.set(`${repo.id}/${number}/${topic}`, found.id)
     return { id: found.id, body: found.body ?? '', url: found.html_url }
   }
 
@@ -76,7 +76,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
           const { data } = await named(repo, 'writing a comment', ({ octokit, owner, repo: name }) =>
             octokit.rest.issues.createComment({ owner, repo: name, issue_number: number, body }),
           )
-          hints.set(`${repo.id}/${number}/${topic}`, data.id)
+          commentIds.set(`${repo.id}/${number}/${topic}`, data.id)
           return { id: data.id, body, url: data.html_url }
         },
       )
@@ -119,7 +119,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         external_id: id,
         ...(check.detailsUrl === undefined ? {} : { details_url: check.detailsUrl }),
       }
-      const begun = `${id}/begun`
+      const partialId = `${id}/begun`
       const latest = async (): Promise<CheckRun | undefined> => {
         const { data } = await named(repo, 'listing checks', ({ octokit, owner, repo: name }) =>
           octokit.rest.checks.listForRef({
@@ -138,16 +138,16 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
       const current = await reading(latest)
       if (current?.external_id === id) return
       // Annotations can only be appended. Reuse a run only if it is unfinished and has no other annotations.
-      const goesOn = (run: CheckRun | undefined): run is CheckRun =>
+      const isReusable = (run: CheckRun | undefined): run is CheckRun =>
         run !== undefined &&
         run.status !== 'completed' &&
-        (run.external_id === begun || run.output.annotations_count === 0)
-      const target = goesOn(current)
+        (run.external_id === partialId || run.output.annotations_count === 0)
+      const target = isReusable(current)
         ? current
         : await ensured(
             async () => {
               const now = await reading(latest)
-              return now?.external_id === begun ? now : undefined
+              return now?.external_id === partialId ? now : undefined
             },
             async (): Promise<CheckRun> => {
               const { data } = await named(repo, 'creating a check', ({ octokit, owner, repo: name }) =>
@@ -157,7 +157,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
                   name: check.name,
                   head_sha: check.commit,
                   status: 'in_progress',
-                  external_id: begun,
+                  external_id: partialId,
                   output: { title: output.title, summary: output.summary },
                 }),
               )
@@ -173,7 +173,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
             owner,
             repo: name,
             check_run_id: target.id,
-            ...(last ? fields : { external_id: begun }),
+            ...(last ? fields : { external_id: partialId }),
             output: {
               ...output,
               annotations: unsent.slice(i * ANNOTATIONS_PER_REQUEST, (i + 1) * ANNOTATIONS_PER_REQUEST),

@@ -12,7 +12,7 @@ const PARALLEL_READS = 4
 /** Largest text file that is read. */
 const MAX_FILE_BYTES = 1024 * 1024
 /** Cache size for trees and blobs, which are small and immutable. */
-const REMEMBERED = 500
+const CACHE_SIZE = 500
 
 /** GitHub truncates a comparison at this many files without saying so. */
 const COMPARED_FILES = 300
@@ -33,14 +33,14 @@ interface TreeEntry {
 }
 
 export function githubReader(client: GithubClient): ForgeReader {
-  const trees = new LimitedCache<readonly TreeEntry[]>(REMEMBERED)
-  const blobs = new LimitedCache<string>(REMEMBERED)
-  const comparisons = new LimitedCache<Comparison | undefined>(REMEMBERED)
+  const trees = new LimitedCache<readonly TreeEntry[]>(CACHE_SIZE)
+  const blobs = new LimitedCache<string>(CACHE_SIZE)
+  const comparisons = new LimitedCache<Comparison | undefined>(CACHE_SIZE)
   let knownHosts: Promise<readonly string[]> | undefined
 
-  const read = async <T>(repo: RepoRef, doing: string, request: (named: Named) => Promise<T>): Promise<T> => {
+  const read = async <T>(repo: RepoRef, operation: string, request: (named: Named) => Promise<T>): Promise<T> => {
     const named = await client.named(repo)
-    return reading(() => client.ask(`${doing} of ${named.owner}/${named.repo}`, () => request(named)))
+    return reading(() => client.ask(`${operation} of ${named.owner}/${named.repo}`, () => request(named)))
   }
   const tree = (repo: RepoRef, sha: string, recursive: boolean): Promise<readonly TreeEntry[]> =>
     trees.get(`${sha}/${recursive}`, async () => {
@@ -78,8 +78,8 @@ export function githubReader(client: GithubClient): ForgeReader {
         )
         const files = data.files ?? []
         const changed = files.filter(({ status }) => status !== 'removed').map(({ filename }) => filename)
-        const parted = data.merge_base_commit.sha
-        return files.length >= COMPARED_FILES ? { parted } : { parted, changed: changed.sort() }
+        const mergeBase = data.merge_base_commit.sha
+        return files.length >= COMPARED_FILES ? { parted: mergeBase } : { parted: mergeBase, changed: changed.sort() }
       } catch (error) {
         if (isProblem(error, 'forge.not-found')) return undefined
         throw error
@@ -126,15 +126,15 @@ export function githubReader(client: GithubClient): ForgeReader {
     },
     async readFiles(repo, commit, paths) {
       const files = new Map<string, string>()
-      const wanted = [...new Set(paths)]
-      for (let i = 0; i < wanted.length; i += PARALLEL_READS) {
+      const requested = [...new Set(paths)]
+      for (let i = 0; i < requested.length; i += PARALLEL_READS) {
         await Promise.all(
-          wanted.slice(i, i + PARALLEL_READS).map(async (path) => {
-            const folder = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : ''
+          requested.slice(i, i + PARALLEL_READS).map(async (path) => {
+            const directory = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : ''
             const entry =
-              folder === ''
+              directory === ''
                 ? (await tree(repo, commit, false)).filter(isText).find((each) => each.path === path)
-                : (await filesUnder(repo, commit, folder)).get(path)
+                : (await filesUnder(repo, commit, directory)).get(path)
             if (entry === undefined) return
             // Check before fetching: the file may come from a fork and be as large as GitHub allows.
             if ((entry.size ?? 0) > MAX_FILE_BYTES) throw fileTooLarge(path, entry.size)

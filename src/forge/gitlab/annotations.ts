@@ -40,7 +40,7 @@ export async function syncAnnotations(
 ): Promise<void> {
   const { api } = client
   const project = Number(repo.id)
-  const wanted = new Map(problems.slice(0, MAX_DISCUSSIONS).map((problem) => [markerOf(problem), problem]))
+  const missing = new Map(problems.slice(0, MAX_DISCUSSIONS).map((problem) => [markerOf(problem), problem]))
   const self = await client.self()
   const discussions = await reading(() =>
     client.ask('listing discussions', Discussions, () =>
@@ -51,13 +51,13 @@ export async function syncAnnotations(
     const [first] = notes ?? []
     const marker = /^<!-- slipway:problem:[0-9a-f]{16} -->/.exec(first?.body ?? '')?.[0]
     if (marker === undefined || first?.author.id !== self.id) continue
-    const still = wanted.delete(marker)
-    if (still === (first.resolved === true))
+    const stillApplies = missing.delete(marker)
+    if (stillApplies === (first.resolved === true))
       await client.ask('resolving a discussion', z.unknown(), () =>
-        api.MergeRequestDiscussions.resolve(project, number, id, !still),
+        api.MergeRequestDiscussions.resolve(project, number, id, !stillApplies),
       )
   }
-  if (wanted.size === 0) return
+  if (missing.size === 0) return
   const merge = await reading(() =>
     client.ask('reading a merge request', MergeRequest, () => api.MergeRequests.show(project, number)),
   )
@@ -68,7 +68,7 @@ export async function syncAnnotations(
       api.MergeRequests.allDiffs(project, number, { perPage: 100, maxPages: 10 }),
     ),
   )
-  for (const [marker, problem] of wanted) {
+  for (const [marker, problem] of missing) {
     const file = files.find(({ new_path: path }) => path === problem.file)
     if (file === undefined) continue
     const before = file.new_file ? undefined : lineBefore(file.diff, problem.line)

@@ -2,7 +2,7 @@ import { Gitlab } from '@gitbeaker/rest'
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
 import { forgeProblem, type HttpFailure } from '../forge-problem.ts'
-import { GitlabRefusal, requestOnce } from './requester.ts'
+import { GitlabApiError, requestOnce } from './requester.ts'
 
 export interface GitlabConfig {
   /** `https://gitlab.com` or a self-managed instance, without `/api/v4`. */
@@ -23,7 +23,7 @@ export interface GitlabClient {
   readonly api: Api
   readonly config: GitlabConfig
   /** Runs a request, converts its failure to a Problem and validates the response. */
-  ask<T>(doing: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T>
+  ask<T>(operation: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T>
   /** The token's user, by which the app finds its own notes. */
   self(): Promise<{ readonly id: number; readonly username: string }>
 }
@@ -36,18 +36,18 @@ export function gitlabClient(config: GitlabConfig): GitlabClient {
   const client: GitlabClient = {
     api,
     config,
-    async ask(doing, schema, request) {
-      let answer: unknown
+    async ask(operation, schema, request) {
+      let response: unknown
       try {
-        answer = await request()
+        response = await request()
       } catch (error) {
-        throw error instanceof Problem ? error : forgeProblem('GitLab', doing, failureOf(error), error)
+        throw error instanceof Problem ? error : forgeProblem('GitLab', operation, failureOf(error), error)
       }
-      const parsed = schema.safeParse(answer)
+      const parsed = schema.safeParse(response)
       if (parsed.success) return parsed.data
       throw new Problem({
         code: 'forge.unexpected-answer',
-        what: `${doing} on GitLab: the response has an invalid or missing ${parsed.error.issues[0]?.path.join('.') || 'body'}`,
+        what: `${operation} on GitLab: the response has an invalid or missing ${parsed.error.issues[0]?.path.join('.') || 'body'}`,
         remedy: 'Check that the URL points to GitLab 16 or newer.',
         retry: 'later',
       })
@@ -64,7 +64,7 @@ export function gitlabClient(config: GitlabConfig): GitlabClient {
 }
 
 function failureOf(error: unknown): HttpFailure {
-  if (error instanceof GitlabRefusal) return error
+  if (error instanceof GitlabApiError) return error
   // `fetch` throws a generic error; the reason is in its cause.
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
   return { status: undefined, message: cause instanceof Error ? cause.message || cause.name : String(cause) }

@@ -66,8 +66,8 @@ export function gitlabKeys(client: GitlabClient): ForgeKeys {
         } catch (error) {
           // The message differs between GitLab versions, but it always names this field.
           if (error instanceof Problem && error.code === 'forge.refused' && /fingerprint/.test(error.what)) {
-            const there = await find()
-            if (there !== undefined) return there
+            const existing = await find()
+            if (existing !== undefined) return existing
             throw new Problem(
               {
                 code: 'forge.deploy-key-elsewhere',

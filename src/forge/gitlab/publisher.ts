@@ -31,7 +31,7 @@ interface CommitAction {
 
 const Commit = z.looseObject({ id: z.string(), parent_ids: z.array(z.string()).nullish() })
 
-interface StatusPlace {
+interface StatusTarget {
   readonly commit: string
   readonly ref?: string
   readonly pipeline?: number
@@ -70,26 +70,26 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
    * that CI creates later would replace ours, and one created before the merge request knows the commit never becomes
    * its head pipeline.
    */
-  async function statusPlace(repo: RepoRef, number: number, commit: string): Promise<StatusPlace> {
+  async function findStatusTarget(repo: RepoRef, number: number, commit: string): Promise<StatusTarget> {
     for (let attempt = 0; ; attempt++) {
       const merge = await reading(() =>
         client.ask('reading a merge request', MergeRequest, () => api.MergeRequests.show(id(repo), number)),
       )
       const pipeline = merge.head_pipeline
-      if (pipeline?.project_id === id(repo) && (await isAbout(repo, pipeline, commit)))
+      if (pipeline?.project_id === id(repo) && (await isPipelineFor(repo, pipeline, commit)))
         return { commit: pipeline.sha, ref: pipeline.ref, pipeline: pipeline.id }
       // A fork's head is on no branch of this project, and its pipelines belong to the fork.
       if (merge.source_project_id !== merge.target_project_id)
         return { commit, ref: `refs/merge-requests/${number}/head` }
       const waitMs = PIPELINE_WAITS_MS[attempt]
-      const comesLater = merge.sha !== commit || (await reader.listFiles(repo, commit, CI_FILE)).size > 0
-      if (waitMs === undefined || !comesLater) return { commit, ref: merge.source_branch }
+      const pipelineExpected = merge.sha !== commit || (await reader.listFiles(repo, commit, CI_FILE)).size > 0
+      if (waitMs === undefined || !pipelineExpected) return { commit, ref: merge.source_branch }
       await new Promise((resolve) => setTimeout(resolve, waitMs))
     }
   }
 
   /** Merged results pipelines and merge trains run on a merge commit that GitLab creates from the commit. */
-  async function isAbout(
+  async function isPipelineFor(
     repo: RepoRef,
     { sha, ref }: { readonly sha: string; readonly ref: string },
     commit: string,
@@ -119,17 +119,17 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
     async upsertCheck(repo, number, check) {
       const state = check.state === 'pending' ? 'running' : check.state === 'success' ? 'success' : 'failed'
       const description = check.title.slice(0, DESCRIPTION_LIMIT)
-      const place: StatusPlace =
-        number === undefined ? { commit: check.commit } : await statusPlace(repo, number, check.commit)
-      const ref = place.ref === undefined ? {} : { ref: place.ref }
+      const target: StatusTarget =
+        number === undefined ? { commit: check.commit } : await findStatusTarget(repo, number, check.commit)
+      const ref = target.ref === undefined ? {} : { ref: target.ref }
       const statuses = await reading(() =>
         client.ask('listing commit statuses', z.array(Status), () =>
-          api.Commits.allStatuses(id(repo), place.commit, { name: check.name, ...ref }),
+          api.Commits.allStatuses(id(repo), target.commit, { name: check.name, ...ref }),
         ),
       )
       const current = statuses.find(
         (status) =>
-          status.name === check.name && (place.pipeline === undefined || status.pipeline_id === place.pipeline),
+          status.name === check.name && (target.pipeline === undefined || status.pipeline_id === target.pipeline),
       )
       if (
         current?.status !== state ||
@@ -138,7 +138,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
       ) {
         try {
           await client.ask('setting a commit status', z.unknown(), () =>
-            api.Commits.editStatus(id(repo), place.commit, state, {
+            api.Commits.editStatus(id(repo), target.commit, state, {
               name: check.name,
               description,
               ...ref,
@@ -154,34 +154,34 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
     },
 
     async deployment(repo, { environment, commit, branch, state }) {
-      const wanted = DEPLOYMENT_STATES[state]
+      const desired = DEPLOYMENT_STATES[state]
       const find = async (): Promise<z.infer<typeof Deployment> | undefined> => {
         const listed = await client.ask('listing deployments', z.array(Deployment), () =>
           api.Deployments.all(id(repo), { environment, orderBy: 'id', sort: 'desc', perPage: 20, maxPages: 1 }),
         )
         const newest = listed.find((deployment) => deployment.sha === commit)
         // A finished deployment cannot run again, so resuming creates a new one.
-        return wanted === 'running' && newest?.status !== 'running' ? undefined : newest
+        return desired === 'running' && newest?.status !== 'running' ? undefined : newest
       }
       const present = await ensured(
         () => reading(find),
         () =>
           client.ask('creating a deployment', Deployment, () =>
-            api.Deployments.create(id(repo), environment, commit, branch, false, { status: wanted }),
+            api.Deployments.create(id(repo), environment, commit, branch, false, { status: desired }),
           ),
       )
-      if (present.status !== wanted)
-        await client.ask('updating a deployment', z.unknown(), () => api.Deployments.edit(id(repo), present.id, wanted))
+      if (present.status !== desired)
+        await client.ask('updating a deployment', z.unknown(), () => api.Deployments.edit(id(repo), present.id, desired))
     },
 
     async commitFiles(repo, branch, expectedHead, files, message) {
       if ((await reader.branchHead(repo, branch)) !== expectedHead) return undefined
-      const folders = new Set(
+      const directories = new Set(
         [...files.keys()].map((path) => (path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '')),
       )
       const present = new Set<string>()
-      for (const folder of folders)
-        for (const path of (await reader.listFiles(repo, expectedHead, folder)).keys()) present.add(path)
+      for (const directory of directories)
+        for (const path of (await reader.listFiles(repo, expectedHead, directory)).keys()) present.add(path)
       const actions = [...files].flatMap(([filePath, content]): CommitAction[] => {
         if (content === null) return present.has(filePath) ? [{ action: 'delete' as const, filePath }] : []
         return [{ action: present.has(filePath) ? ('update' as const) : ('create' as const), filePath, content }]

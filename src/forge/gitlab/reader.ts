@@ -20,7 +20,7 @@ const GITLAB_COM_KEYS = [
 ]
 const PARALLEL_READS = 4
 const MAX_FILE_BYTES = 1024 * 1024
-const REMEMBERED = 500
+const CACHE_SIZE = 500
 /** A comparison may be truncated at this many files, GitLab's lowest diff limit. */
 const COMPARED_FILES = 1_000
 /** A listing that fills all these pages may be incomplete, so it is rejected. */
@@ -78,10 +78,10 @@ const Member = z.looseObject({ access_level: z.int() })
 
 export function gitlabReader(client: GitlabClient): ForgeReader {
   const { api } = client
-  const folders = new LimitedCache<ReadonlyMap<string, string>>(REMEMBERED)
-  const blobs = new LimitedCache<string>(REMEMBERED)
-  const read = <T>(doing: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T> =>
-    reading(() => client.ask(doing, schema, request))
+  const directories = new LimitedCache<ReadonlyMap<string, string>>(CACHE_SIZE)
+  const blobs = new LimitedCache<string>(CACHE_SIZE)
+  const read = <T>(operation: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T> =>
+    reading(() => client.ask(operation, schema, request))
   const id = (repo: RepoRef): number => Number(repo.id)
 
   const listFolder = (
@@ -90,7 +90,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
     prefix: string,
     recursive = prefix !== '',
   ): Promise<ReadonlyMap<string, string>> =>
-    folders.get(`${repo.id}/${commit}/${recursive}/${prefix}`, async () => {
+    directories.get(`${repo.id}/${commit}/${recursive}/${prefix}`, async () => {
       const listed = await unlessMissing(
         read('listing files', Tree, () =>
           api.Repositories.allRepositoryTrees(id(repo), {
@@ -147,12 +147,12 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
     },
     async readFiles(repo, commit, paths) {
       const files = new Map<string, string>()
-      const wanted = [...new Set(paths)]
-      for (let i = 0; i < wanted.length; i += PARALLEL_READS)
+      const requested = [...new Set(paths)]
+      for (let i = 0; i < requested.length; i += PARALLEL_READS)
         await Promise.all(
-          wanted.slice(i, i + PARALLEL_READS).map(async (path) => {
-            const folder = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : ''
-            const blob = (await listFolder(repo, commit, folder)).get(path)
+          requested.slice(i, i + PARALLEL_READS).map(async (path) => {
+            const directory = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : ''
+            const blob = (await listFolder(repo, commit, directory)).get(path)
             if (blob !== undefined) files.set(path, await readFile(repo, commit, path, blob))
           }),
         )
@@ -176,8 +176,8 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
           .filter(({ deleted_file: deleted }) => !deleted)
           .map(({ new_path: path }) => path)
           .sort()
-      const parted = await reader.mergeBase(repo, base, head)
-      const before = parted === undefined ? new Map() : await reader.listFiles(repo, parted, '')
+      const mergeBase = await reader.mergeBase(repo, base, head)
+      const before = mergeBase === undefined ? new Map() : await reader.listFiles(repo, mergeBase, '')
       return changedPaths(before, await reader.listFiles(repo, head, ''))
     },
     async pull(repo, number) {

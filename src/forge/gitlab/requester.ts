@@ -3,13 +3,13 @@ import type { Gitlab } from '@gitbeaker/rest'
 type Options = NonNullable<ConstructorParameters<typeof Gitlab>[0]>
 type RequesterFn = NonNullable<Options['requesterFn']>
 type Requester = ReturnType<RequesterFn>
-type Asked = NonNullable<Parameters<Requester['get']>[1]>
+type RequestOptions = NonNullable<Parameters<Requester['get']>[1]>
 
 /** Per request, and so per page of a listing. GitLab's own limits end slow requests earlier. */
 const REQUEST_TIMEOUT_MS = 20_000
 
 /** An error response from GitLab. It holds nothing from the request, which carries the token. */
-export class GitlabRefusal extends Error {
+export class GitlabApiError extends Error {
   override readonly name = 'GitlabApiError'
   readonly status: number
   /** Seconds to wait, for a rate limit. */
@@ -29,14 +29,14 @@ export class GitlabRefusal extends Error {
 export const requestOnce: RequesterFn = (service) => {
   const send =
     (method: string) =>
-    async (endpoint: string, asked: Asked = {}) => {
+    async (endpoint: string, options: RequestOptions = {}) => {
       const url = new URL(endpoint, `${service.url.replace(/\/+$/, '')}/`)
-      url.search = queryOf(asked.searchParams ?? {})
+      url.search = queryOf(options.searchParams ?? {})
       const headers = new Headers(service.headers)
       for (const [name, value] of Object.entries(service.authHeaders)) headers.set(name, await value())
       // FormData sets its own content type, and Gitbeaker has already converted its field names.
-      const form = asked.body instanceof FormData ? asked.body : undefined
-      const body = form ?? (asked.body === undefined ? undefined : JSON.stringify(snakeCased(asked.body)))
+      const form = options.body instanceof FormData ? options.body : undefined
+      const body = form ?? (options.body === undefined ? undefined : JSON.stringify(snakeCased(options.body)))
       if (body !== undefined && form === undefined) headers.set('content-type', 'application/json')
       const response = await fetch(url, {
         method,
@@ -44,7 +44,7 @@ export const requestOnce: RequesterFn = (service) => {
         signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
         ...(body === undefined ? {} : { body }),
       })
-      if (!response.ok) throw await refusalOf(response)
+      if (!response.ok) throw await apiErrorOf(response)
       return { body: await bodyOf(response), headers: Object.fromEntries(response.headers), status: response.status }
     }
   const each = {
@@ -65,14 +65,14 @@ async function bodyOf(response: Response): Promise<unknown> {
 }
 
 /** Longest error body that is parsed as JSON, in characters. Anything longer is an HTML page. */
-const REFUSAL_CHARACTERS = 10_000
+const MAX_ERROR_CHARACTERS = 10_000
 
-async function refusalOf(response: Response): Promise<GitlabRefusal> {
+async function apiErrorOf(response: Response): Promise<GitlabApiError> {
   const text = await response.text()
   const after = response.status === 429 ? Number(response.headers.get('retry-after') ?? Number.NaN) : undefined
-  return new GitlabRefusal(
+  return new GitlabApiError(
     response.status,
-    text.length <= REFUSAL_CHARACTERS ? saidIn(text) : text.slice(0, REFUSAL_CHARACTERS),
+    text.length <= MAX_ERROR_CHARACTERS ? errorMessageIn(text) : text.slice(0, MAX_ERROR_CHARACTERS),
     after !== undefined && Number.isNaN(after) ? DEFAULT_WAIT_SECONDS : after,
   )
 }
@@ -84,11 +84,11 @@ const DEFAULT_WAIT_SECONDS = 60
  * GitLab reports token errors in `error_description` and others in `error` or `message`, which may be a string, a list,
  * or lists by field.
  */
-function saidIn(text: string): string {
+function errorMessageIn(text: string): string {
   try {
-    const answer = JSON.parse(text) as Readonly<Partial<Record<'error' | 'error_description' | 'message', unknown>>>
-    const said = answer.error_description ?? answer.error ?? answer.message ?? text
-    return typeof said === 'string' ? said : JSON.stringify(said)
+    const parsed = JSON.parse(text) as Readonly<Partial<Record<'error' | 'error_description' | 'message', unknown>>>
+    const detail = parsed.error_description ?? parsed.error ?? parsed.message ?? text
+    return typeof detail === 'string' ? detail : JSON.stringify(detail)
   } catch {
     return text
   }

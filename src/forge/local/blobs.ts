@@ -16,35 +16,35 @@ export async function readBlobs(
   sizes: ReadonlyMap<string, number>,
 ): Promise<ReadonlyMap<string, Buffer>> {
   const found = new Map<string, Buffer>()
-  for (const some of portions(sizes)) {
-    const result = await gitFed(`${some.join('\n')}\n`, root, 'cat-file', '--batch')
+  for (const batchItems of batchesOf(sizes)) {
+    const result = await gitFed(`${batchItems.join('\n')}\n`, root, 'cat-file', '--batch')
     if (!result.ok)
       throw new Problem({ code: 'git.failed', what: `git cat-file: ${result.words}`, where: root, retry: 'never' })
-    for (const [blob, content] of batch(result.output)) found.set(blob, content)
+    for (const [blob, content] of parseBatch(result.output)) found.set(blob, content)
   }
   return found
 }
 
-function* portions(sizes: ReadonlyMap<string, number>): Iterable<readonly string[]> {
-  let some: string[] = []
+function* batchesOf(sizes: ReadonlyMap<string, number>): Iterable<readonly string[]> {
+  let batchItems: string[] = []
   let bytes = 0
   for (const [blob, size] of sizes) {
-    if (some.length > 0 && bytes + size + HEADER_BYTES > BYTES_AT_ONCE) {
-      yield some
-      some = []
+    if (batchItems.length > 0 && bytes + size + HEADER_BYTES > BYTES_AT_ONCE) {
+      yield batchItems
+      batchItems = []
       bytes = 0
     }
-    some.push(blob)
+    batchItems.push(blob)
     bytes += size + HEADER_BYTES
   }
-  if (some.length > 0) yield some
+  if (batchItems.length > 0) yield batchItems
 }
 
 /**
  * Parses `git cat-file --batch` output: a header line with ID, type and size, the content, then a newline.
  * @see https://git-scm.com/docs/git-cat-file (BATCH OUTPUT)
  */
-function* batch(output: Buffer): Iterable<readonly [blob: string, content: Buffer]> {
+function* parseBatch(output: Buffer): Iterable<readonly [blob: string, content: Buffer]> {
   for (let at = 0; at < output.length;) {
     const end = output.indexOf('\n', at)
     const header = output.toString('latin1', at, end === -1 ? output.length : end)

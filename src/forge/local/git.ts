@@ -16,15 +16,15 @@ export type GitResult =
  * Runs a read-only git command in a directory. It takes no locks and never prompts for a password.
  * @throws Problem `git.missing` if git is not installed, `git.too-much` if it prints more than 32 MiB.
  */
-export function git(folder: string, ...args: readonly string[]): Promise<GitResult> {
-  return gitFed('', folder, ...args)
+export function git(directory: string, ...args: readonly string[]): Promise<GitResult> {
+  return gitFed('', directory, ...args)
 }
 
 /** Like {@link git}, with text on standard input. */
-export function gitFed(input: string, folder: string, ...args: readonly string[]): Promise<GitResult> {
+export function gitFed(input: string, directory: string, ...args: readonly string[]): Promise<GitResult> {
   return new Promise((resolve, reject) => {
     const child = spawn('git', ['-c', 'core.hooksPath=/dev/null', ...args], {
-      cwd: folder,
+      cwd: directory,
       env: { ...process.env, LC_ALL: 'C', GIT_OPTIONAL_LOCKS: '0', GIT_TERMINAL_PROMPT: '0' },
       stdio: 'pipe',
       timeout: GIT_TIMEOUT_MS,
@@ -34,19 +34,19 @@ export function gitFed(input: string, folder: string, ...args: readonly string[]
     child.stdin.on('error', () => undefined).end(input)
     const parts: Buffer[] = []
     let size = 0
-    let words = ''
+    let stderr = ''
     child.stdout.on('data', (part: Buffer) => {
       size += part.length
       if (size > MAX_OUTPUT_BYTES) child.kill('SIGKILL')
       else parts.push(part)
     })
     child.stderr.on('data', (part: Buffer) => {
-      words = (words + part.toString()).slice(-2_000)
+      stderr = (stderr + part.toString()).slice(-2_000)
     })
     child.on('error', (cause) =>
       reject(
         new Problem(
-          { code: 'git.missing', what: `cannot start git in ${folder}`, remedy: 'Install git.', retry: 'never' },
+          { code: 'git.missing', what: `cannot start git in ${directory}`, remedy: 'Install git.', retry: 'never' },
           { cause },
         ),
       ),
@@ -55,14 +55,14 @@ export function gitFed(input: string, folder: string, ...args: readonly string[]
       if (size > MAX_OUTPUT_BYTES)
         reject(new Problem({ code: 'git.too-much', what: `git ${args[0]} printed more than 32 MiB`, retry: 'never' }))
       else if (exit === 0) resolve({ ok: true, output: Buffer.concat(parts) })
-      else resolve({ ok: false, exit: exit ?? -1, words: redact(words.trim()) })
+      else resolve({ ok: false, exit: exit ?? -1, words: redact(stderr.trim()) })
     })
   })
 }
 
 /** One line of output, `undefined` when git ended with an error or printed nothing. */
-export async function gitLine(folder: string, ...args: readonly string[]): Promise<string | undefined> {
-  const result = await git(folder, ...args)
+export async function gitLine(directory: string, ...args: readonly string[]): Promise<string | undefined> {
+  const result = await git(directory, ...args)
   const line = result.ok ? result.output.toString().trim() : ''
   return line === '' ? undefined : line
 }

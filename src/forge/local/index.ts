@@ -43,8 +43,8 @@ export function localForge(copy: WorkingCopy): ForgeReader {
     listFiles: (_repo, commit, prefix) => blobsAtCommit(root, commitId(commit), prefix),
     async readFiles(_repo, commit, paths) {
       const present = await filesAtCommit(root, commitId(commit), paths)
-      const wanted = paths.flatMap((path) => present.get(path) ?? [])
-      const contents = await readBlobs(root, new Map(wanted.map(({ blob, bytes }) => [blob, bytes])))
+      const requested = paths.flatMap((path) => present.get(path) ?? [])
+      const contents = await readBlobs(root, new Map(requested.map(({ blob, bytes }) => [blob, bytes])))
       const texts = new Map<string, string>()
       for (const path of paths) {
         const content = contents.get(present.get(path)?.blob ?? '')
@@ -54,8 +54,8 @@ export function localForge(copy: WorkingCopy): ForgeReader {
     },
     mergeBase: (_repo, a, b) => gitLine(root, 'merge-base', commitId(a), commitId(b)),
     async changedFiles(_repo, base, head) {
-      const parted = await gitLine(root, 'merge-base', commitId(base), commitId(head))
-      const before = parted === undefined ? new Map<string, string>() : await blobsAtCommit(root, parted, '')
+      const mergeBase = await gitLine(root, 'merge-base', commitId(base), commitId(head))
+      const before = mergeBase === undefined ? new Map<string, string>() : await blobsAtCommit(root, mergeBase, '')
       return changedPaths(before, await blobsAtCommit(root, commitId(head), ''))
     },
     pull: async () => undefined,

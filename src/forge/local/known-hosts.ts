@@ -28,7 +28,7 @@ const MAX_KEYS = 20
 export function knownHosts(host: string, file: string | undefined): readonly string[] {
   if (file === undefined) return PUBLISHED[host] ?? []
   const [name = '', port] = host.split(':')
-  const wanted = port === undefined ? name : `[${name}]:${port}`
+  const pattern = port === undefined ? name : `[${name}]:${port}`
   if (!existsSync(file) || statSync(file).size > MAX_BYTES)
     throw new Problem({
       code: 'git.known-hosts',
@@ -38,13 +38,13 @@ export function knownHosts(host: string, file: string | undefined): readonly str
   const lines = readFileSync(file, 'utf8')
     .split('\n')
     .map((line) => line.trim())
-    .filter((line) => !line.startsWith('#') && (line.split(/\s+/)[0] ?? '').split(',').includes(wanted))
-    .map((line) => `${wanted} ${line.split(/\s+/).slice(1, 3).join(' ')}`)
+    .filter((line) => !line.startsWith('#') && (line.split(/\s+/)[0] ?? '').split(',').includes(pattern))
+    .map((line) => `${pattern} ${line.split(/\s+/).slice(1, 3).join(' ')}`)
     .slice(0, MAX_KEYS)
   if (lines.length === 0)
     throw new Problem({
       code: 'git.known-hosts',
-      what: `${file} has no host key for ${wanted}`,
+      what: `${file} has no host key for ${pattern}`,
       remedy: `Add it from a source that you trust. \`ssh-keyscan ${port === undefined ? '' : `-p ${port} `}${name}\` shows the keys that the server presents.`,
       retry: 'never',
     })

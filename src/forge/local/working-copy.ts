@@ -31,20 +31,20 @@ export interface WorkingCopy {
 const USUAL_BRANCHES: readonly string[] = ['main', 'master']
 
 /** Finds only the repository root of a directory, with one git command instead of three. */
-export async function openFolder(folder: string): Promise<Pick<WorkingCopy, 'root' | 'underGit'>> {
-  const root = await gitLine(folder, 'rev-parse', '--show-toplevel')
-  return root === undefined ? { root: realpathSync(folder), underGit: false } : { root, underGit: true }
+export async function openFolder(directory: string): Promise<Pick<WorkingCopy, 'root' | 'underGit'>> {
+  const root = await gitLine(directory, 'rev-parse', '--show-toplevel')
+  return root === undefined ? { root: realpathSync(directory), underGit: false } : { root, underGit: true }
 }
 
 /**
  * Opens the repository that contains a directory.
  * @param knownHostsFile - Host keys of a self-hosted origin.
  */
-export async function openWorkingCopy(folder: string, knownHostsFile?: string): Promise<WorkingCopy> {
+export async function openWorkingCopy(directory: string, knownHostsFile?: string): Promise<WorkingCopy> {
   const [found, branch, url] = await Promise.all([
-    openFolder(folder),
-    defaultBranch(folder),
-    gitLine(folder, 'remote', 'get-url', 'origin'),
+    openFolder(directory),
+    defaultBranch(directory),
+    gitLine(directory, 'remote', 'get-url', 'origin'),
   ])
   if (!found.underGit) return { ...found, branch: 'main' }
   if (url === undefined) return { ...found, ...branch }
@@ -54,20 +54,20 @@ export async function openWorkingCopy(folder: string, knownHostsFile?: string): 
   return { ...found, ...branch, origin, repository: { sshUrl: origin.sshUrl, branch: branch.branch, knownHosts: keys } }
 }
 
-async function defaultBranch(folder: string): Promise<Pick<WorkingCopy, 'branch' | 'branchGuessed'>> {
+async function defaultBranch(directory: string): Promise<Pick<WorkingCopy, 'branch' | 'branchGuessed'>> {
   const usual = USUAL_BRANCHES.flatMap((name) => [`refs/remotes/origin/${name}`, `refs/heads/${name}`])
-  const told = 'refs/remotes/origin/HEAD'
-  const listed = await git(folder, 'for-each-ref', '--format=%(refname) %(symref)', told, ...usual)
+  const originHead = 'refs/remotes/origin/HEAD'
+  const listed = await git(directory, 'for-each-ref', '--format=%(refname) %(symref)', originHead, ...usual)
   if (!listed.ok) return { branch: 'main' }
-  const there = new Map<string, string>()
+  const refs = new Map<string, string>()
   for (const line of listed.output.toString().split('\n')) {
     const [ref = '', target = ''] = line.split(' ')
-    there.set(ref, target)
+    refs.set(ref, target)
   }
-  const found = there.get(told) || usual.find((ref) => there.has(ref))
+  const found = refs.get(originHead) || usual.find((ref) => refs.has(ref))
   if (found !== undefined) return { branch: found.replace(/^refs\/(?:remotes\/origin|heads)\//, '') }
   // In a repository without commits, the branch has no ref yet.
-  const branch = (await gitLine(folder, 'symbolic-ref', '--quiet', '--short', 'HEAD')) ?? 'main'
+  const branch = (await gitLine(directory, 'symbolic-ref', '--quiet', '--short', 'HEAD')) ?? 'main'
   return USUAL_BRANCHES.includes(branch) ? { branch } : { branch, branchGuessed: true }
 }
 
@@ -122,9 +122,9 @@ export async function filesAtCommit(
 ): Promise<ReadonlyMap<string, FileAtCommit>> {
   const files = new Map<string, FileAtCommit>()
   for (let at = 0; at < prefixes.length; at += PATHS_AT_ONCE) {
-    const some = prefixes.slice(at, at + PATHS_AT_ONCE).map((prefix) => prefix.replace(/\/+$/, ''))
-    const wanted = some.includes('') ? [] : some
-    const result = await git(root, 'ls-tree', '-r', '-z', '-l', '--full-tree', commit, '--', ...wanted)
+    const batchItems = prefixes.slice(at, at + PATHS_AT_ONCE).map((prefix) => prefix.replace(/\/+$/, ''))
+    const requested = batchItems.includes('') ? [] : batchItems
+    const result = await git(root, 'ls-tree', '-r', '-z', '-l', '--full-tree', commit, '--', ...requested)
     if (!result.ok) continue
     for (const line of result.output.toString().split('\0')) {
       const [, mode, blob, size, path] = /^(\d+) blob ([0-9a-f]+)\s+(\d+)\t(.*)$/s.exec(line) ?? []

@@ -22,7 +22,7 @@ describe.each(['github', 'gitlab'] as const)('pull requests on %s', (kind) => {
   afterAll(() => site?.[Symbol.asyncDispose]())
 
   const comments = async (number: number) => await site.forge.comments(REPOSITORY, number)
-  const jobsMade = (): number => site.logs.filter((line) => line.includes('"job made"')).length
+  const jobsMade = (): number => site.logs.filter((line) => line.includes('"job created"')).length
   /** Waits until the app has processed every webhook. */
   const settled = async (): Promise<void> => {
     await site.forge.webhooksSettled()
@@ -69,10 +69,10 @@ describe.each(['github', 'gitlab'] as const)('pull requests on %s', (kind) => {
 
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
     const waits = await site.run(pull, (body) => body.includes('waiting'))
-    expect(waits).toContain('nobody has seen this plan')
+    expect(waits).toContain('this plan was not reviewed')
     expect(waits).toContain('/slipway apply')
     const offered = await site.until('the pull with the bundle', async () =>
-      (await site.forge.pulls(REPOSITORY)).find(({ title }) => title === 'home: bundle for the merged spec'),
+      (await site.forge.pulls(REPOSITORY)).find(({ title }) => title === 'Update the bundle of home'),
     )
     expect(
       await site.forge.readFile(REPOSITORY, offered.headSha, 'clusters/home/gitops/flux-system/gotk-sync.yaml'),

@@ -167,7 +167,7 @@ test('of the key at GitHub is said what is known: it has no end', async () => {
   const h = await harness()
   await lived(h)
   expect(await appTokenRows(h.app)).toEqual([
-    expect.objectContaining({ what: 'private key of the GitHub App', note: expect.stringContaining('has no end') }),
+    expect.objectContaining({ what: 'private key of the GitHub App', note: expect.stringContaining('does not expire') }),
   ])
   expect(await appTokenRows(h.app, 'gitlab')).toEqual([])
 })

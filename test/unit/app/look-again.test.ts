@@ -41,7 +41,7 @@ describe('"/slipway plan" on a merged pull', () => {
     await h.drain()
     expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.looked' } })
     const told = h.forge.comments.get(`${number}/run`)
-    expect(told).toContain('this is left to do now: cp-1: ')
+    expect(told).toContain('the refresh found pending changes: cp-1: ')
     expect(told).toContain('/slipway apply')
     expect((await runner.poll()).body.job).toBeUndefined()
 

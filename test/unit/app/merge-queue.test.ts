@@ -15,7 +15,7 @@ test('what a merge queue is about to merge has the check that it waits for, once
   const commit = queued(h, two)
   await h.hint({ kind: 'merge-queued', branch: 'main', commit })
   const check = h.forge.checks.get(commit)
-  expect(check).toMatchObject({ name: 'slipway', state: 'success', title: 'planned: home' })
+  expect(check).toMatchObject({ name: 'slipway', state: 'success', title: 'Planned: home' })
   expect(check?.summary).toContain('`main` as the merge queue would leave it')
   expect(check?.summary).not.toContain('rendered again')
   await h.hint({ kind: 'merge-queued', branch: 'main', commit })
@@ -43,7 +43,7 @@ test('a bundle that no fork could bring does not stop the queue', async () => {
   await h.hint({ kind: 'merge-queued', branch: 'main', commit })
   expect(h.forge.checks.get(commit)).toMatchObject({
     state: 'success',
-    summary: expect.stringContaining('The bundle of home has to be rendered again'),
+    summary: expect.stringContaining('The bundle of home must be rendered again'),
   })
 })
 

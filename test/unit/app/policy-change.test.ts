@@ -38,11 +38,11 @@ test('a pull that brings a looser policy says so, and is held to the one from be
   await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
   await h.hint({ kind: 'pull-changed', number })
   await say(h, number, 'mallory')
-  expect(h.forge.comments.get(`${number}/run`)).toContain('does not let `mallory` do that')
+  expect(h.forge.comments.get(`${number}/run`)).toContain('does not allow `mallory` to run that command')
   await say(h, number, 'ada')
   expect(await jobOf(h)).toMatchObject({
     state: 'waiting',
-    why: { code: 'policy.approvals', what: expect.stringContaining('by the policy from before this merge') },
+    why: { code: 'policy.approvals', what: expect.stringContaining('under the policy from before this merge') },
   })
   await say(h, number, 'grace')
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.cooling-off' } })

@@ -51,7 +51,7 @@ test('a policy on the default branch that is too large allows nothing and stops 
   const h = await harness()
   h.forge.push('main', { 'slipway.policy.yaml': TOO_LARGE })
   const number = await pulled(h)
-  expect(h.forge.comments.get(`${number}/plan`)).toContain('policy on the default branch cannot be read')
+  expect(h.forge.comments.get(`${number}/plan`)).toContain('policy on the default branch is invalid')
   h.forge.merge(number)
   await h.hint({ kind: 'pull-changed', number })
   expect((await jobOf(h))?.state).toBe('waiting')
@@ -66,7 +66,7 @@ test('a pull that touches too many clusters is told so, and none is planned', as
   expect(h.forge.comments.get(`${enough}/plan`)).not.toContain('Nothing was planned')
   const over = silently(h, 'over', many(51))
   await h.hint({ kind: 'pull-changed', number: over })
-  expect(h.forge.comments.get(`${over}/plan`)).toContain('touches 51 clusters, at most 50')
+  expect(h.forge.comments.get(`${over}/plan`)).toContain('touches 51 clusters, but the limit is 50')
   expect(h.forge.checks.get(h.forge.head('over'))).toMatchObject({
     state: 'failure',
     annotations: [{ code: 'pull.too-many-clusters', line: 1 }],
@@ -104,7 +104,7 @@ test('a branch that the app may not push to has its plan, and what is missing is
   expect(comment).toContain('request to apply the plan.')
   expect(h.forge.checks.get(h.forge.head('add-home'))).toMatchObject({
     state: 'failure',
-    title: expect.stringContaining('bundle of home'),
+    title: expect.stringContaining('Outdated bundle: home'),
   })
   await h.hint({ kind: 'check-rerequested', commit: h.forge.head('add-home'), number })
   expect(h.forge.comments.get(`${number}/plan`)).not.toContain('The bundle was not committed')

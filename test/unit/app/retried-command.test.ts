@@ -42,7 +42,7 @@ test('a word to go on that could not be heard at first does nothing after somebo
   await say(h, number, '/slipway cancel home')
   await later(h)
   expect(await jobOf(h)).toMatchObject({ state: 'stopped', order: { id: stopped } })
-  expect((await pullOf(h, number))?.answer?.text).toContain('was stopped by somebody after you wrote that')
+  expect((await pullOf(h, number))?.answer?.text).toContain('was cancelled after your comment')
   // Said again it counts.
   await say(h, number, '/slipway apply home')
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
@@ -69,7 +69,7 @@ test('of a comment whose second command fails the first is not done again', asyn
   await later(h)
   // Done again, the first would have queued it.
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.looking' } })
-  expect((await pullOf(h, number))?.answer?.text).toMatch(/^`home`: is queued\.\n\n`home`: is looked at again; [^\n]*$/)
+  expect((await pullOf(h, number))?.answer?.text).toMatch(/^`home`: is queued\.\n\n`home`: is being refreshed\. [^\n]*$/)
 })
 
 test('a word that comes late is none for a plan that nobody had seen then', async () => {
@@ -89,7 +89,7 @@ test('a word that comes late is none for a plan that nobody had seen then', asyn
   await goes('w-9', 'photos')
   await later(h)
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.approvals' } })
-  expect((await pullOf(h, number))?.answer?.text).toContain('has another plan since you wrote that')
+  expect((await pullOf(h, number))?.answer?.text).toContain('the plan changed after your comment')
   await say(h, number, '/slipway apply home')
   expect(JSON.stringify(await jobOf(h))).toContain('ada')
 })

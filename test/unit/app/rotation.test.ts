@@ -213,7 +213,7 @@ describe('the answer to `/slipway revoke keys`', () => {
   beforeEach(() => h.forge.push('about-the-key', { 'notes.md': 'x' }))
 
   test('says so when the key is gone', async () => {
-    expect(await say(`/slipway revoke keys home ${code()}`)).toContain('its key is taken away, and replaced')
+    expect(await say(`/slipway revoke keys home ${code()}`)).toContain('its deploy key was revoked and is being replaced')
     expect(atForge()).toEqual([])
   })
 
@@ -224,9 +224,9 @@ describe('the answer to `/slipway revoke keys`', () => {
     const [, given] = /revoke keys home (\S{8})`/.exec(await say('/slipway revoke keys home', 'ada', number)) ?? []
     expect(given).toBe(code())
     const unanswered = await say(`/slipway revoke keys home ${given}`, 'eve', number)
-    expect(unanswered).not.toContain('taken away, and replaced')
+    expect(unanswered).not.toContain('was revoked and is being replaced')
     expect(atForge()).toEqual([first.publicKey])
-    expect(await say(`/slipway revoke keys home ${given}`, 'bob', number)).toContain('taken away, and replaced')
+    expect(await say(`/slipway revoke keys home ${given}`, 'bob', number)).toContain('was revoked and is being replaced')
     expect((await rotation())?.cause).toMatchObject({ kind: 'compromise', login: 'bob' })
     expect(atForge()).toEqual([])
   })
@@ -239,7 +239,7 @@ describe('the answer to `/slipway revoke keys`', () => {
     expect(answer).toContain('the forge lets nobody remove keys')
     expect(answer).toContain('Give the app Administration.')
     expect(answer).toContain('revoking the deploy key')
-    expect(answer).not.toContain('taken away, and replaced.')
+    expect(answer).not.toContain('was revoked and is being replaced.')
     expect(atForge()).toEqual([first.publicKey])
     h.advance(31_000)
     await sweep(h.app)

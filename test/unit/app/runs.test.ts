@@ -393,7 +393,7 @@ describe('runners', () => {
     const app = { ...h.app, forges: new Map([[h.forge.name, { ...h.forge, keysAreForOne: true as const }]]) }
     await expect(createToken(app, both)).rejects.toMatchObject({
       code: 'token.repositories',
-      remedy: expect.stringContaining('a token for each'),
+      remedy: expect.stringContaining('one token per repository'),
     })
     expect(await createToken(app, [h.forge.repo])).toBeDefined()
   })

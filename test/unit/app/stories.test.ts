@@ -86,7 +86,7 @@ describe('a pull that adds a cluster', () => {
     await recordDeployKey(h.app, h.forge.repo, 'home', (await newSshKey('')).publicKey)
     const number = await pulled(h, { spec, branch: 'other' })
     expect(h.forge.comments.get(`${number}/plan`)).toContain(
-      'The deploy key stays Ed25519 until it is replaced; comment `/slipway rotate keys home` after the merge for one of RSA 4096.',
+      'The deploy key stays Ed25519 until it is rotated. After the merge, comment `/slipway rotate keys home` to switch to RSA 4096.',
     )
   })
 
@@ -113,7 +113,7 @@ describe('a pull that adds a cluster', () => {
     const number = h.forge.open('docs')
     await h.hint({ kind: 'pull-changed', number })
     expect([...h.forge.comments]).toEqual([])
-    expect(h.forge.checks.get(h.forge.head('docs'))).toMatchObject({ state: 'success', title: 'no cluster is touched' })
+    expect(h.forge.checks.get(h.forge.head('docs'))).toMatchObject({ state: 'success', title: 'No cluster changes' })
   })
 
   test('touches two clusters: one comment, a job for each', async () => {
@@ -142,8 +142,8 @@ describe('a pull that adds a cluster', () => {
     expect(await annotations('rename')).toMatchObject([
       {
         file: 'clusters/house/cluster.yaml',
-        what: '"cp-1" has the VM id 401, already that of "cp-1" in the cluster "home", whose file this pull removes',
-        remedy: expect.stringContaining('A cluster keeps its name') as string,
+        what: '"cp-1" has the VM id 401, already that of "cp-1" in the cluster "home", whose file this pull request removes',
+        remedy: expect.stringContaining('A cluster cannot be renamed') as string,
       },
     ])
     await merged(h, { spec: destroyed(homeSpec()), branch: 'end' })
@@ -184,7 +184,7 @@ describe('a pull that adds a cluster', () => {
     await pulled(h)
     expect(h.forge.writes.filter((write) => write.startsWith('commit'))).toEqual([])
     const check = h.forge.checks.get(h.forge.head('add-home'))
-    expect(check).toMatchObject({ state: 'failure', title: expect.stringContaining('bundle of home') })
+    expect(check).toMatchObject({ state: 'failure', title: expect.stringContaining('Outdated bundle: home') })
   })
 
   test('and breaks the policy gets that on its line', async () => {
@@ -383,7 +383,7 @@ describe('after the merge', () => {
     await runner.facts({ ...facts, machines: { ...machines, 'w-1': { host: silent!.host! } } })
     h.forge.merge(number)
     await h.hint({ kind: 'pull-changed', number })
-    const notes = ['nothing had to be changed', expect.stringContaining('the size of w-1')]
+    const notes = ['no changes were needed', expect.stringContaining('the size of w-1')]
     expect(await jobOf(h)).toMatchObject({ state: 'succeeded', notes })
   })
 
@@ -466,7 +466,7 @@ test('a merge looked at several times at once is one job that knows its pull', a
   await Promise.all(Array.from({ length: 6 }, () => syncDefaultBranch(h.app, h.forge.repo)))
   await h.drain()
   expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
-  const made = h.logged.filter((line) => line.startsWith('info job made'))
+  const made = h.logged.filter((line) => line.startsWith('info job created'))
   expect(made).toHaveLength(1)
   expect((await pullOf(h, number))?.jobs['home']).toBe((await jobOf(h))?.order.id)
 })
@@ -499,11 +499,11 @@ describe('a command', () => {
     await sweep(h.app, { forges: true })
     await h.drain()
     expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
-    expect(h.forge.comments.get(`${number}/run`)).toContain('Please write it again')
+    expect(h.forge.comments.get(`${number}/run`)).toContain('Post the command in a new comment')
     const commentId = h.forge.say(number, 'ada', '/slipway status', { edited: true })
     await h.hint({ kind: 'comment-added', number, commentId })
     const told = (await pullOf(h, number))?.answer
-    expect(told?.text).toContain('Please write it again')
+    expect(told?.text).toContain('Post the command in a new comment')
     h.advance(60_000)
     await h.hint({ kind: 'comment-added', number, commentId })
     expect((await pullOf(h, number))?.answer).toEqual(told)

@@ -110,7 +110,7 @@ describe('an open pull whose file has changed on the default branch', () => {
     const six = await pulled(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 6'), branch: 'six' })
     await merged(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 8'), branch: 'eight' })
     await h.hint({ kind: 'check-rerequested', commit: h.forge.head('six'), number: six })
-    expect(h.forge.comments.get(`${six}/plan`)).toContain('main has changed this file as well')
+    expect(h.forge.comments.get(`${six}/plan`)).toContain('this file conflicts with changes on main')
     expect(h.forge.checks.get(h.forge.head('six'))).toMatchObject({
       state: 'failure',
       annotations: [{ code: 'pull.conflict', file: SPEC }],
@@ -144,7 +144,7 @@ test('a word for one pull is none for the plan of another that was merged meanwh
     await h.hint({ kind: 'comment-added', number, commentId })
     return h.forge.comments.get(`${number}/run`)
   }
-  expect(await say(one, 'alice')).toContain(`the plan is that of #${two}, so nothing was started`)
+  expect(await say(one, 'alice')).toContain(`the plan belongs to #${two}, so nothing was started`)
   await say(two, 'mallory')
   expect(await jobOf(h)).toMatchObject({
     state: 'waiting',
@@ -166,7 +166,7 @@ test('another pull is named as its forge links it: on GitLab #1 would be an issu
   const one = await merged(h, { spec: MORE, branch: 'one' })
   const two = await merged(h, { spec: homeSpec(), branch: 'two' })
   await h.hint({ kind: 'comment-added', number: one, commentId: h.forge.say(one, 'alice', '/slipway apply home') })
-  expect(h.forge.comments.get(`${one}/run`)).toContain(`the plan is that of !${two}, so nothing was started`)
+  expect(h.forge.comments.get(`${one}/run`)).toContain(`the plan belongs to !${two}, so nothing was started`)
 })
 
 test('of two clusters that would have the same machines the one that is merged second waits until that is settled', async () => {

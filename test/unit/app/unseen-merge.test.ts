@@ -31,7 +31,7 @@ async function mergedUnseen(h: Harness, files: Readonly<Record<string, string>> 
   return number
 }
 
-const WAITS = 'nobody has seen this plan'
+const WAITS = 'this plan was not reviewed'
 
 describe('a pull that was merged before the app looked at it', () => {
   test.each([['its webhook'], ['that of the push']])('says why it waits when %s comes first', async (first) => {
@@ -115,7 +115,7 @@ describe('a pull that was merged before the app looked at it', () => {
     await h.hint({ kind: 'pull-changed', number })
     expect((await pullOf(h, number))?.clusters).toEqual({})
     expect(h.forge.comments.get(`${number}/run`)).toBeUndefined()
-    expect(await say(h, number, '/slipway status')).toContain('This pull touches no cluster; name one.')
+    expect(await say(h, number, '/slipway status')).toContain('This pull request changes no cluster. Add a cluster name to the command.')
   })
 
   test('and before the app was there is run by one word, and answered', async () => {
@@ -143,7 +143,7 @@ test('a word for its plan is none for another one that came meanwhile', async ()
   await runner.facts({ ...emptyFacts('home'), machines })
   await h.drain()
   await look(h)
-  expect(h.forge.comments.get(`${number}/run`)).toContain('has another plan since you wrote that')
+  expect(h.forge.comments.get(`${number}/run`)).toContain('the plan changed after your comment')
   expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
 })
 

@@ -93,7 +93,7 @@ describe('keys of clusters from the command line', () => {
       new RegExp(`home +deploy key +${FINGERPRINT} +in use +\\d+ days old, overdue by \\d+ days`),
     )
     expect(shown.out).toMatch(/the app itself +token for gitlab +slipway +in use +\d+ days old, overdue by \d+ days/)
-    expect(shown.out).toMatch(/runner closet +Git key +SHA256:\S+ +in use +\d+ days old, replaced by enrolling again/)
+    expect(shown.out).toMatch(/runner closet +Git key +SHA256:\S+ +in use +\d+ days old, rotated by enrolling again/)
     const json = JSON.parse((await run('--json', 'keys', 'status', 'home')).out) as { clusters: object[] }
     expect(json.clusters).toMatchObject([
       { cluster: 'home', keys: [{ key: FINGERPRINT, since: SINCE, due: '2026-04-01T00:00:00.000Z' }] },

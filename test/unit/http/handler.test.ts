@@ -132,7 +132,7 @@ describe('the page of a run', () => {
     expect(html.length).toBeLessThan(4_200_000)
     const parts = [...html.matchAll(/part (\d+)/g)].map(([, part]) => Number(part))
     expect(parts).toEqual([...Array.from({ length: 20 }, (_, i) => i + 1), 25, 26, 27, 28, 29, 30])
-    expect(html).toContain('characters from the middle were not kept')
+    expect(html).toContain('characters were omitted from the middle')
   })
 })
 
@@ -178,7 +178,7 @@ test('an error of ours says nothing of its inside', async () => {
   const runner = await enrolled(h)
   const broken = { ...h.app, store: { ...h.store, list: () => Promise.reject(new Error('SELECT * FROM documents')) } }
   const answer = await buildHandler(broken).request('/metrics')
-  expect([answer.status, await answer.text()]).toEqual([500, 'The app met an error of its own.\n'])
+  expect([answer.status, await answer.text()]).toEqual([500, 'Internal server error.\n'])
   expect(h.logged.join('\n')).toContain('SELECT')
   expect(runner.name).toBe('closet')
 })
@@ -190,7 +190,7 @@ test('the address of the app says that it runs, and nothing of what it knows', a
   const front = await runner.handler.request('/')
   const html = await front.text()
   expect(front.status).toBe(200)
-  expect(html).toContain('The app runs.')
+  expect(html).toContain('Slipway is running.')
   expect(html).not.toContain('home')
   const [, style = ''] = /href="([^"]+)"/.exec(html) ?? []
   expect((await runner.handler.request(style)).headers.get('content-type')).toContain('text/css')

@@ -77,13 +77,13 @@ describe('settings', () => {
     const pem = privateKey.export({ type: 'pkcs1', format: 'pem' }).toString()
     expect(readConfig(given(pem)).github?.appId).toBe('7')
     expect(readConfig(given(pem.replaceAll('\n', String.raw`\n`))).github?.appId).toBe('7')
-    expect(problemOf(given('SHA256:abc'))).toContain('SLIPWAY_GITHUB_PRIVATE_KEY: is no private key as GitHub gives it')
-    expect(problemOf(given(await newSigningKey()))).toContain('SLIPWAY_GITHUB_PRIVATE_KEY: is no private key')
+    expect(problemOf(given('SHA256:abc'))).toContain('SLIPWAY_GITHUB_PRIVATE_KEY: is not an RSA private key in PEM format')
+    expect(problemOf(given(await newSigningKey()))).toContain('SLIPWAY_GITHUB_PRIVATE_KEY: is not an RSA private key')
   })
 
   test('need a forge, and nothing secret has a default', () => {
     const what = problemOf({ ...BASE, SLIPWAY_SIGNING_KEY: 'x' })
-    expect(what).toContain('connect one forge')
+    expect(what).toContain('configure GitHub or GitLab')
     expect(problemOf({ ...BASE, SLIPWAY_SIGNING_KEY: 'x', SLIPWAY_GITLAB_URL: 'https://gitlab.test' })).toContain(
       'SLIPWAY_GITLAB_WEBHOOK_SECRET: is not set',
     )
@@ -104,7 +104,7 @@ describe('settings', () => {
       listen: { host: '127.0.0.1', port: 0 },
     })
     expect(config.github).toBeUndefined()
-    expect(problemOf({ ...BASE, ...GITLAB, SLIPWAY_GITLAB_TOKEN_FILE: file })).toContain('are both set: keep one')
+    expect(problemOf({ ...BASE, ...GITLAB, SLIPWAY_GITLAB_TOKEN_FILE: file })).toContain('are both set: unset one')
   })
 
   test('take two webhook secrets while one replaces the other', () => {
