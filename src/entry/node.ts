@@ -17,7 +17,7 @@ import type { Random } from '../ports/random.ts'
 import { signerFrom } from '../secrets/signing.ts'
 import { sqliteStore } from '../store/sqlite.ts'
 import type { AppConfig } from './config.ts'
-import { renewedCertificate } from './renewed-certificate.ts'
+import { certificateReloader } from './renewed-certificate.ts'
 
 /** Interval between sweeps. The forges are polled far less often; see `app/events/sweep.ts`. */
 const SWEEP_MS = 15_000
@@ -125,7 +125,7 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
   log.info('listening', { host: config.listen.host, port, tls: config.tls !== undefined })
 
   const renewCertificate =
-    config.tls && 'setSecureContext' in server ? renewedCertificate(server, config.tls, log) : undefined
+    config.tls && 'setSecureContext' in server ? certificateReloader(server, config.tls, log) : undefined
   const timer = new AbortController()
   const sweepLoop = async (): Promise<void> => {
     // Webhooks sent while the app was down are lost, so the first sweep polls the forges.

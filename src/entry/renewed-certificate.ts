@@ -8,7 +8,7 @@ import type { AppConfig } from './config.ts'
  * Returns a function that reloads the TLS certificate if its files have changed, since many certificates last only 90
  * days. A partly written or mismatched pair is logged once and ignored.
  */
-export function renewedCertificate(
+export function certificateReloader(
   server: Pick<Server, 'setSecureContext'>,
   tls: NonNullable<AppConfig['tls']>,
   log: Log,
@@ -31,7 +31,8 @@ export function renewedCertificate(
       lastError = ''
       log.info('certificate renewed', { until: leaf.validTo })
     } catch (error) {
-      if (String(error) !== lastError) log.warn('cannot load the renewed certificate; keeping the current one', { error })
+      if (String(error) !== lastError)
+        log.warn('cannot load the renewed certificate; keeping the current one', { error })
       lastError = String(error)
     }
   }

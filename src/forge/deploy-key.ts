@@ -3,7 +3,7 @@ import { sameSshKey } from '../secrets/ssh-key.ts'
 import type { DeployKey } from '../ports/forge.ts'
 
 /** The listed key with this ID and this public key. The ID alone may have been reused for another key. */
-export function heldBy(
+export function findDeployKey(
   listed: readonly DeployKey[],
   key: { readonly id: string; readonly publicKey: string },
 ): DeployKey | undefined {
@@ -14,7 +14,7 @@ export function heldBy(
  * Removes a key and verifies that it is gone: a failed request may have taken effect, and a successful one may not.
  * @throws Problem `forge.deploy-key-stays`, or the API error.
  */
-export async function removed(
+export async function removeAndVerify(
   find: () => Promise<DeployKey | undefined>,
   remove: () => Promise<void>,
 ): Promise<'removed' | 'absent'> {

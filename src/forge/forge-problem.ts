@@ -77,7 +77,7 @@ const MAX_ATTEMPTS = 3
 const RETRY_DELAYS_MS = [200, 1_000] as const
 
 /** Retries an idempotent request after a transient error. Other writes use {@link ensureExists}. */
-export async function reading<T>(request: () => Promise<T>): Promise<T> {
+export async function withRetry<T>(request: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await request()
@@ -92,7 +92,7 @@ export async function reading<T>(request: () => Promise<T>): Promise<T> {
  * Creates a resource unless it exists. After a transient error it looks the resource up again before it retries,
  * because the request may have succeeded and only its response been lost.
  */
-export async function ensured<T>(find: () => Promise<T | undefined>, create: () => Promise<T>): Promise<T> {
+export async function ensureExists<T>(find: () => Promise<T | undefined>, create: () => Promise<T>): Promise<T> {
   const before = await find()
   if (before !== undefined) return before
   try {

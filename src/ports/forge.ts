@@ -120,8 +120,8 @@ export interface ForgeReader {
   mergeQueue?(repo: RepoRef, branch: string): Promise<readonly string[]>
   /** Sorted paths that `head` added or modified since its merge base with `base`. Deletions are omitted. */
   changedFiles(repo: RepoRef, base: string, head: string): Promise<readonly string[]>
-  pull(repo: RepoRef, number: number): Promise<PullRequest | undefined>
-  openPulls(repo: RepoRef): Promise<readonly PullRequest[]>
+  pullRequest(repo: RepoRef, number: number): Promise<PullRequest | undefined>
+  openPullRequests(repo: RepoRef): Promise<readonly PullRequest[]>
   /** Sorted numbers of the pull requests merged at or after `since`, among the 100 most recently updated. */
   mergedSince(repo: RepoRef, since: string): Promise<readonly number[]>
   comment(repo: RepoRef, number: number, commentId: string): Promise<PullRequestComment | undefined>
@@ -165,7 +165,7 @@ export interface ForgePublisher {
     message: string,
   ): Promise<string | undefined>
   /** Opens a pull request from a branch, or returns the one that is already open for it. */
-  openPull(
+  createPullRequest(
     repo: RepoRef,
     input: { readonly branch: string; readonly base: string; readonly title: string; readonly body: string },
   ): Promise<PullRequest>
@@ -184,9 +184,9 @@ export interface AppToken {
 /** Manages public deploy keys. */
 export interface ForgeKeys {
   /** A public key can be registered on only one repository, as on GitHub. */
-  readonly keysAreForOne?: true
+  readonly oneRepositoryPerKey?: true
   /** Metadata of the app's token on forges where it expires (GitLab); `undefined` if unavailable. */
-  ownToken?(): Promise<AppToken | undefined>
+  appToken?(): Promise<AppToken | undefined>
   deployKeys(repo: RepoRef): Promise<readonly DeployKey[]>
   /**
    * Registers a public key as read-only unless it is already registered.

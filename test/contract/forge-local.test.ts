@@ -86,8 +86,8 @@ describe('a forge: local', () => {
   })
 
   test('has no pulls and no people', async () => {
-    expect(await forge.openPulls(repo)).toEqual([])
-    expect(await forge.pull(repo, 1)).toBeUndefined()
+    expect(await forge.openPullRequests(repo)).toEqual([])
+    expect(await forge.pullRequest(repo, 1)).toBeUndefined()
     expect(await forge.permission(repo, 'ada')).toEqual({ login: 'ada', level: 'none', bot: false })
   })
 })

@@ -62,8 +62,8 @@ describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
   })
 
   test('pulls and people that there are not are nobody', async () => {
-    expect(await forge.openPulls(repo)).toEqual([])
-    expect(await forge.pull(repo, 98765)).toBeUndefined()
+    expect(await forge.openPullRequests(repo)).toEqual([])
+    expect(await forge.pullRequest(repo, 98765)).toBeUndefined()
     expect(await forge.permission(repo, 'nobody-at-all')).toMatchObject({ login: 'nobody-at-all', level: 'none' })
   })
 })

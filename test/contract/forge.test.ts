@@ -36,7 +36,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
 
   test('tells pulls as they are now', async () => {
     const opened = await newPull()
-    const pull = await forge.pull(repo, opened.number)
+    const pull = await forge.pullRequest(repo, opened.number)
     expect(pull).toMatchObject({
       number: opened.number,
       state: 'open',
@@ -45,12 +45,12 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
       baseBranch: 'main',
       fork: false,
     })
-    expect((await forge.openPulls(repo)).map(({ number }) => number)).toContain(opened.number)
+    expect((await forge.openPullRequests(repo)).map(({ number }) => number)).toContain(opened.number)
     const pushed = await sim.pushToPull(FULL, opened.number, {
       files: { 'clusters/home/x.yaml': 'x: 1\n' },
       author: 'ada',
     })
-    expect((await forge.pull(repo, opened.number))?.head).toBe(pushed.headSha)
+    expect((await forge.pullRequest(repo, opened.number))?.head).toBe(pushed.headSha)
     const base = (await forge.branchHead(repo, 'main'))!
     expect(await forge.mergeBase(repo, base, pushed.headSha)).toBe(base)
     const changed = await forge.changedFiles(repo, base, pushed.headSha)
@@ -60,13 +60,13 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect((await forge.listFiles(repo, pushed.headSha, '')).has('clusters/home/x.yaml')).toBe(true)
     expect(await forge.mergedSince(repo, '2000-01-01T00:00:00.000Z')).toEqual([])
     await sim.merge(FULL, opened.number, 'ada')
-    const merged = (await forge.pull(repo, opened.number))!
+    const merged = (await forge.pullRequest(repo, opened.number))!
     expect(merged.state).toBe('merged')
     expect(await forge.mergeBase(repo, merged.baseCommit!, merged.head)).toBe(base)
     expect(await forge.mergedSince(repo, '2000-01-01T00:00:00.000Z')).toEqual([opened.number])
     expect(await forge.mergedSince(repo, '2999-01-01T00:00:00.000Z')).toEqual([])
     expect(merged.mergeCommit).toBe(await forge.branchHead(repo, 'main'))
-    expect(await forge.pull(repo, 98765)).toBeUndefined()
+    expect(await forge.pullRequest(repo, 98765)).toBeUndefined()
   })
 
   test('knows a fork', async () => {
@@ -78,7 +78,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
       author: 'rob',
       from: fork.fullName,
     })
-    expect(await forge.pull(repo, pull.number)).toMatchObject({ fork: true, author: 'rob' })
+    expect(await forge.pullRequest(repo, pull.number)).toMatchObject({ fork: true, author: 'rob' })
     const read = await forge.readFiles(repo, pull.headSha, ['clusters/home/cluster.yaml'])
     expect(read.get('clusters/home/cluster.yaml')).toContain('# fork')
     await forge.upsertCheck(repo, pull.number, {
@@ -237,8 +237,8 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
       'bundle',
     )
     const input = { branch: 'slipway/bundle', base: 'main', title: 'Bundle', body: 'words' }
-    const first = await forge.openPull(repo, input)
-    expect((await forge.openPull(repo, input)).number).toBe(first.number)
+    const first = await forge.createPullRequest(repo, input)
+    expect((await forge.createPullRequest(repo, input)).number).toBe(first.number)
     expect(first).toMatchObject({ fork: false, headBranch: 'slipway/bundle' })
   })
 
@@ -283,7 +283,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
   })
 
   test('says when its own credential ends, where that is known', async () => {
-    const token = await forge.ownToken?.()
+    const token = await forge.appToken?.()
     expect(token !== undefined).toBe(forge.name === 'gitlab')
     expect(token?.expiresAt ?? '2027-01-01T00:00:00.000Z').toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/)
   })

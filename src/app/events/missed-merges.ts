@@ -13,7 +13,8 @@ export async function syncMissedMerges(app: App, repo: RepoRef): Promise<void> {
   const key = keys.mergesRead(repo)
   const cursor = (await app.store.get<MergesReadDocument>(key))?.value
   // Ignore merges from before the app was installed.
-  const merged = cursor === undefined ? [] : await forgeOf(app, repo).mergedSince(repo, after(cursor.until, -OVERLAP_MS))
+  const merged =
+    cursor === undefined ? [] : await forgeOf(app, repo).mergedSince(repo, after(cursor.until, -OVERLAP_MS))
   let failed = false
   for (const number of merged) {
     if ((await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value.state === 'merged') continue

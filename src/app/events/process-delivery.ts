@@ -58,7 +58,7 @@ async function rerunCheck(
 ): Promise<void> {
   const number = event.number ?? (await findPullRequestByHead(app, repo, commit))
   if (number === undefined) return replanMergeQueueCommit(app, repo, commit, delivery)
-  return syncPullRequest(app, repo, number, { afresh: true, asked: delivery })
+  return syncPullRequest(app, repo, number, { force: true, rerunId: delivery })
 }
 
 async function findPullRequestByHead(app: App, repo: RepoRef, commit: string): Promise<number | undefined> {

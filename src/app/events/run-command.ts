@@ -105,7 +105,12 @@ export async function runCommand(
   await schedulePublish(app, { repo, kind: 'run', number })
 }
 
-async function executeCommand(app: App, repo: RepoRef, command: Command, context: CommandContext): Promise<readonly string[]> {
+async function executeCommand(
+  app: App,
+  repo: RepoRef,
+  command: Command,
+  context: CommandContext,
+): Promise<readonly string[]> {
   const { author, pull: number } = context
   if (command.kind === 'unknown') {
     return [
@@ -113,8 +118,8 @@ async function executeCommand(app: App, repo: RepoRef, command: Command, context
     ]
   }
   if (command.kind === 'revoke') return [await revokeKeys(app, repo, number, command, author)]
-  if (command.kind === 'plan' && (await forgeOf(app, repo).pull(repo, number))?.state !== 'merged') {
-    await syncPullRequest(app, repo, number, { afresh: true })
+  if (command.kind === 'plan' && (await forgeOf(app, repo).pullRequest(repo, number))?.state !== 'merged') {
+    await syncPullRequest(app, repo, number, { force: true })
     return []
   }
   const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
@@ -221,7 +226,12 @@ async function apply(
   const from = stored?.plan && stored.job.order.pull
   if (from !== undefined && from !== pull)
     return `the plan belongs to ${pullRequestPrefix(cluster.repo.forge)}${from}, so nothing was started. Review it and comment \`/slipway ${destroysAll ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
-  if (isWaiting && stored.plan !== undefined && receivedAt < stored.since && !(await wasUnpublished(app, stored, receivedAt)))
+  if (
+    isWaiting &&
+    stored.plan !== undefined &&
+    receivedAt < stored.since &&
+    !(await wasUnpublished(app, stored, receivedAt))
+  )
     return 'the plan changed after your comment, so nothing was started. Review it and comment again.'
   if (command === 'apply' && isWaiting && destroysAll)
     return `this plan destroys the cluster. To approve it, comment \`/slipway destroy ${cluster.cluster}\`.`
@@ -233,14 +243,19 @@ async function apply(
     if (!current?.wanted || current.job !== cluster.job || current.cancelledAt !== cluster.cancelledAt) return undefined
     const { wanted: desired } = current
     const approval =
-      stored?.plan && approve(desired.approval, stored.plan, { login, at, ...(command === 'destroy' && { word: command }) })
+      stored?.plan &&
+      approve(desired.approval, stored.plan, { login, at, ...(command === 'destroy' && { word: command }) })
     const asked = isWaiting ? desired.asked : desired.asked + 1
     return { ...current, wanted: { ...desired, asked, ...(approval && { approval }) } }
   })
   await reconcileCluster(app, cluster.repo, cluster.cluster)
   const reconciled = await newestJob(app, cluster)
   // The blocking problem may have been fixed since the facts were gathered.
-  if (reconciled?.job.state === 'waiting' && reconciled.plan === undefined && reconciled.job.why.code !== AWAITING_FACTS.code) {
+  if (
+    reconciled?.job.state === 'waiting' &&
+    reconciled.plan === undefined &&
+    reconciled.job.why.code !== AWAITING_FACTS.code
+  ) {
     const current = (await app.store.get<ClusterDocument>(keys.cluster(cluster.repo, cluster.cluster)))?.value
     if (current !== undefined) await requestRefresh(app, current, false)
   }
@@ -284,7 +299,8 @@ async function requestRefresh(app: App, { repo, cluster, job }: ClusterDocument,
   const since = await app.store.now()
   await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, cluster), (current) => {
     if (!current?.wanted || current.job !== job) return undefined
-    if (!only) return { ...current, wanted: { ...current.wanted, look: { since, only: current.wanted.look?.only ?? false } } }
+    if (!only)
+      return { ...current, wanted: { ...current.wanted, look: { since, only: current.wanted.look?.only ?? false } } }
     const { approval: _, ...desired } = current.wanted
     return { ...current, wanted: { ...desired, asked: desired.asked + 1, look: { since, only } } }
   })
@@ -301,10 +317,7 @@ function approve(
   const own = others.find(({ login }) => login.toLowerCase() === user.login.toLowerCase())
   return {
     plan: { digest, machines, destroys },
-    people: [
-      ...others.filter((other) => other !== own),
-      own?.word === undefined ? user : { ...user, word: own.word },
-    ],
+    people: [...others.filter((other) => other !== own), own?.word === undefined ? user : { ...user, word: own.word }],
   }
 }
 

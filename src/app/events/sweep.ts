@@ -89,7 +89,7 @@ async function forgesAreDue(app: App, now: string, always: boolean): Promise<boo
 
 /** Records when the app's own token expires, for the key table. */
 async function recordAppToken(app: App, forge: Forge): Promise<void> {
-  const token = await forge.ownToken?.()
+  const token = await forge.appToken?.()
   if (token === undefined) return
   await updateDocument<AppTokenDocument>(app.store, keys.ownToken(forge.name), (current) =>
     JSON.stringify(current?.token) === JSON.stringify(token) ? undefined : { forge: forge.name, token },
@@ -101,7 +101,7 @@ async function sweepRepository(app: App, info: RepoInfo): Promise<void> {
   // Anyone can open a pull request, so a failure on one must not block syncing the branch.
   const sync = (number: number): Promise<void> =>
     guarded(app, `${info.fullName}#${number}`, () => syncPullRequest(app, info, number))
-  const open = await forge.openPulls(info)
+  const open = await forge.openPullRequests(info)
   const known = new Map(
     (await listAll<PullRequestDocument>(app.store, keys.pulls(info))).map(({ value }) => [value.number, value]),
   )

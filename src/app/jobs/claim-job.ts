@@ -20,7 +20,7 @@ export type Claim =
   | { readonly outcome: 'claimed'; readonly job: SignedJob }
   | { readonly outcome: 'nothing' }
   /** A job is queued, but this runner must upload facts first. */
-  | { readonly outcome: 'not-yet'; readonly why: string; readonly factsWanted: boolean }
+  | { readonly outcome: 'not-yet'; readonly why: string; readonly needsFacts: boolean }
 
 /**
  * Assigns a cluster's job to a runner. It takes the lease with the next fence in one write, which only one runner can
@@ -53,7 +53,7 @@ export async function claimJob(
     if (request.facts[`${repo.id}/${name}`] !== job.order.factsHash) {
       const facts = (await app.store.get<FactsDocument>(keys.facts(repo, name)))?.value
       const source = facts && facts.runner !== runner.id ? `runner "${facts.runner}"` : 'an earlier refresh'
-      return { outcome: 'not-yet', why: `the plan for ${name} is based on facts from ${source}`, factsWanted: true }
+      return { outcome: 'not-yet', why: `the plan for ${name} is based on facts from ${source}`, needsFacts: true }
     }
   }
 

@@ -25,7 +25,8 @@ export function eligibleRunners(
   cluster: string,
   now: string,
 ): readonly RunnerDocument[] {
-  const isRecentlySeen = ({ lastSeen }: RunnerDocument): boolean => lastSeen === undefined || lastSeen > after(now, -MAX_OFFLINE_MS)
+  const isRecentlySeen = ({ lastSeen }: RunnerDocument): boolean =>
+    lastSeen === undefined || lastSeen > after(now, -MAX_OFFLINE_MS)
   const named = runners.filter(({ clusters }) => clusters?.includes(cluster))
   const wildcard = runners.filter((runner) => isRecentlySeen(runner) && (runner.clusters ?? ['*']).includes('*'))
   const ready = [...named.filter(isRecentlySeen), ...wildcard.filter((runner) => !named.includes(runner))]

@@ -72,7 +72,8 @@ function evaluateRules(
   const counted = approvers(desired, plan)
   if (destructive) return evaluateDestruction(policy, counted, plan, current)
   if (counted.length > 0) return { run: true }
-  if (desired.look?.only === true) return wait('plan.looked', `the refresh found pending changes: ${describeChanges(plan)}`, APPLY_REMEDY)
+  if (desired.look?.only === true)
+    return wait('plan.looked', `the refresh found pending changes: ${describeChanges(plan)}`, APPLY_REMEDY)
 
   const { review } = desired
   if (review === undefined) {
@@ -107,7 +108,12 @@ function evaluateWindow(window: MaintenanceWindow, current: Instant): PolicyDeci
 
 const APPLY_REMEDY = { remedy: 'Comment "/slipway apply" to run the current plan.' }
 
-function evaluateDestruction(policy: Policy, approvedBy: readonly Approver[], plan: Plan, current: Instant): PolicyDecision {
+function evaluateDestruction(
+  policy: Policy,
+  approvedBy: readonly Approver[],
+  plan: Plan,
+  current: Instant,
+): PolicyDecision {
   const { approvals, coolingOff } = policy.destroy
   const destroysAll = destroysCluster(plan)
   const counted = destroysAll ? approvedBy.filter(({ word }) => word === 'destroy') : approvedBy
@@ -130,7 +136,10 @@ function evaluateDestruction(policy: Policy, approvedBy: readonly Approver[], pl
   const start = new Date(Date.parse(last) + durationSeconds(coolingOff) * 1_000).toISOString()
   if (start > current) {
     const rest = { remedy: 'Comment "/slipway cancel" to stop it.' }
-    return { ...wait('policy.cooling-off', `${describeDestruction(plan)}; it starts at ${start}`, rest), turnsAt: start }
+    return {
+      ...wait('policy.cooling-off', `${describeDestruction(plan)}; it starts at ${start}`, rest),
+      turnsAt: start,
+    }
   }
   return { run: true }
 }

@@ -14,6 +14,9 @@ export async function recordStepDurations(app: App, { repo, job, plan }: JobDocu
   await updateDocument<StepDurationsDocument>(app.store, keys.pace(repo, cluster), (current = { pace: {}, jobs: [] }) =>
     current.jobs.includes(id)
       ? undefined
-      : { pace: updateDurations(current.pace, progress, plan.steps), jobs: [...current.jobs, id].slice(-MAX_RECORDED_JOBS) },
+      : {
+          pace: updateDurations(current.pace, progress, plan.steps),
+          jobs: [...current.jobs, id].slice(-MAX_RECORDED_JOBS),
+        },
   )
 }

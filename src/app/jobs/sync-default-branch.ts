@@ -58,7 +58,9 @@ async function syncOnce(app: App, repo: RepoRef): Promise<boolean> {
 
   // Every recorded commit was the tip at some time, so one merge-base request detects a force push.
   const rewritten =
-    synced !== undefined && synced.commit !== head && (await forge.mergeBase(repo, synced.commit, head)) !== synced.commit
+    synced !== undefined &&
+    synced.commit !== head &&
+    (await forge.mergeBase(repo, synced.commit, head)) !== synced.commit
 
   let consistent = true
   const failures: unknown[] = []
@@ -75,7 +77,7 @@ async function syncOnce(app: App, repo: RepoRef): Promise<boolean> {
       specBlob,
       newPolicy,
       rewritten,
-      firstLook: synced === undefined,
+      firstSync: synced === undefined,
       before: known.get(tree.cluster),
     }
     try {
@@ -111,7 +113,7 @@ interface ClusterAtTip {
   readonly newPolicy: DesiredState['newPolicy'] | undefined
   /** A force push removed earlier commits from the branch. */
   readonly rewritten: boolean
-  readonly firstLook: boolean
+  readonly firstSync: boolean
   readonly before: ClusterDocument | undefined
 }
 
@@ -123,7 +125,7 @@ function hasSameDesiredState(before: ClusterDocument | undefined, now: ClusterDo
 }
 
 async function syncCluster(app: App, atTip: ClusterAtTip): Promise<boolean> {
-  const { info, head, tree, specBlob, firstLook } = atTip
+  const { info, head, tree, specBlob, firstSync: firstSync } = atTip
   const before = atTip.rewritten ? await moveToTip(app, atTip) : atTip.before
   const repo: RepoRef = { forge: info.forge, id: info.id }
   const { cluster } = tree
@@ -136,7 +138,8 @@ async function syncCluster(app: App, atTip: ClusterAtTip): Promise<boolean> {
     const others = pulls.filter(
       ({ changes, number, state }) => state === 'merged' && changes?.includes(cluster) && number !== origin?.pull,
     )
-    if (origin?.pull !== undefined) for (const { number } of others) await recordIncludedBy(app, repo, cluster, number, origin.pull)
+    if (origin?.pull !== undefined)
+      for (const { number } of others) await recordIncludedBy(app, repo, cluster, number, origin.pull)
     if (!same || origin !== undefined) {
       const { changed } = await updateDocument<ClusterDocument>(app.store, key, (current) => {
         if (!hasSameDesiredState(before, current)) return undefined
@@ -148,7 +151,7 @@ async function syncCluster(app: App, atTip: ClusterAtTip): Promise<boolean> {
           specBlob,
           ...origin,
           ...(newPolicy && { newPolicy }),
-          asked: firstLook && origin === undefined && current === undefined ? 0 : asked,
+          asked: firstSync && origin === undefined && current === undefined ? 0 : asked,
         }
         return { fence: 0, ...current, repo, cluster, wanted: desired, orphaned: false }
       })
@@ -217,7 +220,7 @@ async function findOrigin(
 ): Promise<Pick<DesiredState, 'pull' | 'review'> | undefined> {
   const forge = forgeOf(app, info)
   for (const candidate of pulls) {
-    const now = await forge.pull({ forge: info.forge, id: info.id }, candidate.number)
+    const now = await forge.pullRequest({ forge: info.forge, id: info.id }, candidate.number)
     // The base branch may have changed since the pull request was planned.
     if (now?.state !== 'merged' || now.baseBranch !== info.defaultBranch) continue
     if (candidate.clusters[cluster] !== specBlob) {

@@ -102,7 +102,8 @@ export async function linkToPullRequest(app: App, { repo, job }: JobDocument): P
   const { changed } = await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, pull),
-    (current) => (current && current.jobs[cluster] !== id ? { ...current, jobs: { ...current.jobs, [cluster]: id } } : undefined),
+    (current) =>
+      current && current.jobs[cluster] !== id ? { ...current, jobs: { ...current.jobs, [cluster]: id } } : undefined,
     { expiresAt: after(await app.store.now(), RETENTION_MS) },
   )
   if (changed) await schedulePublish(app, { repo, kind: 'run', number: pull })

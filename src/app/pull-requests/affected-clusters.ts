@@ -14,7 +14,7 @@ export type AffectedCluster = { readonly cluster: string } & (
       readonly kind: 'planned'
       readonly derived: Derived
       /** The cluster's recorded step durations; empty for a fork. */
-      readonly pace: StepDurations
+      readonly durations: StepDurations
       /** The deploy key in use has a different type than the spec requests. */
       readonly otherKeyType?: KeyTypeMismatch
       /** The bundle changes relative to the merge base. */
@@ -24,9 +24,9 @@ export type AffectedCluster = { readonly cluster: string } & (
       /** The directory for the user's own manifests, if it is empty. */
       readonly emptyApps?: string
       /** Warning about component credentials that are missing from the repository. */
-      readonly unsealed?: string
+      readonly missingCredentials?: string
       /** Warning about encrypted files of a removed component. */
-      readonly leftSealed?: string
+      readonly orphanedCredentials?: string
       /** Warning about changes to immutable fields of storage classes. */
       readonly changedClasses?: string
       /** The base branch, if the plan includes its newer changes to the cluster file. */
@@ -109,9 +109,9 @@ export function planAffectedCluster(loaded: LoadedCluster): {
       kind: 'planned',
       cluster: tree.cluster,
       derived,
-      pace: loaded.durations ?? {},
-      ...(unsealed !== undefined && { unsealed }),
-      ...(leftSealed !== undefined && { leftSealed }),
+      durations: loaded.durations ?? {},
+      ...(unsealed !== undefined && { missingCredentials: unsealed }),
+      ...(leftSealed !== undefined && { orphanedCredentials: leftSealed }),
       ...(changedClasses !== undefined && { changedClasses }),
       ...(otherKeyType && { otherKeyType }),
       bundleChanges: loaded.baseDifference?.changes ?? [],
@@ -126,5 +126,5 @@ export function planAffectedCluster(loaded: LoadedCluster): {
 /** Reports a cluster whose spec has the wrong file name. */
 export function misnamedCluster(cluster: string): AffectedCluster {
   const derived = { cluster, file: misnamedClusterFile(cluster), problems: [clusterMisnamed(cluster)] }
-  return { kind: 'planned', cluster, derived, pace: {}, bundleChanges: [], missing: [] }
+  return { kind: 'planned', cluster, derived, durations: {}, bundleChanges: [], missing: [] }
 }

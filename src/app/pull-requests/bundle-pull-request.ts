@@ -38,7 +38,7 @@ export async function openBundlePullRequest(
     `The bundle of \`${cluster}\` on \`${info.defaultBranch}\` does not match its \`cluster.yaml\``,
     `(${changes.length} file${changes.length === 1 ? '' : 's'}). The GitOps engine deploys the bundle, so merge this ${requestTerm(info)} to apply the spec.`,
   ].join(' ')
-  const pull = await forge.openPull(info, { branch, base: info.defaultBranch, title, body })
+  const pull = await forge.createPullRequest(info, { branch, base: info.defaultBranch, title, body })
   app.log.info('opened a bundle pull request', { cluster, pull: pull.number })
   return false
 }
@@ -82,7 +82,7 @@ async function hasOpenPullRequest(
   const { cluster } = tree
   const treeAt = async (commit: string): Promise<ClusterTree | undefined> =>
     clusterTrees(await forge.listFiles(info, commit, 'clusters/')).get(cluster)
-  for (const pull of await forge.openPulls(info)) {
+  for (const pull of await forge.openPullRequests(info)) {
     if (pull.headBranch.slice(0, -COMMIT_DIGITS) !== branchPrefix(cluster)) continue
     if (pull.fork || pull.baseBranch !== info.defaultBranch) continue
     const mergeBase = await forge.mergeBase(info, head, pull.head)

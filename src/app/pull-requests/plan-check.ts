@@ -13,7 +13,10 @@ const MAX_ANNOTATIONS = 200
 /** GitHub limits check summaries to 65,535 characters. */
 const SUMMARY_CHARACTERS = 60_000
 
-export function checkOf(pull: ProposedHead, { clusters, brought: proposed, secrets, unplanned }: PlannedHead): Check {
+export function buildCheck(
+  pull: ProposedHead,
+  { clusters, proposedPolicy: proposed, secrets, unplanned }: PlannedHead,
+): Check {
   const planned = clusters.flatMap((cluster) => (cluster.kind === 'planned' ? [cluster] : []))
   const annotations = [
     ...(unplanned === undefined ? [] : [unplanned]),

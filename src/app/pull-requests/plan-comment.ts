@@ -17,10 +17,10 @@ export function planComment(input: {
   readonly pull: PullRequest
   readonly clusters: readonly AffectedCluster[]
   /** Markdown shown above the plans: secrets, policy changes and why nothing was planned. May be empty. */
-  readonly first: string
+  readonly preamble: string
   readonly rules: LoadedPolicy
   /** The proposed policy, if the pull request changes it. Plans must satisfy both. */
-  readonly brought: LoadedPolicy | undefined
+  readonly proposedPolicy: LoadedPolicy | undefined
   /** The commit that added the bundle to the branch. */
   readonly bundleCommit: string | undefined
   readonly docsUrl: string | undefined
@@ -28,7 +28,7 @@ export function planComment(input: {
   /** Epoch milliseconds. */
   readonly now: number
 }): string {
-  const { pull, rules, brought: proposed, bundleCommit, docsUrl, now, first } = input
+  const { pull, rules, proposedPolicy: proposed, bundleCommit, docsUrl, now, preamble: first } = input
   if (input.clusters.length === 0 && first !== '') {
     return fit(truncationVariants(`${first}\n<sub>commit \`${pull.head.slice(0, 7)}\`</sub>\n`), input.limit)
   }
@@ -38,7 +38,7 @@ export function planComment(input: {
   const clusters = input.clusters.map((entry) => {
     const { cluster } = entry
     if (entry.kind === 'removed') return { cluster, problems: [], removed: true, next: { kind: 'merge' } as const }
-    const { derived, bundleChanges, pace: durations, mergedWith } = entry
+    const { derived, bundleChanges, durations: durations, mergedWith } = entry
     const { plan, facts, spec, bundle: rendered } = derived
     return {
       cluster,
@@ -91,8 +91,8 @@ function warningsOf({
   derived: { cluster, spec, facts },
   otherKeyType,
   emptyApps,
-  unsealed,
-  leftSealed,
+  missingCredentials: unsealed,
+  orphanedCredentials: leftSealed,
   changedClasses,
 }: Extract<AffectedCluster, { readonly kind: 'planned' }>): { readonly warnings?: readonly string[] } {
   const state = spec === undefined || facts === undefined ? undefined : backupState(spec, facts.facts)
@@ -105,7 +105,7 @@ function warningsOf({
     ...(otherKeyType === undefined
       ? []
       : [
-          `The deploy key stays ${describeKeyType(otherKeyType.present)} until it is rotated. After the merge, comment \`/slipway rotate keys ${cluster}\` to switch to ${describeKeyType(otherKeyType.wanted)}`,
+          `The deploy key stays ${describeKeyType(otherKeyType.present)} until it is rotated. After the merge, comment \`/slipway rotate keys ${cluster}\` to switch to ${describeKeyType(otherKeyType.desired)}`,
         ]),
   ]
   return warnings.length === 0 ? {} : { warnings }

@@ -41,7 +41,7 @@ interface PlannedClusters {
 export interface PlannedHead extends PlannedClusters {
   readonly policy: LoadedPolicy
   /** The proposed policy, if the head changes it. */
-  readonly brought: LoadedPolicy | undefined
+  readonly proposedPolicy: LoadedPolicy | undefined
   readonly secrets: SecretsReview
   /** Why no cluster was planned. */
   readonly unplanned?: FileProblem
@@ -56,10 +56,19 @@ export async function planHead(app: App, info: RepoInfo, pull: ProposedHead): Pr
   const proposed = await proposedPolicy(app, info, { base, head: pull.head }, policy)
   const secrets = await reviewSecrets(app, info, pull, base)
   try {
-    return { ...(await planClusters(app, info, pull, base, policy)), policy, brought: proposed, secrets }
+    return { ...(await planClusters(app, info, pull, base, policy)), policy, proposedPolicy: proposed, secrets }
   } catch (error) {
     const unplanned = { ...permanentProblem(error), file: 'clusters', line: 1, column: 1 }
-    return { clusters: [], trees: new Map(), changes: [], toCommit: new Map(), policy, brought: proposed, secrets, unplanned }
+    return {
+      clusters: [],
+      trees: new Map(),
+      changes: [],
+      toCommit: new Map(),
+      policy,
+      proposedPolicy: proposed,
+      secrets,
+      unplanned,
+    }
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Check, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
 import { keys, RETENTION_MS, type MergeQueueDocument } from '../state/documents.ts'
-import { checkOf } from './plan-check.ts'
+import { buildCheck } from './plan-check.ts'
 import { planHead, withBundles } from './plan-head.ts'
 import { schedulePublish } from '../publish/publish.ts'
 
@@ -42,7 +42,7 @@ async function queuedCheck(app: App, info: RepoInfo, commit: string): Promise<Ch
   const head = { head: commit, baseBranch: defaultBranch, fork: false }
   const planned = await planHead(app, info, head)
   // Slipway cannot commit here and a fork never gets its bundle, so an outdated bundle must not block the queue.
-  const check = checkOf(head, withBundles(planned))
+  const check = buildCheck(head, withBundles(planned))
   const scope = `This checks \`${defaultBranch}\` as the merge queue would leave it, including the pull requests ahead in the queue.`
   if (check.state !== 'success') {
     const remedy = `If the pull request passes on its own, wait for those to merge, then merge \`${defaultBranch}\` into its branch and fix the problem there.`

@@ -16,7 +16,7 @@ import {
 } from '../state/documents.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { bundleMessage } from './bundle-pull-request.ts'
-import { checkOf } from './plan-check.ts'
+import { buildCheck } from './plan-check.ts'
 import { planComment } from './plan-comment.ts'
 import { planHead, type PlannedHead, withBundles } from './plan-head.ts'
 
@@ -44,11 +44,11 @@ export async function planPullRequest(
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const key = keys.pull(repo, number)
     const before = await app.store.get<PullRequestDocument>(key)
-    const found = await forge.pull(repo, number)
+    const found = await forge.pullRequest(repo, number)
     if (!found || found.state !== 'open') return
     // The API may lag behind a commit that was just pushed.
     const pull: PullRequest = committed === undefined ? found : { ...found, head: committed }
-    if (before?.value.head === pull.head && before.value.state === 'open' && !options.afresh && !committed) {
+    if (before?.value.head === pull.head && before.value.state === 'open' && !options.force && !committed) {
       return schedulePublish(app, { repo, kind: 'plan', number })
     }
     const info = await forge.repository(repo)
@@ -56,7 +56,7 @@ export async function planPullRequest(
 
     let planned = await planHead(app, info, pull)
     // If it was merged in the meantime, it no longer differs from the base.
-    if (planned.clusters.length === 0 && (await forge.pull(repo, number))?.state !== 'open') return
+    if (planned.clusters.length === 0 && (await forge.pullRequest(repo, number))?.state !== 'open') return
     if (planned.toCommit.size > 0 && committed === undefined && !OWN_BRANCHES.test(pull.headBranch)) {
       try {
         committed = await commitBundles(app, pull, planned)
@@ -69,7 +69,7 @@ export async function planPullRequest(
     }
     const head = committed ?? pull.head
     const built = await buildDocument(app, info, { ...pull, head }, planned, before?.value, committed)
-    const { asked } = options
+    const { rerunId: asked } = options
     const document = asked === undefined ? built : { ...built, check: { ...built.check, asked } }
     const expiresAt = after(document.plannedAt, RETENTION_MS)
     if ((await app.store.put(key, document, before?.version, { expiresAt })) === undefined) continue
@@ -85,9 +85,9 @@ export async function planPullRequest(
 
 export interface PlanOptions {
   /** Plan again even if this head was planned, because the facts or the policy may have changed. */
-  readonly afresh?: boolean
+  readonly force?: boolean
   /** See `Check.asked`. */
-  readonly asked?: string
+  readonly rerunId?: string
 }
 
 /** Commits the missing bundle files on top of exactly the head that was planned. */
@@ -119,7 +119,7 @@ async function buildDocument(
   before: PullRequestDocument | undefined,
   committed: string | undefined,
 ): Promise<PullRequestDocument> {
-  const { clusters, trees, changes, policy, brought: proposed, secrets, unplanned, uncommitted } = planned
+  const { clusters, trees, changes, policy, proposedPolicy: proposed, secrets, unplanned, uncommitted } = planned
   const bundleCommit = committed ?? (before?.head === pull.head ? before.bundleCommit : undefined)
   const reviews: Record<string, Review> = {}
   for (const cluster of clusters) {
@@ -130,16 +130,18 @@ async function buildDocument(
     ...(unplanned === undefined ? [] : [`### Nothing was planned\n\n${problemList([unplanned])}\n`]),
     reportSecrets(secrets),
     uncommitted === undefined ? '' : `### The bundle was not committed\n\n${problemList([uncommitted])}\n`,
-    ...(policy.policy && proposed?.policy ? [reportPolicyChange(policy.policy, proposed.policy, pullRequestPrefix(pull.repo.forge))] : []),
+    ...(policy.policy && proposed?.policy
+      ? [reportPolicyChange(policy.policy, proposed.policy, pullRequestPrefix(pull.repo.forge))]
+      : []),
   ].filter((part) => part !== '')
   const comment =
     clusters.length > 0 || first.length > 0 || before?.comment !== undefined
       ? planComment({
           pull,
           clusters,
-          first: first.join('\n'),
+          preamble: first.join('\n'),
           rules: policy,
-          brought: proposed,
+          proposedPolicy: proposed,
           bundleCommit,
           docsUrl: app.settings.docsUrl,
           limit: forgeOf(app, info).commentLimit,
@@ -155,7 +157,7 @@ async function buildDocument(
     plannedAt: await app.store.now(),
     ...(comment === undefined ? {} : { comment }),
     ...(bundleCommit === undefined ? {} : { bundleCommit }),
-    check: checkOf(pull, planned),
+    check: buildCheck(pull, planned),
     clusters: Object.fromEntries(clusters.map(({ cluster }) => [cluster, trees.get(cluster)?.specBlob ?? ''])),
     changes,
     reviews,

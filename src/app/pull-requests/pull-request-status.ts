@@ -10,7 +10,7 @@ export async function pullRequestStatus(
   repo: RepoRef,
   number: number,
 ): Promise<{ readonly state: 'open' | 'closed' } | { readonly state: 'merged'; readonly commit: string }> {
-  const pull = await forgeOf(app, repo).pull(repo, number)
+  const pull = await forgeOf(app, repo).pullRequest(repo, number)
   if (pull?.state === 'merged') return { state: 'merged', commit: pull.mergeCommit ?? pull.head }
   return { state: pull?.state === 'open' ? 'open' : 'closed' }
 }

@@ -16,7 +16,7 @@ export async function syncPullRequest(
   number: number,
   options: PlanOptions = {},
 ): Promise<void> {
-  const pull = await forgeOf(app, repo).pull(repo, number)
+  const pull = await forgeOf(app, repo).pullRequest(repo, number)
   if (!pull) return
   if (pull.state === 'open') return planPullRequest(app, repo, number, options)
   const known = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value

@@ -6,7 +6,7 @@ import type { App } from '../app.ts'
 import { requestTerm } from '../forge-terms.ts'
 import { updateDocument, forEachDocument, listAll } from '../state/update-document.ts'
 import { type FactsDocument, type IdentityRotationDocument, keys } from '../state/documents.ts'
-import { checkRotatable } from './deploy-key.ts'
+import { assertRotatable } from './deploy-key.ts'
 import {
   requestedRotation,
   applyRotationEvent,
@@ -38,7 +38,7 @@ export async function requestIdentityRotation(
       remedy: 'Set spec.gitops.secrets.sops and merge; the run creates the key.',
       retry: 'later',
     })
-  await checkRotatable(app, repo, cluster, facts.runner)
+  await assertRotatable(app, repo, cluster, facts.runner)
   const id = app.random.id()
   const askedAt = await app.store.now()
   const rotation: IdentityRotation = { id, cluster, cause, askedAt, state: 'asked' }
@@ -47,7 +47,9 @@ export async function requestIdentityRotation(
     keys.identityRotation(repo, cluster),
     (current) => {
       const requested = { repo, rotation, runner: facts.runner, notBefore: askedAt }
-      return current?.rotation.trouble?.problem.code === 'rotation.other-identity' ? requested : requestedRotation(current, requested)
+      return current?.rotation.trouble?.problem.code === 'rotation.other-identity'
+        ? requested
+        : requestedRotation(current, requested)
     },
   )
   const existing = await identityRotationOf(app, repo, cluster)

@@ -9,7 +9,7 @@ import { updateDocument, forEachDocument, listAll } from '../state/update-docume
 import { deriveCluster } from '../repository/derive-cluster.ts'
 import { type ClusterDocument, type CredentialRotationDocument, type FactsDocument, keys } from '../state/documents.ts'
 import { recordCredentialRotated } from './record-credentials.ts'
-import { checkRotatable } from './deploy-key.ts'
+import { assertRotatable } from './deploy-key.ts'
 import {
   requestedRotation,
   applyRotationEvent,
@@ -38,7 +38,7 @@ export async function requestCredentialRotation(
   cause: Cause,
 ): Promise<'started' | 'going-on'> {
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
-  await checkRotatable(app, repo, cluster, facts?.runner ?? '')
+  await assertRotatable(app, repo, cluster, facts?.runner ?? '')
   const commit = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value.wanted?.commit ?? ''
   const info = await forgeOf(app, repo).repository(repo)
   const { spec } = await deriveCluster(app, info, commit, cluster, undefined)
@@ -57,7 +57,9 @@ export async function requestCredentialRotation(
     keys.credentialRotation(repo, cluster, component),
     (current) => requestedRotation(current, { repo, rotation, runner: facts.runner, notBefore: askedAt }),
   )
-  const [existing] = (await credentialRotations(app, repo, cluster)).filter((one) => one.rotation.component === component)
+  const [existing] = (await credentialRotations(app, repo, cluster)).filter(
+    (one) => one.rotation.component === component,
+  )
   if (
     existing?.rotation.state === 'offered' &&
     (await pullRequestStatus(app, repo, existing.rotation.pull)).state === 'closed'

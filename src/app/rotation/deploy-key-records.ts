@@ -35,7 +35,7 @@ export async function recordedKeys(
 /** The type of the key in use, and the type that the spec requests. */
 export interface KeyTypeMismatch {
   readonly present: KeyType
-  readonly wanted: KeyType
+  readonly desired: KeyType
 }
 
 /** Returns the mismatch if a cluster's newest registered key has a different type than its spec requests. */
@@ -47,7 +47,7 @@ export async function keyTypeMismatch(
   const newest = (await recordedKeys(app, repo, spec.name)).at(-1)
   const present = newest && keyTypeOf(newest.publicKey)
   const desired = spec.gitops.keyType ?? DEFAULT_KEY_TYPE
-  return present === undefined || present === desired ? undefined : { present, wanted: desired }
+  return present === undefined || present === desired ? undefined : { present, desired: desired }
 }
 
 /**

@@ -41,7 +41,7 @@ export async function requestRotation(
   cause: Cause,
 ): Promise<RotationRequest> {
   const inUse = await keyInUse(app, repo, cluster)
-  await checkRotatable(app, repo, cluster, inUse.runner)
+  await assertRotatable(app, repo, cluster, inUse.runner)
   const existing = await rotationOf(app, repo, cluster)
   if (existing && !isFinished(existing.rotation) && !isObsolete(existing, inUse, cause)) {
     if (cause.kind !== 'compromise' || existing.rotation.cause.kind === 'compromise') return 'going-on'
@@ -95,7 +95,7 @@ interface KeyInUse {
  * Asserts that the cluster exists and that the runner with its keys is not revoked.
  * @throws Problem `rotation.no-cluster` or `rotation.no-runner`
  */
-export async function checkRotatable(app: App, repo: RepoRef, cluster: string, runner: string): Promise<void> {
+export async function assertRotatable(app: App, repo: RepoRef, cluster: string, runner: string): Promise<void> {
   const document = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value
   if (!document?.wanted || document.orphaned)
     throw problem(

@@ -78,7 +78,8 @@ export async function openCredentialPullRequest(
       if (config === undefined) throw invalidFile('.sops.yaml', 'does not exist')
       const rules = parseConfigFile('.sops.yaml', config)
       for (const [path, text] of Object.entries(files)) {
-        if (!declared.includes(path) || !before.has(path)) throw invalidFile(path, `holds no credential of ${component}`)
+        if (!declared.includes(path) || !before.has(path))
+          throw invalidFile(path, `holds no credential of ${component}`)
         const [first] = auditFile(text, { file: path, format: formatOf(path), rule: findRule(rules, path) })
         if (first !== undefined) throw invalidFile(path, first.what)
       }
@@ -118,7 +119,7 @@ async function openWithEncryptedFiles(
   // Include the bundle, or the check would fail after a Slipway upgrade that renders it differently.
   const bundle = await missingBundle(app, info, commit, request.cluster)
   await forge.commitFiles(repo, branch, commit, new Map([...bundle, ...Object.entries(files)]), message)
-  const pull = await forge.openPull(repo, { branch, base: info.defaultBranch, title, body })
+  const pull = await forge.createPullRequest(repo, { branch, base: info.defaultBranch, title, body })
   app.log.info('opened a pull request with encrypted files', {
     branch,
     pull: pull.number,

@@ -84,7 +84,9 @@ export function requestedRotation<R extends BaseRotation>(
   requested: StoredRotation<R>,
 ): StoredRotation<R> | undefined {
   if (now === undefined || now.rotation.state === 'done') return requested
-  return now.runner === requested.runner ? undefined : { ...now, runner: requested.runner, notBefore: requested.notBefore }
+  return now.runner === requested.runner
+    ? undefined
+    : { ...now, runner: requested.runner, notBefore: requested.notBefore }
 }
 
 /**
@@ -101,6 +103,8 @@ export async function pauseRotation<R extends BaseRotation, E>(
 ): Promise<void> {
   const at = await app.store.now()
   await updateDocument<StoredRotation<R>>(app.store, kind.key(repo, cluster), (current) =>
-    current && current.rotation.state !== 'done' && holds(current.rotation) ? { ...current, notBefore: after(at, ms) } : undefined,
+    current && current.rotation.state !== 'done' && holds(current.rotation)
+      ? { ...current, notBefore: after(at, ms) }
+      : undefined,
   )
 }

@@ -31,7 +31,7 @@ export async function createToken(
       retry: 'never',
     })
   }
-  const single = repositories.filter(({ forge }) => app.forges.get(forge)?.keysAreForOne === true)
+  const single = repositories.filter(({ forge }) => app.forges.get(forge)?.oneRepositoryPerKey === true)
   if (new Set(single.map(({ forge }) => forge)).size !== single.length)
     throw new Problem({
       code: 'token.repositories',

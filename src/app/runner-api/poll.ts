@@ -97,7 +97,7 @@ async function pollCluster(
     if (rotation) result.rotation = rotation
   }
 
-  const requiredForClaim = claim?.outcome === 'not-yet' && claim.factsWanted
+  const requiredForClaim = claim?.outcome === 'not-yet' && claim.needsFacts
   if (desired === undefined || !mayRequestFacts(state, requiredForClaim, result)) return
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, name)))?.value
   const inReview = context.openPullRequests.some(({ clusters }) => clusters.includes(name))

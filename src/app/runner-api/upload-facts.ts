@@ -79,6 +79,6 @@ async function planWithNewFacts(app: App, repo: RepoRef, cluster: string): Promi
   if (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster))) await reconcileCluster(app, repo, cluster)
   // Pull requests from forks are not in this index: their comments must not depend on facts.
   for (const { value: pull } of await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo))) {
-    if (pull.clusters.includes(cluster)) await planPullRequest(app, repo, pull.number, { afresh: true })
+    if (pull.clusters.includes(cluster)) await planPullRequest(app, repo, pull.number, { force: true })
   }
 }

@@ -28,7 +28,7 @@ import {
 } from '../../core/spec/ipv4.ts'
 import { schemaFiles } from '../../blueprint/schemas.ts'
 import { parseClusterSpec } from '../../blueprint/spec.ts'
-import { placeOnDisk } from '../../forge/local/working-copy.ts'
+import { writablePath } from '../../forge/local/working-copy.ts'
 import { newAgeKey } from '../../secrets/age.ts'
 import { parseConfigFile, findRule } from '../../secrets/sops/index.ts'
 import { type ClusterAt, clustersIn, NO_ORIGIN, openWorkspace, readClusters } from '../workspace/clusters.ts'
@@ -92,7 +92,7 @@ export const init: CommandSpec<InitOptions> = {
       others.flatMap(({ spec }) => spec ?? []),
       globals.knownHosts && resolve(terminal.folder, globals.knownHosts),
     )
-    const target = (path: string): string => placeOnDisk(copy.root, path)
+    const target = (path: string): string => writablePath(copy.root, path)
     const sopsBefore = existsSync(target('.sops.yaml')) ? readFileSync(target('.sops.yaml'), 'utf8') : undefined
     const recovery = await recoveryOf(options.recovery, others, sopsBefore !== undefined)
     const text = starter.cluster(recovery?.recipients)
@@ -132,7 +132,7 @@ export const init: CommandSpec<InitOptions> = {
     if (!present.includes(name)) for (const text of leftOut()) say(`\n! ${text}\n`)
     if (!copy.underGit) say('\nThis folder is under no Git yet: git init\n')
     else if (copy.repository === undefined) {
-      const change = copy.unreadOrigin === undefined ? 'add' : 'set-url'
+      const change = copy.unsupportedOrigin === undefined ? 'add' : 'set-url'
       say(`\nThere is no remote at a forge yet: git remote ${change} origin git@github.com:OWNER/NAME.git\n`)
     }
     say(`\nNext: make ${file} yours, then run ${slipway} validate\n`)

@@ -4,7 +4,7 @@ import type { RunnerConfig } from '../../../runner/config.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 import { clusterDirectory } from '../../../runner/state/file-keys.ts'
 import { Problem } from '../../core/model/problem.ts'
-import { openFolder, openWorkingCopy } from '../../forge/local/working-copy.ts'
+import { findRepositoryRoot, openWorkingCopy } from '../../forge/local/working-copy.ts'
 import { enrolledFor, noCredentials, repositoriesOf } from '../../../runner/state/stored-clusters.ts'
 import { workFolder } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
@@ -23,7 +23,7 @@ export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?
   exits: { 0: 'printed or written', 1: 'a problem' },
   async run({ options, names, globals, terminal, say, note, json }) {
     const cluster = names[0] ?? ''
-    const { root } = await openFolder(workFolder(globals, terminal))
+    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
     const text = await keptKubeconfig(await needRunnerConfig(root, globals, terminal), cluster, root)
     if (options.output === undefined) {
       say(text)

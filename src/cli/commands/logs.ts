@@ -6,7 +6,7 @@ import { listAll } from '../../app/state/update-document.ts'
 import { keys as documentKeys, type LogDocument } from '../../app/state/documents.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { visible } from '../../core/report/escape.ts'
-import { openFolder } from '../../forge/local/working-copy.ts'
+import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import type { Store } from '../../ports/store.ts'
 import { openDatabase } from '../session/app-database.ts'
 import { workFolder } from '../workspace/clusters.ts'
@@ -45,7 +45,7 @@ export const logs: CommandSpec<LogsOptions> = {
         store.close()
       }
     }
-    const { root } = await openFolder(workFolder(globals, terminal))
+    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
     const keys = fileKeystore((await needRunnerConfig(root, globals, terminal)).state)
     return options.list === true ? list(keys, call) : show(keys, names[0] ?? (await runsOf(keys))[0]?.job, call)
   },

@@ -16,7 +16,7 @@ import { withBundleVersions } from '../../core/catalog/running-versions.ts'
 import { missingCredentialWarnings } from '../../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
-import { placeOnDisk } from '../../forge/local/working-copy.ts'
+import { writablePath } from '../../forge/local/working-copy.ts'
 import { openWorkspace, readClusters, type Workspace } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { followNotes } from '../workspace/followed-address.ts'
@@ -111,7 +111,7 @@ async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<R
 }
 
 function write(root: string, { files, changes }: Rendered): void {
-  const targets = changes.map((change) => ({ ...change, target: placeOnDisk(root, change.path) }))
+  const targets = changes.map((change) => ({ ...change, target: writablePath(root, change.path) }))
   for (const { path, change, target } of targets) {
     if (change === 'removed') {
       rmSync(target)

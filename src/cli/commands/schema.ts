@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { Problem } from '../../core/model/problem.ts'
 import { isSchemaOfOurs } from '../../core/spec/json-schema.ts'
 import { schemaFiles } from '../../blueprint/schemas.ts'
-import { openFolder, placeOnDisk } from '../../forge/local/working-copy.ts'
+import { findRepositoryRoot, writablePath } from '../../forge/local/working-copy.ts'
 import { workFolder } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 
@@ -13,9 +13,9 @@ export const schema: CommandSpec<unknown> = {
   output: '{ files: { path: string, changed: boolean }[] }',
   exits: { 0: 'the files are those of this release', 1: 'a problem; nothing was written' },
   async run({ globals, terminal, say, json }) {
-    const { root } = await openFolder(workFolder(globals, terminal))
+    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
     const files = [...schemaFiles()].map(([path, text]) => {
-      const target = placeOnDisk(root, path)
+      const target = writablePath(root, path)
       const before = existsSync(target) ? readFileSync(target, 'utf8') : undefined
       if (before !== undefined && !isSchemaOfOurs(before))
         throw new Problem({

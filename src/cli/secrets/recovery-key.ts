@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { openFolder } from '../../forge/local/working-copy.ts'
+import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import { ageRecipient } from '../../secrets/age.ts'
 import { parseIdentities } from '../../secrets/sops/recipient.ts'
 import { typed } from '../call.ts'
@@ -20,7 +20,7 @@ export async function recoveryCommand(
   recipients: readonly string[],
 ): Promise<string | undefined> {
   const folder = workingDirectory(call)
-  const { root } = await openFolder(folder)
+  const { root } = await findRepositoryRoot(folder)
   const file = join(root, RECOVERY_FILE)
   if (!(await recipientsIn(file)).some((one) => recipients.includes(one))) return undefined
   // The variable's path is relative to the shell's directory, while arguments are relative to -C.

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { clusterOfFile } from '../../core/layout.ts'
-import { git, gitFed, type GitResult } from '../../forge/local/git.ts'
-import { openFolder, pathsOnDisk } from '../../forge/local/working-copy.ts'
+import { git, gitWithInput, type GitResult } from '../../forge/local/git.ts'
+import { findRepositoryRoot, pathsOnDisk } from '../../forge/local/working-copy.ts'
 import { readFileLimited } from './file-io.ts'
 import { Problem } from '../../core/model/problem.ts'
 
@@ -28,7 +28,7 @@ const MARKS = 'ENC\\[AES256_GCM,|kind["\']?[ \t]*:[ \t]*["\']?Secret'
 
 /** The files in the working tree that are not ignored, or all files outside a Git repository. */
 export async function filesOnDisk(folder: string): Promise<RepositoryFiles> {
-  const { root, underGit } = await openFolder(folder)
+  const { root, underGit } = await findRepositoryRoot(folder)
   const read: RepositoryFiles['read'] = async function* (paths) {
     for (const path of paths) yield [path, readFileLimited(join(root, path), path)]
   }
@@ -51,7 +51,7 @@ export async function filesOnDisk(folder: string): Promise<RepositoryFiles> {
 
 /** The files that are added or modified in the index, with their staged content. */
 export async function stagedFiles(folder: string): Promise<RepositoryFiles> {
-  const { root, underGit } = await openFolder(folder)
+  const { root, underGit } = await findRepositoryRoot(folder)
   if (!underGit)
     throw new Problem({
       code: 'cli.option',
@@ -96,7 +96,11 @@ async function* blobs(
   ids: ReadonlyMap<string, string>,
 ): AsyncGenerator<readonly [string, Uint8Array]> {
   const ask = async (asked: readonly string[], how: string): Promise<Buffer> =>
-    outputOf(root, await gitFed(asked.map((path) => `${ids.get(path)}\n`).join(''), root, 'cat-file', how), 'cat-file')
+    outputOf(
+      root,
+      await gitWithInput(asked.map((path) => `${ids.get(path)}\n`).join(''), root, 'cat-file', how),
+      'cat-file',
+    )
   if (paths.length === 0) return
   const sizes = (await ask(paths, '--batch-check=%(objectsize)')).toString().split('\n').map(Number)
   const lost = paths.find((_, i) => Number.isNaN(sizes[i]))
@@ -137,5 +141,5 @@ async function lines(root: string, ...args: readonly string[]): Promise<readonly
 
 function outputOf(root: string, result: GitResult, command = ''): Buffer {
   if (result.ok) return result.output
-  throw new Problem({ code: 'git.failed', what: `git ${command}: ${result.words}`, where: root, retry: 'never' })
+  throw new Problem({ code: 'git.failed', what: `git ${command}: ${result.stderr}`, where: root, retry: 'never' })
 }

@@ -1,5 +1,5 @@
 import type { Finding } from '../../core/model/finding.ts'
-import { reading } from '../forge-problem.ts'
+import { withRetry } from '../forge-problem.ts'
 import { githubClient, type GithubConfig } from './client.ts'
 
 const LEVELS: readonly unknown[] = ['read', 'write', 'admin']
@@ -27,7 +27,9 @@ interface Grants {
 export async function checkGithubApp(config: GithubConfig): Promise<readonly Finding[]> {
   const client = githubClient(config)
   const octokit = await client.asApp()
-  const { data: app } = await reading(() => client.ask('reading the app', () => octokit.rest.apps.getAuthenticated()))
+  const { data: app } = await withRetry(() =>
+    client.request('reading the app', () => octokit.rest.apps.getAuthenticated()),
+  )
   const missing = missingGrants(app ?? {})
   if (missing.length > 0)
     return [
@@ -37,8 +39,10 @@ export async function checkGithubApp(config: GithubConfig): Promise<readonly Fin
       ),
     ]
 
-  const installations = await reading(() =>
-    client.ask('listing installations', () => octokit.paginate(octokit.rest.apps.listInstallations, { per_page: 100 })),
+  const installations = await withRetry(() =>
+    client.request('listing installations', () =>
+      octokit.paginate(octokit.rest.apps.listInstallations, { per_page: 100 }),
+    ),
   )
   if (installations.length === 0)
     return [

@@ -18,7 +18,7 @@ export interface GithubConfig {
 export type { Octokit }
 
 /** A repository's client, owner and name, as REST requests need them. */
-export interface Named {
+export interface ResolvedRepo {
   readonly octokit: Octokit
   readonly owner: string
   readonly repo: string
@@ -34,13 +34,13 @@ export interface GithubClient {
   asApp(): Promise<Octokit>
   installation(id: number): Promise<Octokit>
   /** Client and current name of a repository. */
-  named(repo: RepoRef): Promise<Named>
+  resolve(repo: RepoRef): Promise<ResolvedRepo>
   /** Caches a repository's installation and name. */
-  learn(repoId: number, installation: number, fullName: string): void
+  cacheRepository(repoId: number, installation: number, fullName: string): void
   /** Login under which the app comments, `name[bot]`. */
   botLogin(): Promise<string>
   /** Runs a request and converts its failure to a Problem that names the operation. */
-  ask<T>(operation: string, request: () => Promise<T>): Promise<T>
+  request<T>(operation: string, request: () => Promise<T>): Promise<T>
 }
 
 /** Version 2026-03-10 drops `merge_commit_sha` from pull requests, and GitHub moves its default version forward. */
@@ -86,15 +86,15 @@ export function githubClient(config: GithubConfig): GithubClient {
       installations.set(id, octokit)
       return octokit
     },
-    learn(repoId, installation, fullName) {
+    cacheRepository(repoId, installation, fullName) {
       const [owner = '', repo = ''] = fullName.split('/')
       names.set(String(repoId), { owner, repo, installation, until: Date.now() + NAME_TTL_MS })
     },
-    async named(ref) {
+    async resolve(ref) {
       const known = names.get(ref.id)
       if (known !== undefined && known.until > Date.now())
         return { octokit: await client.installation(known.installation), owner: known.owner, repo: known.repo }
-      await learnRepositories(client)
+      await discoverRepositories(client)
       const found = names.get(ref.id)
       if (found === undefined || found.until <= Date.now())
         throw new Problem({
@@ -108,13 +108,13 @@ export function githubClient(config: GithubConfig): GithubClient {
     botLogin: () =>
       (bot ??= client
         .asApp()
-        .then((octokit) => client.ask('reading the app', () => octokit.rest.apps.getAuthenticated()))
+        .then((octokit) => client.request('reading the app', () => octokit.rest.apps.getAuthenticated()))
         .then(({ data }) => `${data?.slug ?? ''}[bot]`)
         .catch((error: unknown) => {
           bot = undefined
           throw error
         })),
-    async ask(operation, request) {
+    async request(operation, request) {
       try {
         return await request()
       } catch (error) {
@@ -130,7 +130,7 @@ export function githubClient(config: GithubConfig): GithubClient {
 const MAX_INSTALLATIONS = 1_000
 
 /** Lists the repositories of every installation and caches the name and installation of each. */
-export async function learnRepositories(client: GithubClient): Promise<
+export async function discoverRepositories(client: GithubClient): Promise<
   readonly {
     readonly id: number
     readonly full_name: string
@@ -141,18 +141,18 @@ export async function learnRepositories(client: GithubClient): Promise<
   }[]
 > {
   const app = await client.asApp()
-  const installations = await client.ask('listing installations', () =>
+  const installations = await client.request('listing installations', () =>
     app.paginate(app.rest.apps.listInstallations, { per_page: 100 }),
   )
   const repositories = []
   for (const installation of installations.slice(0, MAX_INSTALLATIONS)) {
     if (installation.suspended_at !== null && installation.suspended_at !== undefined) continue
     const octokit = await client.installation(installation.id)
-    const listed = await client.ask('listing repositories', () =>
+    const listed = await client.request('listing repositories', () =>
       octokit.paginate(octokit.rest.apps.listReposAccessibleToInstallation, { per_page: 100 }),
     )
     for (const repository of listed) {
-      client.learn(repository.id, installation.id, repository.full_name)
+      client.cacheRepository(repository.id, installation.id, repository.full_name)
       repositories.push(repository)
     }
   }

@@ -1,8 +1,8 @@
 import { Problem } from '../../core/model/problem.ts'
 import { sameSshKey } from '../../secrets/ssh-key.ts'
 import type { DeployKey, ForgeKeys, RepoRef } from '../../ports/forge.ts'
-import { heldBy, removed } from '../deploy-key.ts'
-import { ensured, reading } from '../forge-problem.ts'
+import { findDeployKey, removeAndVerify } from '../deploy-key.ts'
+import { ensureExists, withRetry } from '../forge-problem.ts'
 import { isProblem, type GithubClient } from './client.ts'
 
 /** A deploy key as GitHub returns it. */
@@ -40,29 +40,29 @@ function deployKeysDisabled(owner: string, name: string, cause?: unknown): Probl
 
 export function githubKeys(client: GithubClient): ForgeKeys {
   async function list(repo: RepoRef): Promise<readonly Listed[]> {
-    const { octokit, owner, repo: name } = await client.named(repo)
-    return reading(() =>
-      client.ask(`listing deploy keys of ${owner}/${name}`, () =>
+    const { octokit, owner, repo: name } = await client.resolve(repo)
+    return withRetry(() =>
+      client.request(`listing deploy keys of ${owner}/${name}`, () =>
         octokit.paginate(octokit.rest.repos.listDeployKeys, { owner, repo: name, per_page: 100 }),
       ),
     )
   }
   const deployKeys = async (repo: RepoRef): Promise<readonly DeployKey[]> => (await list(repo)).map(keyOf)
   return {
-    keysAreForOne: true,
+    oneRepositoryPerKey: true,
     deployKeys,
     async registerDeployKey(repo, title, publicKey) {
       const key = publicKey.split(' ').slice(0, 2).join(' ')
-      const { octokit, owner, repo: name } = await client.named(repo)
+      const { octokit, owner, repo: name } = await client.resolve(repo)
       const find = async (): Promise<DeployKey | undefined> => {
         const found = (await list(repo)).find((listed) => sameSshKey(listed.key, key))
         if (found?.enabled === false) throw deployKeysDisabled(owner, name)
         return found && keyOf(found)
       }
-      const registered = await ensured(find, async () => {
+      const registered = await ensureExists(find, async () => {
         try {
           // GitHub grants write access by default.
-          const { data } = await client.ask(`registering a deploy key of ${owner}/${name}`, () =>
+          const { data } = await client.request(`registering a deploy key of ${owner}/${name}`, () =>
             octokit.rest.repos.createDeployKey({ owner, repo: name, title, key, read_only: true }),
           )
           return keyOf(data)
@@ -95,11 +95,11 @@ export function githubKeys(client: GithubClient): ForgeKeys {
       return registered
     },
     async removeDeployKey(repo, key) {
-      const { octokit, owner, repo: name } = await client.named(repo)
-      return removed(
-        async () => heldBy(await deployKeys(repo), key),
+      const { octokit, owner, repo: name } = await client.resolve(repo)
+      return removeAndVerify(
+        async () => findDeployKey(await deployKeys(repo), key),
         async () => {
-          await client.ask(`removing a deploy key of ${owner}/${name}`, () =>
+          await client.request(`removing a deploy key of ${owner}/${name}`, () =>
             octokit.rest.repos.deleteDeployKey({ owner, repo: name, key_id: Number(key.id) }),
           )
         },

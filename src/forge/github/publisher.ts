@@ -1,9 +1,9 @@
 import { sha256Hex } from '../../core/canonical.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { Check, DeploymentState, ForgePublisher, RepoRef, Topic } from '../../ports/forge.ts'
-import { ensured, reading } from '../forge-problem.ts'
+import { ensureExists, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
-import { isProblem, type GithubClient, type Named } from './client.ts'
+import { isProblem, type GithubClient, type ResolvedRepo } from './client.ts'
 import { githubReader } from './reader.ts'
 
 /** GitHub allows 65,536 characters; the rest is headroom for how it counts them. */
@@ -31,9 +31,13 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
   const reader = githubReader(client)
   /** Cached comment IDs, which save a listing. Each is verified before use. */
   const commentIds = new Map<string, number>()
-  const named = async <T>(repo: RepoRef, operation: string, request: (named: Named) => Promise<T>): Promise<T> => {
-    const at = await client.named(repo)
-    return client.ask(`${operation} of ${at.owner}/${at.repo}`, () => request(at))
+  const named = async <T>(
+    repo: RepoRef,
+    operation: string,
+    request: (named: ResolvedRepo) => Promise<T>,
+  ): Promise<T> => {
+    const at = await client.resolve(repo)
+    return client.request(`${operation} of ${at.owner}/${at.repo}`, () => request(at))
   }
 
   async function findComment(
@@ -70,8 +74,8 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
     commentLimit: COMMENT_LIMIT,
     async upsertComment(repo, number, topic, markdown) {
       const body = withMarker(topic, markdown)
-      const present = await ensured(
-        () => reading(() => findComment(repo, number, topic)),
+      const present = await ensureExists(
+        () => withRetry(() => findComment(repo, number, topic)),
         async () => {
           const { data } = await named(repo, 'writing a comment', ({ octokit, owner, repo: name }) =>
             octokit.rest.issues.createComment({ owner, repo: name, issue_number: number, body }),
@@ -81,7 +85,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         },
       )
       if (present.body.replaceAll('\r\n', '\n') !== body)
-        await reading(() =>
+        await withRetry(() =>
           named(repo, 'editing a comment', ({ octokit, owner, repo: name }) =>
             octokit.rest.issues.updateComment({ owner, repo: name, comment_id: present.id, body }),
           ),
@@ -135,7 +139,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         )
         return data.check_runs.find((run) => run.name === check.name)
       }
-      const current = await reading(latest)
+      const current = await withRetry(latest)
       if (current?.external_id === id) return
       // Annotations can only be appended. Reuse a run only if it is unfinished and has no other annotations.
       const isReusable = (run: CheckRun | undefined): run is CheckRun =>
@@ -144,9 +148,9 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         (run.external_id === partialId || run.output.annotations_count === 0)
       const target = isReusable(current)
         ? current
-        : await ensured(
+        : await ensureExists(
             async () => {
-              const now = await reading(latest)
+              const now = await withRetry(latest)
               return now?.external_id === partialId ? now : undefined
             },
             async (): Promise<CheckRun> => {
@@ -190,8 +194,8 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         )
         return data[0]?.id
       }
-      const id = await ensured(
-        () => reading(find),
+      const id = await ensureExists(
+        () => withRetry(find),
         async () => {
           const { data } = await named(repo, 'creating a deployment', ({ octokit, owner, repo: name }) =>
             // Slipway has already decided to deploy, so turn off GitHub's auto-merge and status requirements.
@@ -214,7 +218,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
           return data.id
         },
       )
-      const { data: statuses } = await reading(() =>
+      const { data: statuses } = await withRetry(() =>
         named(repo, 'reading a deployment', ({ octokit, owner, repo: name }) =>
           octokit.rest.repos.listDeploymentStatuses({ owner, repo: name, deployment_id: id, per_page: 1 }),
         ),
@@ -236,7 +240,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
 
     async commitFiles(repo, branch, expectedHead, files, message) {
       if ((await reader.branchHead(repo, branch)) !== expectedHead) return undefined
-      const base = await reading(() =>
+      const base = await withRetry(() =>
         named(repo, 'reading a commit', ({ octokit, owner, repo: name }) =>
           octokit.rest.git.getCommit({ owner, repo: name, commit_sha: expectedHead }),
         ),
@@ -271,7 +275,7 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
     },
 
     async createBranch(repo, branch, commit) {
-      const head = await ensured(
+      const head = await ensureExists(
         () => reader.branchHead(repo, branch),
         async () => {
           await named(repo, 'creating a branch', ({ octokit, owner, repo: name }) =>
@@ -289,14 +293,14 @@ export function githubPublisher(client: GithubClient): ForgePublisher {
         })
     },
 
-    async openPull(repo, { branch, base, title, body }) {
-      const pull = await ensured(
-        async () => (await reader.openPulls(repo)).find((open) => open.headBranch === branch && !open.fork),
+    async createPullRequest(repo, { branch, base, title, body }) {
+      const pull = await ensureExists(
+        async () => (await reader.openPullRequests(repo)).find((open) => open.headBranch === branch && !open.fork),
         async () => {
           const { data } = await named(repo, 'opening a pull request', ({ octokit, owner, repo: name }) =>
             octokit.rest.pulls.create({ owner, repo: name, head: branch, base, title, body }),
           )
-          const opened = await reader.pull(repo, data.number)
+          const opened = await reader.pullRequest(repo, data.number)
           if (opened === undefined)
             throw new Problem({
               code: 'forge.unavailable',

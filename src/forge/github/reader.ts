@@ -1,10 +1,10 @@
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
 import type { ForgeReader, Permission, PullRequest, PullRequestComment, RepoInfo, RepoRef } from '../../ports/forge.ts'
-import { reading } from '../forge-problem.ts'
+import { withRetry } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
 import { LimitedCache } from '../limited-cache.ts'
-import { isProblem, learnRepositories, type GithubClient, type Named } from './client.ts'
+import { isProblem, discoverRepositories, type GithubClient, type ResolvedRepo } from './client.ts'
 import { queuedFor } from './merge-queue.ts'
 
 /** Concurrent file reads; more could trigger GitHub's secondary rate limit. */
@@ -19,7 +19,7 @@ const COMPARED_FILES = 300
 
 /** The merge base of two commits, and the paths that the second changed unless the list was truncated. */
 interface Comparison {
-  readonly parted: string
+  readonly mergeBase: string
   readonly changed?: readonly string[]
 }
 
@@ -38,9 +38,13 @@ export function githubReader(client: GithubClient): ForgeReader {
   const comparisons = new LimitedCache<Comparison | undefined>(CACHE_SIZE)
   let knownHosts: Promise<readonly string[]> | undefined
 
-  const read = async <T>(repo: RepoRef, operation: string, request: (named: Named) => Promise<T>): Promise<T> => {
-    const named = await client.named(repo)
-    return reading(() => client.ask(`${operation} of ${named.owner}/${named.repo}`, () => request(named)))
+  const read = async <T>(
+    repo: RepoRef,
+    operation: string,
+    request: (named: ResolvedRepo) => Promise<T>,
+  ): Promise<T> => {
+    const named = await client.resolve(repo)
+    return withRetry(() => client.request(`${operation} of ${named.owner}/${named.repo}`, () => request(named)))
   }
   const tree = (repo: RepoRef, sha: string, recursive: boolean): Promise<readonly TreeEntry[]> =>
     trees.get(`${sha}/${recursive}`, async () => {
@@ -79,7 +83,9 @@ export function githubReader(client: GithubClient): ForgeReader {
         const files = data.files ?? []
         const changed = files.filter(({ status }) => status !== 'removed').map(({ filename }) => filename)
         const mergeBase = data.merge_base_commit.sha
-        return files.length >= COMPARED_FILES ? { parted: mergeBase } : { parted: mergeBase, changed: changed.sort() }
+        return files.length >= COMPARED_FILES
+          ? { mergeBase: mergeBase }
+          : { mergeBase: mergeBase, changed: changed.sort() }
       } catch (error) {
         if (isProblem(error, 'forge.not-found')) return undefined
         throw error
@@ -89,7 +95,7 @@ export function githubReader(client: GithubClient): ForgeReader {
   const reader: ForgeReader = {
     name: 'github',
     async repositories() {
-      const listed = await reading(() => learnRepositories(client))
+      const listed = await withRetry(() => discoverRepositories(client))
       return Promise.all(listed.slice(0, 1_000).map((repository) => repoInfo(repository)))
     },
     async repository(repo) {
@@ -145,15 +151,15 @@ export function githubReader(client: GithubClient): ForgeReader {
       return new Map([...files].sort(([a], [b]) => (a < b ? -1 : 1)))
     },
     async mergeBase(repo, a, b) {
-      return (await compared(repo, a, b))?.parted
+      return (await compared(repo, a, b))?.mergeBase
     },
     async changedFiles(repo, base, head) {
       const comparison = await compared(repo, base, head)
       if (comparison?.changed !== undefined) return comparison.changed
-      const before = comparison === undefined ? new Map() : await reader.listFiles(repo, comparison.parted, '')
+      const before = comparison === undefined ? new Map() : await reader.listFiles(repo, comparison.mergeBase, '')
       return changedPaths(before, await reader.listFiles(repo, head, ''))
     },
-    async pull(repo, number) {
+    async pullRequest(repo, number) {
       try {
         const { data } = await read(repo, 'reading a pull request', ({ octokit, owner, repo: name }) =>
           octokit.rest.pulls.get({ owner, repo: name, pull_number: number }),
@@ -164,7 +170,7 @@ export function githubReader(client: GithubClient): ForgeReader {
         throw error
       }
     },
-    async openPulls(repo) {
+    async openPullRequests(repo) {
       const listed = await read(repo, 'listing pull requests', ({ octokit, owner, repo: name }) =>
         octokit.paginate(octokit.rest.pulls.list, { owner, repo: name, state: 'open', per_page: 100 }),
       )
@@ -268,8 +274,8 @@ export function githubReader(client: GithubClient): ForgeReader {
    */
   async function hostKeys(repo: string, url: URL): Promise<readonly string[]> {
     if (client.config.sshKnownHosts !== undefined) return client.config.sshKnownHosts
-    const { octokit } = await client.named({ forge: 'github', id: repo })
-    const { data } = await reading(() => client.ask('reading the SSH host keys', () => octokit.rest.meta.get()))
+    const { octokit } = await client.resolve({ forge: 'github', id: repo })
+    const { data } = await withRetry(() => client.request('reading the SSH host keys', () => octokit.rest.meta.get()))
     const host = url.port === '' || url.port === '22' ? url.hostname : `[${url.hostname}]:${url.port}`
     const keys = z.array(z.string()).parse(data.ssh_keys ?? [])
     return keys.filter((key) => !key.startsWith('ssh-rsa')).map((key) => `${host} ${key}`)
@@ -346,10 +352,10 @@ export function commentOf(data: {
 async function permissionOf(client: GithubClient, repo: RepoRef, login: string): Promise<Permission> {
   const none: Permission = { login, level: 'none', bot: login.endsWith('[bot]') }
   if (!/^[\w.[\]-]+$/.test(login) || none.bot) return none
-  const { octokit, owner, repo: name } = await client.named(repo)
+  const { octokit, owner, repo: name } = await client.resolve(repo)
   try {
-    const { data } = await reading(() =>
-      client.ask(`reading the permission of ${login}`, () =>
+    const { data } = await withRetry(() =>
+      client.request(`reading the permission of ${login}`, () =>
         octokit.rest.repos.getCollaboratorPermissionLevel({ owner, repo: name, username: login }),
       ),
     )

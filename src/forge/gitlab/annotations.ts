@@ -3,7 +3,7 @@ import { sha256Hex } from '../../core/canonical.ts'
 import { Problem, type FileProblem } from '../../core/model/problem.ts'
 import { inlineCode } from '../../core/report/escape.ts'
 import type { RepoRef } from '../../ports/forge.ts'
-import { reading } from '../forge-problem.ts'
+import { withRetry } from '../forge-problem.ts'
 import type { GitlabClient } from './client.ts'
 import { MergeRequest } from './reader.ts'
 
@@ -42,8 +42,8 @@ export async function syncAnnotations(
   const project = Number(repo.id)
   const missing = new Map(problems.slice(0, MAX_DISCUSSIONS).map((problem) => [markerOf(problem), problem]))
   const self = await client.self()
-  const discussions = await reading(() =>
-    client.ask('listing discussions', Discussions, () =>
+  const discussions = await withRetry(() =>
+    client.request('listing discussions', Discussions, () =>
       api.MergeRequestDiscussions.all(project, number, { perPage: 100, maxPages: 10 }),
     ),
   )
@@ -53,18 +53,18 @@ export async function syncAnnotations(
     if (marker === undefined || first?.author.id !== self.id) continue
     const stillApplies = missing.delete(marker)
     if (stillApplies === (first.resolved === true))
-      await client.ask('resolving a discussion', z.unknown(), () =>
+      await client.request('resolving a discussion', z.unknown(), () =>
         api.MergeRequestDiscussions.resolve(project, number, id, !stillApplies),
       )
   }
   if (missing.size === 0) return
-  const merge = await reading(() =>
-    client.ask('reading a merge request', MergeRequest, () => api.MergeRequests.show(project, number)),
+  const merge = await withRetry(() =>
+    client.request('reading a merge request', MergeRequest, () => api.MergeRequests.show(project, number)),
   )
   const { base_sha: baseSha, start_sha: startSha, head_sha: headSha } = merge.diff_refs ?? {}
   if (!baseSha || !startSha || !headSha) return
-  const files = await reading(() =>
-    client.ask('reading the diff of a merge request', Diffs, () =>
+  const files = await withRetry(() =>
+    client.request('reading the diff of a merge request', Diffs, () =>
       api.MergeRequests.allDiffs(project, number, { perPage: 100, maxPages: 10 }),
     ),
   )
@@ -83,7 +83,7 @@ export async function syncAnnotations(
       ...(before === undefined ? {} : { oldLine: String(before) }),
     }
     try {
-      await client.ask('opening a discussion', z.unknown(), () =>
+      await client.request('opening a discussion', z.unknown(), () =>
         api.MergeRequestDiscussions.create(project, number, discussionBody(marker, problem), { position }),
       )
     } catch (error) {

@@ -23,7 +23,7 @@ export interface GitlabClient {
   readonly api: Api
   readonly config: GitlabConfig
   /** Runs a request, converts its failure to a Problem and validates the response. */
-  ask<T>(operation: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T>
+  request<T>(operation: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T>
   /** The token's user, by which the app finds its own notes. */
   self(): Promise<{ readonly id: number; readonly username: string }>
 }
@@ -36,7 +36,7 @@ export function gitlabClient(config: GitlabConfig): GitlabClient {
   const client: GitlabClient = {
     api,
     config,
-    async ask(operation, schema, request) {
+    async request(operation, schema, request) {
       let response: unknown
       try {
         response = await request()
@@ -54,7 +54,7 @@ export function gitlabClient(config: GitlabConfig): GitlabClient {
     },
     self: () =>
       (self ??= client
-        .ask("reading the token's user", User, () => api.Users.showCurrentUser())
+        .request("reading the token's user", User, () => api.Users.showCurrentUser())
         .catch((error: unknown) => {
           self = undefined
           throw error

@@ -2,8 +2,8 @@ import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
 import { sameSshKey } from '../../secrets/ssh-key.ts'
 import type { DeployKey, ForgeKeys, RepoRef } from '../../ports/forge.ts'
-import { heldBy, removed } from '../deploy-key.ts'
-import { ensured, reading } from '../forge-problem.ts'
+import { findDeployKey, removeAndVerify } from '../deploy-key.ts'
+import { ensureExists, withRetry } from '../forge-problem.ts'
 import { type GitlabClient, unlessMissing } from './client.ts'
 
 const Key = z.looseObject({
@@ -31,17 +31,17 @@ export function gitlabKeys(client: GitlabClient): ForgeKeys {
     ...(typeof key.created_at === 'string' && { createdAt: new Date(key.created_at).toISOString() }),
   })
   async function deployKeys(repo: RepoRef): Promise<readonly DeployKey[]> {
-    const listed = await reading(() =>
-      client.ask('listing deploy keys', z.array(Key), () =>
+    const listed = await withRetry(() =>
+      client.request('listing deploy keys', z.array(Key), () =>
         api.DeployKeys.all({ projectId: Number(repo.id), perPage: 100, maxPages: 20 }),
       ),
     )
     return listed.map(keyOf)
   }
   return {
-    async ownToken() {
+    async appToken() {
       const token = await unlessMissing(
-        reading(() => client.ask("reading the app's own token", Token, () => api.PersonalAccessTokens.show())),
+        withRetry(() => client.request("reading the app's own token", Token, () => api.PersonalAccessTokens.show())),
       )
       if (token === undefined) return undefined
       const { name, created_at: created, expires_at: expires } = token
@@ -56,10 +56,10 @@ export function gitlabKeys(client: GitlabClient): ForgeKeys {
       const key = publicKey.split(' ').slice(0, 2).join(' ')
       const find = async (): Promise<DeployKey | undefined> =>
         (await deployKeys(repo)).find((registered) => sameSshKey(registered.publicKey, key))
-      const registered = await ensured(find, async () => {
+      const registered = await ensureExists(find, async () => {
         try {
           return keyOf(
-            await client.ask('registering a deploy key', Key, () =>
+            await client.request('registering a deploy key', Key, () =>
               api.DeployKeys.create(Number(repo.id), title, key, { canPush: false }),
             ),
           )
@@ -91,10 +91,10 @@ export function gitlabKeys(client: GitlabClient): ForgeKeys {
       return registered
     },
     async removeDeployKey(repo, key) {
-      return removed(
-        async () => heldBy(await deployKeys(repo), key),
+      return removeAndVerify(
+        async () => findDeployKey(await deployKeys(repo), key),
         async () => {
-          await client.ask('removing a deploy key', z.unknown(), () =>
+          await client.request('removing a deploy key', z.unknown(), () =>
             api.DeployKeys.remove(Number(repo.id), Number(key.id)),
           )
         },

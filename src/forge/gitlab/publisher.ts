@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
 import type { DeploymentState, ForgePublisher, RepoRef, Topic } from '../../ports/forge.ts'
-import { ensured, reading } from '../forge-problem.ts'
+import { ensureExists, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { syncAnnotations } from './annotations.ts'
 import { isProblem, type GitlabClient } from './client.ts'
@@ -53,7 +53,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
 
   async function findNote(repo: RepoRef, number: number, topic: Topic): Promise<z.infer<typeof Note> | undefined> {
     const self = await client.self()
-    const notes = await client.ask('listing notes', z.array(Note), () =>
+    const notes = await client.request('listing notes', z.array(Note), () =>
       api.MergeRequestNotes.all(id(repo), number, { sort: 'asc', orderBy: 'created_at', perPage: 100, maxPages: 20 }),
     )
     return notes.find((note) => note.author.id === self.id && hasMarker(topic, note.body))
@@ -72,8 +72,8 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
    */
   async function findStatusTarget(repo: RepoRef, number: number, commit: string): Promise<StatusTarget> {
     for (let attempt = 0; ; attempt++) {
-      const merge = await reading(() =>
-        client.ask('reading a merge request', MergeRequest, () => api.MergeRequests.show(id(repo), number)),
+      const merge = await withRetry(() =>
+        client.request('reading a merge request', MergeRequest, () => api.MergeRequests.show(id(repo), number)),
       )
       const pipeline = merge.head_pipeline
       if (pipeline?.project_id === id(repo) && (await isPipelineFor(repo, pipeline, commit)))
@@ -95,7 +95,9 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
     commit: string,
   ): Promise<boolean> {
     if (sha === commit || !/^refs\/merge-requests\/\d+\/(?:merge|train)$/.test(ref)) return sha === commit
-    const merge = await reading(() => client.ask('reading a commit', Commit, () => api.Commits.show(id(repo), sha)))
+    const merge = await withRetry(() =>
+      client.request('reading a commit', Commit, () => api.Commits.show(id(repo), sha)),
+    )
     return merge.parent_ids?.includes(commit) === true
   }
 
@@ -103,13 +105,13 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
     commentLimit: COMMENT_LIMIT,
     async upsertComment(repo, number, topic, markdown) {
       const body = withMarker(topic, markdown)
-      const note = await ensured(
-        () => reading(() => findNote(repo, number, topic)),
-        () => client.ask('writing a note', Note, () => api.MergeRequestNotes.create(id(repo), number, body)),
+      const note = await ensureExists(
+        () => withRetry(() => findNote(repo, number, topic)),
+        () => client.request('writing a note', Note, () => api.MergeRequestNotes.create(id(repo), number, body)),
       )
       if (note.body.replaceAll('\r\n', '\n') !== body)
-        await reading(() =>
-          client.ask('editing a note', z.unknown(), () =>
+        await withRetry(() =>
+          client.request('editing a note', z.unknown(), () =>
             api.MergeRequestNotes.edit(id(repo), number, note.id, { body }),
           ),
         )
@@ -122,8 +124,8 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
       const target: StatusTarget =
         number === undefined ? { commit: check.commit } : await findStatusTarget(repo, number, check.commit)
       const ref = target.ref === undefined ? {} : { ref: target.ref }
-      const statuses = await reading(() =>
-        client.ask('listing commit statuses', z.array(Status), () =>
+      const statuses = await withRetry(() =>
+        client.request('listing commit statuses', z.array(Status), () =>
           api.Commits.allStatuses(id(repo), target.commit, { name: check.name, ...ref }),
         ),
       )
@@ -137,7 +139,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
         (current.target_url ?? undefined) !== check.detailsUrl
       ) {
         try {
-          await client.ask('setting a commit status', z.unknown(), () =>
+          await client.request('setting a commit status', z.unknown(), () =>
             api.Commits.editStatus(id(repo), target.commit, state, {
               name: check.name,
               description,
@@ -156,22 +158,24 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
     async deployment(repo, { environment, commit, branch, state }) {
       const desired = DEPLOYMENT_STATES[state]
       const find = async (): Promise<z.infer<typeof Deployment> | undefined> => {
-        const listed = await client.ask('listing deployments', z.array(Deployment), () =>
+        const listed = await client.request('listing deployments', z.array(Deployment), () =>
           api.Deployments.all(id(repo), { environment, orderBy: 'id', sort: 'desc', perPage: 20, maxPages: 1 }),
         )
         const newest = listed.find((deployment) => deployment.sha === commit)
         // A finished deployment cannot run again, so resuming creates a new one.
         return desired === 'running' && newest?.status !== 'running' ? undefined : newest
       }
-      const present = await ensured(
-        () => reading(find),
+      const present = await ensureExists(
+        () => withRetry(find),
         () =>
-          client.ask('creating a deployment', Deployment, () =>
+          client.request('creating a deployment', Deployment, () =>
             api.Deployments.create(id(repo), environment, commit, branch, false, { status: desired }),
           ),
       )
       if (present.status !== desired)
-        await client.ask('updating a deployment', z.unknown(), () => api.Deployments.edit(id(repo), present.id, desired))
+        await client.request('updating a deployment', z.unknown(), () =>
+          api.Deployments.edit(id(repo), present.id, desired),
+        )
     },
 
     async commitFiles(repo, branch, expectedHead, files, message) {
@@ -188,7 +192,7 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
       })
       if (actions.length === 0) return expectedHead
       try {
-        const commit = await client.ask('writing a commit', Commit, () =>
+        const commit = await client.request('writing a commit', Commit, () =>
           api.Commits.create(id(repo), branch, message, actions),
         )
         // If a user pushed in between, the commit has another parent and the caller must plan again.
@@ -201,10 +205,10 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
     },
 
     async createBranch(repo, branch, commit) {
-      const head = await ensured(
+      const head = await ensureExists(
         () => reader.branchHead(repo, branch),
         async () => {
-          await client.ask('creating a branch', z.unknown(), () => api.Branches.create(id(repo), branch, commit))
+          await client.request('creating a branch', z.unknown(), () => api.Branches.create(id(repo), branch, commit))
           return commit
         },
       )
@@ -217,14 +221,14 @@ export function gitlabPublisher(client: GitlabClient): ForgePublisher {
         })
     },
 
-    async openPull(repo, { branch, base, title, body }) {
-      return ensured(
-        async () => (await reader.openPulls(repo)).find((open) => open.headBranch === branch && !open.fork),
+    async createPullRequest(repo, { branch, base, title, body }) {
+      return ensureExists(
+        async () => (await reader.openPullRequests(repo)).find((open) => open.headBranch === branch && !open.fork),
         async () => {
-          const { iid } = await client.ask('opening a merge request', z.looseObject({ iid: z.int() }), () =>
+          const { iid } = await client.request('opening a merge request', z.looseObject({ iid: z.int() }), () =>
             api.MergeRequests.create(id(repo), branch, base, title, { description: body, removeSourceBranch: true }),
           )
-          const opened = await reader.pull(repo, iid)
+          const opened = await reader.pullRequest(repo, iid)
           if (opened === undefined)
             throw new Problem({
               code: 'forge.unavailable',

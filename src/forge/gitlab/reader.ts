@@ -8,7 +8,7 @@ import type {
   RepoInfo,
   RepoRef,
 } from '../../ports/forge.ts'
-import { reading } from '../forge-problem.ts'
+import { withRetry } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
 import { LimitedCache } from '../limited-cache.ts'
 import { isProblem, unlessMissing, type GitlabClient } from './client.ts'
@@ -81,7 +81,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
   const directories = new LimitedCache<ReadonlyMap<string, string>>(CACHE_SIZE)
   const blobs = new LimitedCache<string>(CACHE_SIZE)
   const read = <T>(operation: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T> =>
-    reading(() => client.ask(operation, schema, request))
+    withRetry(() => client.request(operation, schema, request))
   const id = (repo: RepoRef): number => Number(repo.id)
 
   const listFolder = (
@@ -180,13 +180,13 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
       const before = mergeBase === undefined ? new Map() : await reader.listFiles(repo, mergeBase, '')
       return changedPaths(before, await reader.listFiles(repo, head, ''))
     },
-    async pull(repo, number) {
+    async pullRequest(repo, number) {
       const merge = await unlessMissing(
         read('reading a merge request', MergeRequest, () => api.MergeRequests.show(id(repo), number)),
       )
       return merge === undefined ? undefined : pullOf(repo, merge)
     },
-    async openPulls(repo) {
+    async openPullRequests(repo) {
       const listed = await read('listing merge requests', z.array(MergeRequest), () =>
         api.MergeRequests.all({ projectId: id(repo), state: 'opened', perPage: 100, maxPages: 10 }),
       )

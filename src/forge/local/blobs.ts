@@ -1,5 +1,5 @@
 import { Problem } from '../../core/model/problem.ts'
-import { gitFed } from './git.ts'
+import { gitWithInput } from './git.ts'
 
 /** Bytes read per `git` process: half of its output limit. */
 const BYTES_AT_ONCE = 16 * 1024 * 1024
@@ -17,9 +17,9 @@ export async function readBlobs(
 ): Promise<ReadonlyMap<string, Buffer>> {
   const found = new Map<string, Buffer>()
   for (const batchItems of batchesOf(sizes)) {
-    const result = await gitFed(`${batchItems.join('\n')}\n`, root, 'cat-file', '--batch')
+    const result = await gitWithInput(`${batchItems.join('\n')}\n`, root, 'cat-file', '--batch')
     if (!result.ok)
-      throw new Problem({ code: 'git.failed', what: `git cat-file: ${result.words}`, where: root, retry: 'never' })
+      throw new Problem({ code: 'git.failed', what: `git cat-file: ${result.stderr}`, where: root, retry: 'never' })
     for (const [blob, content] of parseBatch(result.output)) found.set(blob, content)
   }
   return found

@@ -10,18 +10,18 @@ const MAX_OUTPUT_BYTES = 32 * 1024 * 1024
 /** The output of a git command, or its exit code and error output. */
 export type GitResult =
   | { readonly ok: true; readonly output: Buffer }
-  | { readonly ok: false; readonly exit: number; readonly words: string }
+  | { readonly ok: false; readonly exit: number; readonly stderr: string }
 
 /**
  * Runs a read-only git command in a directory. It takes no locks and never prompts for a password.
  * @throws Problem `git.missing` if git is not installed, `git.too-much` if it prints more than 32 MiB.
  */
 export function git(directory: string, ...args: readonly string[]): Promise<GitResult> {
-  return gitFed('', directory, ...args)
+  return gitWithInput('', directory, ...args)
 }
 
 /** Like {@link git}, with text on standard input. */
-export function gitFed(input: string, directory: string, ...args: readonly string[]): Promise<GitResult> {
+export function gitWithInput(input: string, directory: string, ...args: readonly string[]): Promise<GitResult> {
   return new Promise((resolve, reject) => {
     const child = spawn('git', ['-c', 'core.hooksPath=/dev/null', ...args], {
       cwd: directory,
@@ -55,7 +55,7 @@ export function gitFed(input: string, directory: string, ...args: readonly strin
       if (size > MAX_OUTPUT_BYTES)
         reject(new Problem({ code: 'git.too-much', what: `git ${args[0]} printed more than 32 MiB`, retry: 'never' }))
       else if (exit === 0) resolve({ ok: true, output: Buffer.concat(parts) })
-      else resolve({ ok: false, exit: exit ?? -1, words: redact(stderr.trim()) })
+      else resolve({ ok: false, exit: exit ?? -1, stderr: redact(stderr.trim()) })
     })
   })
 }

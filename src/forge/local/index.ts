@@ -58,8 +58,8 @@ export function localForge(copy: WorkingCopy): ForgeReader {
       const before = mergeBase === undefined ? new Map<string, string>() : await blobsAtCommit(root, mergeBase, '')
       return changedPaths(before, await blobsAtCommit(root, commitId(head), ''))
     },
-    pull: async () => undefined,
-    openPulls: async () => [],
+    pullRequest: async () => undefined,
+    openPullRequests: async () => [],
     mergedSince: async () => [],
     comment: async () => undefined,
     commentsSince: async () => [],
@@ -69,7 +69,7 @@ export function localForge(copy: WorkingCopy): ForgeReader {
 
 /** The error for a command that needs to know where the repository is hosted. */
 export function noOrigin(root: string, copy: Partial<WorkingCopy> = {}): Problem {
-  const { underGit = true, unreadOrigin } = copy
+  const { underGit = true, unsupportedOrigin: unreadOrigin } = copy
   if (unreadOrigin !== undefined)
     return new Problem({
       code: 'git.no-origin',

@@ -19,7 +19,7 @@ export interface WorkingCopy {
   /** The `origin` remote, if it exists and its URL can be parsed. */
   readonly origin?: RemoteAddress
   /** The URL of an `origin` that cannot be parsed, without credentials. */
-  readonly unreadOrigin?: string
+  readonly unsupportedOrigin?: string
   /** The repository that the GitOps engine will track; absent without an origin. */
   readonly repository?: Repository
   readonly branch: string
@@ -31,7 +31,7 @@ export interface WorkingCopy {
 const USUAL_BRANCHES: readonly string[] = ['main', 'master']
 
 /** Finds only the repository root of a directory, with one git command instead of three. */
-export async function openFolder(directory: string): Promise<Pick<WorkingCopy, 'root' | 'underGit'>> {
+export async function findRepositoryRoot(directory: string): Promise<Pick<WorkingCopy, 'root' | 'underGit'>> {
   const root = await gitLine(directory, 'rev-parse', '--show-toplevel')
   return root === undefined ? { root: realpathSync(directory), underGit: false } : { root, underGit: true }
 }
@@ -42,14 +42,14 @@ export async function openFolder(directory: string): Promise<Pick<WorkingCopy, '
  */
 export async function openWorkingCopy(directory: string, knownHostsFile?: string): Promise<WorkingCopy> {
   const [found, branch, url] = await Promise.all([
-    openFolder(directory),
+    findRepositoryRoot(directory),
     defaultBranch(directory),
     gitLine(directory, 'remote', 'get-url', 'origin'),
   ])
   if (!found.underGit) return { ...found, branch: 'main' }
   if (url === undefined) return { ...found, ...branch }
   const origin = remoteAddress(url)
-  if (origin === undefined) return { ...found, ...branch, unreadOrigin: withoutCredentials(url) }
+  if (origin === undefined) return { ...found, ...branch, unsupportedOrigin: withoutCredentials(url) }
   const keys = knownHosts(origin.host, knownHostsFile)
   return { ...found, ...branch, origin, repository: { sshUrl: origin.sshUrl, branch: branch.branch, knownHosts: keys } }
 }
@@ -91,7 +91,7 @@ export function pathsOnDisk(root: string, prefix: string): readonly string[] {
  * @throws Problem `git.link` if any component is a symbolic link: a branch could add one that points to the user's
  * files.
  */
-export function placeOnDisk(root: string, path: string): string {
+export function writablePath(root: string, path: string): string {
   const parts = path.split('/')
   const parents = parts.map((_, i) => join(root, ...parts.slice(0, i + 1)))
   const link = parents.find((part) => lstatSync(part, { throwIfNoEntry: false })?.isSymbolicLink())

@@ -420,7 +420,7 @@ function countedForge(forge: Forge, breaker: CrashInjector): Forge {
     removeDeployKey: (...given) => breaker.around('forge', () => forge.removeDeployKey(...given)),
     createBranch: (...given) => breaker.around('forge', () => forge.createBranch(...given)),
     commitFiles: (...given) => breaker.around('forge', () => forge.commitFiles(...given)),
-    openPull: (...given) => breaker.around('forge', () => forge.openPull(...given)),
+    createPullRequest: (...given) => breaker.around('forge', () => forge.createPullRequest(...given)),
   }
 }
 

@@ -71,7 +71,7 @@ test.each(['closed', 'open'] as const)('nor for a pull that was %s when the forg
   await offered(h)
   const forge = {
     ...h.forge,
-    async pull() {
+    async pullRequest() {
       await askAgain(h)
       return { state }
     },

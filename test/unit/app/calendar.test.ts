@@ -167,7 +167,10 @@ test('of the key at GitHub is said what is known: it has no end', async () => {
   const h = await harness()
   await lived(h)
   expect(await appTokenRows(h.app)).toEqual([
-    expect.objectContaining({ what: 'private key of the GitHub App', note: expect.stringContaining('does not expire') }),
+    expect.objectContaining({
+      what: 'private key of the GitHub App',
+      note: expect.stringContaining('does not expire'),
+    }),
   ])
   expect(await appTokenRows(h.app, 'gitlab')).toEqual([])
 })

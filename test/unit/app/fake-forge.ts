@@ -253,13 +253,13 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
       const before = parted === undefined ? undefined : commits.get(parted)!.files
       return [...commits.get(head)!.files].flatMap(([path, text]) => (before?.get(path) === text ? [] : [path])).sort()
     },
-    async pull(asked, number) {
+    async pullRequest(asked, number) {
       ours(asked)
-      check('pull')
+      check('pullRequest')
       return pulls.get(number)
     },
-    async openPulls() {
-      check('openPulls')
+    async openPullRequests() {
+      check('openPullRequests')
       return [...pulls.values()].filter(({ state }) => state === 'open')
     },
     async mergedSince(_asked, since) {
@@ -304,8 +304,8 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
       follow(branch)
       return commit
     },
-    async openPull(_asked, { branch, title }) {
-      check('openPull')
+    async createPullRequest(_asked, { branch, title }) {
+      check('createPullRequest')
       const known = [...pulls.values()].find((pull) => pull.headBranch === branch && pull.state === 'open')
       if (known) return known
       forge.writes.push(`pull ${branch}`)

@@ -86,9 +86,9 @@ test('a slow look at the default branch does not put an older commit over a newe
   await syncDefaultBranch(h.app, h.forge.repo)
   const number = await pulled(h)
   h.forge.merge(number)
-  const pull = h.forge.pull.bind(h.forge)
+  const pull = h.forge.pullRequest.bind(h.forge)
   let newer: string | undefined
-  h.forge.pull = async (repo, asked) => {
+  h.forge.pullRequest = async (repo, asked) => {
     if (newer === undefined) {
       newer = h.forge.push('main', { [SPEC]: homeSpec(['w-1', 'w-2']) })
       await syncDefaultBranch(h.app, h.forge.repo)
@@ -103,8 +103,8 @@ test('a slow look at the default branch does not put an older commit over a newe
 test('a review does not count when the pull was merged into another branch', async () => {
   const h = await harness()
   const number = await pulled(h)
-  const pull = h.forge.pull.bind(h.forge)
-  h.forge.pull = async (repo, asked) => {
+  const pull = h.forge.pullRequest.bind(h.forge)
+  h.forge.pullRequest = async (repo, asked) => {
     const found = await pull(repo, asked)
     return found && { ...found, baseBranch: 'scratch', state: 'merged' }
   }

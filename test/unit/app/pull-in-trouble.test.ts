@@ -19,7 +19,7 @@ test('a sweep goes on behind a pull that cannot be followed', async () => {
   const first = silently(h, 'first', { [SPEC]: homeSpec(['w-1']) })
   const second = silently(h, 'second', { [SPEC]: homeSpec(['w-2']) })
   h.forge.push('main', { [SPEC]: homeSpec() })
-  h.forge.failNext('pull', BROKEN)
+  h.forge.failNext('pullRequest', BROKEN)
   await sweep(h.app, { forges: true })
   await h.drain()
   expect(await pullOf(h, first)).toBeUndefined()

@@ -63,13 +63,15 @@ test('of a comment whose second command fails the first is not done again', asyn
   const runner = await enrolled(h)
   const number = await merged(h)
   await stops(h, runner)
-  h.forge.failNext('pull', new Error('the forge is down'))
+  h.forge.failNext('pullRequest', new Error('the forge is down'))
   await say(h, number, '/slipway apply home\n/slipway plan')
   await stops(h, runner)
   await later(h)
   // Done again, the first would have queued it.
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.looking' } })
-  expect((await pullOf(h, number))?.answer?.text).toMatch(/^`home`: is queued\.\n\n`home`: is being refreshed\. [^\n]*$/)
+  expect((await pullOf(h, number))?.answer?.text).toMatch(
+    /^`home`: is queued\.\n\n`home`: is being refreshed\. [^\n]*$/,
+  )
 })
 
 test('a word that comes late is none for a plan that nobody had seen then', async () => {

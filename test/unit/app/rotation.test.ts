@@ -213,7 +213,9 @@ describe('the answer to `/slipway revoke keys`', () => {
   beforeEach(() => h.forge.push('about-the-key', { 'notes.md': 'x' }))
 
   test('says so when the key is gone', async () => {
-    expect(await say(`/slipway revoke keys home ${code()}`)).toContain('its deploy key was revoked and is being replaced')
+    expect(await say(`/slipway revoke keys home ${code()}`)).toContain(
+      'its deploy key was revoked and is being replaced',
+    )
     expect(atForge()).toEqual([])
   })
 
@@ -226,7 +228,9 @@ describe('the answer to `/slipway revoke keys`', () => {
     const unanswered = await say(`/slipway revoke keys home ${given}`, 'eve', number)
     expect(unanswered).not.toContain('was revoked and is being replaced')
     expect(atForge()).toEqual([first.publicKey])
-    expect(await say(`/slipway revoke keys home ${given}`, 'bob', number)).toContain('was revoked and is being replaced')
+    expect(await say(`/slipway revoke keys home ${given}`, 'bob', number)).toContain(
+      'was revoked and is being replaced',
+    )
     expect((await rotation())?.cause).toMatchObject({ kind: 'compromise', login: 'bob' })
     expect(atForge()).toEqual([])
   })

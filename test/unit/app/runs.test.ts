@@ -390,7 +390,7 @@ describe('runners', () => {
     const h = await harness()
     const both = [h.forge.repo, { ...h.forge.repo, id: '4712' }]
     expect(await createToken(h.app, both)).toBeDefined()
-    const app = { ...h.app, forges: new Map([[h.forge.name, { ...h.forge, keysAreForOne: true as const }]]) }
+    const app = { ...h.app, forges: new Map([[h.forge.name, { ...h.forge, oneRepositoryPerKey: true as const }]]) }
     await expect(createToken(app, both)).rejects.toMatchObject({
       code: 'token.repositories',
       remedy: expect.stringContaining('one token per repository'),

@@ -149,7 +149,7 @@ test('a word for one pull is none for the plan of another that was merged meanwh
   expect(await jobOf(h)).toMatchObject({
     state: 'waiting',
     order: { pull: two },
-    why: { code: 'policy.approvals', what: expect.stringContaining('mallory did') },
+    why: { code: 'policy.approvals', what: expect.stringContaining('has 1 (mallory)') },
   })
   await say(two, 'alice')
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.cooling-off' } })

@@ -50,7 +50,7 @@ describe('a pull that was merged before the app looked at it', () => {
     const comment = h.forge.comments.get(`${number}/run`)
     expect(comment).toContain(WAITS)
     expect(comment).toContain('/slipway apply')
-    expect(await say(h, number, '/slipway status')).toContain('`home`: waits')
+    expect(await say(h, number, '/slipway status')).toContain('`home`: is waiting')
     await say(h, number, '/slipway apply')
     expect(await jobOf(h)).toMatchObject({ state: 'queued' })
   })
@@ -81,10 +81,10 @@ describe('a pull that was merged before the app looked at it', () => {
     const h = await harness()
     await look(h)
     const number = await pulled(h)
-    const pull = h.forge.pull.bind(h.forge)
-    h.forge.pull = async (...asked) => ({ ...(await pull(...asked))!, state: 'closed' })
+    const pull = h.forge.pullRequest.bind(h.forge)
+    h.forge.pullRequest = async (...asked) => ({ ...(await pull(...asked))!, state: 'closed' })
     await h.hint({ kind: 'pull-changed', number })
-    h.forge.pull = pull
+    h.forge.pullRequest = pull
     h.forge.merge(number, {}, await h.store.now())
     await look(h)
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
@@ -115,7 +115,9 @@ describe('a pull that was merged before the app looked at it', () => {
     await h.hint({ kind: 'pull-changed', number })
     expect((await pullOf(h, number))?.clusters).toEqual({})
     expect(h.forge.comments.get(`${number}/run`)).toBeUndefined()
-    expect(await say(h, number, '/slipway status')).toContain('This pull request changes no cluster. Add a cluster name to the command.')
+    expect(await say(h, number, '/slipway status')).toContain(
+      'This pull request changes no cluster. Add a cluster name to the command.',
+    )
   })
 
   test('and before the app was there is run by one word, and answered', async () => {

@@ -107,7 +107,9 @@ describe('the app and its runners from the command line', () => {
     expect(err).not.toContain(wrong)
     expect((await run(['runner', 'enroll', '--name', 'closet'], { input: '' })).err).toContain('cli.token')
     const unknown = await run(['token', 'create', '--repo', 'ada/other'])
-    expect(unknown.err).toContain(`the app has no access to repository "ada/other"; available repositories: ${REPOSITORY}`)
+    expect(unknown.err).toContain(
+      `the app has no access to repository "ada/other"; available repositories: ${REPOSITORY}`,
+    )
     expect((await run(['token', 'create'])).err).toContain('token.repositories')
   })
 

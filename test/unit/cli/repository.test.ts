@@ -521,7 +521,9 @@ describe('render', () => {
     const { status, err } = await slipway(repository.folder, ['render'])
     expect(status).toBe(1)
     expect(err).toContain(`"${shown}"`)
-    expect(err).toContain('→ Set it to the GitHub or GitLab URL: git remote set-url origin git@github.com:OWNER/NAME.git')
+    expect(err).toContain(
+      '→ Set it to the GitHub or GitLab URL: git remote set-url origin git@github.com:OWNER/NAME.git',
+    )
     expect(err).not.toContain('s3cret')
   })
 

@@ -84,7 +84,7 @@ test("reads the merge commit after GitHub's default API version has dropped it",
   const { forge, repo } = await connect(sim)
   const { number } = await sim.openPull(FULL, PULL)
   await sim.merge(FULL, number, 'ada')
-  expect(await forge.pull(repo, number)).toMatchObject({ mergeCommit: expect.stringMatching(/^[0-9a-f]{40}$/) })
+  expect(await forge.pullRequest(repo, number)).toMatchObject({ mergeCommit: expect.stringMatching(/^[0-9a-f]{40}$/) })
 })
 
 test('doctor follows a missing permission from the app to its installation', async () => {

@@ -11,7 +11,7 @@ import { createCa } from '../../../sim/kube/pki.ts'
 import { readConfig, secretsOf } from '../../../src/entry/config.ts'
 import { jsonLog } from '../../../src/entry/log.ts'
 import { serve } from '../../../src/entry/node.ts'
-import { renewedCertificate } from '../../../src/entry/renewed-certificate.ts'
+import { certificateReloader } from '../../../src/entry/renewed-certificate.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { newSigningKey } from '../../../src/secrets/signing.ts'
 
@@ -77,7 +77,9 @@ describe('settings', () => {
     const pem = privateKey.export({ type: 'pkcs1', format: 'pem' }).toString()
     expect(readConfig(given(pem)).github?.appId).toBe('7')
     expect(readConfig(given(pem.replaceAll('\n', String.raw`\n`))).github?.appId).toBe('7')
-    expect(problemOf(given('SHA256:abc'))).toContain('SLIPWAY_GITHUB_PRIVATE_KEY: is not an RSA private key in PEM format')
+    expect(problemOf(given('SHA256:abc'))).toContain(
+      'SLIPWAY_GITHUB_PRIVATE_KEY: is not an RSA private key in PEM format',
+    )
     expect(problemOf(given(await newSigningKey()))).toContain('SLIPWAY_GITHUB_PRIVATE_KEY: is not an RSA private key')
   })
 
@@ -166,7 +168,7 @@ test('a renewed certificate is served without a new start, once both of its file
   const server = createServer({ cert: old.pem, key: old.keyPem }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const lines: string[] = []
-  const look = renewedCertificate(
+  const look = certificateReloader(
     server,
     { certificate: old.pem, key: old.keyPem, files },
     jsonLog((line) => lines.push(line)),

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
 import { siteKey } from '../../../../runner/state/file-keys.ts'
 import { Problem } from '../../../core/model/problem.ts'
-import { openFolder } from '../../../forge/local/working-copy.ts'
+import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
 import { workFolder } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { needRunnerConfig } from '../../workspace/runner-file.ts'
@@ -30,7 +30,7 @@ export const runnerEnroll: CommandSpec<EnrollOptions> = {
   output: '{ runner: string, app: string, repositories: string[], publicKey: string }',
   exits: { 0: 'enrolled', 1: 'a problem' },
   async run({ options, globals, terminal, slipway, say, json }) {
-    const { root } = await openFolder(workFolder(globals, terminal))
+    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
     const config = await needRunnerConfig(root, globals, terminal)
     const app = options.app ?? config.app
     if (app === undefined)

@@ -1,4 +1,4 @@
-import { openFolder } from '../../../forge/local/working-copy.ts'
+import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
 import { workFolder } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { needRunnerConfig } from '../../workspace/runner-file.ts'
@@ -10,7 +10,7 @@ export const runnerStart: CommandSpec<unknown> = {
   output: 'the log, one JSON document per line, as without a terminal',
   exits: { 0: 'stopped when asked', 1: 'not enrolled, at work already, or runner.yaml has mistakes' },
   async run({ globals, terminal }) {
-    const { root } = await openFolder(workFolder(globals, terminal))
+    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
     const config = await needRunnerConfig(root, globals, terminal)
     const { startRunner } = await import('../../../../runner/agent/start.ts')
     await startRunner(config.file, serviceLog(terminal, globals.json), terminal.interrupted)

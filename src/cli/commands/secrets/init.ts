@@ -1,7 +1,7 @@
 import { appendFileSync, chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Problem } from '../../../core/model/problem.ts'
-import { openFolder } from '../../../forge/local/working-copy.ts'
+import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
 import { ageRecipient, newAgeKey, newHybridAgeKey } from '../../../secrets/age.ts'
 import { parseIdentities, parseConfigFile } from '../../../secrets/sops/index.ts'
 import type { CommandSpec } from '../../command.ts'
@@ -50,7 +50,7 @@ export const secretsInit: CommandSpec<InitFlags> = {
     }
     say(`${made ? '+' : '·'} ${file}${made ? '' : ' (unchanged)'}\n  your recipient: ${recipient}\n`)
 
-    const copy = await openFolder(workingDirectory({ globals, terminal }))
+    const copy = await findRepositoryRoot(workingDirectory({ globals, terminal }))
     const path = join(copy.root, '.sops.yaml')
     const who = options.name ?? environment['USER'] ?? environment['LOGNAME'] ?? 'me'
     if (!/^[\w.@ -]{1,40}$/.test(who))
