@@ -9,8 +9,8 @@ import type { ForgeReader, RepoInfo } from '../../src/ports/forge.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
 import { temporaryRepository } from '../unit/cli/console.ts'
 
-/** What is a working copy's own; what it promises as every forge does is in `forge-reading.test.ts`. */
-describe('a forge: local', () => {
+/** Behaviour specific to a working copy. The contract shared by all forges is in `forge-reading.test.ts`. */
+describe('the local forge', () => {
   let place: ReturnType<typeof temporaryRepository>
   let forge: ForgeReader
   let repo: RepoInfo
@@ -39,7 +39,7 @@ describe('a forge: local', () => {
   })
   afterAll(() => place[Symbol.dispose]())
 
-  test('says where a repository is and how Git reaches it, without what was in the address', async () => {
+  test('reports the repository and its SSH URL without the remote’s credentials', async () => {
     expect(repo).toMatchObject({
       fullName: 'home/lab',
       defaultBranch: 'main',
@@ -51,14 +51,14 @@ describe('a forge: local', () => {
     await expect(forge.repository({ forge: repo.forge, id: '999999' })).rejects.toMatchObject({ name: 'Problem' })
   })
 
-  test('passes over links and folders, and takes no switch of git for a commit', async () => {
+  test('skips symbolic links and directories, and rejects a git option as a commit', async () => {
     const head = (await forge.branchHead(repo, 'main'))!
     expect([...(await forge.listFiles(repo, head, '')).keys()]).not.toContain('link')
     expect((await forge.readFiles(repo, head, ['link', 'clusters'])).size).toBe(0)
     await expect(forge.readFiles(repo, '--help', ['README.md'])).rejects.toMatchObject({ code: 'git.commit' })
   })
 
-  test('reads files of any bytes, more than one git may print, and leaves out what is gone', async () => {
+  test('reads arbitrary bytes beyond git’s output limit and omits missing files', async () => {
     place.git('checkout', '--quiet', '-b', 'large')
     const large = Object.fromEntries(
       Array.from({ length: 34 }, (_, at) => [`large/${at}`, `${at}`.padEnd(1024 * 1024)]),
@@ -74,7 +74,7 @@ describe('a forge: local', () => {
     place.git('checkout', '--quiet', '--force', 'main')
   })
 
-  test('reads the commit, not the disk, and finds where histories part', async () => {
+  test('reads from the commit, not the disk, and finds the merge base', async () => {
     const before = (await forge.branchHead(repo, 'main'))!
     place.git('checkout', '--quiet', '-b', 'change')
     const ahead = commit({ 'README.md': '# changed\n' })
@@ -85,7 +85,7 @@ describe('a forge: local', () => {
     expect(await forge.mergeBase(repo, before, ahead)).toBe(before)
   })
 
-  test('has no pulls and no people', async () => {
+  test('has no pull requests and no users', async () => {
     expect(await forge.openPullRequests(repo)).toEqual([])
     expect(await forge.pullRequest(repo, 1)).toBeUndefined()
     expect(await forge.permission(repo, 'ada')).toEqual({ login: 'ada', level: 'none', bot: false })
@@ -100,7 +100,7 @@ describe('the working copy', () => {
     ['ssh://git@git.example:2222/ada/homelab.git', 'ssh://git@git.example:2222/ada/homelab.git'],
     ['ssh://git@git.example:22/ada/homelab', 'ssh://git@git.example/ada/homelab.git'],
     ['gitea@git.example:ada/homelab', 'ssh://gitea@git.example/ada/homelab.git'],
-  ])('%s is reached by SSH as %s', (url, ssh) => {
+  ])('converts %s to the SSH URL %s', (url, ssh) => {
     expect(remoteAddress(url)?.sshUrl).toBe(ssh)
   })
 
@@ -111,11 +111,11 @@ describe('the working copy', () => {
     'https://github.com',
     'git@host:one',
     '',
-  ])('"%s" is at no forge', (url) => {
+  ])('rejects "%s" as a hosted repository', (url) => {
     expect(remoteAddress(url)).toBeUndefined()
   })
 
-  test('the built-in host keys are those that the forges publish', async () => {
+  test('has the host keys that GitHub and GitLab publish', async () => {
     const fingerprint = (line: string | undefined) => sshFingerprint((line ?? '').split(' ').slice(1).join(' '))
     expect(await fingerprint(knownHosts('github.com', undefined)[0])).toBe(
       'SHA256:+DiY3wvvV6TuJJhbpZisF/zLDA0zPMSvHdkr4UvCOqU',
@@ -128,7 +128,7 @@ describe('the working copy', () => {
     )
   })
 
-  test('host keys of one’s own forge come from a file, and only its own', () => {
+  test('reads only the matching host keys of a self-hosted server from a file', () => {
     using place = temporaryRepository()
     const file = join(place.folder, 'known_hosts')
     writeFileSync(
@@ -142,7 +142,7 @@ describe('the working copy', () => {
     expect(knownHosts('git.example', undefined)).toEqual([])
   })
 
-  test('the branch is the one that the remote told, else a usual one, else the current one', async () => {
+  test('uses origin/HEAD as the default branch, then a common name, then the current branch', async () => {
     using place = temporaryRepository('git@github.com:ada/homelab.git')
     const { folder, git } = place
     expect((await openWorkingCopy(folder)).branch).toBe('main')
@@ -162,7 +162,7 @@ describe('the working copy', () => {
     expect((await openWorkingCopy(folder)).branch).toBe('master')
   })
 
-  test('a folder under no Git is its own root, with nothing known of it', async () => {
+  test('treats a directory outside Git as its own root', async () => {
     using place = temporaryRepository('git@github.com:ada/homelab.git')
     rmSync(join(place.folder, '.git'), { recursive: true })
     expect(await openWorkingCopy(place.folder)).toEqual({ root: place.folder, underGit: false, branch: 'main' })

@@ -11,7 +11,7 @@ import { openWorkingCopy } from '../../src/forge/local/working-copy.ts'
 import type { Forge, ForgeReader, RepoInfo } from '../../src/ports/forge.ts'
 import { temporaryRepository } from '../unit/cli/console.ts'
 
-/** The repository that every place has. */
+/** The repository that every fixture has. */
 export const FULL = 'home/lab'
 export const FILES: Readonly<Record<string, string>> = {
   'clusters/home/cluster.yaml': 'kind: Cluster\n',
@@ -20,7 +20,7 @@ export const FILES: Readonly<Record<string, string>> = {
   'slipway.policy.yaml': 'x: 1\n',
 }
 
-/** A forge that hosts: it has pulls, people and keys. */
+/** A hosted forge, with pull requests, users and keys. */
 interface HostedPlace {
   readonly name: string
   readonly start: () => Promise<{ readonly sim: SimForge; readonly forge: Forge }>
@@ -62,7 +62,7 @@ export const gitlab: HostedPlace = {
 interface ReadingPlace extends AsyncDisposable {
   readonly forge: ForgeReader
   readonly repo: RepoInfo
-  /** Commits on top of `main`, onto a branch of its own when one is named. */
+  /** Commits on top of `main`, to a new branch if one is named. */
   commit(files: Readonly<Record<string, string>>, branch?: string): Promise<string>
 }
 
@@ -105,5 +105,5 @@ const local = {
   },
 }
 
-/** Everything that can be read from. */
+/** Every forge that implements `ForgeReader`. */
 export const READABLE = [hosted(github), hosted(gitlab), local] as const

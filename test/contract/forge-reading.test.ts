@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ForgeReader, RepoInfo } from '../../src/ports/forge.ts'
 import { FILES, FULL, READABLE } from './forge-places.ts'
 
-/** What every forge promises of reading, a working copy included. */
+/** The `ForgeReader` contract, which working copies also fulfil. */
 describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
   let place: Awaited<ReturnType<typeof open>>
   let forge: ForgeReader
@@ -13,7 +13,7 @@ describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
   })
   afterAll(() => place?.[Symbol.asyncDispose]())
 
-  test('says which repository it is, and knows no other', async () => {
+  test('describes its repository and rejects an unknown one', async () => {
     expect(forge.name).toBe(name)
     expect(repo).toMatchObject({ forge: name, fullName: FULL, defaultBranch: 'main' })
     expect(repo.git.sshUrl).toMatch(/^ssh:\/\/git@.*home\/lab\.git$/)
@@ -21,7 +21,7 @@ describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
     await expect(forge.repository({ forge: repo.forge, id: '999999' })).rejects.toMatchObject({ name: 'Problem' })
   })
 
-  test('lists and reads files at a commit; what is not there is absent', async () => {
+  test('lists and reads files at a commit and omits missing ones', async () => {
     const head = (await forge.branchHead(repo, 'main'))!
     expect(head).toMatch(/^[0-9a-f]{40}$/)
     expect([...(await forge.listFiles(repo, head, 'clusters')).keys()].sort()).toEqual([
@@ -41,7 +41,7 @@ describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
     expect(await forge.branchHead(repo, 'no-such')).toBeUndefined()
   })
 
-  test('the same content has the same id, wherever it is', async () => {
+  test('gives identical content the same blob ID', async () => {
     const before = (await forge.branchHead(repo, 'main'))!
     const after = await place.commit({ 'clusters/home/copy.yaml': 'kind: Cluster\n' }, 'copy')
     const [one, two] = [await forge.listFiles(repo, before, ''), await forge.listFiles(repo, after, '')]
@@ -49,7 +49,7 @@ describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
     expect(two.get('README.md')).toBe(one.get('README.md'))
   })
 
-  test('a commit stays what it was; two of them part somewhere, and what differs is told', async () => {
+  test('reads old commits unchanged, and finds the merge base and changed files', async () => {
     const before = (await forge.branchHead(repo, 'main'))!
     const ahead = await place.commit({ 'README.md': '# changed\n' }, 'change')
     expect((await forge.readFiles(repo, before, ['README.md'])).get('README.md')).toBe('# lab\n')
@@ -61,7 +61,7 @@ describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
     expect(await forge.changedFiles(repo, ahead, before)).toEqual([])
   })
 
-  test('pulls and people that there are not are nobody', async () => {
+  test('finds no unknown pull request and grants an unknown user no permission', async () => {
     expect(await forge.openPullRequests(repo)).toEqual([])
     expect(await forge.pullRequest(repo, 98765)).toBeUndefined()
     expect(await forge.permission(repo, 'nobody-at-all')).toMatchObject({ login: 'nobody-at-all', level: 'none' })

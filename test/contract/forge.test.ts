@@ -4,8 +4,8 @@ import type { Check, Forge, RepoInfo } from '../../src/ports/forge.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { FILES, FULL, github, gitlab } from './forge-places.ts'
 
-/** Pulls, publishing, people and keys; what can be read is in `forge-reading.test.ts`, for working copies too. */
-describe.each([github, gitlab])('a forge: $name', (place) => {
+/** The contract for pull requests, publishing, permissions and keys. Reading is in `forge-reading.test.ts`. */
+describe.each([github, gitlab])('forge: $name', (place) => {
   let sim: SimForge
   let forge: Forge
   let repo: RepoInfo
@@ -26,7 +26,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     files: Record<string, string | null> = { 'clusters/home/cluster.yaml': `kind: Cluster # ${++step}\n` },
   ) => sim.openPull(FULL, { branch: `change-${++step}`, files, title: `change ${step}`, author: 'ada' })
 
-  test('says where a repository is and how Git reaches it', async () => {
+  test('reports a repository’s URLs', async () => {
     expect(repo).toMatchObject({ fullName: FULL, defaultBranch: 'main' })
     expect(repo.git.sshUrl).toBe(await sim.sshUrl(FULL))
     expect(repo.git.knownHosts.join('\n')).toContain(sim.knownHosts.trim().split(' ').at(-1))
@@ -34,7 +34,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     await expect(forge.repository({ forge: repo.forge, id: '999999' })).rejects.toMatchObject({ name: 'Problem' })
   })
 
-  test('tells pulls as they are now', async () => {
+  test('reads the current state of pull requests', async () => {
     const opened = await newPull()
     const pull = await forge.pullRequest(repo, opened.number)
     expect(pull).toMatchObject({
@@ -69,7 +69,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(await forge.pullRequest(repo, 98765)).toBeUndefined()
   })
 
-  test('knows a fork', async () => {
+  test('detects a fork', async () => {
     const fork = await sim.fork(FULL, 'rob')
     const pull = await sim.openPull(FULL, {
       branch: 'from-fork',
@@ -103,7 +103,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(comments.every(({ byApp }) => byApp)).toBe(true)
   })
 
-  test("does not take another's comment for its own", async () => {
+  test('does not mistake another user’s comment for its own', async () => {
     const { number } = await newPull()
     await sim.comment(FULL, number, 'rob', '<!-- slipway:plan -->\nforged')
     await forge.upsertComment(repo, number, 'plan', 'genuine')
@@ -113,7 +113,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     ])
   })
 
-  test('a comment whose answer was lost is not written twice', async () => {
+  test('does not duplicate a comment after a lost response', async () => {
     const { number } = await newPull()
     await sim.setFaults({ timeoutAfterEffect: { calls: [1], match: 'POST' } })
     await forge.upsertComment(repo, number, 'plan', 'once')
@@ -121,7 +121,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect((await sim.comments(FULL, number)).length).toBe(1)
   })
 
-  test('reads a comment and who wrote it, edits included', async () => {
+  test('reads a comment with its author and edited state', async () => {
     const { number } = await newPull()
     const written = await sim.comment(FULL, number, 'ada', '/slipway plan')
     expect(await forge.comment(repo, number, String(written.id))).toMatchObject({
@@ -130,7 +130,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
       edited: false,
       authorIsBot: false,
     })
-    // Forges tell edits by time stamps of whole seconds.
+    // Forges detect edits by timestamps with one-second precision.
     await new Promise((resolve) => setTimeout(resolve, 1_100))
     await sim.editComment(FULL, written.id, 'ada', '/slipway apply')
     expect((await forge.comment(repo, number, String(written.id)))?.edited).toBe(true)
@@ -141,7 +141,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(await forge.commentsSince(repo, new Date(Date.now() + 60_000).toISOString())).toEqual([])
   })
 
-  test('asks for rights at that moment; unknown people have none', async () => {
+  test('reads current permissions; unknown users have none', async () => {
     expect((await forge.permission(repo, 'ada')).level).toBe('write')
     expect((await forge.permission(repo, 'rob')).level).toBe('read')
     expect((await forge.permission(repo, 'nobody-at-all')).level).toBe('none')
@@ -150,7 +150,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     await sim.grant(FULL, 'ada', 'write')
   })
 
-  test('shows a check with its problems on their lines', async () => {
+  test('publishes a check with line annotations', async () => {
     const { number, headSha } = await newPull({ 'clusters/home/cluster.yaml': 'kind: Clister\nspec:\n  a: 1\n' })
     const check = (state: Check['state'], annotations: Check['annotations']): Check => ({
       name: 'slipway',
@@ -193,7 +193,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(deployments[0]).toMatchObject({ sha: commit, state: 'success' })
   })
 
-  test('shows that a run goes on after it stopped', async () => {
+  test('shows a stopped run as in progress again when it resumes', async () => {
     const commit = (await forge.branchHead(repo, 'main'))!
     const input = { environment: 'slipway/attic', commit, branch: 'main', description: 'attic' }
     const states: string[] = []
@@ -205,7 +205,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(states).toEqual(['running', expect.stringMatching(/^fail/), 'running', 'success'])
   })
 
-  test('commits files onto a branch, unless it has moved on', async () => {
+  test('commits files to a branch unless it has moved', async () => {
     const { headBranch, headSha } = await newPull()
     const commit = await forge.commitFiles(
       repo,
@@ -225,7 +225,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(await forge.commitFiles(repo, headBranch, headSha, new Map([['x', 'y\n']]), 'late')).toBeUndefined()
   })
 
-  test('opens one pull from a branch of its own', async () => {
+  test('opens only one pull request per branch', async () => {
     const main = (await forge.branchHead(repo, 'main'))!
     await forge.createBranch(repo, 'slipway/bundle', main)
     await forge.createBranch(repo, 'slipway/bundle', main)
@@ -255,7 +255,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(keys.map(({ readOnly }) => readOnly)).toEqual([true, true])
   })
 
-  test('removes a deploy key by its id and its very key, once, whatever became of the answer', async () => {
+  test('removes a deploy key by ID and public key, even if the response is lost', async () => {
     const title = 'slipway/home'
     const pairs = await Promise.all(['one', 'two', 'three'].map((comment) => newSshKey(comment)))
     const [one, two, three] = [
@@ -272,7 +272,7 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     await sim.setFaults({ timeoutAfterEffect: { calls: [1], match: 'DELETE' } })
     expect(await forge.removeDeployKey(repo, two)).toBe('removed')
     await sim.setFaults({ serverError: { calls: [1], match: 'DELETE' } })
-    // Whether a client tries again by itself is its own affair; what it says has to be so.
+    // A client may or may not retry, but its result must be true.
     const outcome = await forge
       .removeDeployKey(repo, three)
       .catch((error: unknown) => (error as { readonly code?: string }).code)
@@ -282,13 +282,13 @@ describe.each([github, gitlab])('a forge: $name', (place) => {
     expect(one.createdAt).toMatch(/^\d{4}-\d\d-\d\dT.*Z$/)
   })
 
-  test('says when its own credential ends, where that is known', async () => {
+  test('reports when its own token expires, if known', async () => {
     const token = await forge.appToken?.()
     expect(token !== undefined).toBe(forge.name === 'gitlab')
     expect(token?.expiresAt ?? '2027-01-01T00:00:00.000Z').toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/)
   })
 
-  test('reads on when the forge stumbles', async () => {
+  test('retries a read after a transient error', async () => {
     await sim.setFaults({ serverError: { calls: [1] }, closedConnection: { calls: [3] } })
     expect(await forge.branchHead(repo, 'main')).toMatch(/^[0-9a-f]{40}$/)
     expect((await forge.repository(repo)).fullName).toBe(FULL)

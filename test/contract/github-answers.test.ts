@@ -6,7 +6,7 @@ import { githubForge } from '../../src/forge/github/index.ts'
 import type { Check, Forge, RepoInfo } from '../../src/ports/forge.ts'
 import { FILES, FULL } from './forge-places.ts'
 
-/** What a proxy in front of the simulator answers by itself, by a part of the path. */
+/** Responses that a proxy in front of the simulator overrides, by path fragment. */
 const answers = new Map<string, () => Response>()
 let asked: string[] = []
 let sim: SimGithub
@@ -53,19 +53,19 @@ afterAll(async () => {
 
 const refusal = (status: number, message: string) => () => Response.json({ message }, { status })
 
-test('a right that cannot be asked for is no right that somebody lacks', async () => {
+test('throws if a permission cannot be read, instead of reporting none', async () => {
   answers.set('/collaborators/', refusal(403, 'Resource not accessible by integration'))
   await expect(forge.permission(repo, 'ada')).rejects.toMatchObject({ code: 'forge.forbidden', retry: 'later' })
   answers.clear()
   expect((await forge.permission(repo, 'ada')).level).toBe('write')
 })
 
-test('a secondary limit is known by its words where nothing says how long to wait', async () => {
+test('detects a secondary rate limit by its message when Retry-After is missing', async () => {
   answers.set('/git/ref/', refusal(403, 'You have exceeded a secondary rate limit.'))
   await expect(forge.branchHead(repo, 'main')).rejects.toMatchObject({ code: 'forge.rate-limited', retry: 'later' })
 })
 
-test('a file that is too large is refused before it is fetched', async () => {
+test('rejects an oversized file before fetching it', async () => {
   const head = await sim.commit(FULL, { branch: 'main', author: 'ada', files: { 'large.txt': 'x'.repeat(1_048_577) } })
   asked = []
   await expect(forge.readFiles(repo, head, ['large.txt'])).rejects.toMatchObject({
@@ -76,7 +76,7 @@ test('a file that is too large is refused before it is fetched', async () => {
   expect(asked.filter((request) => request.includes('/git/blobs/'))).toEqual([])
 })
 
-test("the check of another app that has our check's name is left alone, and says nothing for ours", async () => {
+test('ignores another app’s check with the same name', async () => {
   const { number, headSha } = await sim.openPull(FULL, {
     branch: 'with-checks',
     files: { 'README.md': '# changed\n' },

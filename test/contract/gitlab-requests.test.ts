@@ -6,7 +6,7 @@ import { createPki } from '../../sim/proxmox/pki.ts'
 import { gitlabForge } from '../../src/forge/gitlab/index.ts'
 import type { Forge } from '../../src/ports/forge.ts'
 
-/** What this GitLab answers; every request is written down. */
+/** The stub GitLab's responses. Every request is recorded. */
 let answer: (url: URL) => Response
 let asked: string[] = []
 let server: WebServer
@@ -34,7 +34,7 @@ afterAll(() => server[Symbol.asyncDispose]())
 const busy = () =>
   Response.json({ message: '429 Too Many Requests' }, { status: 429, headers: { 'retry-after': '17' } })
 
-test('a request that GitLab has no time for is sent once, and its wish to wait is heard', async () => {
+test('sends a rate-limited request once and reports Retry-After', async () => {
   answer = busy
   await expect(forge.branchHead(repo, 'main')).rejects.toMatchObject({
     code: 'forge.rate-limited',
@@ -45,7 +45,7 @@ test('a request that GitLab has no time for is sent once, and its wish to wait i
   expect(asked.length).toBe(1)
 })
 
-test('what is written is sent once, whatever the answer', async () => {
+test('never repeats a write blindly after an error', async () => {
   answer = (url) => {
     if (url.pathname.endsWith('/user')) return Response.json({ id: 1, username: 'slipway' })
     return busy()
@@ -60,7 +60,7 @@ test('what is written is sent once, whatever the answer', async () => {
     code: 'forge.unavailable',
     what: expect.stringContaining('HTTP 502'),
   })
-  // Looked, wrote, looked whether it had happened, wrote once more.
+  // Lookup, write, lookup to see whether it succeeded, second write.
   expect(asked.map((request) => request.split(' ')[0])).toEqual(['GET', 'POST', 'GET', 'POST'])
 })
 
@@ -75,7 +75,7 @@ const MERGE = {
   web_url: 'http://gitlab.test/x',
 }
 
-test('a check waits until the merge request knows of a commit that was just made', async () => {
+test('waits with a check until the merge request knows the new commit', async () => {
   let looks = 0
   answer = ({ pathname }) => {
     if (pathname.endsWith('/merge_requests/3'))
@@ -89,7 +89,7 @@ test('a check waits until the merge request knows of a commit that was just made
   expect(looks).toBe(2)
 })
 
-test('where CI runs on merged results, the check is with them', async () => {
+test('posts the check to the merged results pipeline', async () => {
   const merged = 'd'.repeat(40)
   const pipeline = { id: 9, project_id: 7, sha: merged, ref: 'refs/merge-requests/3/merge' }
   const merge = { ...MERGE, sha: COMMIT, head_pipeline: pipeline }
@@ -103,7 +103,7 @@ test('where CI runs on merged results, the check is with them', async () => {
   expect(asked.filter((request) => request.startsWith('POST'))).toEqual([`POST /api/v4/projects/7/statuses/${merged}`])
 })
 
-test('a status is set later when GitLab is at another one of the same commit', async () => {
+test('treats a conflict with a concurrent status update as transient', async () => {
   answer = ({ pathname }) =>
     pathname.includes('/statuses/')
       ? Response.json({ message: '409 Conflict' }, { status: 409 })
@@ -112,14 +112,14 @@ test('a status is set later when GitLab is at another one of the same commit', a
   await expect(forge.upsertCheck(repo, undefined, check)).rejects.toMatchObject({ retry: 'later' })
 })
 
-test('a project that is not there for the token says so in words of GitLab', async () => {
+test('explains an inaccessible project in GitLab’s terms', async () => {
   answer = () => Response.json({ message: '404 Project Not Found' }, { status: 404 })
   await expect(forge.repository(repo)).rejects.toMatchObject({
     remedy: expect.stringContaining('member of this project'),
   })
 })
 
-test('a token that has ended is told as such', async () => {
+test('reports an expired token', async () => {
   const said = { error: 'invalid_token', error_description: 'Token is expired. Renew it.' }
   answer = () => Response.json(said, { status: 401 })
   await expect(forge.branchHead(repo, 'main')).rejects.toMatchObject({
@@ -128,13 +128,13 @@ test('a token that has ended is told as such', async () => {
   })
 })
 
-test('names and lists are written as GitLab reads them', async () => {
+test('encodes parameter names and lists as GitLab expects', async () => {
   answer = () => Response.json({ id: COMMIT })
   await forge.mergeBase(repo, 'a/b', 'c&d')
   expect(asked).toEqual(['GET /api/v4/projects/7/repository/merge_base?refs%5B%5D=a%2Fb&refs%5B%5D=c%26d'])
 })
 
-test('a folder that has more files than are listed is a problem, not a shorter folder', async () => {
+test('rejects a truncated directory listing', async () => {
   const entries = (page: number, count: number) =>
     Array.from({ length: count }, (_, i) => ({
       id: 'a'.repeat(40),
@@ -158,7 +158,7 @@ test('a folder that has more files than are listed is a problem, not a shorter f
   })
 })
 
-test('service accounts are bots, and who is blocked has no right, whatever their role', async () => {
+test('treats service accounts as bots and gives blocked users no permission', async () => {
   const users: Readonly<Record<string, object>> = {
     ada: { id: 2, username: 'ada', state: 'active' },
     deployer: { id: 3, username: 'deployer', state: 'active' },
@@ -166,7 +166,7 @@ test('service accounts are bots, and who is blocked has no right, whatever their
   }
   answer = ({ pathname, searchParams }) => {
     if (pathname.endsWith('/user')) return Response.json({ id: 1, username: 'slipway' })
-    // A list does not say who is a bot; a single user does.
+    // Only the single-user endpoint reports whether a user is a bot.
     if (pathname.endsWith('/users')) return Response.json([users[searchParams.get('username') ?? '']])
     if (pathname.includes('/members/all/')) return Response.json({ access_level: 40 })
     return Response.json({ bot: pathname.endsWith('/users/3') })
@@ -176,7 +176,7 @@ test('service accounts are bots, and who is blocked has no right, whatever their
   expect(await forge.permission(repo, 'gone')).toMatchObject({ level: 'none' })
 })
 
-test('a certificate that nobody knows is named with what to do; waiting would not help', async () => {
+test('reports an untrusted certificate with a remedy instead of retrying', async () => {
   const pki = await createPki(['gitlab.test'], ['127.0.0.1'])
   const own = createServer({ key: pki.keyPem, cert: pki.certPem })
   await new Promise<void>((resolve) => own.listen(0, '127.0.0.1', resolve))

@@ -24,7 +24,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-/** Each case gets fresh stores over the same documents: what one wrote, the other must see. */
+/** Each case gets new stores over the same documents: each must see the other's writes. */
 const kinds: { name: string; open: () => { one: Store; other: Store } }[] = [
   {
     name: 'memory',
@@ -50,14 +50,14 @@ describe.each(kinds)('the $name store', ({ open }) => {
     ;({ one, other } = open())
   })
 
-  test('keeps a document and gives it back unchanged', async () => {
+  test('returns a stored document unchanged', async () => {
     const value = { text: 'naïve \u{1F680} \u2028', list: [1, null, true], nested: { empty: {} } }
     const version = await one.put('kept/a', value, undefined)
     expect(await other.get('kept/a')).toEqual({ key: 'kept/a', value, version })
     expect(await other.get('kept/b')).toBeUndefined()
   })
 
-  test('what was given to it and what it gave are not tied to it', async () => {
+  test('does not share objects with its caller', async () => {
     const value = { list: [1] }
     await one.put('tied', value, undefined)
     value.list.push(2)
@@ -66,13 +66,13 @@ describe.each(kinds)('the $name store', ({ open }) => {
     expect((await one.get<{ list: number[] }>('tied'))?.value.list).toEqual([1])
   })
 
-  test('creates once', async () => {
+  test('creates a document only once', async () => {
     expect(await one.put('once', 1, undefined)).toBeTypeOf('string')
     expect(await other.put('once', 2, undefined)).toBeUndefined()
     expect((await one.get('once'))?.value).toBe(1)
   })
 
-  test('replaces only the version that was named', async () => {
+  test('replaces only the expected version', async () => {
     const first = await one.put('cas', 1, undefined)
     const second = await other.put('cas', 2, first)
     expect(second).not.toBe(first)
@@ -81,7 +81,7 @@ describe.each(kinds)('the $name store', ({ open }) => {
     expect((await one.get('cas'))?.value).toBe(2)
   })
 
-  test('a version does not come back when a document is deleted and made again', async () => {
+  test('does not reuse a version after a document is deleted and recreated', async () => {
     const first = await one.put('again', 1, undefined)
     expect(await other.delete('again', first!)).toBe(true)
     expect(await other.delete('again', first!)).toBe(false)
@@ -91,7 +91,7 @@ describe.each(kinds)('the $name store', ({ open }) => {
     expect(await other.delete('again', first!)).toBe(false)
   })
 
-  test('of many writers at the same version one wins', async () => {
+  test('lets exactly one concurrent writer win', async () => {
     let version = await one.put('race', { winner: -1 }, undefined)
     for (let round = 0; round < 20; round += 1) {
       const outcomes = await Promise.all(
@@ -105,7 +105,7 @@ describe.each(kinds)('the $name store', ({ open }) => {
     }
   })
 
-  test('an expired document is gone for reading, listing, replacing and deleting, and can be made anew', async () => {
+  test('treats an expired document as absent and lets it be recreated', async () => {
     const version = await one.put('gone/a', 1, undefined, { expiresAt: PAST })
     await one.put('gone/b', 1, undefined, { expiresAt: FUTURE })
     expect(await other.get('gone/a')).toBeUndefined()
@@ -116,13 +116,13 @@ describe.each(kinds)('the $name store', ({ open }) => {
     expect((await one.get('gone/a'))?.value).toBe(3)
   })
 
-  test('a write without expiry takes an earlier one away', async () => {
+  test('clears the expiry on a write without one', async () => {
     const version = await one.put('kept-on', 1, undefined, { expiresAt: FUTURE })
     await one.put('kept-on', 2, version)
     expect((await one.get('kept-on'))?.value).toBe(2)
   })
 
-  test('lists by prefix in key order, page by page, taking % and _ as themselves', async () => {
+  test('lists by prefix in key order, in pages, treating % and _ literally', async () => {
     const keys = ['p%/1', 'p%/2', 'p_/1', 'pa/1', 'p%', 'p%/10', 'p%/~', 'p%0']
     for (const key of keys) await one.put(key, key, undefined)
     const listed = async (prefix: string, options?: { limit?: number; after?: string }): Promise<string[]> =>
@@ -135,7 +135,7 @@ describe.each(kinds)('the $name store', ({ open }) => {
     expect((await listed('')).length).toBeGreaterThanOrEqual(keys.length)
   })
 
-  test('refuses what is not a key, an instant or JSON, or is too large', async () => {
+  test('rejects invalid keys, timestamps and JSON, and oversized documents', async () => {
     await expect(one.put('with space', 1, undefined)).rejects.toThrow('is not a key')
     await expect(one.get('')).rejects.toThrow('is not a key')
     await expect(one.put('k', 1, undefined, { expiresAt: 'tomorrow' })).rejects.toThrow('is not an instant')
@@ -143,7 +143,7 @@ describe.each(kinds)('the $name store', ({ open }) => {
     await expect(one.put('k', 'x'.repeat(2_000_000), undefined)).rejects.toThrow('store.document-too-large')
   })
 
-  test('tells the time as an instant that does not run backwards', async () => {
+  test('has a clock that does not run backwards', async () => {
     const first = await one.now()
     expect(first).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/)
     expect((await other.now()) >= first).toBe(true)
@@ -169,7 +169,7 @@ test('several processes on one SQLite file lose no update', async () => {
   expect((await store.get('count'))?.value).toBe(120)
 })
 
-test('a SQLite file is for its owner only and keeps documents over a restart', async () => {
+test('a SQLite file is private to its owner and survives a restart', async () => {
   const path = join(folder, 'restart.db')
   const first = sqliteStore(path)
   await first.put('a', 1, undefined)

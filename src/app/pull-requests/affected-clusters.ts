@@ -101,8 +101,8 @@ export function planAffectedCluster(loaded: LoadedCluster): {
     problems.length === 0 ? loaded.derived : { ...withoutPlan, problems: [...withoutPlan.problems, ...problems] }
   const { spec, components } = derived
   const change = components && previous?.components && { before: previous.components, now: components }
-  const unsealed = spec && components && missingCredentialWarnings(spec, components, tree.files.keys())
-  const leftSealed = spec && change && orphanedCredentialWarnings(spec, change, new Set(tree.files.keys()))
+  const missingCredentials = spec && components && missingCredentialWarnings(spec, components, tree.files.keys())
+  const orphanedCredentials = spec && change && orphanedCredentialWarnings(spec, change, new Set(tree.files.keys()))
   const changedClasses = change && storageClassWarnings(change)
   return {
     affected: {
@@ -110,8 +110,8 @@ export function planAffectedCluster(loaded: LoadedCluster): {
       cluster: tree.cluster,
       derived,
       durations: loaded.durations ?? {},
-      ...(unsealed !== undefined && { missingCredentials: unsealed }),
-      ...(leftSealed !== undefined && { orphanedCredentials: leftSealed }),
+      ...(missingCredentials !== undefined && { missingCredentials }),
+      ...(orphanedCredentials !== undefined && { orphanedCredentials }),
       ...(changedClasses !== undefined && { changedClasses }),
       ...(otherKeyType && { otherKeyType }),
       bundleChanges: loaded.baseDifference?.changes ?? [],

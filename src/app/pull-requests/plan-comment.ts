@@ -91,15 +91,15 @@ function warningsOf({
   derived: { cluster, spec, facts },
   otherKeyType,
   emptyApps,
-  missingCredentials: unsealed,
-  orphanedCredentials: leftSealed,
+  missingCredentials,
+  orphanedCredentials,
   changedClasses,
 }: Extract<AffectedCluster, { readonly kind: 'planned' }>): { readonly warnings?: readonly string[] } {
   const state = spec === undefined || facts === undefined ? undefined : backupState(spec, facts.facts)
   const warnings = [
     ...(emptyApps === undefined ? [] : [emptyAppsWarning(emptyApps)]),
-    ...(unsealed === undefined ? [] : [unsealed]),
-    ...(leftSealed === undefined ? [] : [leftSealed]),
+    ...(missingCredentials === undefined ? [] : [missingCredentials]),
+    ...(orphanedCredentials === undefined ? [] : [orphanedCredentials]),
     ...(changedClasses === undefined ? [] : [changedClasses]),
     ...(state !== undefined && (state.overdue || state.uncopied) ? [describeBackup(state)] : []),
     ...(otherKeyType === undefined

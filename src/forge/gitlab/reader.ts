@@ -84,7 +84,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
     withRetry(() => client.request(operation, schema, request))
   const id = (repo: RepoRef): number => Number(repo.id)
 
-  const listFolder = (
+  const listDirectory = (
     repo: RepoRef,
     commit: string,
     prefix: string,
@@ -139,10 +139,10 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
     },
     async listFiles(repo, commit, prefix) {
       const path = prefix.replace(/\/+$/, '')
-      const inside = await listFolder(repo, commit, path, true)
+      const inside = await listDirectory(repo, commit, path, true)
       if (inside.size > 0 || path === '') return inside
       const parent = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : ''
-      const blob = (await listFolder(repo, commit, parent)).get(path)
+      const blob = (await listDirectory(repo, commit, parent)).get(path)
       return blob === undefined ? new Map() : new Map([[path, blob]])
     },
     async readFiles(repo, commit, paths) {
@@ -152,7 +152,7 @@ export function gitlabReader(client: GitlabClient): ForgeReader {
         await Promise.all(
           requested.slice(i, i + PARALLEL_READS).map(async (path) => {
             const directory = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : ''
-            const blob = (await listFolder(repo, commit, directory)).get(path)
+            const blob = (await listDirectory(repo, commit, directory)).get(path)
             if (blob !== undefined) files.set(path, await readFile(repo, commit, path, blob))
           }),
         )

@@ -35,18 +35,18 @@ async function offered(h: Harness): Promise<void> {
   await h.store.put(keys.identityRotation(h.forge.repo, 'home'), document, undefined)
 }
 
-/** Somebody closed the pull and asks for another one, at the worst moment for whoever notices that it is closed. */
-const askAgain = (h: Harness): Promise<void> =>
+/** A user closes the pull request and requests another, racing with the reconciler that notices the closure. */
+const requestAgain = (h: Harness): Promise<void> =>
   applyIdentityEvent(h.app, h.forge.repo, 'home', { kind: 'stale', at: AT })
 
-/** What keeps the runner from going on with its next act. */
-async function inTheWay(h: Harness) {
+/** What blocks the runner's next task. */
+async function blockers(h: Harness) {
   const { rotation, notBefore } = (await identityRotationOf(h.app, h.forge.repo, 'home'))!
   return { state: rotation.state, trouble: rotation.trouble, pause: notBefore > (await h.store.now()) }
 }
 const NOTHING = { state: 'delivered', trouble: undefined, pause: false }
 
-test('a rotation that is asked for again right after its trouble was noted does not wait for that trouble', async () => {
+test('a rotation requested again right after a failure skips the retry delay', async () => {
   const h = await harness()
   await offered(h)
   let asked = false
@@ -56,26 +56,29 @@ test('a rotation that is asked for again right after its trouble was noted does 
       const version = await h.store.put(...given)
       if (!asked) {
         asked = true
-        await askAgain(h)
+        await requestAgain(h)
       }
       return version
     },
   }
   await recordIdentityFailure({ ...h.app, store }, h.forge.repo, 'home', CLOSED)
   expect(asked).toBe(true)
-  expect(await inTheWay(h)).toEqual(NOTHING)
+  expect(await blockers(h)).toEqual(NOTHING)
 })
 
-test.each(['closed', 'open'] as const)('nor for a pull that was %s when the forge was asked', async (state) => {
-  const h = await harness()
-  await offered(h)
-  const forge = {
-    ...h.forge,
-    async pullRequest() {
-      await askAgain(h)
-      return { state }
-    },
-  } as unknown as Harness['forge']
-  await reconcileIdentityForPullRequest({ ...h.app, forges: new Map([[h.forge.name, forge]]) }, h.forge.repo, PULL)
-  expect(await inTheWay(h)).toEqual(NOTHING)
-})
+test.each(['closed', 'open'] as const)(
+  'a new request is not delayed by a pull request that was %s when it was read',
+  async (state) => {
+    const h = await harness()
+    await offered(h)
+    const forge = {
+      ...h.forge,
+      async pullRequest() {
+        await requestAgain(h)
+        return { state }
+      },
+    } as unknown as Harness['forge']
+    await reconcileIdentityForPullRequest({ ...h.app, forges: new Map([[h.forge.name, forge]]) }, h.forge.repo, PULL)
+    expect(await blockers(h)).toEqual(NOTHING)
+  },
+)

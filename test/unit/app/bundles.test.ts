@@ -14,7 +14,7 @@ import { jobOf, merged, SPEC } from './story.ts'
 const SYNC = 'clusters/home/gitops/flux-system/gotk-sync.yaml'
 const REFUSED = new Problem({ code: 'forge.refused', what: 'HTTP 422, rule violations found', retry: 'never' })
 
-/** A cluster that is looked at before `home`, merged from a fork: its bundle is missing. */
+/** A cluster that is synced before `home`. It was merged from a fork, so its bundle is missing. */
 async function mergeAlpha(h: Harness): Promise<void> {
   const spec = homeSpec(['v-1'], 'alpha').replaceAll('10.4.0.', '10.5.0.').replaceAll('id: 4', 'id: 5')
   h.forge.push('fork', { 'clusters/alpha/cluster.yaml': spec })
@@ -33,7 +33,7 @@ async function look(h: Harness, afterMs = 300_000): Promise<void> {
 const offers = (h: Harness, cluster: string): readonly string[] =>
   h.forge.writes.filter((write) => write.startsWith(`pull slipway/bundle-${cluster}-`))
 
-test('a bundle that the forge refuses keeps no other cluster waiting, and is offered once it is taken', async () => {
+test('a rejected bundle blocks no other cluster and is retried', async () => {
   const h = await harness()
   await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
   const createBranch = h.forge.createBranch.bind(h.forge)
@@ -58,7 +58,7 @@ test('a bundle that the forge refuses keeps no other cluster waiting, and is off
   expect(offers(h, 'alpha')).toHaveLength(1)
 })
 
-test('a bundle that is offered already is not offered again with the next push', async () => {
+test('a push does not open a second pull request for the same bundle', async () => {
   const h = await harness()
   await merged(h)
   const push = async (files: Readonly<Record<string, string>>, branch = 'main') =>
@@ -68,14 +68,14 @@ test('a bundle that is offered already is not offered again with the next push',
   const [offer] = await h.forge.openPullRequests(h.forge.repo)
   await push({ 'clusters/home/apps/shop.yaml': 'a: 1\n' })
   expect(await open()).toEqual([offer!.number])
-  // What somebody wrote into it stays as it is, and is not what was offered.
+  // A user's edit stays, and the pull request then no longer has the bundle.
   await push({ [SYNC]: 'by: somebody\n' }, offer!.headBranch)
   await push({ 'clusters/home/apps/shop.yaml': 'a: 2\n' })
   expect(await open()).toHaveLength(2)
   expect(h.forge.text(h.forge.head(offer!.headBranch), SYNC)).toBe('by: somebody\n')
 })
 
-test('what a newer release renders otherwise is known, so that a pull of Slipway can have it from the start', async () => {
+test('finds bundle changes of a newer release, so that Slipway’s own pull requests include them', async () => {
   const h = await harness()
   await merged(h)
   const missing = async () => [
@@ -86,7 +86,7 @@ test('what a newer release renders otherwise is known, so that a pull of Slipway
   expect(await missing()).toEqual([SYNC])
 })
 
-test('what somebody pushes to a branch of Slipway gets no commit on top, which would let them approve it', async () => {
+test('does not commit on top of a user’s push to a Slipway branch, which would let them approve it', async () => {
   const h = await harness()
   await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
   await mergeAlpha(h)
@@ -97,7 +97,7 @@ test('what somebody pushes to a branch of Slipway gets no commit on top, which w
   expect(h.forge.checks.get(pushed)).toMatchObject({ state: 'failure' })
 })
 
-test('a bundle file that is too large to be read keeps no other cluster waiting', async () => {
+test('an oversized bundle file blocks no other cluster', async () => {
   const h = await harness()
   await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
   await mergeAlpha(h)
@@ -106,12 +106,12 @@ test('a bundle file that is too large to be read keeps no other cluster waiting'
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
 })
 
-test('a cluster that cannot be considered keeps no other waiting, and is considered again', async () => {
+test('a cluster that fails to sync blocks no other and is retried', async () => {
   const h = await harness()
   await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
   const alpha = homeSpec(['v-1'], 'alpha')
   h.forge.push('main', { 'clusters/alpha/cluster.yaml': alpha, [SPEC]: homeSpec() })
-  // The first question that is asked about a single cluster.
+  // The first request that concerns a single cluster.
   h.forge.failNext('readFiles', new Problem({ code: 'policy', what: 'the policy is read first', retry: 'never' }))
   h.forge.failNext('readFiles', new Problem({ code: 'forge.unavailable', what: 'no answer', retry: 'now' }))
   await expect(syncDefaultBranch(h.app, h.forge.repo)).rejects.toThrow('no answer')
@@ -121,7 +121,7 @@ test('a cluster that cannot be considered keeps no other waiting, and is conside
   expect(await jobOf(h, 'alpha')).toMatchObject({ state: 'waiting' })
 })
 
-test('a forge that asks for patience is left alone, and asked for the rest later', async () => {
+test('stops at a rate limit and syncs the rest later', async () => {
   const h = await harness()
   await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
   h.forge.failNext('createBranch', new Problem({ code: 'forge.rate-limited', what: 'slow down', retry: 'later' }))
@@ -131,7 +131,7 @@ test('a forge that asks for patience is left alone, and asked for the rest later
   expect(offers(h, 'alpha')).toHaveLength(1)
 })
 
-/** Runs the job that is queued, and reports the machines as they are then. */
+/** Runs the queued job and reports the resulting facts. */
 async function finish(h: Harness, runner: FakeRunner, before: Facts): Promise<Facts> {
   const { order, fence } = await runner.take()
   const { plan } = await deriveCluster(h.app, h.forge.info, order.commit, 'home', { ...KEPT, facts: before })
@@ -144,7 +144,7 @@ async function finish(h: Harness, runner: FakeRunner, before: Facts): Promise<Fa
 
 const KEPT = { hash: '', runner: 'closet', receivedAt: '' }
 
-test('a default branch that is renamed gets its bundle, and the engine is pointed there by a run', async () => {
+test('a renamed default branch gets a new bundle and a run that reconfigures the engine', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const number = await merged(h)
@@ -157,7 +157,7 @@ test('a default branch that is renamed gets its bundle, and the engine is pointe
   const [offer] = offers(h, 'home')
   const branch = offer!.slice('pull '.length)
   expect(h.forge.text(h.forge.head(branch), SYNC)).toContain('branch: trunk')
-  // Until it is merged, the branch itself would point the engine back.
+  // Until it is merged, the old bundle would point the engine back.
   expect(await jobOf(h)).toEqual(done)
   await look(h)
   expect(offers(h, 'home')).toHaveLength(1)
@@ -175,7 +175,7 @@ test('a default branch that is renamed gets its bundle, and the engine is pointe
   expect(await jobOf(h)).toEqual(pointed)
 })
 
-test('a run that nobody has begun is planned anew for a default branch that was renamed', async () => {
+test('an unclaimed job is planned again after the default branch is renamed', async () => {
   const h = await harness()
   await merged(h)
   const before = await jobOf(h)
@@ -188,7 +188,7 @@ test('a run that nobody has begun is planned anew for a default branch that was 
   expect(job?.order.planDigest).not.toBe(before?.order.planDigest)
 })
 
-test('what was stopped by a person is not begun again because a branch was renamed', async () => {
+test('renaming the default branch does not restart a cancelled job', async () => {
   const h = await harness()
   const number = await merged(h)
   await h.hint({ kind: 'comment-added', number, commentId: h.forge.say(number, 'ada', '/slipway cancel home') })

@@ -26,7 +26,7 @@ spec:
   rotation: { deployKeys: 90d, ageIdentities: 365d, credentials: 30d }
 `
 
-/** A cluster with valkey, a registered deploy key and an age identity, as a runner has seen it. */
+/** A cluster whose facts show valkey, a registered deploy key and an age key. */
 async function lived(
   h: Harness,
   policy = POLICY,
@@ -54,14 +54,14 @@ async function lived(
 const look = (h: Harness): Promise<void> => sweep(h.app, { forges: true })
 const credential = async (h: Harness) => (await credentialRotations(h.app, h.forge.repo, 'home'))[0]?.rotation
 
-test('each kind of key is replaced once it is as old as the policy lets it become, and not before', async () => {
+test('rotates each kind of key at the age that the policy sets, and not before', async () => {
   const h = await harness()
   await lived(h)
   const { repo } = h.forge
   await look(h)
   expect(await credential(h)).toBeUndefined()
 
-  // A credential counts from when the repository holds it.
+  // A credential's age counts from when it appears in the repository.
   h.advance(29 * DAY_MS)
   h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
   await look(h)
@@ -76,7 +76,7 @@ test('each kind of key is replaced once it is as old as the policy lets it becom
   expect((await credential(h))?.id).toBe(asked?.id)
   expect(await rotationOf(h.app, repo, 'home')).toBeUndefined()
 
-  // From then on it counts from its replacement.
+  // From then on it counts from its rotation.
   const at = await h.store.now()
   await applyCredentialEvent(h.app, repo, asked!, { kind: 'offered', pull: 9, at })
   await applyCredentialEvent(h.app, repo, asked!, { kind: 'merged', commit: 'a'.repeat(40), at })
@@ -95,7 +95,7 @@ test('each kind of key is replaced once it is as old as the policy lets it becom
   expect((await identityRotationOf(h.app, repo, 'home'))?.rotation.cause).toEqual({ kind: 'calendar', every: '365d' })
 })
 
-test('a replacement that is over is forgotten in the end, and what it replaced still counts from it', async () => {
+test('a key’s age counts from its rotation even after the rotation’s document expires', async () => {
   const h = await harness()
   await lived(h, POLICY.replace('30d', '120d').replace('deployKeys: 90d, ageIdentities: 365d, ', ''))
   const { app, forge } = h
@@ -119,7 +119,7 @@ test('a replacement that is over is forgotten in the end, and what it replaced s
   expect(await credential(h)).toMatchObject({ state: 'asked', cause: { kind: 'calendar', every: '120d' } })
 })
 
-test('a credential whose file is gone from the repository is not replaced', async () => {
+test('does not rotate a credential whose file was deleted', async () => {
   const h = await harness()
   await lived(h)
   h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
@@ -130,7 +130,7 @@ test('a credential whose file is gone from the repository is not replaced', asyn
   expect(await credential(h)).toBeUndefined()
 })
 
-test('the board has everything with its age and its end, in the comment as well', async () => {
+test('the key table lists every key with its age and due date, also in the comment', async () => {
   const h = await harness({ forge: fakeForge('gitlab') })
   const { fingerprint, recipient } = await lived(h)
   h.forge.push('main', { [PASSWORD_FILE]: 'sealed\n' })
@@ -163,7 +163,7 @@ test('the board has everything with its age and its end, in the comment as well'
   expect(comment).not.toContain('GitHub')
 })
 
-test('of the key at GitHub is said what is known: it has no end', async () => {
+test('lists the GitHub App’s key as not expiring', async () => {
   const h = await harness()
   await lived(h)
   expect(await appTokenRows(h.app)).toEqual([

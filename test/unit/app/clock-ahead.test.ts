@@ -11,7 +11,7 @@ import { pulled, SPEC } from './story.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
 
-/** Does something while the clock is a year ahead, as that of a host may be until it has asked for the time. */
+/** Runs with the clock a year ahead, as a host's may be before it synchronizes. */
 async function ahead(h: Harness, work: () => Promise<unknown>): Promise<void> {
   h.advance(YEAR_MS)
   await work()
@@ -20,7 +20,7 @@ async function ahead(h: Harness, work: () => Promise<unknown>): Promise<void> {
 
 const refused = () => new Problem({ code: 'forge.unavailable', what: 'HTTP 502', retry: 'now' })
 
-test('a leaked key that could not be removed while the clock was ahead is removed once it is right', async () => {
+test('retries a key removal that failed while the clock was ahead', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   h.forge.push('main', { [SPEC]: homeSpec() })
@@ -41,7 +41,7 @@ test('a leaked key that could not be removed while the clock was ahead is remove
   expect((await runner.poll()).body.rotation).toBeDefined()
 })
 
-test('a look at the forges while the clock was ahead does not keep them from being looked at', async () => {
+test('a sweep while the clock was ahead does not block later sweeps', async () => {
   const h = await harness()
   await enrolled(h)
   await ahead(h, () => sweep(h.app))
@@ -52,7 +52,7 @@ test('a look at the forges while the clock was ahead does not keep them from bei
   expect(await h.store.get(keys.cluster(h.forge.repo, 'home'))).toBeDefined()
 })
 
-test('what the forge did not show while the clock was ahead is shown once it is right', async () => {
+test('retries a publish that failed while the clock was ahead', async () => {
   const h = await harness()
   await enrolled(h)
   await ahead(h, async () => {

@@ -10,17 +10,17 @@ class Crash extends Error {
   override readonly name = 'Crash'
 }
 
-interface Mortal extends Store {
+interface CrashingStore extends Store {
   /** Counts writes from here on. */
   arm(): void
   dead(): boolean
-  /** The next process. */
+  /** Simulates a restart. */
   revive(): void
   writes(): number
 }
 
-/** A store whose process dies right after its n-th write, not knowing of it; reads of the dead process fail too. */
-function mortal(store: Store, at: number): Mortal {
+/** A store whose process dies right after its n-th write, before it sees the result. Later reads fail too. */
+function crashingStore(store: Store, at: number): CrashingStore {
   let writes = 0
   let armed = false
   let dead = false
@@ -53,7 +53,7 @@ function mortal(store: Store, at: number): Mortal {
   }
 }
 
-/** Lets the time pass that leases, deliveries and forge sweeps need, and sweeps until all is shown. */
+/** Advances past all leases, retries and sweep intervals, and sweeps until everything is published. */
 async function recover(h: Harness): Promise<void> {
   for (let round = 0; round < 3; round += 1) {
     restart(h)
@@ -64,8 +64,8 @@ async function recover(h: Harness): Promise<void> {
   restart(h)
 }
 
-/** What people see, free of random ids. */
-async function picture(h: Harness) {
+/** What users see, without random IDs. */
+async function visibleState(h: Harness) {
   const job = await jobOf(h)
   const pull = await pullOf(h, 1)
   return {
@@ -82,7 +82,7 @@ async function picture(h: Harness) {
   }
 }
 
-interface Story {
+interface Scenario {
   readonly name: string
   play(h: Harness, runner: FakeRunner): Promise<void>
 }
@@ -99,7 +99,7 @@ async function planAndMerge(h: Harness): Promise<void> {
   await h.drain()
 }
 
-/** The runner repeats what was not acknowledged, as the real one does. */
+/** The runner resends unacknowledged events, as the real one does. */
 async function run(h: Harness, runner: FakeRunner): Promise<void> {
   await planAndMerge(h)
   await recover(h)
@@ -128,9 +128,9 @@ async function attempt(work: () => Promise<unknown>): Promise<void> {
   })
 }
 
-const stores = new WeakMap<Store, Mortal>()
+const stores = new WeakMap<Store, CrashingStore>()
 
-/** A crash loses what was left for later. Says whether there was one. */
+/** A crash loses deferred work. Returns whether there was one. */
 function restart(h: Harness): boolean {
   const store = stores.get(h.store)
   if (!store?.dead()) return false
@@ -143,11 +143,11 @@ async function recoverIfDead(h: Harness): Promise<void> {
   if (restart(h)) await recover(h)
 }
 
-async function told(story: Story, at: number) {
-  let store: Mortal | undefined
+async function reported(story: Scenario, at: number) {
+  let store: CrashingStore | undefined
   const h = await harness({
     store: (now) => {
-      store = mortal(memoryStore(now), at)
+      store = crashingStore(memoryStore(now), at)
       return store
     },
   })
@@ -158,21 +158,21 @@ async function told(story: Story, at: number) {
   const writes = store!.writes()
   await recoverIfDead(h)
   await recover(h)
-  return { picture: await picture(h), writes, log: h.logged }
+  return { picture: await visibleState(h), writes, log: h.logged }
 }
 
-const stories: Story[] = [
-  { name: 'a pull is planned and merged', play: planAndMerge },
-  { name: 'a run is taken, reported and ended', play: run },
+const scenarios: Scenario[] = [
+  { name: 'a pull request is planned and merged', play: planAndMerge },
+  { name: 'a job is claimed, reported and finished', play: run },
 ]
 
-describe.each(stories)('when $name', (story) => {
-  test('a crash after any write ends in the same place', async () => {
-    const whole = await told(story, 0)
+describe.each(scenarios)('when $name', (story) => {
+  test('converges to the same state after a crash at any write', async () => {
+    const whole = await reported(story, 0)
     expect(whole.picture).toMatchObject({ inbox: 0, dirty: 0, linked: true, commits: 1, check: 'success' })
     expect(whole.writes).toBeGreaterThan(15)
     for (let at = 1; at <= whole.writes; at += 1) {
-      const { picture: end, log } = await told(story, at)
+      const { picture: end, log } = await reported(story, at)
       expect(end, `crash after write ${at}:\n${log.join('\n')}`).toEqual(whole.picture)
     }
   })

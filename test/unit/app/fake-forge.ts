@@ -20,7 +20,7 @@ interface Commit {
   readonly files: ReadonlyMap<string, string>
 }
 
-/** A forge in memory with one repository: branches and commits as Git has them, pulls, comments and people. */
+/** An in-memory forge with one repository: branches, commits, pull requests, comments and users. */
 export interface FakeForge extends Forge {
   readonly info: RepoInfo
   readonly repo: RepoRef
@@ -29,15 +29,15 @@ export interface FakeForge extends Forge {
   readonly deployments: { environment: string; commit: string; state: DeploymentState; description: string }[]
   readonly keys: (DeployKey & { repo: string })[]
   readonly people: Map<string, Permission['level']>
-  /** Calls that reached the forge and changed something there. */
+  /** The calls that changed something on the forge. */
   readonly writes: string[]
   /** Commits on top of a branch; `null` deletes. A branch that does not exist starts at the default branch. */
   push(branch: string, files: Readonly<Record<string, string | null>>, from?: string): string
   open(branch: string, options?: { readonly fork?: boolean; readonly author?: string; readonly base?: string }): number
   /**
-   * Merges a pull and returns the merge commit.
-   * @param both - What Git makes of files that have changed on both sides; otherwise they are as the pull has them.
-   * @param at - When that was, for those who ask what was merged since.
+   * Merges a pull request and returns the merge commit.
+   * @param both - The merge result for files that changed on both sides; by default the pull request's version.
+   * @param at - The merge time, for queries by time.
    */
   merge(number: number, both?: Readonly<Record<string, string>>, at?: string): string
   say(
@@ -48,13 +48,13 @@ export interface FakeForge extends Forge {
   ): string
   text(commit: string, path: string): string | undefined
   head(branch: string): string
-  /** Gives the default branch another name; its commits stay. */
+  /** Renames the default branch. */
   rename(branch: string): void
   /** Makes the next call of this method fail with the error. */
   failNext(method: keyof Forge, error: Error): void
 }
 
-/** As the real ones. */
+/** Same limit as the real forges. */
 const MAX_FILE_BYTES = 1024 * 1024
 
 const blobId = (text: string): string =>
@@ -79,7 +79,7 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
   const branches = new Map<string, string>()
   const pulls = new Map<number, PullRequest>()
   const mergedAt = new Map<number, string>()
-  const said = new Map<string, ListedComment>()
+  const reply = new Map<string, ListedComment>()
   const failures = new Map<string, Error[]>()
   let counter = 0
   let keyIds = 0
@@ -102,7 +102,7 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
     }
     return found
   }
-  /** The newest commit that both have. */
+  /** The merge base. */
   const partedAt = (a: string, b: string): string | undefined => {
     const both = ancestors(a).filter((commit) => ancestors(b).includes(commit))
     return both.find((commit) => !both.some((other) => other !== commit && ancestors(other).includes(commit)))
@@ -190,9 +190,9 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
       return commit
     },
     say(number, author, body, options = {}) {
-      const comment = String(said.size + 1)
+      const comment = String(reply.size + 1)
       const { edited = false, bot = false, at: writtenAt = '' } = options
-      said.set(comment, { id: comment, number, author, body, edited, authorIsBot: bot, writtenAt })
+      reply.set(comment, { id: comment, number, author, body, edited, authorIsBot: bot, writtenAt })
       return comment
     },
     text: (commit, path) => commits.get(commit)?.files.get(path),
@@ -267,12 +267,12 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
       return [...mergedAt].flatMap(([number, at]) => (at >= since ? [number] : []))
     },
     async comment(_asked, number, comment) {
-      const found = said.get(comment)
+      const found = reply.get(comment)
       return found?.number === number ? found : undefined
     },
     async commentsSince(_asked, since) {
       check('commentsSince')
-      return [...said.values()].filter(({ writtenAt }) => writtenAt >= since)
+      return [...reply.values()].filter(({ writtenAt }) => writtenAt >= since)
     },
     async permission(_asked, login) {
       check('permission')

@@ -21,7 +21,7 @@ export interface Answer<T> {
   readonly body: T & { problem?: ProblemFields }
 }
 
-/** A runner as far as the wire shows one: it signs what it asks and checks what it is told. */
+/** A runner that only speaks the wire protocol: it signs requests and verifies responses. */
 export interface FakeRunner {
   readonly name: string
   readonly handler: Hono
@@ -32,7 +32,7 @@ export interface FakeRunner {
     readonly planners?: readonly number[]
     readonly clusters?: readonly string[]
   }): Promise<Answer<PollResponse>>
-  /** Polls and returns the job, its signature checked. */
+  /** Polls and returns the job, after verifying its signature. */
   take(): Promise<{ order: JobRequest; fence: number }>
   events(job: string, fence: number, events: readonly RunEvent[], log?: string): Promise<Answer<EventsResponse>>
   facts(facts: Facts): Promise<Answer<object>>
@@ -106,7 +106,7 @@ export async function enrolled(h: Harness, name = 'closet'): Promise<FakeRunner>
   return runner
 }
 
-/** Numbers and dates event bodies as a reporter does. */
+/** Adds sequence numbers and timestamps to events, as the runner does. */
 export function numbered(bodies: readonly RunEventBody[], first = 1): readonly RunEvent[] {
   return bodies.map((body, i) => ({ ...body, seq: first + i, at: '2026-11-21T12:00:00.000Z' }))
 }

@@ -20,18 +20,18 @@ import { acceleratedClock } from '../../support/fast-clock.ts'
 import { numbered } from './fake-runner.ts'
 import { homeSpec } from './harness.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'slipway-forges-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
+const directory = mkdtempSync(join(tmpdir(), 'slipway-forges-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 const FULL = 'home/lab'
 const SPEC = 'clusters/home/cluster.yaml'
 
-/** The whole app as it ships, on a forge that speaks the real protocol. */
+/** The production app against a simulator that speaks the forge's real protocol. */
 async function started(sim: SimForge): Promise<{ serving: Serving; lines: string[]; url: string }> {
   const credentials = await sim.credentials()
   const config = readConfig({
     SLIPWAY_SIGNING_KEY: await newSigningKey(),
-    SLIPWAY_DATABASE: join(folder, `${sim.kind}.db`),
+    SLIPWAY_DATABASE: join(directory, `${sim.kind}.db`),
     SLIPWAY_PUBLIC_URL: 'https://slipway.test',
     SLIPWAY_LISTEN: '127.0.0.1:0',
     ...(credentials.kind === 'github'
@@ -60,7 +60,7 @@ async function started(sim: SimForge): Promise<{ serving: Serving; lines: string
   return { serving, lines, url }
 }
 
-/** Looks until something is there; the test's own time limit ends a wait in vain. */
+/** Polls until there is a result. The test's timeout bounds the wait. */
 async function until<T>(look: () => Promise<T | undefined>): Promise<T> {
   for (;;) {
     const found = await look()
@@ -73,7 +73,7 @@ describe.each([
   { name: 'github', start: () => simGithub({ seed: 1, clock: scaledClock(20) }) },
   { name: 'gitlab', start: () => simGitlab({ seed: 1, clock: scaledClock(20) }) },
 ])('on $name', ({ start }) => {
-  test('a pull is planned, merged, run by an enrolled runner and reported', async () => {
+  test('a pull request is planned, merged, run by an enrolled runner and reported', async () => {
     await using sim = await start()
     await sim.createUser('ada')
     await sim.createRepo(FULL, { 'README.md': '# lab\n' })
@@ -87,9 +87,9 @@ describe.each([
         title: 'Add home',
         author: 'ada',
       })
-      const said = (text: string) =>
+      const reply = (text: string) =>
         until(async () => (await sim.comments(FULL, number)).find(({ body }) => body.includes(text)))
-      await said('request to apply the plan.')
+      await reply('request to apply the plan.')
       const { headSha: head } = await until(async () => {
         const pull = await sim.pull(FULL, number)
         const checks = await sim.checks(FULL, pull.headSha)
@@ -98,7 +98,7 @@ describe.each([
       expect(await sim.readFile(FULL, head, 'clusters/home/gitops/flux-system/gotk-sync.yaml')).toBeDefined()
       await sim.webhooksSettled()
       await sim.merge(FULL, number, 'ada')
-      await said('queued')
+      await reply('queued')
 
       const key = await newSigningKey()
       const { token } = await createToken(serving.app, [repo!])
@@ -122,7 +122,7 @@ describe.each([
       ])
       const answer = await client.events(order.id, { fence: job!.fence, events: [...events] as never })
       expect(answer).toMatchObject({ lease: 'held', acknowledged: 2 })
-      await said('three nodes are ready')
+      await reply('three nodes are ready')
       const comments = await sim.comments(FULL, number)
       expect(comments.filter(({ body }) => body.includes('`home`'))).toHaveLength(2)
       const deployed = await until(async () => {
@@ -136,7 +136,7 @@ describe.each([
     }
   })
 
-  test('a secret in clear fails the check on its line, from a fork too, and its value is nowhere', async () => {
+  test('a plaintext secret fails the check on its line, also from a fork, without leaking its value', async () => {
     await using sim = await start()
     await sim.createUser('ada')
     await sim.createUser('rob')
@@ -172,7 +172,7 @@ describe.each([
   })
 })
 
-test('a merge queue of GitHub merges what passes the check, and not what no longer fits by then', async () => {
+test('GitHub’s merge queue merges passing entries and drops one that now collides', async () => {
   await using sim = await simGithub({ seed: 1, clock: scaledClock(20) })
   const spec = homeSpec(['w-1', 'w-2', 'w-3', 'w-4', 'w-5'])
   await sim.createUser('ada')
@@ -183,7 +183,7 @@ test('a merge queue of GitHub merges what passes the check, and not what no long
     until(async () => (await sim.checks(FULL, commit)).find(({ state }) => state !== 'running'))
   try {
     const numbers: number[] = []
-    // Each gives another worker the same free address.
+    // Each assigns the same free address to a different worker.
     for (const taken of ['10.4.0.21/24', '10.4.0.25/24']) {
       const files = { [SPEC]: spec.replace(taken, '10.4.0.30/24') }
       const { number } = await sim.openPull(FULL, { branch: `from-${taken}`, files, title: taken, author: 'ada' })

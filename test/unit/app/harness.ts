@@ -7,22 +7,22 @@ import type { Store } from '../../../src/ports/store.ts'
 import { memoryStore } from '../../support/memory-store.ts'
 import { type FakeForge, fakeForge, WEBHOOK_SECRET } from './fake-forge.ts'
 
-/** The body of an event without what every event has. */
+/** An event without the fields that all events share. */
 export type Hint = ForgeEvent extends infer E ? (E extends ForgeEvent ? Omit<E, 'repo' | 'delivery'> : never) : never
 
 export interface Harness {
   readonly app: App
   readonly forge: FakeForge
   readonly store: Store
-  /** Lines of the log, as text. */
+  /** The log lines. */
   readonly logged: string[]
-  /** Runs everything that was left for after the answer, and what that leaves, until nothing is left. */
+  /** Runs deferred work, including any that it defers, until none is left. */
   drain(): Promise<void>
-  /** Delivers a webhook without running what it leaves. */
+  /** Delivers a webhook without running its deferred work. */
   deliver(hint: Hint, delivery?: string): Promise<string>
   /** Delivers and drains. */
   hint(hint: Hint, delivery?: string): Promise<void>
-  /** Forgets what was left for later, as a crash does. */
+  /** Discards deferred work, as a crash does. */
   crash(): void
   advance(ms: number): void
 }

@@ -11,7 +11,7 @@ import { jobOf, merged, pulled, SPEC } from './story.ts'
 const STARTED = { kind: 'started', runner: 'closet', steps: 2 } as const
 const DONE = { kind: 'finished', outcome: 'succeeded', notes: [] } as const
 
-test('the end of a run that another runner repeats changes no facts', async () => {
+test('ignores the facts in a final report from another runner', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const other = await enrolled(h, 'attic')
@@ -26,7 +26,7 @@ test('the end of a run that another runner repeats changes no facts', async () =
   expect(kept?.value.facts.takenAt).toBe('2026-11-21T12:00:00.000Z')
 })
 
-test('a second token gives a runner further repositories and takes none away', async () => {
+test('a second token adds repositories to a runner and removes none', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const { token } = await createToken(h.app, [{ forge: h.forge.repo.forge, id: h.forge.repo.id }])
@@ -43,7 +43,7 @@ test('a second token gives a runner further repositories and takes none away', a
   expect(repositories.map(({ id }) => id).sort()).toEqual([h.forge.repo.id, '9'].sort())
 })
 
-test('a run that is so long over that it is forgotten is not done again', async () => {
+test('does not repeat a job whose document has expired', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   await merged(h)
@@ -68,7 +68,7 @@ async function say(h: Harness, number: number, who: string, what: string): Promi
   return job?.state === 'waiting' ? job.why.code : job?.state
 }
 
-test('cancelling takes the words of those who agreed back', async () => {
+test('cancelling clears the approvals', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   h.forge.people.set('grace', 'write')
@@ -81,7 +81,7 @@ test('cancelling takes the words of those who agreed back', async () => {
   expect(await say(h, number, 'ada', '/slipway apply')).toBe('policy.approvals')
 })
 
-test('a slow look at the default branch does not put an older commit over a newer one', async () => {
+test('a slow sync of the default branch does not overwrite a newer commit', async () => {
   const h = await harness()
   await syncDefaultBranch(h.app, h.forge.repo)
   const number = await pulled(h)
@@ -100,7 +100,7 @@ test('a slow look at the default branch does not put an older commit over a newe
   expect(await jobOf(h)).toMatchObject({ order: { commit: newer } })
 })
 
-test('a review does not count when the pull was merged into another branch', async () => {
+test('a review does not count if the pull request was merged into another branch', async () => {
   const h = await harness()
   const number = await pulled(h)
   const pull = h.forge.pullRequest.bind(h.forge)
@@ -114,7 +114,7 @@ test('a review does not count when the pull was merged into another branch', asy
   expect(number).toBe(1)
 })
 
-test('a clock that was ahead for a while does not hide what is seen after it was set right', async () => {
+test('facts dated in the future do not hide later ones', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   await merged(h)

@@ -3,7 +3,7 @@ import { emptyFacts, enrolled, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { jobOf, merged, pulled } from './story.ts'
 
-/** A cluster whose pull was merged and whose run is over. */
+/** A cluster whose pull request was merged and whose run has finished. */
 async function done(h: Harness) {
   const runner = await enrolled(h)
   const number = await merged(h)
@@ -24,8 +24,8 @@ async function say(h: Harness, number: number, login: string, text: string): Pro
   await h.drain()
 }
 
-describe('"/slipway plan" on a merged pull', () => {
-  test('has a runner look again, says what is left to do, and does it when somebody asks for that', async () => {
+describe('"/slipway plan" on a merged pull request', () => {
+  test('refreshes the facts, reports pending changes and runs them once approved', async () => {
     const h = await harness()
     const { runner, number } = await done(h)
     expect((await runner.poll()).body.factsWanted).toEqual([])
@@ -40,16 +40,16 @@ describe('"/slipway plan" on a merged pull', () => {
     await runner.facts(emptyFacts('home'))
     await h.drain()
     expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.looked' } })
-    const told = h.forge.comments.get(`${number}/run`)
-    expect(told).toContain('the refresh found pending changes: cp-1: ')
-    expect(told).toContain('/slipway apply')
+    const reported = h.forge.comments.get(`${number}/run`)
+    expect(reported).toContain('the refresh found pending changes: cp-1: ')
+    expect(reported).toContain('/slipway apply')
     expect((await runner.poll()).body.job).toBeUndefined()
 
     await say(h, number, 'ada', '/slipway apply')
     expect((await runner.take()).order).toMatchObject({ cluster: 'home', pull: number })
   })
 
-  test('takes back what was approved for an earlier plan', async () => {
+  test('clears the approvals of an earlier plan', async () => {
     const h = await harness()
     const { runner, number } = await done(h)
     for (const round of [1, 2]) {
@@ -63,7 +63,7 @@ describe('"/slipway plan" on a merged pull', () => {
     expect((await runner.poll()).body.job).toBeUndefined()
   })
 
-  test('leaves a run alone that is going on, and a pull that is open to its own plan', async () => {
+  test('leaves a running job alone and replans an open pull request', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     const number = await merged(h)
@@ -75,7 +75,7 @@ describe('"/slipway plan" on a merged pull', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'running', order })
   })
 
-  test('and "/slipway apply" where there can be no plan: what stood in the way may be gone by then', async () => {
+  test('is implied by "/slipway apply" when planning failed, because the cause may be gone', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     const taken = { node: 'pve1', vmid: 401, owner: 'nobody', name: 'nas', running: true } as const

@@ -3,13 +3,13 @@ import { sweep } from '../../../src/app/events/sweep.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { merged, pulled, SPEC } from './story.ts'
 
-/** A commit as a merge queue makes it of `main` and the pulls that wait. */
+/** A merge queue commit: `main` plus the queued pull requests. */
 const queued = (h: Harness, spec: string, branch = 'main'): string =>
   h.forge.push(`queue/${branch}/pr-2`, { [SPEC]: spec })
 
 const two = homeSpec(['w-1', 'w-2'])
 
-test('what a merge queue is about to merge has the check that it waits for, once', async () => {
+test('checks a merge queue commit once', async () => {
   const h = await harness()
   await merged(h)
   const commit = queued(h, two)
@@ -26,7 +26,7 @@ test('what a merge queue is about to merge has the check that it waits for, once
   expect(written()).toHaveLength(2)
 })
 
-test('pulls that are right by themselves and wrong together are stopped, on the line', async () => {
+test('fails pull requests that are valid separately but collide, with line annotations', async () => {
   const h = await harness()
   await merged(h)
   const commit = queued(h, two.replace('10.4.0.22/24', '10.4.0.21/24'))
@@ -37,7 +37,7 @@ test('pulls that are right by themselves and wrong together are stopped, on the 
   expect(check?.annotations).toMatchObject([{ file: SPEC, line: 16 }])
 })
 
-test('a bundle that no fork could bring does not stop the queue', async () => {
+test('a bundle that a fork could not commit does not block the queue', async () => {
   const h = await harness()
   const commit = queued(h, homeSpec())
   await h.hint({ kind: 'merge-queued', branch: 'main', commit })
@@ -47,14 +47,14 @@ test('a bundle that no fork could bring does not stop the queue', async () => {
   })
 })
 
-test('queues of other branches are left alone, as pulls to them are', async () => {
+test('ignores the merge queues of other branches', async () => {
   const h = await harness()
   const commit = queued(h, two, 'next')
   await h.hint({ kind: 'merge-queued', branch: 'next', commit })
   expect(h.forge.checks.has(commit)).toBe(false)
 })
 
-test('a queue whose webhook never came is found by the next look at the forge', async () => {
+test('the sweep finds a merge queue commit whose webhook was lost', async () => {
   const h = await harness()
   await pulled(h)
   const commit = queued(h, homeSpec())

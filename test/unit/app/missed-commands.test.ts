@@ -14,7 +14,7 @@ async function look(h: Harness, afterMs: number): Promise<void> {
 
 const now = async (h: Harness): Promise<string> => h.store.now()
 
-test('a command whose webhook never came is carried out by the next look at the forge, once', async () => {
+test('the sweep runs a command whose webhook was lost, once', async () => {
   const h = await harness()
   await enrolled(h)
   const number = await merged(h)
@@ -22,7 +22,7 @@ test('a command whose webhook never came is carried out by the next look at the 
   h.advance(10 * MINUTE_MS)
   h.forge.say(number, 'ada', '/slipway status', { at: await now(h) })
   h.forge.say(number, 'ada', '/slipway cancel home', { at: await now(h) })
-  // Its webhook may still be on its way.
+  // Its webhook may still arrive.
   await look(h, 1_000)
   expect((await pullOf(h, number))?.answer).toBeUndefined()
   h.forge.failNext('permission', new Error('the forge is down'))
@@ -30,7 +30,7 @@ test('a command whose webhook never came is carried out by the next look at the 
   expect(await jobOf(h)).toMatchObject({ state: 'cancelled' })
   await look(h, 4 * MINUTE_MS)
   expect((await pullOf(h, number))?.answer?.text).toContain('`home`: ')
-  // Said again by somebody who was told: what was carried out stays so.
+  // A late webhook does not run the command again.
   const commentId = h.forge.say(number, 'ada', '/slipway apply home', { at: await now(h) })
   await h.hint({ kind: 'comment-added', number, commentId })
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
@@ -38,7 +38,7 @@ test('a command whose webhook never came is carried out by the next look at the 
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
 })
 
-test('what was said before the app first looked, or hours ago, is no command any more', async () => {
+test('ignores commands from before the first sweep or from hours ago', async () => {
   const h = await harness()
   await enrolled(h)
   const number = await merged(h)

@@ -7,7 +7,7 @@ const POLICY = 'slipway.policy.yaml'
 const policy = (spec: string): string => `apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n${spec}\n`
 const LOOSE = policy('  destroy: { approvals: 1, coolingOff: 0s }')
 
-/** A cluster with a machine that nobody asks for any more: every plan destroys it. */
+/** A cluster with a machine that is no longer in the spec, so every plan destroys it. */
 async function withStray(): Promise<Harness> {
   const h = await harness()
   const runner = await enrolled(h)
@@ -25,7 +25,7 @@ async function say(h: Harness, number: number, who: string): Promise<void> {
   await h.hint({ kind: 'comment-added', number, commentId })
 }
 
-test('a pull that brings a looser policy says so, and is held to the one from before', async () => {
+test('a pull request that loosens the policy is flagged and must satisfy the previous one', async () => {
   const h = await withStray()
   h.forge.push('loose', { [POLICY]: LOOSE })
   const number = await pulled(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'loose' })
@@ -48,7 +48,7 @@ test('a pull that brings a looser policy says so, and is held to the one from be
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.cooling-off' } })
 })
 
-test('a policy that was merged by itself counts for what waits and for what comes', async () => {
+test('a policy merged on its own applies to waiting and future jobs', async () => {
   const h = await withStray()
   h.forge.push('loose', { [POLICY]: LOOSE })
   const number = h.forge.open('loose')
@@ -60,7 +60,7 @@ test('a policy that was merged by itself counts for what waits and for what come
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
 })
 
-test('a pull that is only older than the policy does not change it', async () => {
+test('a pull request that only predates the policy does not change it', async () => {
   const h = await withStray()
   h.forge.push('more', {})
   h.forge.push('main', { [POLICY]: LOOSE })

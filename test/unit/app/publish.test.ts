@@ -11,7 +11,7 @@ import { merged } from './story.ts'
 
 const edits = (h: Harness): number => h.forge.writes.filter((write) => write === 'comment 1/run').length
 
-/** A run of many steps, reported one by one; returns what is told of it afterwards. */
+/** A run of many steps that are reported one by one. Returns a function for the final report. */
 async function busy(
   h: Harness,
 ): Promise<{ runner: FakeRunner; report: (events: readonly RunEvent[]) => Promise<void> }> {
@@ -35,7 +35,7 @@ test('a busy run edits its comment at most once every few seconds, and shows its
   const steps = Array.from({ length: 30 }, (_, i) => ({ kind: 'step-started', step: `create-vm/w-${i}` }) as const)
   for (const [i, event] of numbered(steps).entries()) {
     await report([event])
-    // The reports come faster than comments may be edited.
+    // Reports arrive faster than comments may be edited.
     if (i % 10 === 9) await h.drain()
   }
   await report(numbered([{ kind: 'finished', outcome: 'succeeded', notes: ['the very last word'] }], 31))
@@ -45,7 +45,7 @@ test('a busy run edits its comment at most once every few seconds, and shows its
   expect(h.forge.comments.get('1/run')).toContain('the very last word')
 })
 
-test('two writers at once write once', async () => {
+test('concurrent publishers write once', async () => {
   const h = await harness()
   await busy(h)
   const subject = { repo: h.forge.repo, kind: 'run', number: 1 } as const
@@ -53,7 +53,7 @@ test('two writers at once write once', async () => {
   const before = edits(h)
   await h.app.store.put(
     keys.pull(h.forge.repo, 1),
-    { ...(await h.store.get<object>(keys.pull(h.forge.repo, 1)))!.value, answer: said('new') },
+    { ...(await h.store.get<object>(keys.pull(h.forge.repo, 1)))!.value, answer: reply('new') },
     (await h.store.get(keys.pull(h.forge.repo, 1)))!.version,
   )
   await schedulePublish(h.app, subject)
@@ -62,7 +62,7 @@ test('two writers at once write once', async () => {
   expect(edits(h) - before).toBe(1)
 })
 
-test('what the forge refused to show is shown by a later sweep', async () => {
+test('a later sweep retries a failed publish', async () => {
   const h = await harness()
   const { report } = await busy(h)
   h.forge.failNext('upsertComment', new Problem({ code: 'forge.rate-limited', what: 'slow down', retry: 'later' }))
@@ -75,14 +75,14 @@ test('what the forge refused to show is shown by a later sweep', async () => {
   expect(await h.store.list('dirty/')).toEqual([])
 })
 
-/** Marks the run as changed, as a report does, and sweeps; whether the forge was asked to show it. */
-async function shownAgain(h: Harness): Promise<void> {
+/** Marks the run as changed and sweeps. Returns whether a publish was attempted. */
+async function republished(h: Harness): Promise<void> {
   await schedulePublish(h.app, { repo: h.forge.repo, kind: 'run', number: 1 })
   h.crash()
   await sweep(h.app)
 }
 
-test('what the forge does not take is tried later each time, and given up in the end', async () => {
+test('retries a failing publish with backoff and eventually gives up', async () => {
   const h = await harness()
   const { report } = await busy(h)
   await report(numbered([{ kind: 'finished', outcome: 'succeeded', notes: ['shown late'] }]))
@@ -94,7 +94,7 @@ test('what the forge does not take is tried later each time, and given up in the
     tries += 1
     return Promise.reject(failure)
   }
-  // Each sweep shows other things too, which takes seconds.
+  // Each sweep also publishes other subjects, which takes seconds.
   for (const times of [1, 2]) {
     await sweep(h.app)
     await sweep(h.app)
@@ -109,11 +109,11 @@ test('what the forge does not take is tried later each time, and given up in the
   expect(tries).toBe(12)
   h.forge.upsertComment = upsertComment
   h.advance(1_800_000)
-  await shownAgain(h)
+  await republished(h)
   expect(h.forge.comments.get('1/run')).toContain('shown late')
 })
 
-test('what the forge refuses for good is given up at once', async () => {
+test('gives up at once after a permanent rejection', async () => {
   const h = await harness()
   const { report } = await busy(h)
   await report(numbered([{ kind: 'finished', outcome: 'succeeded', notes: ['never taken'] }]))
@@ -123,7 +123,7 @@ test('what the forge refuses for good is given up at once', async () => {
   expect(left.filter((key) => key.includes('/run/'))).toEqual([])
 })
 
-test('a sweep does one round for a subject that changes all the time', async () => {
+test('a sweep publishes a constantly changing subject only once', async () => {
   const h = await harness()
   await busy(h)
   const subject = { repo: h.forge.repo, kind: 'run', number: 1 } as const
@@ -131,20 +131,20 @@ test('a sweep does one round for a subject that changes all the time', async () 
   let rounds = 0
   h.forge.upsertComment = async (...given) => {
     rounds += 1
-    // It changes while it is shown.
+    // It changes during publishing.
     await schedulePublish(h.app, subject)
     const before = (await h.store.get<object>(keys.pull(h.forge.repo, 1)))!
-    await h.store.put(before.key, { ...before.value, answer: said(`change ${rounds}`) }, before.version)
+    await h.store.put(before.key, { ...before.value, answer: reply(`change ${rounds}`) }, before.version)
     return upsertComment(...given)
   }
   const pull = (await h.store.get<object>(keys.pull(h.forge.repo, 1)))!
-  await h.store.put(pull.key, { ...pull.value, answer: said('change') }, pull.version)
+  await h.store.put(pull.key, { ...pull.value, answer: reply('change') }, pull.version)
   await schedulePublish(h.app, subject)
   h.crash()
   await sweep(h.app)
   expect(rounds).toBe(1)
 })
 
-function said(text: string): CommandReply {
+function reply(text: string): CommandReply {
   return { text, at: '2026-01-05T20:00:00.000Z', to: 'ada' }
 }

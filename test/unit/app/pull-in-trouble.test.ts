@@ -8,16 +8,16 @@ import { jobOf, pulled, pullOf, SPEC } from './story.ts'
 const TOO_LARGE = `# ${'x'.repeat(1024 * 1024)}\n`
 const BROKEN = new Problem({ code: 'forge.unavailable', what: 'no answer', retry: 'later' })
 
-/** A pull with these files, not told of by any webhook. */
-function silently(h: Harness, branch: string, files: Readonly<Record<string, string>>): number {
+/** Opens a pull request with these files, without a webhook. */
+function openWithoutWebhook(h: Harness, branch: string, files: Readonly<Record<string, string>>): number {
   h.forge.push(branch, files)
   return h.forge.open(branch, { fork: true, author: 'mallory' })
 }
 
-test('a sweep goes on behind a pull that cannot be followed', async () => {
+test('the sweep continues after a pull request that fails to sync', async () => {
   const h = await harness()
-  const first = silently(h, 'first', { [SPEC]: homeSpec(['w-1']) })
-  const second = silently(h, 'second', { [SPEC]: homeSpec(['w-2']) })
+  const first = openWithoutWebhook(h, 'first', { [SPEC]: homeSpec(['w-1']) })
+  const second = openWithoutWebhook(h, 'second', { [SPEC]: homeSpec(['w-2']) })
   h.forge.push('main', { [SPEC]: homeSpec() })
   h.forge.failNext('pullRequest', BROKEN)
   await sweep(h.app, { forges: true })
@@ -33,10 +33,10 @@ describe.each([
   ['a bundle file', 'clusters/home/gitops/flux-system/gotk-sync.yaml'],
   ['the policy', 'slipway.policy.yaml'],
   ['the rules for secrets', '.sops.yaml'],
-])('%s that is too large to be read', (_, path) => {
-  test('is a problem of its pull, and planned once', async () => {
+])('an oversized %s', (_, path) => {
+  test('fails its pull request and is planned once', async () => {
     const h = await harness()
-    const number = silently(h, 'large', { [SPEC]: homeSpec(), [path]: TOO_LARGE })
+    const number = openWithoutWebhook(h, 'large', { [SPEC]: homeSpec(), [path]: TOO_LARGE })
     await sweep(h.app, { forges: true })
     await h.drain()
     const check = h.forge.checks.get(h.forge.head('large'))
@@ -47,7 +47,7 @@ describe.each([
   })
 })
 
-test('a policy on the default branch that is too large allows nothing and stops nothing', async () => {
+test('an oversized policy on the default branch allows nothing but does not block planning', async () => {
   const h = await harness()
   h.forge.push('main', { 'slipway.policy.yaml': TOO_LARGE })
   const number = await pulled(h)
@@ -57,14 +57,14 @@ test('a policy on the default branch that is too large allows nothing and stops 
   expect((await jobOf(h))?.state).toBe('waiting')
 })
 
-test('a pull that touches too many clusters is told so, and none is planned', async () => {
+test('rejects a pull request that touches too many clusters', async () => {
   const h = await harness()
   const many = (count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, i) => [`clusters/c-${i}/cluster.yaml`, 'kind: Cluster\n']))
-  const enough = silently(h, 'enough', many(50))
+  const enough = openWithoutWebhook(h, 'enough', many(50))
   await h.hint({ kind: 'pull-changed', number: enough })
   expect(h.forge.comments.get(`${enough}/plan`)).not.toContain('Nothing was planned')
-  const over = silently(h, 'over', many(51))
+  const over = openWithoutWebhook(h, 'over', many(51))
   await h.hint({ kind: 'pull-changed', number: over })
   expect(h.forge.comments.get(`${over}/plan`)).toContain('touches 51 clusters, but the limit is 50')
   expect(h.forge.checks.get(h.forge.head('over'))).toMatchObject({
@@ -73,9 +73,9 @@ test('a pull that touches too many clusters is told so, and none is planned', as
   })
 })
 
-test('a pull whose cluster file has the wrong ending is told so', async () => {
+test('reports a cluster file with the wrong extension', async () => {
   const h = await harness()
-  const number = silently(h, 'ending', { 'clusters/home/cluster.yml': homeSpec() })
+  const number = openWithoutWebhook(h, 'ending', { 'clusters/home/cluster.yml': homeSpec() })
   await h.hint({ kind: 'pull-changed', number })
   expect(h.forge.comments.get(`${number}/plan`)).toContain('Call it cluster.yaml.')
   expect(h.forge.checks.get(h.forge.head('ending'))).toMatchObject({
@@ -84,16 +84,16 @@ test('a pull whose cluster file has the wrong ending is told so', async () => {
   })
 })
 
-test('a folder that is too large to be listed fails the check of its pull', async () => {
+test('a directory that is too large to list fails the check', async () => {
   const h = await harness()
-  const number = silently(h, 'wide', { [SPEC]: homeSpec() })
+  const number = openWithoutWebhook(h, 'wide', { [SPEC]: homeSpec() })
   h.forge.failNext('listFiles', new Problem({ code: 'forge.tree-too-large', what: 'too many files', retry: 'never' }))
   await h.hint({ kind: 'pull-changed', number })
   expect(h.forge.checks.get(h.forge.head('wide'))?.state).toBe('failure')
   expect(h.forge.comments.get(`${number}/plan`)).toContain('Nothing was planned')
 })
 
-test('a branch that the app may not push to has its plan, and what is missing is said', async () => {
+test('publishes the plan and the error if the app may not push to the branch', async () => {
   const h = await harness()
   const what = 'writing a commit at GitLab: HTTP 403, You are not allowed to push into this branch'
   h.forge.failNext('commitFiles', new Problem({ code: 'forge.forbidden', what, retry: 'later' }))

@@ -4,7 +4,7 @@ import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.t
 import { type Harness, harness } from './harness.ts'
 import { jobOf, merged, pullOf } from './story.ts'
 
-/** Longer than the longest wait between two tries of a delivery. */
+/** Longer than the longest backoff of a delivery. */
 const NEXT_TRY_MS = 1_800_001
 
 async function stops(h: Harness, runner: FakeRunner): Promise<string> {
@@ -31,7 +31,7 @@ async function later(h: Harness): Promise<void> {
   await h.drain()
 }
 
-test('a word to go on that could not be heard at first does nothing after somebody said to stop', async () => {
+test('a retried apply command does nothing after a later cancel', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const number = await merged(h)
@@ -43,12 +43,12 @@ test('a word to go on that could not be heard at first does nothing after somebo
   await later(h)
   expect(await jobOf(h)).toMatchObject({ state: 'stopped', order: { id: stopped } })
   expect((await pullOf(h, number))?.answer?.text).toContain('was cancelled after your comment')
-  // Said again it counts.
+  // A new comment counts.
   await say(h, number, '/slipway apply home')
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
 })
 
-test('a comment that says to stop and then to go on does both', async () => {
+test('a comment with cancel and then apply runs both', async () => {
   const h = await harness()
   const number = await merged(h)
   const first = (await jobOf(h))?.order.id
@@ -58,7 +58,7 @@ test('a comment that says to stop and then to go on does both', async () => {
   expect(job?.order.id).not.toBe(first)
 })
 
-test('of a comment whose second command fails the first is not done again', async () => {
+test('does not repeat a comment’s first command when its second is retried', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const number = await merged(h)
@@ -67,14 +67,14 @@ test('of a comment whose second command fails the first is not done again', asyn
   await say(h, number, '/slipway apply home\n/slipway plan')
   await stops(h, runner)
   await later(h)
-  // Done again, the first would have queued it.
+  // Repeating the first would have queued it.
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.looking' } })
   expect((await pullOf(h, number))?.answer?.text).toMatch(
     /^`home`: is queued\.\n\n`home`: is being refreshed\. [^\n]*$/,
   )
 })
 
-test('a word that comes late is none for a plan that nobody had seen then', async () => {
+test('a late apply command does not approve a plan that was published after it', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const number = await merged(h)

@@ -20,7 +20,7 @@ const OTHER_KEY: ProblemFields = { code: 'rotation.other-key', what: 'this runne
 
 let h: Harness
 let runner: FakeRunner
-/** The key that the cluster uses at first. */
+/** The cluster's initial key. */
 let first: RecordedKey
 beforeEach(async () => {
   h = await harness()
@@ -31,7 +31,7 @@ beforeEach(async () => {
   await uses(first)
 })
 
-/** A key that is made and registered as a job does it. */
+/** Generates and registers a key, as a job does. */
 async function registered(): Promise<RecordedKey> {
   return recordDeployKey(h.app, h.forge.repo, 'home', await publicKey())
 }
@@ -40,7 +40,7 @@ async function publicKey(): Promise<string> {
   return (await newSshKey('x')).publicKey.split(' ').slice(0, 2).join(' ')
 }
 
-/** A runner has seen the cluster with this key. */
+/** Uploads facts that show this key. */
 async function uses({ fingerprint }: RecordedKey, by = runner): Promise<void> {
   h.advance(1_000)
   const seen = { engine: 'flux', deployKey: { fingerprint, registered: true } }
@@ -48,8 +48,8 @@ async function uses({ fingerprint }: RecordedKey, by = runner): Promise<void> {
   await h.drain()
 }
 
-/** Lets a runner do the next act of the rotation with this end, and says which act it was. */
-async function acts(result: RotationResult, by = runner): Promise<string> {
+/** Completes the rotation's next runner task with this result, and returns the task's name. */
+async function completeTask(result: RotationResult, by = runner): Promise<string> {
   h.advance(31_000)
   const { body } = await by.poll()
   if (body.rotation === undefined) throw new Error(`no act: ${JSON.stringify(body)}`)
@@ -59,50 +59,50 @@ async function acts(result: RotationResult, by = runner): Promise<string> {
   return act
 }
 
-/** Makes a new key and delivers it; the rotation waits for a fetch then. */
+/** Generates and delivers a new key, so that the rotation waits for a fetch. */
 async function delivered(by = runner): Promise<RecordedKey> {
-  expect(await acts({ kind: 'minted', publicKey: await publicKey() }, by)).toBe('mint')
-  expect(await acts({ kind: 'delivered', stamp: 's' }, by)).toBe('deliver')
+  expect(await completeTask({ kind: 'minted', publicKey: await publicKey() }, by)).toBe('mint')
+  expect(await completeTask({ kind: 'delivered', stamp: 's' }, by)).toBe('deliver')
   const now = await rotation()
   if (now?.state !== 'delivered') throw new Error(now?.state)
   return now.fresh
 }
 
-async function goesToItsEnd(by = runner): Promise<void> {
-  expect(await acts({ kind: 'fetched' }, by)).toBe('verify')
-  expect(await acts({ kind: 'forgotten' }, by)).toBe('forget')
+async function finishesRotation(by = runner): Promise<void> {
+  expect(await completeTask({ kind: 'fetched' }, by)).toBe('verify')
+  expect(await completeTask({ kind: 'forgotten' }, by)).toBe('forget')
 }
 
 const ask = (cause: typeof ADA | typeof LEAKED) => requestRotation(h.app, h.forge.repo, 'home', cause)
 const rotation = async () => (await rotationOf(h.app, h.forge.repo, 'home'))?.rotation
-const atForge = () => h.forge.keys.map((key) => key.publicKey).slice(1)
+const registeredKeys = () => h.forge.keys.map((key) => key.publicKey).slice(1)
 
-test('a deploy key is replaced act by act', async () => {
+test('rotates a deploy key task by task', async () => {
   expect(await ask(ADA)).toBe('started')
   const fresh = await delivered()
   expect(await ask(ADA)).toBe('going-on')
-  expect(atForge()).toEqual([first.publicKey, fresh.publicKey])
-  await goesToItsEnd()
+  expect(registeredKeys()).toEqual([first.publicKey, fresh.publicKey])
+  await finishesRotation()
   expect(await rotation()).toMatchObject({ state: 'done' })
-  expect(atForge()).toEqual([fresh.publicKey])
+  expect(registeredKeys()).toEqual([fresh.publicKey])
 })
 
-test('a deploy key that somebody removed at the forge is replaced all the same', async () => {
+test('rotates a deploy key that a user already removed from the forge', async () => {
   h.forge.keys.splice(
     h.forge.keys.findIndex(({ publicKey: line }) => line === first.publicKey),
     1,
   )
-  expect(atForge()).toEqual([])
+  expect(registeredKeys()).toEqual([])
   expect(await ask(ADA)).toBe('started')
   const second = await delivered()
-  await goesToItsEnd()
+  await finishesRotation()
   expect(await rotation()).toMatchObject({ state: 'done' })
-  expect(atForge()).toEqual([second.publicKey])
+  expect(registeredKeys()).toEqual([second.publicKey])
 })
 
-test('a report that is late counts as long as nobody took the cluster since, and once', async () => {
+test('accepts a late report once, unless the lease was taken over', async () => {
   await ask(ADA)
-  const told = async ({ order, fence }: { readonly order: string; readonly fence: number }): Promise<number> => {
+  const reported = async ({ order, fence }: { readonly order: string; readonly fence: number }): Promise<number> => {
     const { id, act } = JSON.parse(order) as RotationTaskRequest
     const result = { kind: 'minted', publicKey: await publicKey() }
     const report = { id, repository: h.forge.repo.id, cluster: 'home', fence, act, result }
@@ -112,96 +112,96 @@ test('a report that is late counts as long as nobody took the cluster since, and
   const again = (await runner.poll()).body.rotation!
   expect(again.fence).toBeGreaterThan(early.fence)
   h.advance(ROTATION_LEASE_MS + 1)
-  expect(await told(early)).toBe(409)
+  expect(await reported(early)).toBe(409)
   expect(await rotation()).toMatchObject({ state: 'asked' })
-  expect(await told(again)).toBe(200)
+  expect(await reported(again)).toBe(200)
   const now = await rotation()
   expect(now).toMatchObject({ state: 'added' })
-  expect(await told(again)).toBe(409)
+  expect(await reported(again)).toBe(409)
   expect(await rotation()).toEqual(now)
 })
 
-describe('a key that is in wrong hands while another replacement goes on', () => {
-  test('goes first where it is the old one, and the replacement goes on', async () => {
+describe('a key that is compromised during a rotation', () => {
+  test('is removed first if it is the old key, and the rotation continues', async () => {
     await ask(ADA)
     const id = (await rotation())?.id
-    await acts({ kind: 'minted', publicKey: await publicKey() })
+    await completeTask({ kind: 'minted', publicKey: await publicKey() })
     expect(await ask(LEAKED)).toBe('hurried')
     expect(await rotation()).toMatchObject({ id, state: 'added', oldGone: true })
-    expect(atForge()).not.toContain(first.publicKey)
+    expect(registeredKeys()).not.toContain(first.publicKey)
   })
 
-  test.each([ADA, LEAKED])('goes with the old one where the cluster has it already (after %o)', async (before) => {
+  test.each([ADA, LEAKED])('is removed with the old key if the cluster already has it (after %o)', async (before) => {
     await ask(before)
     const id = (await rotation())?.id
     const second = await delivered()
     await uses(second)
     expect(await ask(LEAKED)).toBe('started')
-    expect(atForge()).toEqual([])
+    expect(registeredKeys()).toEqual([])
     const now = await rotation()
     expect(now).toMatchObject({ state: 'asked', oldGone: true, cause: LEAKED })
     expect(now?.id).not.toBe(id)
-    // It is not taken back under another name.
-    await acts({ kind: 'minted', publicKey: second.publicKey })
+    // It is not registered again under another title.
+    await completeTask({ kind: 'minted', publicKey: second.publicKey })
     expect(await rotation()).toMatchObject({ state: 'asked' })
     const third = await delivered()
-    await goesToItsEnd()
-    expect(atForge()).toEqual([third.publicKey])
+    await finishesRotation()
+    expect(registeredKeys()).toEqual([third.publicKey])
   })
 })
 
-describe('a replacement that cannot end is begun anew when somebody asks', () => {
+describe('a rotation that cannot finish is restarted on request', () => {
   test('the runner lost its state, and a job registered another key', async () => {
     await ask(ADA)
     await delivered()
     const third = await registered()
     await uses(third)
-    expect(await acts({ kind: 'trouble', problem: OTHER_KEY })).toBe('verify')
+    expect(await completeTask({ kind: 'trouble', problem: OTHER_KEY })).toBe('verify')
     expect(await ask(ADA)).toBe('started')
     const fourth = await delivered()
-    await goesToItsEnd()
+    await finishesRotation()
     expect(await rotation()).toMatchObject({ state: 'done' })
-    expect(atForge()).toEqual([fourth.publicKey])
+    expect(registeredKeys()).toEqual([fourth.publicKey])
     expect((await recordedKeys(h.app, h.forge.repo, 'home')).map((key) => key.publicKey)).toEqual([fourth.publicKey])
   })
 
-  test('the runner lost the new pair alone', async () => {
+  test('the runner lost only the new key pair', async () => {
     await ask(ADA)
-    await acts({ kind: 'minted', publicKey: await publicKey() })
-    expect(await acts({ kind: 'trouble', problem: OTHER_KEY })).toBe('deliver')
+    await completeTask({ kind: 'minted', publicKey: await publicKey() })
+    expect(await completeTask({ kind: 'trouble', problem: OTHER_KEY })).toBe('deliver')
     expect(await ask(ADA)).toBe('started')
     const third = await delivered()
-    await goesToItsEnd()
-    expect(atForge()).toEqual([third.publicKey])
+    await finishesRotation()
+    expect(registeredKeys()).toEqual([third.publicKey])
   })
 
-  test('its runner was revoked, and another one has its folder, with the pair that was made', async () => {
+  test('its runner was revoked, and another has its state directory with the new key pair', async () => {
     await ask(ADA)
     const second = await publicKey()
-    await acts({ kind: 'minted', publicKey: second })
+    await completeTask({ kind: 'minted', publicKey: second })
     await revokeRunner(h.app, 'closet')
     const attic = await enrolled(h, 'attic')
     await uses(first, attic)
     expect(await ask(ADA)).toBe('started')
-    await acts({ kind: 'minted', publicKey: second }, attic)
-    await acts({ kind: 'delivered', stamp: 's' }, attic)
-    await goesToItsEnd(attic)
+    await completeTask({ kind: 'minted', publicKey: second }, attic)
+    await completeTask({ kind: 'delivered', stamp: 's' }, attic)
+    await finishesRotation(attic)
     expect(h.forge.keys.filter(({ title }) => title.startsWith('slipway/')).map((key) => key.publicKey)).toEqual([
       second,
     ])
   })
 
-  test('a key in wrong hands can be taken away all the same', async () => {
+  test('a compromised key can still be revoked', async () => {
     await ask(ADA)
     await delivered()
     const third = await registered()
     await uses(third)
     expect(await ask(LEAKED)).toBe('started')
-    expect(atForge()).toEqual([])
+    expect(registeredKeys()).toEqual([])
   })
 })
 
-describe('the answer to `/slipway revoke keys`', () => {
+describe('the reply to `/slipway revoke keys`', () => {
   const say = async (body: string, author = 'ada', on?: number): Promise<string> => {
     const number = on ?? h.forge.open('about-the-key')
     await h.hint({ kind: 'pull-changed', number })
@@ -212,14 +212,14 @@ describe('the answer to `/slipway revoke keys`', () => {
   const code = () => shortFingerprint(first.fingerprint)
   beforeEach(() => h.forge.push('about-the-key', { 'notes.md': 'x' }))
 
-  test('says so when the key is gone', async () => {
+  test('confirms that the key was removed', async () => {
     expect(await say(`/slipway revoke keys home ${code()}`)).toContain(
       'its deploy key was revoked and is being replaced',
     )
-    expect(atForge()).toEqual([])
+    expect(registeredKeys()).toEqual([])
   })
 
-  test('comes from whoever may do it, also where somebody else asked, and from nobody else', async () => {
+  test('accepts the confirmation of any authorized user, and of no other', async () => {
     h.forge.people.set('bob', 'write')
     h.forge.people.set('eve', 'read')
     const number = h.forge.open('about-the-key')
@@ -227,15 +227,15 @@ describe('the answer to `/slipway revoke keys`', () => {
     expect(given).toBe(code())
     const unanswered = await say(`/slipway revoke keys home ${given}`, 'eve', number)
     expect(unanswered).not.toContain('was revoked and is being replaced')
-    expect(atForge()).toEqual([first.publicKey])
+    expect(registeredKeys()).toEqual([first.publicKey])
     expect(await say(`/slipway revoke keys home ${given}`, 'bob', number)).toContain(
       'was revoked and is being replaced',
     )
     expect((await rotation())?.cause).toMatchObject({ kind: 'compromise', login: 'bob' })
-    expect(atForge()).toEqual([])
+    expect(registeredKeys()).toEqual([])
   })
 
-  test('says that it still works when the forge refuses', async () => {
+  test('warns that the key still works if the forge rejects its removal', async () => {
     const refused = { code: 'forge.forbidden', what: 'the forge lets nobody remove keys', retry: 'later' } as const
     h.forge.failNext('removeDeployKey', new Problem({ ...refused, remedy: 'Give the app Administration.' }))
     const answer = await say(`/slipway revoke keys home ${code()}`)
@@ -244,15 +244,15 @@ describe('the answer to `/slipway revoke keys`', () => {
     expect(answer).toContain('Give the app Administration.')
     expect(answer).toContain('revoking the deploy key')
     expect(answer).not.toContain('was revoked and is being replaced.')
-    expect(atForge()).toEqual([first.publicKey])
+    expect(registeredKeys()).toEqual([first.publicKey])
     h.advance(31_000)
     await sweep(h.app)
-    expect(atForge()).toEqual([])
+    expect(registeredKeys()).toEqual([])
   })
 })
 
-/** A runner has seen that the cluster opens what is sealed to this recipient. */
-async function sees(by: FakeRunner, recipient: string): Promise<void> {
+/** Uploads facts that show this age recipient. */
+async function reportKey(by: FakeRunner, recipient: string): Promise<void> {
   const deployKey = { fingerprint: first.fingerprint, registered: true }
   const gitops = { engine: 'flux', recipient, deployKey }
   expect((await by.facts({ ...emptyFacts('home', by.name), gitops } as never)).status).toBe(200)
@@ -260,41 +260,41 @@ async function sees(by: FakeRunner, recipient: string): Promise<void> {
 }
 const askIdentity = () => requestIdentityRotation(h.app, h.forge.repo, 'home', ADA)
 
-test('the replacement of an identity whose new one was lost begins anew when somebody asks', async () => {
+test('an age key rotation whose new key was lost is restarted on request', async () => {
   const [old, lost, fresh] = [await newAgeKey(), await newAgeKey(), await newAgeKey()].map((key) => key.recipient)
-  await sees(runner, old!)
+  await reportKey(runner, old!)
   expect(await askIdentity()).toBe('started')
-  expect(await acts({ kind: 'identity-added', old: old!, fresh: lost! })).toBe('add-identity')
+  expect(await completeTask({ kind: 'identity-added', old: old!, fresh: lost! })).toBe('add-identity')
   expect(await askIdentity()).toBe('going-on')
   const problem = {
     code: 'rotation.other-identity',
     what: 'this runner keeps no such identity',
     retry: 'later',
   } as const
-  expect(await acts({ kind: 'trouble', problem })).toBe('seal-anew')
+  expect(await completeTask({ kind: 'trouble', problem })).toBe('seal-anew')
   expect(await askIdentity()).toBe('started')
-  expect(await acts({ kind: 'identity-added', old: old!, fresh: fresh! })).toBe('add-identity')
-  expect(await acts({ kind: 'nothing-sealed' })).toBe('seal-anew')
-  expect(await acts({ kind: 'forgotten' })).toBe('drop-identity')
+  expect(await completeTask({ kind: 'identity-added', old: old!, fresh: fresh! })).toBe('add-identity')
+  expect(await completeTask({ kind: 'nothing-sealed' })).toBe('seal-anew')
+  expect(await completeTask({ kind: 'forgotten' })).toBe('drop-identity')
   expect((await identityRotationOf(h.app, h.forge.repo, 'home'))?.rotation).toMatchObject({ state: 'done', fresh })
 })
 
-test('the replacement of an identity goes over to the runner that has the state folder of a revoked one', async () => {
+test('an age key rotation moves to the runner that has a revoked runner’s state directory', async () => {
   const [old, fresh] = [(await newAgeKey()).recipient, (await newAgeKey()).recipient]
-  await sees(runner, old)
+  await reportKey(runner, old)
   expect(await askIdentity()).toBe('started')
-  expect(await acts({ kind: 'identity-added', old, fresh })).toBe('add-identity')
+  expect(await completeTask({ kind: 'identity-added', old, fresh })).toBe('add-identity')
   await revokeRunner(h.app, 'closet')
   const attic = await enrolled(h, 'attic')
-  await sees(attic, old)
+  await reportKey(attic, old)
   expect((await attic.poll()).body.rotation).toBeUndefined()
   expect(await askIdentity()).toBe('going-on')
-  expect(await acts({ kind: 'nothing-sealed' }, attic)).toBe('seal-anew')
-  expect(await acts({ kind: 'forgotten' }, attic)).toBe('drop-identity')
+  expect(await completeTask({ kind: 'nothing-sealed' }, attic)).toBe('seal-anew')
+  expect(await completeTask({ kind: 'forgotten' }, attic)).toBe('drop-identity')
   expect((await identityRotationOf(h.app, h.forge.repo, 'home'))?.rotation).toMatchObject({ state: 'done', fresh })
 })
 
-test('the end of a cluster is the end of its replacements, and of every key that they registered', async () => {
+test('destroying a cluster ends its rotations and removes every key that they registered', async () => {
   await merged(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'more' })
   const { order, fence } = await runner.take()
   const recipient = (await newAgeKey()).recipient
@@ -303,13 +303,13 @@ test('the end of a cluster is the end of its replacements, and of every key that
   await ask(ADA)
   await requestIdentityRotation(h.app, h.forge.repo, 'home', ADA)
   const second = await registered()
-  expect(atForge()).toEqual([first.publicKey, second.publicKey])
+  expect(registeredKeys()).toEqual([first.publicKey, second.publicKey])
   const removal = { job: order.id, fence, cluster: 'home', fingerprint: first.fingerprint }
   expect((await runner.ask('/runner/v1/deploy-keys/remove', { ...removal, fence: fence + 1 })).status).toBe(409)
   expect(await rotation()).toMatchObject({ state: 'asked' })
   for (const _ of ['once', 'twice']) {
     expect((await runner.ask('/runner/v1/deploy-keys/remove', removal)).status).toBe(200)
-    expect(atForge()).toEqual([])
+    expect(registeredKeys()).toEqual([])
     expect(await recordedKeys(h.app, h.forge.repo, 'home')).toEqual([])
     expect(await rotation()).toBeUndefined()
     expect(await identityRotationOf(h.app, h.forge.repo, 'home')).toBeUndefined()

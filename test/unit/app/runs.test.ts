@@ -24,7 +24,7 @@ async function running(h: Harness) {
 }
 
 describe('a job', () => {
-  test('is given signed, reports its progress and ends; comment and deployment follow', async () => {
+  test('is signed, reports progress and finishes, updating the comment and the deployment', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     expect(order).toMatchObject({ cluster: 'home', repository: '4711', commit: h.forge.head('main'), pull: 1 })
@@ -52,7 +52,7 @@ describe('a job', () => {
     expect(page).toContain('all went well')
   })
 
-  test('counts the time left as its plan did: by what such steps took here before', async () => {
+  test('estimates the remaining time from recorded step durations, as its plan did', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     const slow = { kind: 'step-done', step: 'prepare-host/cp-1', outcome: 'applied', tookMs: 3 * 3_600_000 } as const
@@ -66,7 +66,7 @@ describe('a job', () => {
     expect(h.forge.comments.get(`${number}/run`)).toContain('about 3 hours left')
   })
 
-  test('takes the same report twice without a second effect, the last one included', async () => {
+  test('ignores duplicate reports, including the final one', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     const report = numbered([STARTED, DONE])
@@ -82,7 +82,7 @@ describe('a job', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'succeeded', progress: { lastSeq: 2, total: 2 } })
   })
 
-  test('is given again to the same runner at once and to another only when the lease has run out', async () => {
+  test('is reassigned to the same runner at once, and to another only after the lease expires', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     const other = await enrolled(h, 'attic')
@@ -101,14 +101,14 @@ describe('a job', () => {
     expect((await other.events(order.id, taken.fence, numbered([STARTED]))).body.lease).toBe('held')
   })
 
-  test('of an app that lost its store is not refused by machines that have seen jobs of it', async () => {
+  test('gets a fence that machines accept even after the app lost its store', async () => {
     const { fence } = await running(await harness())
     const h = await harness()
     h.advance(60_000)
     expect((await running(h)).fence).toBeGreaterThan(fence)
   })
 
-  test('of two runners that ask at once one gets it', async () => {
+  test('goes to exactly one of two concurrent runners', async () => {
     const h = await harness()
     const runners = [await enrolled(h, 'closet'), await enrolled(h, 'attic'), await enrolled(h, 'shed')]
     await merged(h)
@@ -116,7 +116,7 @@ describe('a job', () => {
     expect(answers.filter(({ body }) => body.job !== undefined)).toHaveLength(1)
   })
 
-  test('that stops keeps its problem, and "/slipway apply" makes the next one', async () => {
+  test('that stops keeps its problem, and "/slipway apply" creates the next one', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     const problem = { code: 'kubeadm.preflight', what: 'swap is on', retry: 'later' } as const
@@ -141,7 +141,7 @@ describe('a job', () => {
     expect(next).toMatchObject({ order: { commit: order.commit } })
   })
 
-  test('that a runner refuses says why', async () => {
+  test('that a runner rejects shows the reason', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     const problem = {
@@ -161,7 +161,7 @@ describe('a job', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'stopped', problem })
   })
 
-  test('goes to a runner that names its cluster, whoever asks first; without one, a refusal says what to allow', async () => {
+  test('goes to a runner that names its cluster; without one, the rejection says what to allow', async () => {
     const h = await harness()
     const cabin = await enrolled(h, 'cabin')
     const closet = await enrolled(h, 'closet')
@@ -184,7 +184,7 @@ describe('a job', () => {
     expect((await cabin.poll({ clusters: ['cabin'] })).body.job).toBeDefined()
   })
 
-  test('waits for the runner that names its cluster, though that is on at weekends only', async () => {
+  test('waits for the runner that names its cluster, even if that is online only at weekends', async () => {
     const h = await harness()
     const closet = await enrolled(h, 'closet')
     const cabin = await enrolled(h, 'cabin')
@@ -196,7 +196,7 @@ describe('a job', () => {
   })
 
   test.each(['runner.planned-silent', 'runner.versions-changed'])(
-    'that is refused with %s is planned again once there are new facts',
+    'that is rejected with %s is planned again once there are new facts',
     async (code) => {
       const h = await harness()
       const runner = await enrolled(h)
@@ -210,7 +210,7 @@ describe('a job', () => {
       ])
       await runner.events(order.id, fence, refusal)
       await h.drain()
-      // Without what that runner saw it would be the same plan again.
+      // Without that runner's facts the plan would be the same.
       expect(await jobOf(h)).toMatchObject({ state: 'stopped', problem })
       await runner.facts(emptyFacts('home'))
       await h.drain()
@@ -221,7 +221,7 @@ describe('a job', () => {
     },
   )
 
-  test('learns that it was cancelled', async () => {
+  test('tells its runner that it was cancelled', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     h.forge.say(1, 'ada', '/slipway cancel')
@@ -231,7 +231,7 @@ describe('a job', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'cancelled' })
   })
 
-  test('that was cancelled while its runner fell silent ends when the lease does', async () => {
+  test('that was cancelled while its runner is offline ends when the lease expires', async () => {
     const h = await harness()
     await running(h)
     h.forge.say(1, 'ada', '/slipway cancel')
@@ -243,7 +243,7 @@ describe('a job', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'cancelled' })
   })
 
-  test('that nobody takes expires and says so', async () => {
+  test('that no runner claims expires with an explanation', async () => {
     const h = await harness()
     await merged(h)
     h.advance(5 * 24 * 3_600_000)
@@ -251,7 +251,7 @@ describe('a job', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'stopped', problem: { code: 'job.expired' } })
   })
 
-  test('waits while another of its cluster runs, then takes its turn with the newest commit', async () => {
+  test('waits for the cluster’s running job, then uses the newest commit', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     h.forge.push('more', { [SPEC]: homeSpec(['w-1', 'w-2']) })
@@ -270,7 +270,7 @@ describe('a job', () => {
 })
 
 describe('facts', () => {
-  test('are asked for, kept, and the plan is made with them', async () => {
+  test('are requested, stored and used for planning', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -287,7 +287,7 @@ describe('facts', () => {
     expect((await runner.take()).order.factsHash).toBe(job?.order.factsHash)
   })
 
-  test('are taken only from runners of the repository', async () => {
+  test('are accepted only from the repository’s runners', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     const { status, body } = await runner.ask('/runner/v1/facts', { repository: '9', facts: emptyFacts('home') })
@@ -297,7 +297,7 @@ describe('facts', () => {
 })
 
 describe('runners', () => {
-  test('register their Git key read-only, and the key of the cluster only while they hold its lease', async () => {
+  test('register their Git key as read-only, and a cluster’s key only while they hold its lease', async () => {
     const h = await harness()
     const { runner, order, fence } = await running(h)
     const publicKey = `${GIT_KEY.slice(0, -3)}abc`
@@ -318,7 +318,7 @@ describe('runners', () => {
     ])
   })
 
-  test('are not believed with a wrong signature, an old time, a used nonce or when revoked', async () => {
+  test('are rejected for a wrong signature, an old timestamp, a used nonce or revocation', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     const body = { wire: 1, version: '1', planners: [1], idle: false, facts: {} }
@@ -336,7 +336,7 @@ describe('runners', () => {
     expect(await code({})).toEqual([401, 'runner.not-authorized'])
   })
 
-  test('with a wrong clock are told so, and no request counts twice', async () => {
+  test('are told about clock skew, and cannot replay a request', async () => {
     const h = await harness()
     const { signer } = await enrolled(h)
     const now = Date.parse(await h.store.now())
@@ -358,7 +358,7 @@ describe('runners', () => {
     await expect(verifyRequest(h.app, fine)).rejects.toThrow('runner.clock')
   })
 
-  test('that speak of another planner are told which side to upgrade', async () => {
+  test('with another planner version are told which side to upgrade', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -367,7 +367,7 @@ describe('runners', () => {
     expect(body.note).toContain('upgrade the runner "closet"')
   })
 
-  test('enrol once with a token; the same one may repeat it, nobody else may use it', async () => {
+  test('enrol once per token; only the same runner may retry', async () => {
     const h = await harness()
     const { token } = await createToken(h.app, [h.forge.repo])
     const key = async () => (await signerFrom(await newSigningKey())).publicKey
@@ -386,7 +386,7 @@ describe('runners', () => {
     expect(JSON.stringify(await h.store.list(''))).not.toContain(token)
   })
 
-  test('have a token for each repository where a forge takes a key for one only', async () => {
+  test('need one token per repository if the forge allows a key on only one', async () => {
     const h = await harness()
     const both = [h.forge.repo, { ...h.forge.repo, id: '4712' }]
     expect(await createToken(h.app, both)).toBeDefined()
@@ -398,7 +398,7 @@ describe('runners', () => {
     expect(await createToken(app, [h.forge.repo])).toBeDefined()
   })
 
-  test('keep the key that is known when a forge does not take the new one', async () => {
+  test('keep their current key if the forge rejects the new one', async () => {
     const h = await harness()
     const signingKey = (await signerFrom(await newSigningKey())).publicKey
     const enrol = async (gitKey: string) => {
@@ -412,7 +412,7 @@ describe('runners', () => {
     expect(await runnerKeyRows(h.app)).toMatchObject([{ key: await sshFingerprint(GIT_KEY) }])
   })
 
-  test('get another Git key by enrolling again, and its age is known', async () => {
+  test('get a new Git key, with a known age, by enrolling again', async () => {
     const h = await harness()
     const signingKey = (await signerFrom(await newSigningKey())).publicKey
     const enrol = async (gitKey: string) => {

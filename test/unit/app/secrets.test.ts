@@ -21,7 +21,7 @@ const config = (...people: readonly (readonly [string, string])[]): string =>
       - age:
 ${people.map(([name, recipient]) => `          - ${recipient} # ${name}\n`).join('')}`
 
-async function seal(file: string, recipients: readonly string[], selection = SELECTION): Promise<string> {
+async function encrypt(file: string, recipients: readonly string[], selection = SELECTION): Promise<string> {
   const sealed = await encryptFile(SECRET, {
     file,
     format: formatOf(file),
@@ -37,7 +37,7 @@ interface Reviewed {
   readonly check: Check | undefined
 }
 
-/** Opens a pull with these files and says what the app said; the value is nowhere. */
+/** Opens a pull request with these files, returns its comment and check, and asserts that no secret leaked. */
 async function reviewed(
   h: Harness,
   files: Readonly<Record<string, string | null>>,
@@ -53,14 +53,14 @@ async function reviewed(
   return { comment, check }
 }
 
-/** A repository whose default branch has rules. */
+/** A repository with `.sops.yaml` on its default branch. */
 async function withRules(...people: readonly (readonly [string, string])[]): Promise<Harness> {
   const h = await harness()
   h.forge.push('main', { '.sops.yaml': config(...people) })
   return h
 }
 
-describe('a pull with a secret in clear', () => {
+describe('a pull request with a plaintext secret', () => {
   test('fails its check on the line, and the comment says how to undo it', async () => {
     const h = await withRules(['ada', ada.recipient])
     const { comment, check } = await reviewed(h, { [DB]: SECRET })
@@ -71,9 +71,9 @@ describe('a pull with a secret in clear', () => {
     expect(comment).toContain('git push --force-with-lease')
   })
 
-  test('that is sealed but for one value is not told to be sealed as a whole, which is refused', async () => {
+  test('in an otherwise encrypted file is not told to encrypt the whole file, which would fail', async () => {
     const h = await withRules(['ada', ada.recipient])
-    const sealed = (await seal(DB, [ada.recipient])).replace('stringData:\n', `$&    token: ${CANARY}\n`)
+    const sealed = (await encrypt(DB, [ada.recipient])).replace('stringData:\n', `$&    token: ${CANARY}\n`)
     const alone = await reviewed(h, { [DB]: sealed })
     expect(alone.comment).toContain('1 unencrypted secret file')
     expect(alone.comment).toContain(`# '${DB}' is partially encrypted`)
@@ -83,7 +83,7 @@ describe('a pull with a secret in clear', () => {
     expect(both.comment).toContain("slipway secrets encrypt -i 'apps/b.sops.yaml'\n")
   })
 
-  test('is the same from a fork, and beside a cluster that is planned', async () => {
+  test('fails in the same way from a fork and next to a planned cluster', async () => {
     const h = await withRules(['ada', ada.recipient])
     const fork = await reviewed(h, { [DB]: SECRET }, { fork: true })
     expect(fork.check?.state).toBe('failure')
@@ -93,19 +93,19 @@ describe('a pull with a secret in clear', () => {
     expect(comment).toContain('**Next:**')
   })
 
-  test('cannot take the path out of the rules', async () => {
+  test('cannot remove the path from the rules', async () => {
     const h = await withRules(['ada', ada.recipient])
     const { check } = await reviewed(h, { [DB]: SECRET, '.sops.yaml': 'creation_rules: []\n' })
     expect(check?.annotations).toMatchObject([{ file: DB, code: 'sops.not-sealed' }])
   })
 
-  test('in the secrets of a cluster needs no rule', async () => {
+  test('in a cluster’s secrets directory fails without a rule', async () => {
     const h = await harness()
     const { check } = await reviewed(h, { 'clusters/home/secrets/x.env': `A=${CANARY}\n`, 'other.yaml': SECRET })
     expect(check?.annotations).toMatchObject([{ file: 'clusters/home/secrets/x.env', line: 1 }])
   })
 
-  test('is found in a manifest that no rule names', async () => {
+  test('is detected in a manifest that no rule covers', async () => {
     const h = await withRules(['ada', ada.recipient])
     const file = 'clusters/home/apps/db.yaml'
     const { comment, check } = await reviewed(h, { [file]: SECRET })
@@ -117,7 +117,7 @@ describe('a pull with a secret in clear', () => {
     expect((await reviewed(h, { 'clusters/home/apps/web.yaml': 'kind: ConfigMap\n' })).check?.state).toBe('success')
   })
 
-  test('is not said to be absent from manifests that were not looked at', async () => {
+  test('is not reported as absent from manifests that were not read', async () => {
     const h = await withRules(['ada', ada.recipient])
     const many = Array.from({ length: 102 }, (_, i) => [`clusters/home/apps/${i}.yaml`, `kind: ConfigMap # ${i}\n`])
     const { comment, check } = await reviewed(h, Object.fromEntries(many))
@@ -125,59 +125,59 @@ describe('a pull with a secret in clear', () => {
     expect(comment).toContain('2 manifests not scanned for unencrypted secrets')
   })
 
-  test('hidden behind rules of the file itself is found', async () => {
+  test('is detected even if the file’s own metadata exempts it', async () => {
     const h = await withRules(['ada', ada.recipient])
-    const file = await seal(DB, [ada.recipient], { rule: 'encrypted_regex', value: '^user$' })
+    const file = await encrypt(DB, [ada.recipient], { rule: 'encrypted_regex', value: '^user$' })
     const { check } = await reviewed(h, { [DB]: file })
     expect(check?.annotations).toMatchObject([{ file: DB, line: 3, what: 'stringData.password is not encrypted' }])
   })
 })
 
-describe('who can open it', () => {
-  test('a file sealed to everybody that the rules name is fine, and nothing is said', async () => {
+describe('recipients', () => {
+  test('a file encrypted to exactly the rule’s recipients passes silently', async () => {
     const h = await withRules(['ada', ada.recipient], ['bob', bob.recipient])
-    const { comment, check } = await reviewed(h, { [DB]: await seal(DB, [bob.recipient, ada.recipient]) })
+    const { comment, check } = await reviewed(h, { [DB]: await encrypt(DB, [bob.recipient, ada.recipient]) })
     expect(check?.state).toBe('success')
     expect(comment).toBe('')
   })
 
-  test('a person who is missing and one who should not be there are named', async () => {
+  test('missing and unexpected recipients are named', async () => {
     const h = await withRules(['ada', ada.recipient], ['bob', bob.recipient])
     const eve = await newAgeKey()
-    const { comment, check } = await reviewed(h, { [DB]: await seal(DB, [ada.recipient, eve.recipient]) })
+    const { comment, check } = await reviewed(h, { [DB]: await encrypt(DB, [ada.recipient, eve.recipient]) })
     expect(check?.annotations.map(({ code }) => code)).toEqual(['sops.recipient-missing', 'sops.recipient-extra'])
     expect(comment).toMatch(/bob \(age1/)
     expect(comment).toContain('updatekeys')
     expect(comment).not.toContain('unencrypted secret')
   })
 
-  test('the cluster that has to open it is named, and not for a fork', async () => {
+  test('a missing cluster recipient is named, except for a fork', async () => {
     const h = await withRules(['ada', ada.recipient])
     const runner = await enrolled(h)
     h.forge.push('main', { [SPEC]: homeSpec() })
     await runner.facts({ ...emptyFacts('home'), gitops: { engine: 'flux', recipient: cluster.recipient } } as never)
     await h.drain()
     const file = 'clusters/home/secrets/db.sops.yaml'
-    const sealed = await seal(file, [ada.recipient])
+    const sealed = await encrypt(file, [ada.recipient])
     const { comment, check } = await reviewed(h, { [file]: sealed })
     expect(comment).toContain('the cluster home cannot decrypt the file')
     expect(check?.state).toBe('failure')
     expect((await reviewed(h, { [file]: `${sealed}\n` }, { fork: true })).comment).not.toContain('the cluster home')
   })
 
-  test('a pull that takes somebody out says what that does not do, and wants files sealed anew', async () => {
+  test('removing a recipient warns of its limits and requires re-encryption', async () => {
     const h = await withRules(['ada', ada.recipient], ['bob', bob.recipient])
-    h.forge.push('main', { [DB]: await seal(DB, [ada.recipient, bob.recipient]) })
+    h.forge.push('main', { [DB]: await encrypt(DB, [ada.recipient, bob.recipient]) })
     const rules = { '.sops.yaml': config(['ada', ada.recipient]) }
     const { comment, check } = await reviewed(h, rules)
     expect(check?.annotations).toMatchObject([{ file: DB, code: 'sops.recipient-extra' }])
     expect(comment).toMatch(/`bob \(age1\S+\)` is removed from/)
     expect(comment).toContain('and their Git history')
-    const done = await reviewed(h, { ...rules, [DB]: await seal(DB, [ada.recipient]) })
+    const done = await reviewed(h, { ...rules, [DB]: await encrypt(DB, [ada.recipient]) })
     expect(done.check?.state).toBe('success')
   })
 
-  test('a pull that lets somebody in says so, although its check is green', async () => {
+  test('adding a recipient is reported although the check passes', async () => {
     const h = await withRules(['ada', ada.recipient])
     const { comment, check } = await reviewed(h, {
       '.sops.yaml': config(['ada', ada.recipient], ['bob', bob.recipient]),
@@ -204,17 +204,17 @@ describe('who can open it', () => {
         `${text}  - path_regex: other\n    age: ${ada.recipient}\n    hc_vault_transit_uri: https://vault.test/v1/sops/keys/a\n`,
       'hc_vault https://vault.test/v1/sops/keys/a',
     ],
-  ])('a pull that lets in a key of %s says so', async (_, change, named) => {
+  ])('adding a %s key is reported', async (_, change, named) => {
     const h = await withRules(['ada', ada.recipient])
     const { comment } = await reviewed(h, { '.sops.yaml': change(config(['ada', ada.recipient])) })
     expect(comment).toContain(`\`${named}\` can decrypt secrets after the merge`)
   })
 
-  test('a file sealed to a key that is not age, and that no rule names, is refused', async () => {
+  test('a file encrypted to a non-age key that no rule names is rejected', async () => {
     const entry = (fp: string) =>
       `    pgp:\n        - created_at: "2020-01-01T00:00:00Z"\n          enc: x\n          fp: ${fp}\n`
     const sealedTo = async (fp: string): Promise<string> =>
-      (await seal(DB, [ada.recipient])).replace(
+      (await encrypt(DB, [ada.recipient])).replace(
         /\n( +)encrypted_regex:/,
         `\n${entry(fp).trimEnd()}\n$1encrypted_regex:`,
       )
@@ -232,7 +232,7 @@ describe('who can open it', () => {
     ])
   })
 
-  test('while the identity of a cluster is replaced, either of the two has to be there', async () => {
+  test('during an age key rotation, either of the cluster’s keys is required', async () => {
     const h = await withRules(['ada', ada.recipient])
     const runner = await enrolled(h)
     h.forge.push('main', { [SPEC]: homeSpec() })
@@ -244,7 +244,7 @@ describe('who can open it', () => {
     await requestIdentityRotation(app, forge.repo, 'home', by)
     const file = 'clusters/home/secrets/db.sops.yaml'
     const outcome = async (...recipients: readonly string[]) => {
-      const { comment } = await reviewed(h, { [file]: await seal(file, [ada.recipient, ...recipients]) })
+      const { comment } = await reviewed(h, { [file]: await encrypt(file, [ada.recipient, ...recipients]) })
       return comment.includes('the cluster home cannot decrypt the file')
     }
     expect(await outcome()).toBe(true)
@@ -257,14 +257,14 @@ describe('who can open it', () => {
     expect([await outcome(old), await outcome(fresh)]).toEqual([true, false])
   })
 
-  test('rules that cannot be read are told on their file', async () => {
+  test('an invalid .sops.yaml is reported on that file', async () => {
     const h = await withRules(['ada', ada.recipient])
     const { check } = await reviewed(h, { '.sops.yaml': 'creation_rules: 7\n' })
     expect(check?.annotations).toMatchObject([{ file: '.sops.yaml', code: 'sops.bad-config' }])
   })
 })
 
-test('rules that would take for ever to match fail the check instead', async () => {
+test('rules that are too expensive to match fail the check', async () => {
   const h = await withRules(['ada', ada.recipient])
   const slow = `  - path_regex: ((.?){30}){30}y$\n    age: ${ada.recipient}\n`
   const files = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`${'deep/'.repeat(20)}${i}.txt`, 'x']))
@@ -272,14 +272,14 @@ test('rules that would take for ever to match fail the check instead', async () 
   expect(check?.annotations).toMatchObject([{ file: '.sops.yaml', code: 'sops.too-large' }])
 })
 
-test('more secret files than are looked at fail the check', async () => {
+test('too many secret files fail the check', async () => {
   const h = await withRules(['ada', ada.recipient])
-  const sealed = await seal(DB, [ada.recipient])
+  const sealed = await encrypt(DB, [ada.recipient])
   const files = Object.fromEntries(Array.from({ length: 101 }, (_, i) => [`apps/${i}.sops.yaml`, sealed]))
   expect((await reviewed(h, files)).check?.annotations).toMatchObject([{ code: 'secrets.too-many' }])
 })
 
-test('the way to undo a leak and who comes are told before the room ends, however many problems there are', async () => {
+test('leak remediation and new recipients survive truncation of the comment', async () => {
   const h = await withRules(['ada', ada.recipient])
   const files = Object.fromEntries(
     Array.from({ length: 60 }, (_, i) => [`apps/${'deep-'.repeat(40)}${i}/db.sops.yaml`, SECRET]),
@@ -289,23 +289,23 @@ test('the way to undo a leak and who comes are told before the room ends, howeve
     { ...files, '.sops.yaml': config(['ada', ada.recipient], ['bob', bob.recipient]) },
   )
   expect(comment.length).toBeLessThanOrEqual(12_000)
-  for (const said of [
+  for (const reply of [
     'Treat these values as leaked',
     'slipway secrets check --install-hook',
     'bob',
     'sops.not-sealed',
     'Truncated to fit',
   ])
-    expect(comment).toContain(said)
+    expect(comment).toContain(reply)
 })
 
-test('the plan comment names what a component leaves behind: sealed files, and storage classes as they were', async () => {
+test('the plan comment warns of leftover encrypted files and unchanged storage classes', async () => {
   const h = await harness()
   const spec = (components: string) =>
     homeSpec().replace('{ engine: flux }', `{ engine: flux, secrets: { sops: true } }\n  components: ${components}`)
   const file = 'clusters/home/apps/valkey-valkey.sops.yaml'
   const nfs = 'nfs: { server: nas, path: /export }'
-  h.forge.push('main', { [SPEC]: spec(`{ valkey: {}, ${nfs} }`), [file]: await seal(file, [cluster.recipient]) })
+  h.forge.push('main', { [SPEC]: spec(`{ valkey: {}, ${nfs} }`), [file]: await encrypt(file, [cluster.recipient]) })
   const kept = await reviewed(h, { [SPEC]: spec(`{ valkey: {}, ${nfs}, scratch: {} }`) })
   expect(kept.comment).not.toMatch(/no component reads|delete storageclass/)
   const { comment } = await reviewed(h, { [SPEC]: spec(`{ ${nfs.replace('nas', 'another')} }`) })

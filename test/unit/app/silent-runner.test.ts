@@ -22,7 +22,7 @@ async function say(h: Harness, text: string): Promise<void> {
   await h.hint({ kind: 'comment-added', number: 1, commentId: h.forge.say(1, 'ada', text) })
 }
 
-/** A job whose runner did something, and then no more. */
+/** A job whose runner reported some progress and then went offline. */
 async function died(h: Harness, facts = false) {
   const runner = await enrolled(h)
   await merged(h)
@@ -52,8 +52,8 @@ async function finish(h: Harness, runner: FakeRunner): Promise<void> {
   await h.drain()
 }
 
-describe('a runner that died in the middle', () => {
-  test('is told of on the page of its run and by slipway status', async () => {
+describe('a runner that died during a job', () => {
+  test('is reported on the run’s page and by slipway status', async () => {
     const h = await harness()
     const { runner, order } = await died(h)
     const page = await (await runner.handler.request(`/runs/${order.id}`)).text()
@@ -61,7 +61,7 @@ describe('a runner that died in the middle', () => {
     expect(await clusterStatus(h.app)).toMatchObject([{ cluster: 'home', silentSince: '2026-11-21T12:00:03.000Z' }])
   })
 
-  test('is told of in the comment, with each way out, and the comment stays as it is', async () => {
+  test('is reported in the comment with each remedy, without repeated edits', async () => {
     const h = await harness()
     await died(h)
     await swept(h)
@@ -77,7 +77,7 @@ describe('a runner that died in the middle', () => {
     expect(commentOf(h, 1)).toBe(before)
   })
 
-  test('goes on when it returns', async () => {
+  test('resumes the job when it returns', async () => {
     const h = await harness()
     const { runner } = await died(h)
     await swept(h)
@@ -86,7 +86,7 @@ describe('a runner that died in the middle', () => {
     expect(commentOf(h, 1)).toContain('### `home`: done')
   })
 
-  test('keeps later merges waiting, and their comments say why and for whom', async () => {
+  test('blocks later merges, whose comments name the reason and the runner', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -109,7 +109,7 @@ describe('a runner that died in the middle', () => {
     expect(next.order).toMatchObject({ pull: second, commit: h.forge.head('main') })
   })
 
-  test('a merge that another one overtook while both waited says so', async () => {
+  test('a waiting merge that a later one includes says so', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -124,7 +124,7 @@ describe('a runner that died in the middle', () => {
     expect(commentOf(h, third)).toContain('The run of #1 is in progress')
   })
 
-  test('another runner takes over, although the plan was made with facts of the first', async () => {
+  test('is replaced by another runner, although the plan was based on the first one’s facts', async () => {
     const h = await harness()
     const { runner, order, fence } = await died(h, true)
     const other = await enrolled(h, 'attic')
@@ -140,14 +140,14 @@ describe('a runner that died in the middle', () => {
     const taken = await other.take()
     expect(taken.fence).toBeGreaterThan(fence)
     expect(taken.order.factsHash).not.toBe(order.factsHash)
-    // The first one is back too late: what it reports counts no more.
+    // The first runner returns too late, so its reports are ignored.
     expect((await runner.events(order.id, fence, numbered([DONE], 3))).body.lease).toBe('lost')
     await other.events(taken.order.id, taken.fence, numbered([STARTED, DONE]))
     await h.drain()
     expect(commentOf(h, 1)).toContain('### `home`: done')
   })
 
-  test('facts of another runner change nothing while the lease lasts', async () => {
+  test('is not replaced by another runner’s facts while the lease lasts', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -161,7 +161,7 @@ describe('a runner that died in the middle', () => {
     expect((await runner.events(order.id, fence, numbered([STARTED]))).body.lease).toBe('held')
   })
 
-  test('that was revoked is not asked for: another one is', async () => {
+  test('and was revoked is not suggested as a remedy', async () => {
     const h = await harness()
     await died(h)
     await revokeRunner(h.app, 'closet')
@@ -172,7 +172,7 @@ describe('a runner that died in the middle', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'succeeded' })
   })
 
-  test('answers to commands say so, too', async () => {
+  test('is reported in replies to commands', async () => {
     const h = await harness()
     await died(h)
     await say(h, '/slipway apply')

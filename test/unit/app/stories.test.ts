@@ -16,7 +16,7 @@ const POLICY = (spec: string): string => `apiVersion: slipway.dev/v1alpha1\nkind
 
 const destroyed = (spec: string): string => spec.replace('spec:\n', 'spec:\n  lifecycle: destroy\n')
 
-test('clusters that had the same machines before a pull are no matter of that pull', async () => {
+test('a pull request is not blamed for collisions that predate it', async () => {
   const h = await harness()
   const files = { home: 'clusters/home/cluster.yaml', lab: 'clusters/lab/cluster.yaml' }
   const lab = homeSpec(['v-1'], 'lab')
@@ -32,7 +32,7 @@ test('clusters that had the same machines before a pull are no matter of that pu
   expect(await codes('more', more)).toEqual(['spec.id-taken', 'spec.address-taken'])
 })
 
-describe('a pull that adds a cluster', () => {
+describe('a pull request that adds a cluster', () => {
   test('gets a plan, a check and the bundle as a commit on its branch', async () => {
     const h = await harness()
     const number = await pulled(h)
@@ -44,10 +44,10 @@ describe('a pull that adds a cluster', () => {
     expect(h.forge.text(head, 'clusters/home/gitops/flux-system/gotk-sync.yaml')).toContain('forge.test/ada/homelab')
     expect((await pullOf(h, number))?.reviews['home']?.digest).toMatch(/^[0-9a-f]{64}$/)
     expect(await jobOf(h)).toBeUndefined()
-    // The webhook of our own commit changes nothing.
+    // The webhook for the app's own commit changes nothing.
     await h.hint({ kind: 'pull-changed', number })
     expect(h.forge.writes).toHaveLength(3)
-    // Asked for again, the check is written although it says the same: GitHub waits for it.
+    // A re-requested check is written even if unchanged, because GitHub waits for it.
     await h.hint({ kind: 'check-rerequested', commit: head, number })
     expect(h.forge.writes.slice(3)).toEqual([`check ${head.slice(0, 7)}`])
   })
@@ -62,7 +62,7 @@ describe('a pull that adds a cluster', () => {
     expect(h.forge.deployments).toMatchObject([{ environment: 'slipway/home', commit, state: 'queued' }])
   })
 
-  test('and has mistakes gets all of them on their lines, and no bundle', async () => {
+  test('with errors gets line annotations for all of them, and no bundle', async () => {
     const h = await harness()
     const number = await pulled(h, {
       spec: homeSpec().replace('10.4.0.21/24', '10.4.0.11/24').replace('role: worker', 'rolle: worker'),
@@ -78,7 +78,7 @@ describe('a pull that adds a cluster', () => {
     expect(h.forge.writes.filter((write) => write.startsWith('commit'))).toEqual([])
   })
 
-  test('says that a key of another kind stays until it is rotated', async () => {
+  test('warns that a key of another type stays until it is rotated', async () => {
     const h = await harness()
     const spec = homeSpec().replace('gitops: {', 'gitops: { keyType: rsa-4096,')
     const first = await pulled(h, { spec })
@@ -91,23 +91,23 @@ describe('a pull that adds a cluster', () => {
   })
 
   test.each(['clusters/home/workloads', 'workloads/home'])(
-    'moves the apps folder to %s: no seed takes the place of the manifests that run',
-    async (folder) => {
+    'and moves the apps directory to %s gets no seed in place of the running manifests',
+    async (directory) => {
       const h = await harness()
       await merged(h)
-      const spec = homeSpec().replace('gitops: {', `gitops: { apps: ${folder},`)
-      const warning = `⚠ \`${folder}\` is empty`
+      const spec = homeSpec().replace('gitops: {', `gitops: { apps: ${directory},`)
+      const warning = `⚠ \`${directory}\` is empty`
       const number = await pulled(h, { spec, branch: 'move' })
-      expect(h.forge.text(h.forge.head('move'), 'clusters/home/gitops/components/apps.yaml')).toContain(folder)
-      expect(h.forge.text(h.forge.head('move'), `${folder}/kustomization.yaml`)).toBeUndefined()
+      expect(h.forge.text(h.forge.head('move'), 'clusters/home/gitops/components/apps.yaml')).toContain(directory)
+      expect(h.forge.text(h.forge.head('move'), `${directory}/kustomization.yaml`)).toBeUndefined()
       expect(h.forge.comments.get(`${number}/plan`)).toContain(warning)
-      h.forge.push('move', { [`${folder}/shop.yaml`]: 'a: 1\n' })
+      h.forge.push('move', { [`${directory}/shop.yaml`]: 'a: 1\n' })
       await h.hint({ kind: 'pull-changed', number })
       expect(h.forge.comments.get(`${number}/plan`)).not.toContain(warning)
     },
   )
 
-  test('outside clusters/ plans nothing and is not talked to, but its check is green', async () => {
+  test('outside clusters/ gets no plan and no comment, but a passing check', async () => {
     const h = await harness()
     h.forge.push('docs', { 'README.md': 'x\n', 'clusters/README.md': 'y\n' })
     const number = h.forge.open('docs')
@@ -116,7 +116,7 @@ describe('a pull that adds a cluster', () => {
     expect(h.forge.checks.get(h.forge.head('docs'))).toMatchObject({ state: 'success', title: 'No cluster changes' })
   })
 
-  test('touches two clusters: one comment, a job for each', async () => {
+  test('and touches a second one gets one comment and a job for each', async () => {
     const h = await harness()
     const lab = homeSpec(['v-1'], 'lab').replaceAll('10.4.0.', '10.5.0.').replaceAll('id: 4', 'id: 5')
     h.forge.push('two', { [SPEC]: homeSpec(), 'clusters/lab/cluster.yaml': lab })
@@ -131,7 +131,7 @@ describe('a pull that adds a cluster', () => {
     expect(await jobOf(h, 'lab')).toMatchObject({ state: 'queued' })
   })
 
-  test('that gives a cluster another name is refused, unless it was destroyed', async () => {
+  test('by renaming one is rejected, unless that was destroyed', async () => {
     const h = await harness()
     await merged(h)
     const annotations = async (branch: string) => {
@@ -150,7 +150,7 @@ describe('a pull that adds a cluster', () => {
     expect(await annotations('next')).toEqual([])
   })
 
-  test('with machines of another cluster is refused on its lines', async () => {
+  test('with another cluster’s machines is rejected with line annotations', async () => {
     const h = await harness()
     await merged(h)
     const lab = homeSpec(['v-1'], 'lab').replaceAll('10.4.0.', '10.5.0.')
@@ -169,7 +169,7 @@ describe('a pull that adds a cluster', () => {
     expect(h.forge.checks.get(h.forge.head('lab'))?.annotations ?? []).toEqual([])
   })
 
-  test('with machines of a cluster that is to be destroyed is told what settles it', async () => {
+  test('with machines of a cluster that is being destroyed is told how to proceed', async () => {
     const h = await harness()
     h.forge.push('main', { 'clusters/home/cluster.yaml': destroyed(homeSpec()) })
     h.forge.push('lab', { 'clusters/lab/cluster.yaml': homeSpec(['w-1'], 'lab') })
@@ -178,7 +178,7 @@ describe('a pull that adds a cluster', () => {
     expect(h.forge.comments.get(`${number}/plan`)).toContain('Once "home" is destroyed, delete its folder')
   })
 
-  test('does not get the bundle committed where the policy says no: the check is red until somebody does', async () => {
+  test('fails its check until a user commits the bundle, if the policy forbids bundle commits', async () => {
     const h = await harness()
     h.forge.push('main', { 'slipway.policy.yaml': POLICY('  bundles: { commit: false }\n') })
     await pulled(h)
@@ -187,7 +187,7 @@ describe('a pull that adds a cluster', () => {
     expect(check).toMatchObject({ state: 'failure', title: expect.stringContaining('Outdated bundle: home') })
   })
 
-  test('and breaks the policy gets that on its line', async () => {
+  test('and breaks the policy file gets a line annotation', async () => {
     const h = await harness()
     h.forge.push('rules', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: sometimes }\n') })
     const number = h.forge.open('rules')
@@ -196,7 +196,7 @@ describe('a pull that adds a cluster', () => {
     expect(check).toMatchObject({ state: 'failure', annotations: [{ file: 'slipway.policy.yaml', line: 4 }] })
   })
 
-  test('cannot loosen the policy that it is judged by', async () => {
+  test('cannot loosen the policy that applies to it', async () => {
     const h = await harness()
     h.forge.push('main', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: never }\n') })
     h.forge.push('add-home', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: replace }\n') })
@@ -206,7 +206,7 @@ describe('a pull that adds a cluster', () => {
 })
 
 describe('webhooks', () => {
-  test('that come twice, late or in the wrong order have one effect', async () => {
+  test('that arrive twice, late or out of order have one effect', async () => {
     const h = await harness()
     h.forge.push('add-home', { [SPEC]: homeSpec() })
     const number = h.forge.open('add-home')
@@ -226,7 +226,7 @@ describe('webhooks', () => {
     expect(h.forge.writes.slice(writes)).toEqual([])
   })
 
-  test('processed side by side leave one comment and one commit', async () => {
+  test('processed concurrently leave one comment and one commit', async () => {
     const h = await harness()
     h.forge.push('add-home', { [SPEC]: homeSpec() })
     const number = h.forge.open('add-home')
@@ -237,7 +237,7 @@ describe('webhooks', () => {
     expect((await pullOf(h, number))?.head).toBe(head)
   })
 
-  test('of one merge, processed side by side, make one job and leave no other', async () => {
+  test('of one merge, processed concurrently, create exactly one job', async () => {
     const h = await harness()
     h.forge.push('add-home', { [SPEC]: homeSpec() })
     const number = await pulled(h)
@@ -248,7 +248,7 @@ describe('webhooks', () => {
     expect((await h.app.store.list('job/')).length).toBe(1)
   })
 
-  test('with a wrong signature leave nothing behind', async () => {
+  test('with a wrong signature store nothing', async () => {
     const h = await harness()
     const request = { headers: { 'x-signature': 'wrong' }, body: new TextEncoder().encode('{}') }
     expect(await receiveWebhook(h.app, 'github', request)).toMatchObject({ outcome: 'refused' })
@@ -256,7 +256,7 @@ describe('webhooks', () => {
     expect(await h.store.list('')).toEqual([])
   })
 
-  test('that were lost are made up for by the sweep', async () => {
+  test('that were lost are recovered by the sweep', async () => {
     const h = await harness()
     h.forge.push('add-home', { [SPEC]: homeSpec() })
     const number = h.forge.open('add-home')
@@ -272,7 +272,7 @@ describe('webhooks', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
   })
 
-  test('whose processing meets a forge that is down are processed later', async () => {
+  test('are retried if the forge is down', async () => {
     const h = await harness()
     h.forge.push('add-home', { [SPEC]: homeSpec() })
     const number = h.forge.open('add-home')
@@ -290,8 +290,8 @@ describe('webhooks', () => {
   })
 })
 
-describe('a pull from a fork', () => {
-  test('is planned from its text: no commit, no facts, no question to a runner', async () => {
+describe('a pull request from a fork', () => {
+  test('is planned from its files alone: no commit, no facts, no request to a runner', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -310,13 +310,13 @@ describe('a pull from a fork', () => {
     expect(h.forge.checks.get(h.forge.head('theirs'))?.state).toBe('success')
     h.advance(180_000)
     expect((await runner.poll({ idle: false })).body.factsWanted).toEqual([])
-    // New facts do not change what is said there.
+    // New facts do not change its comment.
     await runner.facts({ ...secretive, takenAt: '2026-11-21T13:00:00.000Z', images: {} })
     await h.drain()
     expect(h.forge.comments.get(`${number}/plan`)).toBe(comment)
   })
 
-  test('waits for a person once merged', async () => {
+  test('needs approval after the merge', async () => {
     const h = await harness()
     await merged(h)
     const number = await merged(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'theirs', fork: true })
@@ -326,7 +326,7 @@ describe('a pull from a fork', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
   })
 
-  test('that brings another bundle than its spec implies is followed by a pull that corrects it', async () => {
+  test('with an outdated bundle is followed by a pull request that updates it', async () => {
     const h = await harness()
     await merged(h)
     h.forge.push('theirs', { 'clusters/home/gitops/extra.yaml': 'a: 1\n' })
@@ -345,7 +345,7 @@ describe('a pull from a fork', () => {
 })
 
 describe('after the merge', () => {
-  test('a plan that became worse than reviewed waits and says what moved', async () => {
+  test('a plan that is riskier than the reviewed one waits and lists the differences', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     const number = await pulled(h)
@@ -361,7 +361,7 @@ describe('after the merge', () => {
         },
       ],
     }
-    // Nobody sees these facts before the merge.
+    // These facts arrive too late to be reviewed.
     await runner.facts(facts)
     h.crash()
     h.forge.merge(number)
@@ -372,7 +372,7 @@ describe('after the merge', () => {
     expect((await runner.poll()).body.job).toBeUndefined()
   })
 
-  test('with nothing left to do says which sizes nobody could compare', async () => {
+  test('an empty plan notes which sizes could not be compared', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     const number = await pulled(h)
@@ -387,7 +387,7 @@ describe('after the merge', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'succeeded', notes })
   })
 
-  test('destroying takes two people and the time to think again', async () => {
+  test('destruction needs two approvals and the cooling-off period', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     h.forge.people.set('grace', 'write')
@@ -409,7 +409,7 @@ describe('after the merge', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'queued' })
   })
 
-  test('what was pushed without a pull waits; what was there before Slipway is left alone', async () => {
+  test('a direct push needs approval, and a cluster that predates Slipway is left alone', async () => {
     const h = await harness()
     h.forge.push('main', { [SPEC]: homeSpec() })
     await sweep(h.app)
@@ -421,7 +421,7 @@ describe('after the merge', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.not-reviewed' }, order: { commit } })
   })
 
-  test('a force push that keeps the file takes its job along, as runners want commits of the branch', async () => {
+  test('a force push that keeps the file moves its job to the new tip', async () => {
     const h = await harness()
     const { forge } = h
     await forge.createBranch(forge.repo, 'before', forge.head('main'))
@@ -432,7 +432,7 @@ describe('after the merge', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { commit, pull: number } })
   })
 
-  test('a newer merge overtakes one that nobody took', async () => {
+  test('a newer merge supersedes an unclaimed job', async () => {
     const h = await harness()
     await merged(h)
     const first = await jobOf(h)
@@ -446,7 +446,7 @@ describe('after the merge', () => {
     expect(old?.value.job).toMatchObject({ state: 'superseded', byJob: second?.order.id })
   })
 
-  test('taking the cluster file away touches nothing and ends what waits', async () => {
+  test('removing the cluster file cancels the waiting job and touches no machine', async () => {
     const h = await harness()
     await merged(h)
     h.forge.push('bye', { [SPEC]: null })
@@ -459,7 +459,7 @@ describe('after the merge', () => {
   })
 })
 
-test('a merge looked at several times at once is one job that knows its pull', async () => {
+test('concurrent syncs of one merge create one job that is linked to its pull request', async () => {
   const h = await harness()
   const number = await pulled(h)
   h.forge.merge(number)
@@ -476,7 +476,7 @@ describe('a command', () => {
     ['a reader', { author: 'eve', level: 'read' as const }],
     ['a stranger', { author: 'mallory' }],
     ['a bot', { author: 'ada', bot: true }],
-  ])('of %s does nothing and gets no answer', async (_, { author, ...rest }) => {
+  ])('from %s does nothing and gets no reply', async (_, { author, ...rest }) => {
     const h = await harness()
     const number = await merged(h, { fork: true })
     expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
@@ -489,7 +489,7 @@ describe('a command', () => {
     expect(h.forge.comments.get(`${number}/run`)).toBe(before)
   })
 
-  test('in a comment that was changed does nothing, and its author is told once, however the app came to know', async () => {
+  test('in an edited comment does nothing, and its author is told once, by webhook or sweep', async () => {
     const h = await harness()
     const number = await merged(h, { fork: true })
     await sweep(h.app, { forges: true })
@@ -502,14 +502,14 @@ describe('a command', () => {
     expect(h.forge.comments.get(`${number}/run`)).toContain('Post the command in a new comment')
     const commentId = h.forge.say(number, 'ada', '/slipway status', { edited: true })
     await h.hint({ kind: 'comment-added', number, commentId })
-    const told = (await pullOf(h, number))?.answer
-    expect(told?.text).toContain('Post the command in a new comment')
+    const reported = (await pullOf(h, number))?.answer
+    expect(reported?.text).toContain('Post the command in a new comment')
     h.advance(60_000)
     await h.hint({ kind: 'comment-added', number, commentId })
-    expect((await pullOf(h, number))?.answer).toEqual(told)
+    expect((await pullOf(h, number))?.answer).toEqual(reported)
   })
 
-  test('counts with the permission of the moment in which it is carried out', async () => {
+  test('uses the author’s permission at the time it runs', async () => {
     const h = await harness()
     const number = await merged(h, { fork: true })
     h.forge.people.set('grace', 'write')
@@ -520,7 +520,7 @@ describe('a command', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
   })
 
-  test('never runs what is not merged', async () => {
+  test('never runs an unmerged change', async () => {
     const h = await harness()
     const number = await pulled(h)
     const commentId = h.forge.say(number, 'ada', '/slipway apply')
@@ -529,7 +529,7 @@ describe('a command', () => {
     expect(h.forge.comments.get(`${number}/run`)).toContain('Merge this pull')
   })
 
-  test('is carried out once, however often it is told of', async () => {
+  test('runs once, however often it is delivered', async () => {
     const h = await harness()
     const number = await merged(h)
     const commentId = h.forge.say(number, 'ada', '/slipway cancel')
@@ -542,7 +542,7 @@ describe('a command', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'queued' })
   })
 
-  test('to plan makes the plan again, with the facts of now', async () => {
+  test('to plan uses the current facts', async () => {
     const h = await harness()
     const number = await pulled(h)
     h.advance(60_000)
@@ -553,7 +553,7 @@ describe('a command', () => {
   })
 })
 
-test('what cannot be planned yet is refused in the comment, by its field and code', async () => {
+test('an unsupported setting is reported in the comment with its field and code', async () => {
   const h = await harness()
   const number = await pulled(h, { spec: homeSpec().replace('kind: flannel', 'kind: calico') })
   const comment = h.forge.comments.get(`${number}/plan`)

@@ -20,7 +20,7 @@ export async function pullOf({ app, forge }: Harness, number: number): Promise<P
   return (await app.store.get<PullRequestDocument>(keys.pull(forge.repo, number)))?.value
 }
 
-/** Opens a pull that adds (or changes) the home cluster, and has it planned. */
+/** Opens a pull request that adds or changes the home cluster, and has it planned. */
 export async function pulled(
   h: Harness,
   options: { readonly spec?: string; readonly branch?: string; readonly fork?: boolean } = {},
@@ -32,7 +32,7 @@ export async function pulled(
   return number
 }
 
-/** The same, merged. */
+/** Opens such a pull request and merges it. */
 export async function merged(h: Harness, options: Parameters<typeof pulled>[1] = {}): Promise<number> {
   const number = await pulled(h, options)
   h.forge.merge(number)

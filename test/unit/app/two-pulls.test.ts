@@ -10,7 +10,7 @@ import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.t
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { jobOf, merged, pulled, SPEC } from './story.ts'
 
-/** The first machine gets a label: a change beside that of the workers, which Git merges with it. */
+/** Labels the first machine: a change that Git merges cleanly with a change to the workers. */
 const labelled = (spec: string): string =>
   spec.replace('name: cp-1, role: control-plane,', 'name: cp-1, role: control-plane, labels: { shelf: top },')
 const MORE = homeSpec(['w-1', 'w-2'])
@@ -22,8 +22,8 @@ async function finish(h: Harness, runner: FakeRunner): Promise<void> {
   await h.drain()
 }
 
-test.each([['its webhook'], ['that of the push']])(
-  'of two pulls that change one file the second runs as well, whether %s comes first',
+test.each([['its webhook'], ['the push webhook']])(
+  'the second of two pull requests for one file also runs when %s comes first',
   async (first) => {
     const h = await harness()
     const runner = await enrolled(h)
@@ -36,14 +36,14 @@ test.each([['its webhook'], ['that of the push']])(
     await finish(h, runner)
 
     const commit = h.forge.merge(worker, BOTH)
-    if (first === 'that of the push') await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
+    if (first === 'the push webhook') await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
     await h.hint({ kind: 'pull-changed', number: worker })
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { commit, pull: worker } })
     expect(h.forge.comments.get(`${worker}/run`)).toContain('### `home`: queued')
   },
 )
 
-test('of two merges that are first looked at together, one has the run and the other says so', async () => {
+test('of two merges that are synced together, one gets the job and the other refers to it', async () => {
   const h = await harness()
   await merged(h)
   const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
@@ -55,13 +55,13 @@ test('of two merges that are first looked at together, one has the run and the o
   expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: label } })
   const held = `### \`home\`: included in the run of #${label}`
   expect(h.forge.comments.get(`${worker}/run`)).toContain(held)
-  // It stays what it was when others follow.
+  // Later merges do not change it.
   await merged(h, { spec: homeSpec(['w-1', 'w-2', 'w-3']), branch: 'later' })
   await sweep(h.app, { forges: true })
   expect(h.forge.comments.get(`${worker}/run`)).toContain(held)
 })
 
-test('a push after a merge is not taken for a part of it', async () => {
+test('a push after a merge is not attributed to it', async () => {
   const h = await harness()
   await merged(h)
   const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
@@ -72,7 +72,7 @@ test('a push after a merge is not taken for a part of it', async () => {
   expect(h.forge.comments.get(`${label}/run`)).toContain('the cluster file changed again on the default branch')
 })
 
-/** What a runner sees once everything that the file asks for is there. */
+/** The facts of a cluster that matches this spec. */
 function factsOf(h: Harness, text: string): Facts {
   const spec = parseClusterSpec(text, SPEC, { repository: h.forge.info.git }).spec!
   const nothing = emptyFacts('home')
@@ -80,8 +80,8 @@ function factsOf(h: Harness, text: string): Facts {
   return plan!.steps.reduce((facts, { step }) => factsAfter(step, facts), nothing)
 }
 
-describe('an open pull whose file has changed on the default branch', () => {
-  test('is planned as merging it would leave the file, and takes nothing newer back', async () => {
+describe('an open pull request whose file has changed on the default branch', () => {
+  test('is planned from the merge result and reverts nothing', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -104,7 +104,7 @@ describe('an open pull whose file has changed on the default branch', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: label } })
   })
 
-  test('in the same lines gets no plan, but is told to settle them', async () => {
+  test('on the same lines gets a conflict error and no plan', async () => {
     const h = await harness()
     await merged(h)
     const six = await pulled(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 6'), branch: 'six' })
@@ -117,7 +117,7 @@ describe('an open pull whose file has changed on the default branch', () => {
     })
   })
 
-  test('has mistakes that only both changes together make', async () => {
+  test('reports errors that only the two changes together cause', async () => {
     const h = await harness()
     await merged(h, { spec: homeSpec(['w-1', 'w-2', 'w-3']) })
     const base = homeSpec(['w-1', 'w-2', 'w-3'])
@@ -129,7 +129,7 @@ describe('an open pull whose file has changed on the default branch', () => {
   })
 })
 
-test('a word for one pull is none for the plan of another that was merged meanwhile', async () => {
+test('an approval on one pull request does not cover the plan of a later merge', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const three = homeSpec(['w-1', 'w-2', 'w-3'])
@@ -155,7 +155,7 @@ test('a word for one pull is none for the plan of another that was merged meanwh
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.cooling-off' } })
 })
 
-test('another pull is named as its forge links it: on GitLab #1 would be an issue', async () => {
+test('refers to a merge request with ! on GitLab, where #1 would be an issue', async () => {
   const h = await harness({ forge: fakeForge('gitlab') })
   const runner = await enrolled(h)
   h.forge.people.set('alice', 'write')
@@ -169,7 +169,7 @@ test('another pull is named as its forge links it: on GitLab #1 would be an issu
   expect(h.forge.comments.get(`${one}/run`)).toContain(`the plan belongs to !${two}, so nothing was started`)
 })
 
-test('of two clusters that would have the same machines the one that is merged second waits until that is settled', async () => {
+test('of two colliding clusters, the one merged second waits until the collision is resolved', async () => {
   const h = await harness()
   await merged(h)
   const named = (name: string): string =>

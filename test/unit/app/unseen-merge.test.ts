@@ -8,7 +8,7 @@ import { jobOf, pulled, pullOf, SPEC } from './story.ts'
 
 const SECOND_MS = 1_000
 
-/** Says something, and has it carried out some seconds later, as it is when a webhook takes its way. */
+/** Posts a comment and processes it a few seconds later, as with a real webhook. */
 async function say(h: Harness, number: number, text: string): Promise<string | undefined> {
   const commentId = h.forge.say(number, 'ada', text, { at: await h.store.now() })
   await h.deliver({ kind: 'comment-added', number, commentId })
@@ -23,7 +23,7 @@ async function look(h: Harness): Promise<void> {
   await h.drain()
 }
 
-/** A pull that is opened and merged before anybody looks. */
+/** A pull request that is opened and merged before the app sees it. */
 async function mergedUnseen(h: Harness, files: Readonly<Record<string, string>> = { [SPEC]: homeSpec() }) {
   h.forge.push('quick', files)
   const number = h.forge.open('quick')
@@ -31,15 +31,15 @@ async function mergedUnseen(h: Harness, files: Readonly<Record<string, string>> 
   return number
 }
 
-const WAITS = 'this plan was not reviewed'
+const NOT_REVIEWED = 'this plan was not reviewed'
 
-describe('a pull that was merged before the app looked at it', () => {
-  test.each([['its webhook'], ['that of the push']])('says why it waits when %s comes first', async (first) => {
+describe('a pull request that was merged before the app planned it', () => {
+  test.each([['its webhook'], ['the push webhook']])('says why it waits when %s comes first', async (first) => {
     const h = await harness()
     await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
     const number = await mergedUnseen(h)
     const push = { kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') } as const
-    if (first === 'that of the push') await h.hint(push)
+    if (first === 'the push webhook') await h.hint(push)
     await h.hint({ kind: 'pull-changed', number })
     await h.hint(push)
     expect(await jobOf(h)).toMatchObject({
@@ -48,22 +48,22 @@ describe('a pull that was merged before the app looked at it', () => {
       why: { code: 'plan.not-reviewed' },
     })
     const comment = h.forge.comments.get(`${number}/run`)
-    expect(comment).toContain(WAITS)
+    expect(comment).toContain(NOT_REVIEWED)
     expect(comment).toContain('/slipway apply')
     expect(await say(h, number, '/slipway status')).toContain('`home`: is waiting')
     await say(h, number, '/slipway apply')
     expect(await jobOf(h)).toMatchObject({ state: 'queued' })
   })
 
-  test('is found by a later look when no webhook told of it', async () => {
+  test('is found by the sweep if no webhook arrives', async () => {
     const h = await harness()
     await look(h)
     const number = await mergedUnseen(h)
     await look(h)
-    expect(h.forge.comments.get(`${number}/run`)).toContain(WAITS)
+    expect(h.forge.comments.get(`${number}/run`)).toContain(NOT_REVIEWED)
   })
 
-  test('since its last commit has the clusters of that one', async () => {
+  test('at its last commit has that commit’s clusters', async () => {
     const h = await harness()
     await look(h)
     h.forge.push('quick', { 'README.md': 'hello\n' })
@@ -72,12 +72,12 @@ describe('a pull that was merged before the app looked at it', () => {
     h.forge.push('quick', { [SPEC]: homeSpec() })
     h.forge.merge(number)
     await look(h)
-    expect(h.forge.comments.get(`${number}/run`)).toContain(WAITS)
+    expect(h.forge.comments.get(`${number}/run`)).toContain(NOT_REVIEWED)
     await say(h, number, '/slipway apply')
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
   })
 
-  test('after somebody had closed it is found by a later look', async () => {
+  test('after being closed and reopened is found by the sweep', async () => {
     const h = await harness()
     await look(h)
     const number = await pulled(h)
@@ -90,7 +90,7 @@ describe('a pull that was merged before the app looked at it', () => {
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
   })
 
-  test('while it was planned has its clusters all the same', async () => {
+  test('during planning still has its clusters', async () => {
     const h = await harness()
     await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
     h.forge.push('quick', { [SPEC]: homeSpec() })
@@ -103,10 +103,10 @@ describe('a pull that was merged before the app looked at it', () => {
     }
     await h.hint({ kind: 'pull-changed', number })
     await h.hint({ kind: 'pull-changed', number })
-    expect(h.forge.comments.get(`${number}/run`)).toContain(WAITS)
+    expect(h.forge.comments.get(`${number}/run`)).toContain(NOT_REVIEWED)
   })
 
-  test('and touches no cluster has nothing said about it, and its commands are answered', async () => {
+  test('and touches no cluster gets no comment, but replies to commands', async () => {
     const h = await harness()
     const home = await pulled(h)
     h.forge.merge(home)
@@ -120,7 +120,7 @@ describe('a pull that was merged before the app looked at it', () => {
     )
   })
 
-  test('and before the app was there is run by one word, and answered', async () => {
+  test('and before the app was installed is run by one command, with a reply', async () => {
     const h = await harness()
     const number = await mergedUnseen(h)
     await look(h)
@@ -130,7 +130,7 @@ describe('a pull that was merged before the app looked at it', () => {
   })
 })
 
-test('a word for its plan is none for another one that came meanwhile', async () => {
+test('does not apply an approval to a plan that changed in the meantime', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const number = await mergedUnseen(h)
@@ -149,7 +149,7 @@ test('a word for its plan is none for another one that came meanwhile', async ()
   expect(await jobOf(h)).toMatchObject({ state: 'waiting' })
 })
 
-test('a command on a pull to another branch does nothing', async () => {
+test('a command on a pull request to another branch does nothing', async () => {
   const h = await harness()
   const home = await pulled(h)
   h.forge.merge(home)

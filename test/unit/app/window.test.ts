@@ -7,11 +7,11 @@ import { harness, homeSpec } from './harness.ts'
 import { jobOf, merged, pulled } from './story.ts'
 
 const HOUR_MS = 3_600_000
-/** It is Saturday, 12:00. */
+/** The clock is at Saturday, 12:00. */
 const OPEN = "{ days: [sat], from: '11:00', to: '13:00' }"
 const ON_FRIDAY = "{ days: [fri], from: '22:00', to: '02:00' }"
 
-/** A cluster that runs, and a merge that restarts its machines. */
+/** A running cluster, and a merge that restarts its machines. */
 async function restarting(window: string) {
   const h = await harness()
   const runner = await enrolled(h)
@@ -39,7 +39,7 @@ async function restarting(window: string) {
   }
 }
 
-test('a merge in the window begins at once; what nobody took by its end waits for the next one', async () => {
+test('a merge in the window is queued at once; if unclaimed, it waits for the next window', async () => {
   const { h, runner, comment, after } = await restarting(OPEN)
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
   h.advance(HOUR_MS)
@@ -48,7 +48,7 @@ test('a merge in the window begins at once; what nobody took by its end waits fo
   expect(comment('run')).toContain('opens at 2026-11-28 11:00 UTC')
 })
 
-test('what has begun goes on past the end, with another runner too', async () => {
+test('a started job continues past the end of the window, even on another runner', async () => {
   const { h, runner, facts } = await restarting(OPEN)
   expect((await runner.take()).order.cluster).toBe('home')
   const attic = await enrolled(h, 'attic')
@@ -58,7 +58,7 @@ test('what has begun goes on past the end, with another runner too', async () =>
   expect((await attic.take()).order.cluster).toBe('home')
 })
 
-test('a merge before it says so in the plan and begins by itself, and then a runner has its whole time', async () => {
+test('a merge before the window says so in the plan, starts automatically and gets the full expiry time', async () => {
   const { h, runner, comment, after } = await restarting(ON_FRIDAY)
   expect(comment('plan')).toContain(
     'so it starts in the maintenance window (from 22:00 to 02:00 UTC on fri). Comment `/slipway apply` to start it sooner',
@@ -72,7 +72,7 @@ test('a merge before it says so in the plan and begins by itself, and then a run
   expect((await runner.take()).order.cluster).toBe('home')
 })
 
-test('who asks for it need not wait', async () => {
+test('an explicit apply does not wait for the window', async () => {
   const { h, number } = await restarting(ON_FRIDAY)
   const commentId = h.forge.say(number, 'ada', '/slipway apply')
   await h.hint({ kind: 'comment-added', number, commentId })

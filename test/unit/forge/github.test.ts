@@ -33,7 +33,7 @@ async function githubWithPull(sim: SimGithub) {
   return { forge, repo: repo!, number, passed, secret: credentials.webhookSecret, apiUrl: credentials.apiUrl, token }
 }
 
-test('a check is written once, and again when somebody asks for it although it says the same', async () => {
+test('writes a check once, and again on a re-run even if unchanged', async () => {
   await using sim = await simGithub({ seed: 1 })
   const { forge, repo, number, passed, apiUrl, token } = await githubWithPull(sim)
   const written = async () => {
@@ -48,7 +48,7 @@ test('a check is written once, and again when somebody asks for it although it s
   expect(await written()).toBe(2)
 })
 
-test('GitHub tells of a merge queue by an event of its own and by a push, and both mean the same', async () => {
+test('maps a merge_group event and a push to the queue’s branch to the same event', async () => {
   await using sim = await simGithub({ seed: 1 })
   await using hook = await webhookReceiver()
   const { forge, repo, number, secret } = await githubWithPull(sim)
@@ -69,7 +69,7 @@ test('GitHub tells of a merge queue by an event of its own and by a push, and bo
   expect(await forge.mergeQueue?.(repo, 'mai')).toEqual([])
 })
 
-test('a webhook counts only with the signature of its very bytes', async () => {
+test('accepts a webhook only with the signature of its exact bytes', async () => {
   await using sim = await simGithub({ seed: 1 })
   const { forge, secret } = await githubWithPull(sim)
   const received = async (body: Buffer, signed: Buffer | string) => {
@@ -88,34 +88,31 @@ test('a webhook counts only with the signature of its very bytes', async () => {
 test.each([
   ['the same', 'w', 60],
   ['other', 'v', 2],
-])(
-  'a check that broke off between its annotations has each once when it is written with %s ones',
-  async (_, word, count) => {
-    await using sim = await simGithub({ seed: 1 })
-    const { forge, repo, number, passed } = await githubWithPull(sim)
-    const failed = (what: string, length: number) => ({
-      ...passed,
-      state: 'failure' as const,
-      annotations: Array.from({ length }, (_, i) => ({
-        file: 'a',
-        line: i + 1,
-        column: 1,
-        code: 'x',
-        what,
-        where: 'a',
-        retry: 'never' as const,
-      })),
-    })
-    await forge.upsertCheck(repo, number, { ...passed, state: 'pending' })
-    await sim.setFaults({ serverError: { calls: [2], match: 'PATCH' } })
-    await expect(forge.upsertCheck(repo, number, failed('w', 60))).rejects.toThrow('updating a check')
-    await forge.upsertCheck(repo, number, failed(word, count))
-    const shown = await sim.annotations(FULL, passed.commit)
-    expect(shown.map(({ line, message }) => `${message}${line}`)).toEqual(
-      Array.from({ length: count }, (_, i) => `${word}${i + 1}`),
-    )
-  },
-)
+])('an interrupted check has no duplicate annotations when it is rewritten with %s ones', async (_, word, count) => {
+  await using sim = await simGithub({ seed: 1 })
+  const { forge, repo, number, passed } = await githubWithPull(sim)
+  const failed = (what: string, length: number) => ({
+    ...passed,
+    state: 'failure' as const,
+    annotations: Array.from({ length }, (_, i) => ({
+      file: 'a',
+      line: i + 1,
+      column: 1,
+      code: 'x',
+      what,
+      where: 'a',
+      retry: 'never' as const,
+    })),
+  })
+  await forge.upsertCheck(repo, number, { ...passed, state: 'pending' })
+  await sim.setFaults({ serverError: { calls: [2], match: 'PATCH' } })
+  await expect(forge.upsertCheck(repo, number, failed('w', 60))).rejects.toThrow('updating a check')
+  await forge.upsertCheck(repo, number, failed(word, count))
+  const shown = await sim.annotations(FULL, passed.commit)
+  expect(shown.map(({ line, message }) => `${message}${line}`)).toEqual(
+    Array.from({ length: count }, (_, i) => `${word}${i + 1}`),
+  )
+})
 
 const repository = { id: 7 }
 const comment = { repository, issue: { number: 3, pull_request: {} }, comment: { id: 9 } }

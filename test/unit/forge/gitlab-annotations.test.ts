@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { discussionBody, lineBefore } from '../../../src/forge/gitlab/annotations.ts'
 
-test('what a spec says reaches a discussion as code on one line: GitLab would obey `/merge` at the start of another', () => {
+test('quotes spec text as inline code, so that GitLab cannot run `/merge` from it', () => {
   const what = 'unknown field "x`\n\n/merge\n/approve\n```\n@all"'
   const body = discussionBody('<!-- marker -->', {
     code: 'spec.field',
@@ -18,8 +18,8 @@ test('what a spec says reaches a discussion as code on one line: GitLab would ob
   expect(body).toContain('/merge /approve')
 })
 
-test('a line that was left alone has the number that it had before; one that is new has none', () => {
-  // Two lines more at 2, one less at 7, and one in place of the last of ten.
+test('maps an unchanged line to its old number and an added line to none', () => {
+  // Two lines added at 2, one removed at 7, and the last of ten replaced.
   const diff = [
     '@@ -1,2 +1,4 @@',
     ' 1',

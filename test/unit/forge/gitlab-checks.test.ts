@@ -9,7 +9,7 @@ let sim: SimForge
 let forge: Forge
 
 beforeAll(async () => {
-  // Half a second until a pipeline is made: later than the first look for it, sooner than the second.
+  // The pipeline is created after half a second: between the first and the second lookup.
   sim = await simGitlab({ seed: 1, clock: scaledClock(4) })
   const credentials = await sim.credentials()
   if (credentials.kind !== 'gitlab') throw new Error('not GitLab')
@@ -36,7 +36,7 @@ const checkOf = (commit: string, state: Check['state'] = 'failure'): Check => ({
   annotations: [],
 })
 
-/** The pipeline that GitLab looks at where pipelines must succeed. */
+/** The pipeline that GitLab's "Pipelines must succeed" setting checks. */
 async function headPipeline(repo: RepoInfo, number: number): Promise<{ source: string; status: string } | null> {
   const credentials = await sim.credentials()
   if (credentials.kind !== 'gitlab') throw new Error('not GitLab')
@@ -56,7 +56,7 @@ test('a check counts for its merge request although another branch has the same 
   expect(await headPipeline(repo, number)).toMatchObject({ source: 'external', status: 'failed' })
 })
 
-test('a check joins the pipeline that CI makes a moment later, and stays there', async () => {
+test('a check joins the pipeline that CI creates a moment later, and stays there', async () => {
   const repo = await repository('home/two', { '.gitlab-ci.yml': 'test: { script: [true] }\n' })
   const { number, headSha } = await sim.openPull('home/two', {
     branch: 'cluster',
@@ -71,7 +71,7 @@ test('a check joins the pipeline that CI makes a moment later, and stays there',
   expect((await sim.checks('home/two', headSha)).length).toBe(1)
 })
 
-test('a problem is told on its line, also where the merge request left that line alone', async () => {
+test('reports a problem on its line even if the merge request does not change that line', async () => {
   const lines = Array.from({ length: 30 }, (_, at) => `line: ${at + 1}`)
   const repo = await repository('home/three', { [SPEC]: `${lines.join('\n')}\n`, 'other.yaml': 'a: 1\n' })
   const { number, headSha } = await sim.openPull('home/three', {

@@ -20,7 +20,7 @@ describe('webhooks', () => {
     headers: { 'x-signature': signature },
     body,
   })
-  test('are answered at once and processed afterwards', async () => {
+  test('are acknowledged at once and processed afterwards', async () => {
     const h = await harness()
     const handler = buildHandler(h.app)
     h.forge.push('add-home', { [SPEC]: homeSpec() })
@@ -39,7 +39,7 @@ describe('webhooks', () => {
     expect(h.forge.comments.size).toBe(1)
   })
 
-  test('that mean nothing to us are accepted, those of strangers and of other forges are not', async () => {
+  test('are accepted if irrelevant, and rejected if unsigned or from an unconfigured forge', async () => {
     const h = await harness()
     const handler = buildHandler(h.app)
     const status = async (path: string, init: RequestInit) => (await handler.request(path, init)).status
@@ -55,7 +55,7 @@ describe('webhooks', () => {
   })
 })
 
-test('health is the health of the store', async () => {
+test('the health check reflects the store', async () => {
   const h = await harness()
   expect((await buildHandler(h.app).request('/healthz')).status).toBe(200)
   const broken = { ...h.app, store: { ...h.store, now: () => Promise.reject(new Error('disk full')) } }
@@ -64,7 +64,7 @@ test('health is the health of the store', async () => {
 })
 
 describe('the page of a run', () => {
-  test('escapes what machines and people said, and is found only by its id', async () => {
+  test('escapes text from machines and users, and is found only by its ID', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -92,7 +92,7 @@ describe('the page of a run', () => {
     expect((await runner.handler.request('/runs/..%2Fcluster')).status).toBe(404)
   })
 
-  test('shows each step with how it went, and what to type as such', async () => {
+  test('shows each step with its status, and commands as code', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -119,7 +119,7 @@ describe('the page of a run', () => {
     expect(html).not.toContain('http-equiv')
   })
 
-  test('keeps output within its bounds, its first and last words in any case, and says what was left out', async () => {
+  test('limits the output, keeps its start and end, and says how much was omitted', async () => {
     const h = await harness()
     const runner = await enrolled(h)
     await merged(h)
@@ -136,7 +136,7 @@ describe('the page of a run', () => {
   })
 })
 
-test('secrets that machines print by mistake are neither stored, shown nor logged', async () => {
+test('secrets that machines print by mistake are not stored, shown or logged', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   await merged(h)
@@ -173,7 +173,7 @@ test('secrets that machines print by mistake are neither stored, shown nor logge
   expect(await h.store.get(keys.facts(h.forge.repo, 'home'))).toBeDefined()
 })
 
-test('an error of ours says nothing of its inside', async () => {
+test('an internal error reveals no details', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const broken = { ...h.app, store: { ...h.store, list: () => Promise.reject(new Error('SELECT * FROM documents')) } }
@@ -183,7 +183,7 @@ test('an error of ours says nothing of its inside', async () => {
   expect(runner.name).toBe('closet')
 })
 
-test('the address of the app says that it runs, and nothing of what it knows', async () => {
+test('the front page says that the app runs and reveals nothing else', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   await merged(h)

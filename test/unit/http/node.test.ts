@@ -42,7 +42,7 @@ function problemOf(environment: Record<string, string>): string {
 }
 
 describe('settings', () => {
-  test('that are missing or wrong are told together, without their values', () => {
+  test('that are missing or invalid are reported together, without their values', () => {
     const what = problemOf({
       SLIPWAY_GITHUB_APP_ID: 'seven',
       SLIPWAY_GITHUB_WEBHOOK_SECRET: 'short-secret',
@@ -66,7 +66,7 @@ describe('settings', () => {
     expect(what).not.toContain('seven')
   })
 
-  test('take the private key that GitHub gives, and no other text', async () => {
+  test('accept only an RSA private key for GitHub', async () => {
     const github = {
       SLIPWAY_GITHUB_APP_ID: '7',
       SLIPWAY_GITHUB_WEBHOOK_SECRET: 'x'.repeat(20),
@@ -83,7 +83,7 @@ describe('settings', () => {
     expect(problemOf(given(await newSigningKey()))).toContain('SLIPWAY_GITHUB_PRIVATE_KEY: is not an RSA private key')
   })
 
-  test('need a forge, and nothing secret has a default', () => {
+  test('require a forge, and no secret has a default', () => {
     const what = problemOf({ ...BASE, SLIPWAY_SIGNING_KEY: 'x' })
     expect(what).toContain('configure GitHub or GitLab')
     expect(problemOf({ ...BASE, SLIPWAY_SIGNING_KEY: 'x', SLIPWAY_GITLAB_URL: 'https://gitlab.test' })).toContain(
@@ -95,7 +95,7 @@ describe('settings', () => {
     expect(readConfig(there).gitlab?.knownHosts).toBeUndefined()
   })
 
-  test('may come from files, once each', () => {
+  test('may come from a file or a variable, but not both', () => {
     const file = join(folder, 'token')
     writeFileSync(file, 'glpat-from-a-file\n')
     const { SLIPWAY_GITLAB_TOKEN: _, ...gitlab } = GITLAB
@@ -109,7 +109,7 @@ describe('settings', () => {
     expect(problemOf({ ...BASE, ...GITLAB, SLIPWAY_GITLAB_TOKEN_FILE: file })).toContain('are both set: unset one')
   })
 
-  test('take two webhook secrets while one replaces the other', () => {
+  test('accept two webhook secrets during a rotation', () => {
     const config = readConfig({
       ...BASE,
       ...GITLAB,
@@ -120,7 +120,7 @@ describe('settings', () => {
   })
 })
 
-test('a signing key that is none stops the start', async () => {
+test('an invalid signing key prevents startup', async () => {
   const config = readConfig({ ...BASE, ...GITLAB, SLIPWAY_SIGNING_KEY: 'bm90IGEga2V5' })
   await expect(
     serve(
@@ -130,7 +130,7 @@ test('a signing key that is none stops the start', async () => {
   ).rejects.toThrow('signing-key')
 })
 
-test('the app serves on a real port, survives a forge that is away, and stops', async () => {
+test('the app serves on a real port, survives an unreachable forge, and stops', async () => {
   const lines: string[] = []
   const config = readConfig({ ...BASE, ...GITLAB, SLIPWAY_SIGNING_KEY: await newSigningKey() })
   const serving = await serve(
@@ -162,7 +162,7 @@ test('the app serves on a real port, survives a forge that is away, and stops', 
   expect(lines.join('')).not.toContain('glpat-')
 })
 
-test('a renewed certificate is served without a new start, once both of its files are whole', async () => {
+test('serves a renewed certificate without a restart, once both files are complete', async () => {
   const [old, next] = [await createCa('old.test', Date.now()), await createCa('new.test', Date.now())]
   const files = { certificate: join(folder, 'tls.pem'), key: join(folder, 'tls.key') }
   const server = createServer({ cert: old.pem, key: old.keyPem }).listen(0, '127.0.0.1')
@@ -195,7 +195,7 @@ test('a renewed certificate is served without a new start, once both of its file
   expect(lines.join('')).not.toContain('PRIVATE KEY')
 })
 
-test('the log keeps secrets out, wherever in a line they are', () => {
+test('the log redacts secrets anywhere in a line', () => {
   const lines: string[] = []
   const log = jsonLog((line) => lines.push(line), ['a very special secret'])
   log.error('calling with a very special secret', {
@@ -206,7 +206,7 @@ test('the log keeps secrets out, wherever in a line they are', () => {
   expect(JSON.parse(lines[0]!)).toMatchObject({ level: 'error', message: 'calling with [secret]' })
 })
 
-test('a line of the log is one JSON object, however much there is to say', () => {
+test('a log line is one JSON object, however long its fields are', () => {
   const lines: string[] = []
   const log = jsonLog((line) => lines.push(line))
   log.warn('x'.repeat(20_000), { what: 'y'.repeat(20_000), at: 'z' })
