@@ -17,7 +17,7 @@ import type { Random } from '../ports/random.ts'
 import { signerFrom } from '../secrets/signing.ts'
 import { sqliteStore } from '../store/sqlite.ts'
 import type { AppConfig } from './config.ts'
-import { certificateReloader } from './renewed-certificate.ts'
+import { certificateReloader } from './certificate-reloader.ts'
 
 /** Interval between sweeps. The forges are polled far less often; see `app/events/sweep.ts`. */
 const SWEEP_MS = 15_000

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ForgeReader, RepoInfo } from '../../src/ports/forge.ts'
-import { FILES, FULL, READABLE } from './forge-places.ts'
+import { FILES, FULL, READABLE } from './forge-fixtures.ts'
 
 /** The `ForgeReader` contract, which working copies also fulfil. */
 describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {

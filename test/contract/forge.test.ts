@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimForge } from '../../sim/forge.ts'
 import type { Check, Forge, RepoInfo } from '../../src/ports/forge.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
-import { FILES, FULL, github, gitlab } from './forge-places.ts'
+import { FILES, FULL, github, gitlab } from './forge-fixtures.ts'
 
 /** The contract for pull requests, publishing, permissions and keys. Reading is in `forge-reading.test.ts`. */
 describe.each([github, gitlab])('forge: $name', (place) => {

@@ -9,7 +9,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, SPEC } from './story.ts'
+import { jobOf, merged, SPEC } from './scenario.ts'
 
 const SYNC = 'clusters/home/gitops/flux-system/gotk-sync.yaml'
 const REFUSED = new Problem({ code: 'forge.refused', what: 'HTTP 422, rule violations found', retry: 'never' })

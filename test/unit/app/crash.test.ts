@@ -4,7 +4,7 @@ import type { Store } from '../../../src/ports/store.ts'
 import { memoryStore } from '../../support/memory-store.ts'
 import { enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, pullOf, SPEC } from './story.ts'
+import { jobOf, pullOf, SPEC } from './scenario.ts'
 
 class Crash extends Error {
   override readonly name = 'Crash'

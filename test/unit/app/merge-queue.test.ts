@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { merged, pulled, SPEC } from './story.ts'
+import { merged, pulled, SPEC } from './scenario.ts'
 
 /** A merge queue commit: `main` plus the queued pull requests. */
 const queued = (h: Harness, spec: string, branch = 'main'): string =>

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { enrolled } from './fake-runner.ts'
 import { type Harness, harness } from './harness.ts'
-import { jobOf, merged, pullOf } from './story.ts'
+import { jobOf, merged, pullOf } from './scenario.ts'
 
 const MINUTE_MS = 60_000
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled } from './story.ts'
+import { jobOf, merged, pulled } from './scenario.ts'
 
 const POLICY = 'slipway.policy.yaml'
 const policy = (spec: string): string => `apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n${spec}\n`

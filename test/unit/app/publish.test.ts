@@ -7,7 +7,7 @@ import type { CommandReply } from '../../../src/core/report/run.ts'
 import type { RunEvent } from '../../../src/core/model/run-event.ts'
 import { type FakeRunner, enrolled, numbered } from './fake-runner.ts'
 import { type Harness, harness } from './harness.ts'
-import { merged } from './story.ts'
+import { merged } from './scenario.ts'
 
 const edits = (h: Harness): number => h.forge.writes.filter((write) => write === 'comment 1/run').length
 

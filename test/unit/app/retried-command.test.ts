@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness } from './harness.ts'
-import { jobOf, merged, pullOf } from './story.ts'
+import { jobOf, merged, pullOf } from './scenario.ts'
 
 /** Longer than the longest backoff of a delivery. */
 const NEXT_TRY_MS = 1_800_001

@@ -12,7 +12,7 @@ import { newAgeKey } from '../../../src/secrets/age.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { emptyFacts, enrolled, type FakeRunner } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { merged, SPEC } from './story.ts'
+import { merged, SPEC } from './scenario.ts'
 
 const ADA = { kind: 'person', login: 'ada' } as const
 const LEAKED = { kind: 'compromise', login: 'ada' } as const

@@ -10,7 +10,7 @@ import { newSigningKey, signerFrom } from '../../../src/secrets/signing.ts'
 import { newSshKey, sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import { emptyFacts, enrolled, type FakeRunner, GIT_KEY, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, SPEC } from './story.ts'
+import { jobOf, merged, SPEC } from './scenario.ts'
 
 const STARTED = { kind: 'started', runner: 'closet', steps: 2 } as const
 const DONE = { kind: 'finished', outcome: 'succeeded', notes: ['3 nodes are ready'] } as const

@@ -5,7 +5,7 @@ import { encryptFile, formatOf, type Selection } from '../../../src/secrets/sops
 import type { Check } from '../../../src/ports/forge.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { SPEC } from './story.ts'
+import { SPEC } from './scenario.ts'
 
 const CANARY = 'canary-0a1b2c'
 const SECRET = `kind: Secret\nstringData:\n  password: ${CANARY}\n  user: app\n`

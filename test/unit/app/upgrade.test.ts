@@ -8,7 +8,7 @@ import { LEASE_MS } from '../../../src/core/model/job.ts'
 import { PLANNER } from '../../../src/core/model/plan.ts'
 import { enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pullOf } from './story.ts'
+import { jobOf, merged, pullOf } from './scenario.ts'
 
 const OLD_DIGEST = '1'.repeat(64)
 

@@ -7,7 +7,7 @@ import { checkGithubApp } from '../../../src/forge/github/app-check.ts'
 import { githubForge } from '../../../src/forge/github/index.ts'
 import type { Finding } from '../../../src/core/model/finding.ts'
 import { slipway, temporaryRepository } from '../cli/console.ts'
-import { FILES, FULL } from '../../contract/forge-places.ts'
+import { FILES, FULL } from '../../contract/forge-fixtures.ts'
 import { webhookReceiver } from '../sim/webhook-receiver.ts'
 
 const OWNER = FULL.split('/')[0]!

@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
 import type { ForgeEvent } from '../../../src/ports/forge.ts'
-import { FILES, FULL } from '../../contract/forge-places.ts'
+import { FILES, FULL } from '../../contract/forge-fixtures.ts'
 import { simGithub, type SimGithub } from '../../../sim/github/server.ts'
 import { githubForge } from '../../../src/forge/github/index.ts'
 import { webhookReceiver } from '../sim/webhook-receiver.ts'

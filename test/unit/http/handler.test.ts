@@ -4,7 +4,7 @@ import { buildHandler } from '../../../src/http/handler.ts'
 import { WEBHOOK_SECRET } from '../app/fake-forge.ts'
 import { emptyFacts, enrolled, numbered } from '../app/fake-runner.ts'
 import { harness, homeSpec } from '../app/harness.ts'
-import { jobOf, merged, SPEC } from '../app/story.ts'
+import { jobOf, merged, SPEC } from '../app/scenario.ts'
 
 const CANARIES = [
   'ghs_canarycanarycanarycanarycanarycanary',

@@ -11,7 +11,7 @@ import { createCa } from '../../../sim/kube/pki.ts'
 import { readConfig, secretsOf } from '../../../src/entry/config.ts'
 import { jsonLog } from '../../../src/entry/log.ts'
 import { serve } from '../../../src/entry/node.ts'
-import { certificateReloader } from '../../../src/entry/renewed-certificate.ts'
+import { certificateReloader } from '../../../src/entry/certificate-reloader.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { newSigningKey } from '../../../src/secrets/signing.ts'
 

@@ -6,7 +6,7 @@ import { createToken } from '../../../src/app/runner-api/enroll-runner.ts'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { emptyFacts, enrolled, GIT_KEY, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled, SPEC } from './story.ts'
+import { jobOf, merged, pulled, SPEC } from './scenario.ts'
 
 const STARTED = { kind: 'started', runner: 'closet', steps: 2 } as const
 const DONE = { kind: 'finished', outcome: 'succeeded', notes: [] } as const

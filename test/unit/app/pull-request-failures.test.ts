@@ -3,7 +3,7 @@ import { keys } from '../../../src/app/state/documents.ts'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, pulled, pullOf, SPEC } from './story.ts'
+import { jobOf, pulled, pullOf, SPEC } from './scenario.ts'
 
 const TOO_LARGE = `# ${'x'.repeat(1024 * 1024)}\n`
 const BROKEN = new Problem({ code: 'forge.unavailable', what: 'no answer', retry: 'later' })

@@ -4,7 +4,7 @@ import { sweep } from '../../../src/app/events/sweep.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled } from './story.ts'
+import { jobOf, merged, pulled } from './scenario.ts'
 
 const HOUR_MS = 3_600_000
 /** The clock is at Saturday, 12:00. */

@@ -10,7 +10,7 @@ import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled, numbered } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled, pullOf, SPEC } from './story.ts'
+import { jobOf, merged, pulled, pullOf, SPEC } from './scenario.ts'
 
 const POLICY = (spec: string): string => `apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n${spec}`
 

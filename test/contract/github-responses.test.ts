@@ -4,7 +4,7 @@ import { webServer, type WebServer } from '../../sim/git/web-server.ts'
 import { simGithub, type SimGithub } from '../../sim/github/server.ts'
 import { githubForge } from '../../src/forge/github/index.ts'
 import type { Check, Forge, RepoInfo } from '../../src/ports/forge.ts'
-import { FILES, FULL } from './forge-places.ts'
+import { FILES, FULL } from './forge-fixtures.ts'
 
 /** Responses that a proxy in front of the simulator overrides, by path fragment. */
 const answers = new Map<string, () => Response>()

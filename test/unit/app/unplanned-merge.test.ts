@@ -4,7 +4,7 @@ import { sweep } from '../../../src/app/events/sweep.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, pulled, pullOf, SPEC } from './story.ts'
+import { jobOf, pulled, pullOf, SPEC } from './scenario.ts'
 
 const SECOND_MS = 1_000
 

@@ -7,7 +7,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { pulled, SPEC } from './story.ts'
+import { pulled, SPEC } from './scenario.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
 

@@ -16,7 +16,7 @@ import { newSshKey, sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { fakeForge } from './fake-forge.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { merged, SPEC } from './story.ts'
+import { merged, SPEC } from './scenario.ts'
 
 const DAY_MS = 24 * 3_600_000
 const PASSWORD_FILE = 'clusters/home/apps/valkey-valkey.sops.yaml'

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { emptyFacts, enrolled, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled } from './story.ts'
+import { jobOf, merged, pulled } from './scenario.ts'
 
 /** A cluster whose pull request was merged and whose run has finished. */
 async function done(h: Harness) {

@@ -5,7 +5,7 @@ import { sweep } from '../../../src/app/events/sweep.ts'
 import { LEASE_MS } from '../../../src/core/model/job.ts'
 import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, SPEC } from './story.ts'
+import { jobOf, merged, SPEC } from './scenario.ts'
 
 const STARTED = { kind: 'started', runner: 'closet', steps: 2 } as const
 const BEGUN = { kind: 'step-started', step: 'create-vm/cp-1' } as const

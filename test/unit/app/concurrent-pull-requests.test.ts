@@ -8,7 +8,7 @@ import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { fakeForge } from './fake-forge.ts'
 import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled, SPEC } from './story.ts'
+import { jobOf, merged, pulled, SPEC } from './scenario.ts'
 
 /** Labels the first machine: a change that Git merges cleanly with a change to the workers. */
 const labelled = (spec: string): string =>
