@@ -21,12 +21,12 @@ export const FILES: Readonly<Record<string, string>> = {
 }
 
 /** A hosted forge, with pull requests, users and keys. */
-interface HostedPlace {
+interface HostedFixture {
   readonly name: string
   readonly start: () => Promise<{ readonly sim: SimForge; readonly forge: Forge }>
 }
 
-export const github: HostedPlace = {
+export const github: HostedFixture = {
   name: 'github',
   start: async () => {
     const sim = await simGithub({ seed: 1, clock: scaledClock(100) })
@@ -42,7 +42,7 @@ export const github: HostedPlace = {
   },
 }
 
-export const gitlab: HostedPlace = {
+export const gitlab: HostedFixture = {
   name: 'gitlab',
   start: async () => {
     const sim = await simGitlab({ seed: 1, clock: scaledClock(100) })
@@ -59,16 +59,16 @@ export const gitlab: HostedPlace = {
 }
 
 /** A repository to read from, and a way to commit to it. */
-interface ReadingPlace extends AsyncDisposable {
+interface ReaderFixture extends AsyncDisposable {
   readonly forge: ForgeReader
   readonly repo: RepoInfo
   /** Commits on top of `main`, to a new branch if one is named. */
   commit(files: Readonly<Record<string, string>>, branch?: string): Promise<string>
 }
 
-const hosted = ({ name, start }: HostedPlace) => ({
+const hosted = ({ name, start }: HostedFixture) => ({
   name,
-  open: async (): Promise<ReadingPlace> => {
+  open: async (): Promise<ReaderFixture> => {
     const { sim, forge } = await start()
     await sim.createUser('ada')
     await sim.createRepo(FULL, FILES)
@@ -84,9 +84,9 @@ const hosted = ({ name, start }: HostedPlace) => ({
 
 const local = {
   name: 'local',
-  open: async (): Promise<ReadingPlace> => {
+  open: async (): Promise<ReaderFixture> => {
     const place = temporaryRepository(`https://github.com/${FULL}.git`)
-    const commit: ReadingPlace['commit'] = async (files, branch = 'main') => {
+    const commit: ReaderFixture['commit'] = async (files, branch = 'main') => {
       if (branch !== 'main') place.git('checkout', '--quiet', '-b', branch)
       for (const [path, text] of Object.entries(files)) {
         mkdirSync(dirname(join(place.folder, path)), { recursive: true })

@@ -7,7 +7,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { pulled, SPEC } from './scenario.ts'
+import { openAndPlan, SPEC } from './scenario.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
 
@@ -57,7 +57,7 @@ test('retries a publish that failed while the clock was ahead', async () => {
   await enrolled(h)
   await ahead(h, async () => {
     h.forge.failNext('upsertComment', refused())
-    await pulled(h)
+    await openAndPlan(h)
   })
   await sweep(h.app)
   await h.drain()

@@ -8,7 +8,7 @@ import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { fakeForge } from './fake-forge.ts'
 import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled, SPEC } from './scenario.ts'
+import { jobOf, merged, openAndPlan, SPEC } from './scenario.ts'
 
 /** Labels the first machine: a change that Git merges cleanly with a change to the workers. */
 const labelled = (spec: string): string =>
@@ -29,8 +29,8 @@ test.each([['its webhook'], ['the push webhook']])(
     const runner = await enrolled(h)
     await merged(h)
     await finish(h, runner)
-    const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
-    const worker = await pulled(h, { spec: MORE, branch: 'worker' })
+    const label = await openAndPlan(h, { spec: labelled(homeSpec()), branch: 'label' })
+    const worker = await openAndPlan(h, { spec: MORE, branch: 'worker' })
     h.forge.merge(label)
     await h.hint({ kind: 'pull-changed', number: label })
     await finish(h, runner)
@@ -46,8 +46,8 @@ test.each([['its webhook'], ['the push webhook']])(
 test('of two merges that are synced together, one gets the job and the other refers to it', async () => {
   const h = await harness()
   await merged(h)
-  const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
-  const worker = await pulled(h, { spec: MORE, branch: 'worker' })
+  const label = await openAndPlan(h, { spec: labelled(homeSpec()), branch: 'label' })
+  const worker = await openAndPlan(h, { spec: MORE, branch: 'worker' })
   h.forge.merge(worker)
   h.forge.merge(label, BOTH)
   await h.hint({ kind: 'pull-changed', number: worker })
@@ -64,7 +64,7 @@ test('of two merges that are synced together, one gets the job and the other ref
 test('a push after a merge is not attributed to it', async () => {
   const h = await harness()
   await merged(h)
-  const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
+  const label = await openAndPlan(h, { spec: labelled(homeSpec()), branch: 'label' })
   h.forge.merge(label)
   h.forge.push('main', BOTH)
   await h.hint({ kind: 'pull-changed', number: label })
@@ -87,7 +87,7 @@ describe('an open pull request whose file has changed on the default branch', ()
     await merged(h)
     await runner.facts(factsOf(h, homeSpec()))
     await h.drain()
-    const label = await pulled(h, { spec: labelled(homeSpec()), branch: 'label' })
+    const label = await openAndPlan(h, { spec: labelled(homeSpec()), branch: 'label' })
     const before = h.forge.comments.get(`${label}/plan`)
     expect(before).toContain('nothing is destroyed')
     await merged(h, { spec: MORE, branch: 'worker' })
@@ -107,7 +107,7 @@ describe('an open pull request whose file has changed on the default branch', ()
   test('on the same lines gets a conflict error and no plan', async () => {
     const h = await harness()
     await merged(h)
-    const six = await pulled(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 6'), branch: 'six' })
+    const six = await openAndPlan(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 6'), branch: 'six' })
     await merged(h, { spec: homeSpec().replaceAll('cores: 4', 'cores: 8'), branch: 'eight' })
     await h.hint({ kind: 'check-rerequested', commit: h.forge.head('six'), number: six })
     expect(h.forge.comments.get(`${six}/plan`)).toContain('this file conflicts with changes on main')
@@ -121,7 +121,7 @@ describe('an open pull request whose file has changed on the default branch', ()
     const h = await harness()
     await merged(h, { spec: homeSpec(['w-1', 'w-2', 'w-3']) })
     const base = homeSpec(['w-1', 'w-2', 'w-3'])
-    const one = await pulled(h, { spec: base.replace('id: 401', 'id: 420'), branch: 'one' })
+    const one = await openAndPlan(h, { spec: base.replace('id: 401', 'id: 420'), branch: 'one' })
     await merged(h, { spec: base.replace('id: 413', 'id: 420'), branch: 'other' })
     await h.hint({ kind: 'check-rerequested', commit: h.forge.head('one'), number: one })
     expect(h.forge.comments.get(`${one}/plan`)).toContain('clusters/home/cluster.yaml merged with main')

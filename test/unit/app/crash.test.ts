@@ -4,7 +4,7 @@ import type { Store } from '../../../src/ports/store.ts'
 import { memoryStore } from '../../support/memory-store.ts'
 import { enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, pullOf, SPEC } from './scenario.ts'
+import { jobOf, pullRequestOf, SPEC } from './scenario.ts'
 
 class Crash extends Error {
   override readonly name = 'Crash'
@@ -67,7 +67,7 @@ async function recover(h: Harness): Promise<void> {
 /** What users see, without random IDs. */
 async function visibleState(h: Harness) {
   const job = await jobOf(h)
-  const pull = await pullOf(h, 1)
+  const pull = await pullRequestOf(h, 1)
   return {
     state: job?.state,
     digest: job?.order.planDigest,

@@ -4,7 +4,7 @@ import { sweep } from '../../../src/app/events/sweep.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled } from './scenario.ts'
+import { jobOf, merged, openAndPlan } from './scenario.ts'
 
 const HOUR_MS = 3_600_000
 /** The clock is at Saturday, 12:00. */
@@ -16,7 +16,7 @@ async function restarting(window: string) {
   const h = await harness()
   const runner = await enrolled(h)
   const spec = `${homeSpec()}  upgrades: { window: ${window} }\n`
-  const first = await pulled(h, { spec })
+  const first = await openAndPlan(h, { spec })
   const info = await h.forge.repository(h.forge.repo)
   const { plan } = await deriveCluster(h.app, info, h.forge.head('add-home'), 'home', undefined)
   const facts = applied(plan!, emptyFacts('home'))

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { merged, pulled, SPEC } from './scenario.ts'
+import { merged, openAndPlan, SPEC } from './scenario.ts'
 
 /** A merge queue commit: `main` plus the queued pull requests. */
 const queued = (h: Harness, spec: string, branch = 'main'): string =>
@@ -56,7 +56,7 @@ test('ignores the merge queues of other branches', async () => {
 
 test('the sweep finds a merge queue commit whose webhook was lost', async () => {
   const h = await harness()
-  await pulled(h)
+  await openAndPlan(h)
   const commit = queued(h, homeSpec())
   h.forge.failNext('mergeQueue', new Error('the forge is down'))
   for (const state of [undefined, 'success']) {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled } from './scenario.ts'
+import { jobOf, merged, openAndPlan } from './scenario.ts'
 
 const POLICY = 'slipway.policy.yaml'
 const policy = (spec: string): string => `apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n${spec}\n`
@@ -28,7 +28,7 @@ async function say(h: Harness, number: number, who: string): Promise<void> {
 test('a pull request that loosens the policy is flagged and must satisfy the previous one', async () => {
   const h = await withStray()
   h.forge.push('loose', { [POLICY]: LOOSE })
-  const number = await pulled(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'loose' })
+  const number = await openAndPlan(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'loose' })
   const comment = h.forge.comments.get(`${number}/plan`)
   expect(comment).toContain('### This pull request changes the policy')
   expect(comment).toContain('- `destroy.approvals`: `2` → `1`')
@@ -64,6 +64,6 @@ test('a pull request that only predates the policy does not change it', async ()
   const h = await withStray()
   h.forge.push('more', {})
   h.forge.push('main', { [POLICY]: LOOSE })
-  const number = await pulled(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'more' })
+  const number = await openAndPlan(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'more' })
   expect(h.forge.comments.get(`${number}/plan`)).not.toContain('policy')
 })

@@ -3,7 +3,7 @@ import { keys } from '../../../src/app/state/documents.ts'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, pulled, pullOf, SPEC } from './scenario.ts'
+import { jobOf, openAndPlan, pullRequestOf, SPEC } from './scenario.ts'
 
 const TOO_LARGE = `# ${'x'.repeat(1024 * 1024)}\n`
 const BROKEN = new Problem({ code: 'forge.unavailable', what: 'no answer', retry: 'later' })
@@ -22,8 +22,8 @@ test('the sweep continues after a pull request that fails to sync', async () => 
   h.forge.failNext('pullRequest', BROKEN)
   await sweep(h.app, { forges: true })
   await h.drain()
-  expect(await pullOf(h, first)).toBeUndefined()
-  expect(await pullOf(h, second)).toMatchObject({ state: 'open' })
+  expect(await pullRequestOf(h, first)).toBeUndefined()
+  expect(await pullRequestOf(h, second)).toMatchObject({ state: 'open' })
   expect((await h.store.get(keys.branch(h.forge.repo)))?.value).toMatchObject({ commit: h.forge.head('main') })
   expect(h.logged.join('\n')).toContain(`ada/homelab#${first}`)
 })
@@ -50,7 +50,7 @@ describe.each([
 test('an oversized policy on the default branch allows nothing but does not block planning', async () => {
   const h = await harness()
   h.forge.push('main', { 'slipway.policy.yaml': TOO_LARGE })
-  const number = await pulled(h)
+  const number = await openAndPlan(h)
   expect(h.forge.comments.get(`${number}/plan`)).toContain('policy on the default branch is invalid')
   h.forge.merge(number)
   await h.hint({ kind: 'pull-changed', number })
@@ -97,7 +97,7 @@ test('publishes the plan and the error if the app may not push to the branch', a
   const h = await harness()
   const what = 'writing a commit at GitLab: HTTP 403, You are not allowed to push into this branch'
   h.forge.failNext('commitFiles', new Problem({ code: 'forge.forbidden', what, retry: 'later' }))
-  const number = await pulled(h)
+  const number = await openAndPlan(h)
   const comment = h.forge.comments.get(`${number}/plan`)
   expect(comment).toContain('The bundle was not committed')
   expect(comment).toContain('not allowed to push into this branch')

@@ -10,7 +10,7 @@ import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled, numbered } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled, pullOf, SPEC } from './scenario.ts'
+import { jobOf, merged, openAndPlan, pullRequestOf, SPEC } from './scenario.ts'
 
 const POLICY = (spec: string): string => `apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n${spec}`
 
@@ -35,14 +35,14 @@ test('a pull request is not blamed for collisions that predate it', async () => 
 describe('a pull request that adds a cluster', () => {
   test('gets a plan, a check and the bundle as a commit on its branch', async () => {
     const h = await harness()
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     expect(h.logged).toEqual([])
     const head = h.forge.head('add-home')
     expect(h.forge.writes).toEqual(['commit add-home', `comment ${number}/plan`, `check ${head.slice(0, 7)}`])
     expect(h.forge.comments.get(`${number}/plan`)).toContain('request to apply the plan.')
     expect(h.forge.checks.get(head)).toMatchObject({ state: 'success', annotations: [] })
     expect(h.forge.text(head, 'clusters/home/gitops/flux-system/gotk-sync.yaml')).toContain('forge.test/ada/homelab')
-    expect((await pullOf(h, number))?.reviews['home']?.digest).toMatch(/^[0-9a-f]{64}$/)
+    expect((await pullRequestOf(h, number))?.reviews['home']?.digest).toMatch(/^[0-9a-f]{64}$/)
     expect(await jobOf(h)).toBeUndefined()
     // The webhook for the app's own commit changes nothing.
     await h.hint({ kind: 'pull-changed', number })
@@ -55,7 +55,7 @@ describe('a pull request that adds a cluster', () => {
   test('is queued once it is merged, with the reviewed digest and the commit of the default branch', async () => {
     const h = await harness()
     const number = await merged(h)
-    const reviewed = (await pullOf(h, number))?.reviews['home']
+    const reviewed = (await pullRequestOf(h, number))?.reviews['home']
     const commit = h.forge.head('main')
     const order = { cluster: 'home', commit, pull: number, planDigest: reviewed?.digest, repository: '4711' }
     expect(await jobOf(h)).toMatchObject({ state: 'queued', order })
@@ -64,7 +64,7 @@ describe('a pull request that adds a cluster', () => {
 
   test('with errors gets line annotations for all of them, and no bundle', async () => {
     const h = await harness()
-    const number = await pulled(h, {
+    const number = await openAndPlan(h, {
       spec: homeSpec().replace('10.4.0.21/24', '10.4.0.11/24').replace('role: worker', 'rolle: worker'),
     })
     const check = h.forge.checks.get(h.forge.head('add-home'))
@@ -81,10 +81,10 @@ describe('a pull request that adds a cluster', () => {
   test('warns that a key of another type stays until it is rotated', async () => {
     const h = await harness()
     const spec = homeSpec().replace('gitops: {', 'gitops: { keyType: rsa-4096,')
-    const first = await pulled(h, { spec })
+    const first = await openAndPlan(h, { spec })
     expect(h.forge.comments.get(`${first}/plan`)).not.toContain('deploy key stays')
     await recordDeployKey(h.app, h.forge.repo, 'home', (await newSshKey('')).publicKey)
-    const number = await pulled(h, { spec, branch: 'other' })
+    const number = await openAndPlan(h, { spec, branch: 'other' })
     expect(h.forge.comments.get(`${number}/plan`)).toContain(
       'The deploy key stays Ed25519 until it is rotated. After the merge, comment `/slipway rotate keys home` to switch to RSA 4096.',
     )
@@ -97,7 +97,7 @@ describe('a pull request that adds a cluster', () => {
       await merged(h)
       const spec = homeSpec().replace('gitops: {', `gitops: { apps: ${directory},`)
       const warning = `⚠ \`${directory}\` is empty`
-      const number = await pulled(h, { spec, branch: 'move' })
+      const number = await openAndPlan(h, { spec, branch: 'move' })
       expect(h.forge.text(h.forge.head('move'), 'clusters/home/gitops/components/apps.yaml')).toContain(directory)
       expect(h.forge.text(h.forge.head('move'), `${directory}/kustomization.yaml`)).toBeUndefined()
       expect(h.forge.comments.get(`${number}/plan`)).toContain(warning)
@@ -181,7 +181,7 @@ describe('a pull request that adds a cluster', () => {
   test('fails its check until a user commits the bundle, if the policy forbids bundle commits', async () => {
     const h = await harness()
     h.forge.push('main', { 'slipway.policy.yaml': POLICY('  bundles: { commit: false }\n') })
-    await pulled(h)
+    await openAndPlan(h)
     expect(h.forge.writes.filter((write) => write.startsWith('commit'))).toEqual([])
     const check = h.forge.checks.get(h.forge.head('add-home'))
     expect(check).toMatchObject({ state: 'failure', title: expect.stringContaining('Outdated bundle: home') })
@@ -200,7 +200,7 @@ describe('a pull request that adds a cluster', () => {
     const h = await harness()
     h.forge.push('main', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: never }\n') })
     h.forge.push('add-home', { 'slipway.policy.yaml': POLICY('  apply: { onMerge: replace }\n') })
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     expect(h.forge.comments.get(`${number}/plan`)).toContain('/slipway apply')
   })
 })
@@ -234,13 +234,13 @@ describe('webhooks', () => {
     await h.drain()
     const head = h.forge.head('add-home')
     expect(h.forge.writes).toEqual(['commit add-home', `comment ${number}/plan`, `check ${head.slice(0, 7)}`])
-    expect((await pullOf(h, number))?.head).toBe(head)
+    expect((await pullRequestOf(h, number))?.head).toBe(head)
   })
 
   test('of one merge, processed concurrently, create exactly one job', async () => {
     const h = await harness()
     h.forge.push('add-home', { [SPEC]: homeSpec() })
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     const commit = h.forge.merge(number)
     const merged = { kind: 'branch-pushed', branch: 'main', commit } as const
     await Promise.all([h.hint(merged, 'p1'), h.hint({ kind: 'pull-changed', number }, 'p2'), h.hint(merged, 'p3')])
@@ -301,7 +301,7 @@ describe('a pull request from a fork', () => {
     await runner.facts(secretive)
     await h.drain()
     h.forge.writes.splice(0)
-    const number = await pulled(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'theirs', fork: true })
+    const number = await openAndPlan(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'theirs', fork: true })
     const comment = h.forge.comments.get(`${number}/plan`)
     expect(comment).toContain('fork')
     expect(comment).not.toContain('closet')
@@ -348,7 +348,7 @@ describe('after the merge', () => {
   test('a plan that is riskier than the reviewed one waits and lists the differences', async () => {
     const h = await harness()
     const runner = await enrolled(h)
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     const facts = {
       ...emptyFacts('home'),
       strays: [
@@ -375,7 +375,7 @@ describe('after the merge', () => {
   test('an empty plan notes which sizes could not be compared', async () => {
     const h = await harness()
     const runner = await enrolled(h)
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     const info = await h.forge.repository(h.forge.repo)
     const { plan } = await deriveCluster(h.app, info, h.forge.head('add-home'), 'home', undefined)
     const facts = applied(plan!, emptyFacts('home'))
@@ -461,14 +461,14 @@ describe('after the merge', () => {
 
 test('concurrent syncs of one merge create one job that is linked to its pull request', async () => {
   const h = await harness()
-  const number = await pulled(h)
+  const number = await openAndPlan(h)
   h.forge.merge(number)
   await Promise.all(Array.from({ length: 6 }, () => syncDefaultBranch(h.app, h.forge.repo)))
   await h.drain()
   expect(await jobOf(h)).toMatchObject({ state: 'queued', order: { pull: number } })
   const made = h.logged.filter((line) => line.startsWith('info job created'))
   expect(made).toHaveLength(1)
-  expect((await pullOf(h, number))?.jobs['home']).toBe((await jobOf(h))?.order.id)
+  expect((await pullRequestOf(h, number))?.jobs['home']).toBe((await jobOf(h))?.order.id)
 })
 
 describe('a command', () => {
@@ -502,11 +502,11 @@ describe('a command', () => {
     expect(h.forge.comments.get(`${number}/run`)).toContain('Post the command in a new comment')
     const commentId = h.forge.say(number, 'ada', '/slipway status', { edited: true })
     await h.hint({ kind: 'comment-added', number, commentId })
-    const reported = (await pullOf(h, number))?.answer
+    const reported = (await pullRequestOf(h, number))?.answer
     expect(reported?.text).toContain('Post the command in a new comment')
     h.advance(60_000)
     await h.hint({ kind: 'comment-added', number, commentId })
-    expect((await pullOf(h, number))?.answer).toEqual(reported)
+    expect((await pullRequestOf(h, number))?.answer).toEqual(reported)
   })
 
   test('uses the author’s permission at the time it runs', async () => {
@@ -522,7 +522,7 @@ describe('a command', () => {
 
   test('never runs an unmerged change', async () => {
     const h = await harness()
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     const commentId = h.forge.say(number, 'ada', '/slipway apply')
     await h.hint({ kind: 'comment-added', number, commentId })
     expect(await jobOf(h)).toBeUndefined()
@@ -544,18 +544,18 @@ describe('a command', () => {
 
   test('to plan uses the current facts', async () => {
     const h = await harness()
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     h.advance(60_000)
     const commentId = h.forge.say(number, 'ada', 'thanks!\n/slipway plan')
-    const before = (await pullOf(h, number))?.plannedAt
+    const before = (await pullRequestOf(h, number))?.plannedAt
     await h.hint({ kind: 'comment-added', number, commentId })
-    expect((await pullOf(h, number))?.plannedAt).not.toBe(before)
+    expect((await pullRequestOf(h, number))?.plannedAt).not.toBe(before)
   })
 })
 
 test('an unsupported setting is reported in the comment with its field and code', async () => {
   const h = await harness()
-  const number = await pulled(h, { spec: homeSpec().replace('kind: flannel', 'kind: calico') })
+  const number = await openAndPlan(h, { spec: homeSpec().replace('kind: flannel', 'kind: calico') })
   const comment = h.forge.comments.get(`${number}/plan`)
   expect(comment).toMatch(/calico.* in network\.cni is not yet supported/)
   expect(comment).toContain('spec.not-yet-supported')

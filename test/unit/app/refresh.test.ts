@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { emptyFacts, enrolled, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled } from './scenario.ts'
+import { jobOf, merged, openAndPlan } from './scenario.ts'
 
 /** A cluster whose pull request was merged and whose run has finished. */
 async function done(h: Harness) {
@@ -70,7 +70,7 @@ describe('"/slipway plan" on a merged pull request', () => {
     const { order } = await runner.take()
     await say(h, number, 'ada', '/slipway plan')
     expect(await jobOf(h)).toMatchObject({ state: 'running', order })
-    const open = await pulled(h, { branch: 'other', spec: homeSpec(['w-1', 'w-2']) })
+    const open = await openAndPlan(h, { branch: 'other', spec: homeSpec(['w-1', 'w-2']) })
     await say(h, open, 'ada', '/slipway plan')
     expect(await jobOf(h)).toMatchObject({ state: 'running', order })
   })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness } from './harness.ts'
-import { jobOf, merged, pullOf } from './scenario.ts'
+import { jobOf, merged, pullRequestOf } from './scenario.ts'
 
 /** Longer than the longest backoff of a delivery. */
 const NEXT_TRY_MS = 1_800_001
@@ -42,7 +42,7 @@ test('a retried apply command does nothing after a later cancel', async () => {
   await say(h, number, '/slipway cancel home')
   await later(h)
   expect(await jobOf(h)).toMatchObject({ state: 'stopped', order: { id: stopped } })
-  expect((await pullOf(h, number))?.answer?.text).toContain('was cancelled after your comment')
+  expect((await pullRequestOf(h, number))?.answer?.text).toContain('was cancelled after your comment')
   // A new comment counts.
   await say(h, number, '/slipway apply home')
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
@@ -69,7 +69,7 @@ test('does not repeat a comment’s first command when its second is retried', a
   await later(h)
   // Repeating the first would have queued it.
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.looking' } })
-  expect((await pullOf(h, number))?.answer?.text).toMatch(
+  expect((await pullRequestOf(h, number))?.answer?.text).toMatch(
     /^`home`: is queued\.\n\n`home`: is being refreshed\. [^\n]*$/,
   )
 })
@@ -91,7 +91,7 @@ test('a late apply command does not approve a plan that was published after it',
   await goes('w-9', 'photos')
   await later(h)
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.approvals' } })
-  expect((await pullOf(h, number))?.answer?.text).toContain('the plan changed after your comment')
+  expect((await pullRequestOf(h, number))?.answer?.text).toContain('the plan changed after your comment')
   await say(h, number, '/slipway apply home')
   expect(JSON.stringify(await jobOf(h))).toContain('ada')
 })

@@ -16,12 +16,12 @@ export async function jobOf({ app, forge }: Harness, cluster = 'home'): Promise<
   return id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value.job
 }
 
-export async function pullOf({ app, forge }: Harness, number: number): Promise<PullRequestDocument | undefined> {
+export async function pullRequestOf({ app, forge }: Harness, number: number): Promise<PullRequestDocument | undefined> {
   return (await app.store.get<PullRequestDocument>(keys.pull(forge.repo, number)))?.value
 }
 
 /** Opens a pull request that adds or changes the home cluster, and has it planned. */
-export async function pulled(
+export async function openAndPlan(
   h: Harness,
   options: { readonly spec?: string; readonly branch?: string; readonly fork?: boolean } = {},
 ): Promise<number> {
@@ -33,8 +33,8 @@ export async function pulled(
 }
 
 /** Opens such a pull request and merges it. */
-export async function merged(h: Harness, options: Parameters<typeof pulled>[1] = {}): Promise<number> {
-  const number = await pulled(h, options)
+export async function merged(h: Harness, options: Parameters<typeof openAndPlan>[1] = {}): Promise<number> {
+  const number = await openAndPlan(h, options)
   h.forge.merge(number)
   await h.hint({ kind: 'pull-changed', number })
   return number

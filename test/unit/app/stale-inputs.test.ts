@@ -6,7 +6,7 @@ import { createToken } from '../../../src/app/runner-api/enroll-runner.ts'
 import { sweep } from '../../../src/app/events/sweep.ts'
 import { emptyFacts, enrolled, GIT_KEY, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pulled, SPEC } from './scenario.ts'
+import { jobOf, merged, openAndPlan, SPEC } from './scenario.ts'
 
 const STARTED = { kind: 'started', runner: 'closet', steps: 2 } as const
 const DONE = { kind: 'finished', outcome: 'succeeded', notes: [] } as const
@@ -84,7 +84,7 @@ test('cancelling clears the approvals', async () => {
 test('a slow sync of the default branch does not overwrite a newer commit', async () => {
   const h = await harness()
   await syncDefaultBranch(h.app, h.forge.repo)
-  const number = await pulled(h)
+  const number = await openAndPlan(h)
   h.forge.merge(number)
   const pull = h.forge.pullRequest.bind(h.forge)
   let newer: string | undefined
@@ -102,7 +102,7 @@ test('a slow sync of the default branch does not overwrite a newer commit', asyn
 
 test('a review does not count if the pull request was merged into another branch', async () => {
   const h = await harness()
-  const number = await pulled(h)
+  const number = await openAndPlan(h)
   const pull = h.forge.pullRequest.bind(h.forge)
   h.forge.pullRequest = async (repo, asked) => {
     const found = await pull(repo, asked)

@@ -4,7 +4,7 @@ import { sweep } from '../../../src/app/events/sweep.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, pulled, pullOf, SPEC } from './scenario.ts'
+import { jobOf, openAndPlan, pullRequestOf, SPEC } from './scenario.ts'
 
 const SECOND_MS = 1_000
 
@@ -80,7 +80,7 @@ describe('a pull request that was merged before the app planned it', () => {
   test('after being closed and reopened is found by the sweep', async () => {
     const h = await harness()
     await look(h)
-    const number = await pulled(h)
+    const number = await openAndPlan(h)
     const pull = h.forge.pullRequest.bind(h.forge)
     h.forge.pullRequest = async (...asked) => ({ ...(await pull(...asked))!, state: 'closed' })
     await h.hint({ kind: 'pull-changed', number })
@@ -108,12 +108,12 @@ describe('a pull request that was merged before the app planned it', () => {
 
   test('and touches no cluster gets no comment, but replies to commands', async () => {
     const h = await harness()
-    const home = await pulled(h)
+    const home = await openAndPlan(h)
     h.forge.merge(home)
     await h.hint({ kind: 'pull-changed', number: home })
     const number = await mergedUnseen(h, { 'README.md': 'hello\n' })
     await h.hint({ kind: 'pull-changed', number })
-    expect((await pullOf(h, number))?.clusters).toEqual({})
+    expect((await pullRequestOf(h, number))?.clusters).toEqual({})
     expect(h.forge.comments.get(`${number}/run`)).toBeUndefined()
     expect(await say(h, number, '/slipway status')).toContain(
       'This pull request changes no cluster. Add a cluster name to the command.',
@@ -151,7 +151,7 @@ test('does not apply an approval to a plan that changed in the meantime', async 
 
 test('a command on a pull request to another branch does nothing', async () => {
   const h = await harness()
-  const home = await pulled(h)
+  const home = await openAndPlan(h)
   h.forge.merge(home)
   await h.hint({ kind: 'pull-changed', number: home })
   h.forge.push('release', {})

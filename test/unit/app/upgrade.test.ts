@@ -8,7 +8,7 @@ import { LEASE_MS } from '../../../src/core/model/job.ts'
 import { PLANNER } from '../../../src/core/model/plan.ts'
 import { enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged, pullOf } from './scenario.ts'
+import { jobOf, merged, pullRequestOf } from './scenario.ts'
 
 const OLD_DIGEST = '1'.repeat(64)
 
@@ -75,7 +75,7 @@ test.each([
   const { status, body } = await runner.poll({ planners: [planner] })
   expect(status).toBe(200)
   expect(Object.keys(body).toSorted()).toEqual(['factsWanted', 'note', 'paceMs'])
-  expect(await runComment(h.app, (await pullOf(h, number))!, 60_000)).toContain(advice)
+  expect(await runComment(h.app, (await pullRequestOf(h, number))!, 60_000)).toContain(advice)
 })
 
 test.each(['cluster', 'job', 'facts'] as const)(
