@@ -6,15 +6,15 @@ import { readBySchema } from '../src/core/spec/schema-problem.ts'
 import { readSource } from '../src/core/spec/source-text.ts'
 import { IMPACTS, type StepKind } from '../src/core/model/step.ts'
 
-/** How a server's certificate is checked. Leaf fingerprints change with renewals; a CA lasts. */
+/** How a server's certificate is verified. A leaf fingerprint changes on renewal; a CA does not. */
 const Tls = z.discriminatedUnion('check', [
-  z.strictObject({ check: z.literal('system').describe('By the authorities that the system trusts') }),
+  z.strictObject({ check: z.literal('system').describe("Verify against the system's trusted CAs") }),
   z.strictObject({
-    check: z.literal('ca').describe('By one authority of your own; what a Proxmox cluster has by itself'),
+    check: z.literal('ca').describe('Verify against your own CA, such as the one that a Proxmox cluster generates'),
     file: z.string().describe('PEM file of the certificate authority, e.g. a copy of /etc/pve/pve-root-ca.pem'),
   }),
   z.strictObject({
-    check: z.literal('fingerprint').describe('By the very certificate; renewals change it'),
+    check: z.literal('fingerprint').describe('Pin the leaf certificate; the fingerprint changes on renewal'),
     sha256: z
       .string()
       .regex(/^([0-9A-Fa-f]{2}:){31}[0-9A-Fa-f]{2}$/, 'must be 32 pairs of hexadecimal digits, AA:BB:…')
@@ -28,7 +28,7 @@ const ProxmoxConnection = z.strictObject({
     .url({ protocol: /^https$/, error: 'must be an address such as https://pve1.lan:8006' })
     .describe('https://host:8006 of any node of the Proxmox cluster'),
   tokenFile: z.string().describe('File with `USER@REALM!TOKENID=UUID`, mode 0600'),
-  tls: Tls.describe('How its certificate is checked'),
+  tls: Tls.describe("How the server's certificate is verified"),
 })
 export type ProxmoxConnection = z.infer<typeof ProxmoxConnection>
 
@@ -36,11 +36,13 @@ const TailnetConnection = z.strictObject({
   kind: z.literal('tailnet').describe('A tailnet that machines of a K3s cluster join'),
   authKeyFile: z
     .string()
-    .describe('File with an auth key, mode 0600: reusable where several machines join, not ephemeral'),
+    .describe(
+      'File with an auth key, mode 0600. The key must not be ephemeral, and must be reusable if several machines join',
+    ),
   loginServer: z
     .url({ protocol: /^https$/, error: 'must be an address such as https://headscale.example.org' })
     .optional()
-    .describe("Address of a control server of your own, such as Headscale; Tailscale's when left out"),
+    .describe("URL of your own control server, such as Headscale; defaults to Tailscale's"),
 })
 export type TailnetConnection = z.infer<typeof TailnetConnection>
 
@@ -83,27 +85,30 @@ const STEP_KINDS = [
 
 const Allow = z
   .strictObject({
-    vmids: z.array(VmidRange).default([]).describe('Ids that Slipway may create and destroy VMs under, `400-449`'),
+    vmids: z.array(VmidRange).default([]).describe('VM ids that Slipway may create and destroy, such as `400-449`'),
     templates: z
       .array(VmidRange)
       .default([])
       .describe(
-        'Ids of templates that machines may be made from: who writes a spec can log in and read what is on them',
+        'Ids of templates that VMs may be cloned from. Anyone who can change a spec can log in to a clone and read its contents',
       ),
     nodes: z
       .array(z.string())
       .default([])
-      .describe('Proxmox nodes on which VMs may be made, started, changed and destroyed'),
+      .describe('Proxmox nodes on which VMs may be created, started, changed and destroyed'),
     storages: z
       .array(z.string())
       .default([])
-      .describe('Proxmox storages that may get images, and on which disks may be made, enlarged and destroyed'),
-    bridges: z.array(z.string()).default([]).describe('Network bridges of machines'),
+      .describe('Proxmox storages on which images may be stored and disks created, grown and destroyed'),
+    bridges: z.array(z.string()).default([]).describe('Network bridges that VMs may use'),
     vlans: z
       .array(z.int().min(1).max(4094))
       .default([])
-      .describe('VLAN tags that machines may have on these bridges; a spec without a tag needs none'),
-    pools: z.array(z.string()).default([]).describe('Proxmox pools; a spec without a pool needs none'),
+      .describe('VLAN tags that VMs may use on these bridges; untagged VMs need no entry'),
+    pools: z
+      .array(z.string())
+      .default([])
+      .describe('Proxmox pools that VMs may join; VMs without a pool need no entry'),
     hosts: z.array(z.string()).default([]).describe('Addresses or CIDRs that may be reached by SSH'),
     buckets: z
       .array(
@@ -115,54 +120,51 @@ const Allow = z
           ),
       )
       .default([])
-      .describe('Buckets that sealed backups may be copied to, `https://s3.example.org/home-etcd`'),
+      .describe('Buckets that encrypted backups may be copied to, such as `https://s3.example.org/home-etcd`'),
     backupRecipients: z
       .array(z.string().regex(/^age1[a-z0-9]+$/, 'must be an age recipient, age1…'))
       .default([])
       .describe(
-        'Who may open backups, `age1…`: they hold the key that this runner logs in with. With one repository an empty list allows whom it names; with several it allows nobody',
+        "The age recipients (`age1…`) that backups may be encrypted to. Backups contain the runner's SSH key. An empty list allows any recipient if the runner has one repository, and none if it has several",
       ),
     steps: z
       .union([z.literal('all'), z.array(z.enum(STEP_KINDS))])
       .default([])
-      .describe('Kinds of steps, or `all`'),
-    impact: z
-      .enum(IMPACTS)
-      .default('reboot')
-      .describe('The gravest impact a step may have without a change of this file'),
-    destroys: z.int().min(0).max(100).default(0).describe('Machines that one job may destroy or give back'),
+      .describe('Step kinds that may run, or `all`'),
+    impact: z.enum(IMPACTS).default('reboot').describe('The most disruptive impact that a step may have'),
+    destroys: z.int().min(0).max(100).default(0).describe('Number of machines that one job may destroy or reset'),
   })
   .prefault({})
-  .describe('What a plan may do here; what a list does not name is denied')
+  .describe('What a plan may do on this runner; anything not listed is denied')
 export type Allow = z.infer<typeof Allow>
 
-/** `runner.yaml`: what this runner may do, whatever a repository or an app asks. Everything not allowed is denied. */
+/** `runner.yaml`: what this runner may do, whatever a repository or the app requests. Everything else is denied. */
 export const RunnerConfigDocument = z.strictObject({
   app: z
     .url('must be an address such as https://slipway.example.org')
     .optional()
-    .describe('Address of the Slipway app; only `slipway runner` needs it'),
-  state: z.string().default('state').describe('Folder for keys, journal and mirrors; relative to this file'),
+    .describe('URL of the Slipway app; only `slipway runner` needs it'),
+  state: z.string().default('state').describe('Directory for keys, the journal and Git mirrors, relative to this file'),
   proxy: z
     .url({ protocol: /^socks5h?$/, error: 'must be an address such as socks5h://127.0.0.1:1055' })
     .optional()
     .describe('SOCKS5 proxy through which the LAN is reached, e.g. tailscaled in userspace mode'),
-  repositories: z.array(z.string()).default([]).describe('`owner/name` of the repositories it works for'),
-  clusters: z.array(z.string()).default([]).describe('Names of the clusters it works for, or `*`'),
+  repositories: z.array(z.string()).default([]).describe('Repositories that this runner serves, as `owner/name`'),
+  clusters: z.array(z.string()).default([]).describe('Names of the clusters that this runner may manage, or `*`'),
   connections: z
     .record(z.string(), z.discriminatedUnion('kind', [ProxmoxConnection, TailnetConnection]))
     .default({})
-    .describe('What a spec calls `connection`: where it is and how to prove who asks'),
+    .describe('Endpoints and credentials, by the name that a spec uses in `connection`'),
   allow: Allow,
   tools: z
     .strictObject({
       helm: z
         .string()
         .optional()
-        .describe('Path of the helm program, needed for charts: Cilium, Fleet, and SOPS with Argo CD'),
+        .describe('Path to the helm binary, which renders the charts for Cilium, Fleet, and SOPS with Argo CD'),
     })
     .prefault({})
-    .describe('Programs that the runner starts'),
+    .describe('External binaries that the runner uses'),
 })
 export type RunnerConfig = z.infer<typeof RunnerConfigDocument> & { readonly file: string }
 
@@ -170,9 +172,9 @@ export type RunnerConfig = z.infer<typeof RunnerConfigDocument> & { readonly fil
 const MAX_BYTES = 256 * 1024
 
 /**
- * Reads `runner.yaml`. Paths inside are relative to the file, which must belong to root or to the user that this runs
- * as, and be writable by nobody else.
- * @throws FileProblems `runner.config` with every mistake at once. @throws Problem when it cannot be read at all.
+ * Reads `runner.yaml`. Paths in it are relative to the file. The file must be owned by root or the current user, and
+ * writable only by its owner.
+ * @throws FileProblems `runner.config` with all validation errors. @throws Problem if the file cannot be read.
  */
 export function readRunnerConfig(file: string): RunnerConfig {
   let text: string
@@ -183,7 +185,7 @@ export function readRunnerConfig(file: string): RunnerConfig {
     if ((stat.mode & 0o022) !== 0)
       throw new Problem({
         code: 'runner.config-writable',
-        what: `${file} can be written by others (mode ${(stat.mode & 0o777).toString(8)})`,
+        what: `${file} is writable by other users (mode ${(stat.mode & 0o777).toString(8)})`,
         remedy: `chmod go-w ${file}`,
         retry: 'never',
       })
@@ -201,10 +203,10 @@ export function readRunnerConfig(file: string): RunnerConfig {
     throw new Problem(
       {
         code: 'runner.config',
-        what: `reading ${file}`,
+        what: `cannot read ${file}`,
         remedy: isAbsent
-          ? 'Write one; `slipway init` puts an example beside the spec.'
-          : 'Run this as the user that the file and its folder belong to.',
+          ? 'Create it from runner.example.yaml, which `slipway init` writes.'
+          : 'Run this as the user that owns the file and its directory.',
         retry: 'never',
       },
       { cause: error },

@@ -21,12 +21,12 @@ import type { Facts } from '../../src/core/model/facts.ts'
 import { signerFrom, verifySignature } from '../../src/secrets/signing.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 
-/** One request; the app answers from memory and a database. */
+/** The app serves requests from memory and its database, so this is generous. */
 export const REQUEST_TIMEOUT_MS = 20_000
-/** Answers are small; anything longer is not from our app. */
+/** The app's responses are small. A larger one comes from some other server. */
 const MAX_ANSWER_BYTES = 1024 * 1024
 
-/** The app as a runner sees it. Every call is outbound, signed both ways and bounded in time and size. */
+/** The runner's client for the app. Every call is outbound, signed in both directions, and bounded in time and size. */
 export interface AppClient {
   poll(request: PollRequest): Promise<z.infer<typeof PollResponse>>
   events(job: string, request: EventsRequest): Promise<z.infer<typeof EventsResponse>>
@@ -39,7 +39,7 @@ export interface AppClient {
     readonly publicKey: string
   }): Promise<void>
   removeDeployKey(request: DeployKeyRemoval): Promise<void>
-  /** Says what became of an act of a rotation. */
+  /** Reports the result of a rotation action. */
   rotation(report: RotationReport): Promise<void>
 }
 
@@ -52,7 +52,7 @@ export interface AppIdentity {
 
 /**
  * @param signingKey - The runner's own Ed25519 key, PKCS#8 PEM.
- * @throws Problem `runner.app-http` for an address without TLS that is not this machine's own.
+ * @throws Problem `runner.app-http` for a non-loopback URL without TLS.
  */
 export async function appClient(identity: AppIdentity, signingKey: string, clock: Clock): Promise<AppClient> {
   const base = appAddress(identity.app)
@@ -80,9 +80,9 @@ export async function appClient(identity: AppIdentity, signingKey: string, clock
     if (!signed)
       throw new Problem({
         code: 'runner.app-signature',
-        what: `the answer to ${path} is not signed by the app that this runner was enrolled with`,
+        what: `the response to ${path} is not signed by the app that this runner was enrolled with`,
         remedy:
-          'If the app has a new signing key, enrol this runner again; otherwise look who answers at that address.',
+          'If the app has a new signing key, enrol this runner again. Otherwise, check which server responds at that URL.',
         retry: 'later',
       })
     const parsed = schema.safeParse(tryJson(answer.text))
@@ -103,7 +103,7 @@ export async function appClient(identity: AppIdentity, signingKey: string, clock
   }
 }
 
-/** Enrols with a one-time token; the app's key in the answer is the one pinned from then on. */
+/** Enrols with a one-time token. The response carries the app's public key, which the caller pins. */
 export async function enrollAtApp(
   app: string,
   token: string,
@@ -121,7 +121,7 @@ export async function enrollAtApp(
   return EnrollResponse.parse(tryJson(answer.text))
 }
 
-/** Only HTTPS, except to this very machine (a tour, a reverse proxy on the same host). */
+/** Requires HTTPS, except on loopback (the tour, or a reverse proxy on the same host). */
 function appAddress(app: string): URL {
   const url = new URL(app)
   const host = url.hostname.replace(/^\[|\]$/g, '')
@@ -129,8 +129,8 @@ function appAddress(app: string): URL {
   if (url.protocol !== 'https:' && !(url.protocol === 'http:' && local))
     throw new Problem({
       code: 'runner.app-http',
-      what: `the app's address ${url.origin} has no TLS`,
-      remedy: 'Use its https:// address.',
+      what: `the app's URL ${url.origin} does not use TLS`,
+      remedy: 'Use its https:// URL.',
       retry: 'never',
     })
   return url
@@ -160,13 +160,13 @@ async function post(
   }
 }
 
-/** Reads no further than an answer of our app could be long. */
+/** Reads a response body, up to the size limit. */
 async function limited(body: AsyncIterable<Uint8Array> | null): Promise<Buffer> {
   const parts: Uint8Array[] = []
   let size = 0
   for await (const part of body ?? []) {
     size += part.length
-    if (size > MAX_ANSWER_BYTES) throw new Error('the answer is too long')
+    if (size > MAX_ANSWER_BYTES) throw new Error('the response is too large')
     parts.push(part)
   }
   return Buffer.concat(parts)
@@ -186,8 +186,8 @@ function unreachable(path: string, why: string, cause?: unknown): Problem {
   return new Problem(
     {
       code: 'runner.app-unreachable',
-      what: `asking the app (${path}): ${why}`,
-      remedy: 'The runner keeps trying; see whether the app is up and its address is right.',
+      what: `request to the app failed (${path}): ${why}`,
+      remedy: 'The runner will retry. Check that the app is running and that its URL is correct.',
       retry: 'now',
     },
     { cause },

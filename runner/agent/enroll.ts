@@ -8,9 +8,9 @@ import { gitKeyFile, IDENTITY_FILE, readIdentity, SIGNING_KEY_FILE, type RunnerI
 import type { Keystore } from '../state/keystore.ts'
 
 /**
- * Enrols with a one-time token: makes the runner's signing key and a read-only Git key, has both public halves taken by
- * the app, and pins the app's key. With a second token it gains further repositories.
- * @throws Problem `runner.other-app` when it belongs to another app already.
+ * Enrols with a one-time token: generates the runner's signing key and a read-only Git key, sends both public keys to
+ * the app, and pins the app's key. Enrolling with another token adds repositories.
+ * @throws Problem `runner.other-app` if the runner is already enrolled with a different app.
  */
 export async function enroll(input: {
   readonly app: string
@@ -24,12 +24,12 @@ export async function enroll(input: {
   if (before !== undefined && before.app !== app)
     throw new Problem({
       code: 'runner.other-app',
-      what: `this runner is enrolled at ${before.app} already`,
-      remedy: `If the app has moved: ${newIdentity(keys)} Another runner needs a \`state\` folder of its own.`,
+      what: `this runner is already enrolled with ${before.app}`,
+      remedy: `If the app has moved: ${newIdentity(keys)} A second runner needs its own \`state\` directory.`,
       retry: 'never',
     })
   const signer = await signerFrom(await keys.readOrMake(SIGNING_KEY_FILE, newSigningKey))
-  // The repository's id is in the answer, so the key waits under a name of its own until then; a crash reuses it.
+  // The repository id is only known from the response, so the key gets a temporary name. It is reused after a crash.
   const pending = 'git/pending/key'
   const pair = await keys.sshKey(pending, `slipway-runner/${name}`)
   const request = EnrollRequest.safeParse({
@@ -41,7 +41,7 @@ export async function enroll(input: {
   if (!request.success)
     throw new Problem({
       code: 'runner.name',
-      what: `"${name}" is not a name for a runner`,
+      what: `"${name}" is not a valid runner name`,
       remedy: 'Use lower-case letters, digits and hyphens, at most 42.',
       retry: 'never',
     })
@@ -49,8 +49,8 @@ export async function enroll(input: {
   if (before !== undefined && before.appKey !== answer.appKey)
     throw new Problem({
       code: 'runner.app-key',
-      what: 'the app at this address has another signing key than the one pinned',
-      remedy: `If that is meant: ${newIdentity(keys)}`,
+      what: 'the signing key of the app at this URL differs from the pinned key',
+      remedy: `If this is expected: ${newIdentity(keys)}`,
       retry: 'never',
     })
   for (const offer of answer.repositories) needSameRepository(offer, before)
@@ -74,15 +74,15 @@ export async function enroll(input: {
   return identity
 }
 
-/** Beside that file lie the keys to all machines, and the sealed backups. */
+/** Only the identity file may go: the same directory holds the keys to all machines, and the backups. */
 function newIdentity(keys: Keystore): string {
   const file = keys.path(IDENTITY_FILE)
-  return `rename ${file} to ${IDENTITY_FILE}.old and enrol again with a new token. Leave the rest of the folder as it is.`
+  return `rename ${file} to ${IDENTITY_FILE}.old and enrol again with a new token. Leave the rest of the directory as it is.`
 }
 
 /**
- * `runner.yaml` allows repositories by name, and the app says where each of them is: that must be the one of this name,
- * and stay at the forge where it was.
+ * `runner.yaml` allows repositories by name, but the app supplies their URLs. A URL must match the name, and its host
+ * must not change.
  */
 function needSameRepository(
   { repository, fullName, sshUrl }: RepositoryOffer,
@@ -94,8 +94,8 @@ function needSameRepository(
   if (path.join('/').toLowerCase() === fullName.toLowerCase() && host === was) return
   throw new Problem({
     code: 'runner.other-repository',
-    what: `the app says that ${fullName} is at ${sshUrl}${known === undefined ? '' : `; it was at ${known.sshUrl}`}`,
-    remedy: 'Look who answers at the address of the app, and enrol with a new token.',
+    what: `the app reports that ${fullName} is at ${sshUrl}${known === undefined ? '' : `; it was at ${known.sshUrl}`}`,
+    remedy: "Check which server responds at the app's URL, then enrol with a new token.",
     retry: 'never',
   })
 }

@@ -5,21 +5,20 @@ import type { Repository } from '../../src/core/spec/cluster-spec.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { runCommand } from '../clients/run-command.ts'
 
-/** A fetch of a homelab repository takes seconds; a hanging server must not hold a job for ever. */
+/** A typical fetch takes seconds. A hanging server must not block a job forever. */
 const GIT_TIMEOUT_MS = 120_000
 /** Largest file that is read from a commit. */
 export const MAX_FILE_BYTES = 1024 * 1024
-/** Files of commits that are remembered: those of the clusters applied last, which are looked at every minute. */
+/** Cached files: the specs of recently applied clusters, which are read every minute. */
 const REMEMBERED_FILES = 16
-/** Questions after the order of two commits that are remembered; while an engine catches up, the same ones come again. */
+/** Cached ancestry checks. The same ones repeat while an engine catches up. */
 const REMEMBERED_ORDERS = 64
 
 /**
- * The runner's own bare copy of a repository, fetched with its own read-only key and a pinned host key. Nothing of the
- * repository is ever executed or checked out: no hooks, submodules, filters or LFS.
+ * The runner's own bare copy of a repository, fetched with its own read-only key and a pinned host key. Nothing from
+ * the repository is executed or checked out: no hooks, submodules, filters or LFS.
  *
- * What a commit id names never changes, so that answers about commits are remembered. Where a branch is, is not: `fetch`
- * asks the remote every time.
+ * Commits are immutable, so results about them are cached. The branch tip is not: `fetch` always contacts the remote.
  */
 export interface GitMirror {
   /** Fetches the branch and returns its tip. */
@@ -27,13 +26,13 @@ export interface GitMirror {
   /** Whether `ancestor` is in the history of `commit`. */
   isAncestor(ancestor: string, commit: string): Promise<boolean>
   /**
-   * A regular file's text; `undefined` when there is none, or it is longer than `MAX_FILE_BYTES`. Symbolic links and
-   * submodules are no files.
+   * Reads a regular file. Returns `undefined` if it is missing, larger than `MAX_FILE_BYTES`, a symbolic link or a
+   * submodule.
    */
   readFile(commit: string, path: string): Promise<string | undefined>
   /**
-   * Paths of the files at a commit in which a text of letters and digits stands. Looked for anew each time, since an
-   * identity is dropped when nothing is found.
+   * The paths of the files in a commit that contain an alphanumeric string. Never cached, because an empty result
+   * causes an identity to be dropped.
    */
   filesWith(commit: string, text: string): Promise<readonly string[]>
 }
@@ -53,13 +52,13 @@ export function gitMirror(folder: string, repository: Repository, keyFile: strin
     const fetch = ['fetch', ...options, '--', repository.sshUrl, `+${branch}:${branch}`]
     await runGit(['--git-dir', bare, ...fetch], environment)
   }
-  /** Git never fetches again what a damaged copy seems to have. */
+  /** Git never refetches objects that a corrupt copy appears to have. */
   const fetchAnew = async (): Promise<void> => {
     rmSync(bare, { recursive: true, force: true })
     await fetchBranch()
   }
   let last: Promise<unknown> = Promise.resolve()
-  /** Two fetches at once would be in each other's way at the branch. */
+  /** Serializes fetches, which would otherwise compete for the branch's lock. */
   const inTurn = (fetch: () => Promise<void>): Promise<void> => {
     const fetched = last.then(fetch)
     last = fetched.catch(() => undefined)
@@ -89,7 +88,7 @@ export function gitMirror(folder: string, repository: Repository, keyFile: strin
         }),
       )
       const tip = fetchedTip(bare) ?? (await git(['rev-parse', '--verify', branch])).toString().trim()
-      // It is there, and so in its own history.
+      // The tip exists, so it is its own ancestor.
       await orders(`${tip} ${tip}`, async () => true)
       return tip
     },
@@ -107,7 +106,7 @@ export function gitMirror(folder: string, repository: Repository, keyFile: strin
       files(`${hex(commit)} ${path}`, async () => {
         const listing = (await git(['ls-tree', '-z', '-l', '--full-tree', commit, '--', path])).toString()
         for (const line of listing.split('\0')) {
-          // The size of one that is damaged is `BAD`.
+          // Git prints the size of a corrupt blob as `BAD`.
           const [, mode, blob, size, name] = /^(\d+) blob ([0-9a-f]+)\s+(\w+)\t(.*)$/s.exec(line) ?? []
           if (name !== path || blob === undefined || (mode !== '100644' && mode !== '100755')) continue
           return Number(size) > MAX_FILE_BYTES ? undefined : (await git(['cat-file', 'blob', blob])).toString()
@@ -116,7 +115,7 @@ export function gitMirror(folder: string, repository: Repository, keyFile: strin
       }),
     async filesWith(commit, text) {
       if (!/^[A-Za-z0-9]{1,4000}$/.test(text))
-        throw new Problem({ code: 'git.text', what: 'only letters and digits are looked for', retry: 'never' })
+        throw new Problem({ code: 'git.text', what: 'the search text must be alphanumeric', retry: 'never' })
       const found = await git(['grep', '--files-with-matches', '-z', '-F', '-e', text, hex(commit), '--']).catch(
         (error: unknown) => {
           if (error instanceof GitExit && error.exit === 1) return Buffer.alloc(0)
@@ -133,7 +132,7 @@ export function gitMirror(folder: string, repository: Repository, keyFile: strin
 }
 
 /**
- * What the fetch before has brought, as git notes it; `undefined` where that is not one commit.
+ * The commit that Git recorded for the last fetch, or `undefined` unless there is exactly one.
  * @see https://git-scm.com/docs/git-fetch (FETCH_HEAD)
  */
 function fetchedTip(bare: string): string | undefined {
@@ -141,13 +140,13 @@ function fetchedTip(bare: string): string | undefined {
   return existsSync(file) ? /^([0-9a-f]{40})\t[^\n]*\n$/.exec(readFileSync(file, 'utf8'))?.[1] : undefined
 }
 
-/** Answers by question, the newest so many; what is thrown is no answer. */
+/** An LRU cache. Errors are not cached. */
 function remembering<T>(limit: number): (question: string, ask: () => Promise<T>) => Promise<T> {
   const answers = new Map<string, T>()
   return async (question, ask) => {
     const known = answers.has(question)
     const answer = known ? (answers.get(question) as T) : await ask()
-    // The one that was asked last goes to the end, and so is forgotten last.
+    // Reinsert the entry, so that it is evicted last.
     answers.delete(question)
     answers.set(question, answer)
     for (const oldest of answers.keys()) if (answers.size > limit) answers.delete(oldest)
@@ -155,16 +154,16 @@ function remembering<T>(limit: number): (question: string, ask: () => Promise<T>
   }
 }
 
-/** How git says that its own copy is damaged: a power cut leaves files empty, or the lock of a branch behind. */
+/** Git's errors for a corrupt repository. A power loss can leave empty files or a stale ref lock. */
 const DAMAGED =
   /object \w+ \(stored in .* is corrupt|did not send all necessary objects|not a git repo|\.lock': File exists/
 
-/** How OpenSSH and forges say that they do not know a key, or not for this repository; a lost connection says none of it. */
+/** How OpenSSH and forges reject a key for a repository. A lost connection matches none of these. */
 const REFUSED = /Permission denied \(|repository .*not found|could not be found|access denied|unauthorized/i
 
 /**
- * Asks a repository for its branches with a given key: the proof that a deploy key works, before a cluster depends on it.
- * @throws Problem `git.refused` when the server does not let the key in, else `git.unreachable`; with its words.
+ * Lists a repository's branches with a key, to prove that a deploy key works before a cluster depends on it.
+ * @throws Problem `git.refused` if the server rejects the key, otherwise `git.unreachable`. Both quote Git's error.
  */
 export async function probeRepository(repository: Repository, keyFile: string, knownHostsFile: string): Promise<void> {
   await runGit(
@@ -176,7 +175,7 @@ export async function probeRepository(repository: Repository, keyFile: string, k
   })
 }
 
-/** Only these variables: no user or system configuration of git or ssh can change what happens. */
+/** A minimal environment, so that no user or system configuration of Git or SSH applies. */
 function gitEnvironment(keyFile: string, knownHosts: string): Readonly<Record<string, string>> {
   const options = [
     '-F',
@@ -235,7 +234,7 @@ function isDamage(error: unknown): boolean {
   return error instanceof GitExit && DAMAGED.test(error.what)
 }
 
-/** Nothing else is started after a fetch: no hooks, no clearing up, not even to find that there is none to do. */
+/** Git must start nothing else after a fetch: no hooks and no maintenance, not even a check for it. */
 const SETTINGS = [
   'core.hooksPath=/dev/null',
   'core.fsync=all',
@@ -248,7 +247,7 @@ async function runGit(args: readonly string[], env: Readonly<Record<string, stri
   const ended = await runCommand('git', [...SETTINGS, ...args], { env, timeoutMs: GIT_TIMEOUT_MS }).catch(
     (cause: unknown) => {
       const remedy = 'Install git and the OpenSSH client on the runner.'
-      throw new Problem({ code: 'git.missing', what: 'starting git', remedy, retry: 'never' }, { cause })
+      throw new Problem({ code: 'git.missing', what: 'cannot start git', remedy, retry: 'never' }, { cause })
     },
   )
   if (ended.exit === 0) return ended.output

@@ -1,15 +1,12 @@
-import { existsSync } from 'node:fs'
-import type { Facts, Instant } from '../../src/core/model/facts.ts'
+import type { Facts } from '../../src/core/model/facts.ts'
 import { clusterFile } from '../../src/core/layout.ts'
 import { PLANNER } from '../../src/core/model/plan.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { RunEventBody } from '../../src/core/model/run-event.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import {
   WIRE,
   type PollResponse,
-  type RotationTaskRequest,
   type RotationResult,
   type SignedJob,
   type SignedRotation,
@@ -27,44 +24,21 @@ import { backupTimer, type AppliedCluster } from '../backup/backup-timer.ts'
 import type { RunnerConfig } from '../config.ts'
 import type { Actions } from '../executor/action.ts'
 import type { Journal } from '../executor/journal.ts'
-import { runPlan } from '../executor/run-plan.ts'
 import type { FactsArchive } from '../state/facts-archive.ts'
 import { gitMirror, type GitMirror } from './git-mirror.ts'
 import { gitKeyFile, repositoryOf, type RunnerIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { eventLine, reporter, type Reporter } from './reporter.ts'
 import { acceptRotation, verifyRotationRequest } from './verification/accept-rotation.ts'
-import type { RotationContext } from '../workflows/rotate/rotate.ts'
 import { wireProblem } from './wire-event.ts'
+import { emergencyStop, watchEmergencyStop } from '../state/emergency-stop.ts'
+import { executePlan } from '../workflows/apply/execute-plan.ts'
+import type { LanAccess } from '../workflows/lan-access.ts'
 
-/** Pace when the app does not answer: long enough to spare it, short enough to notice it again within a minute. */
+/** The poll interval while the app is unreachable. It limits load, yet notices recovery within a minute. */
 const RETRY_MS = 10_000
-/** A file of this name in the state folder stops the runner before its next step, whatever the app says. */
-const STOP_FILE = 'stop'
-/** How often the stop file is looked for while a job runs. */
-export const STOP_LOOK_MS = 1_000
-/** What is not told of steps and jobs that ended only because this process leaves them. */
+/** Events that are not reported when a job ends only because this process abandons it. */
 const ENDINGS: ReadonlySet<RunEventBody['kind']> = new Set(['step-failed', 'refused', 'finished'])
-
-/** What a job needs of the LAN; made anew for each job and closed after it. */
-export interface LanAccess<Lan> {
-  open(input: {
-    readonly repository: string
-    readonly spec: ClusterSpec
-    readonly fence: number
-    readonly registerDeployKey: (title: string, publicKey: string) => Promise<void>
-    readonly removeDeployKey?: (fingerprint: string) => Promise<void>
-  }): Promise<Lan & AsyncDisposable>
-  gather(spec: ClusterSpec, lan: Lan): Promise<Facts>
-  /** Performs one act of a key's rotation. */
-  rotate(order: RotationTaskRequest, hands: RotationContext, lan: Lan): Promise<RotationResult>
-  /** When the newest backup of a cluster was taken that this runner keeps. */
-  newestBackup(repository: string, cluster: string): Instant | undefined
-  /** Takes a sealed backup, as the spec says, and copies it if it can: why it could not is told. */
-  backUp(lan: Lan, tell: (text: string) => void, signal: AbortSignal): Promise<void>
-  /** What a person wants to know at the end: fingerprints, recipients, addresses. Nothing secret. */
-  notes(spec: ClusterSpec, facts: Facts): readonly string[]
-}
 
 export interface RunnerParts<Lan> {
   readonly identity: RunnerIdentity
@@ -80,24 +54,12 @@ export interface RunnerParts<Lan> {
   readonly version: string
 }
 
-/** A runner at work: its parts, and the mirrors that it has opened, by repository. */
+/** A running agent: its dependencies and its open mirrors, by repository. */
 interface AtWork<Lan> extends RunnerParts<Lan> {
   readonly mirrors: Map<string, GitMirror>
 }
 
-/** `undefined` as long as nobody has made the stop file. */
-export function emergencyStop(keys: Keystore): Problem | undefined {
-  const file = keys.path(STOP_FILE)
-  if (!existsSync(file)) return undefined
-  return new Problem({
-    code: 'runner.emergency-stop',
-    what: `the file ${file} is there`,
-    remedy: 'Remove it to let this runner work again.',
-    retry: 'later',
-  })
-}
-
-/** Polls the app until `signal` is aborted; one job at a time. What goes wrong is reported and never ends the loop. */
+/** Polls the app and runs one job at a time until `signal` aborts. Errors are reported and never end the loop. */
 export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSignal): Promise<void> {
   const parts: AtWork<Lan> = { ...runner, mirrors: new Map() }
   const { client, clock, log } = parts
@@ -124,7 +86,7 @@ export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSig
       pace = answer.paceMs
       if (answer.note !== undefined && answer.note !== lastNote) log.warn(answer.note)
       lastNote = answer.note
-      // Work on a cluster goes first, and nothing else is done to it meanwhile.
+      // Jobs and rotations take priority over scheduled backups, and must not overlap with them.
       if (answer.job !== undefined || answer.rotation !== undefined) await backups.abort()
       if (answer.job !== undefined) {
         await performJob(parts, answer.job, signal)
@@ -133,11 +95,11 @@ export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSig
       try {
         if (answer.rotation !== undefined) await performRotation(parts, answer.rotation, signal)
       } finally {
-        // An order lives for minutes; looking at clusters that do not answer may take longer.
+        // Upload last: a rotation request expires in minutes, and probing unreachable clusters can take longer.
         await uploadWantedFacts(parts, answer)
       }
     } catch (error) {
-      log.warn(error instanceof Problem ? error.what : 'asking for work', { error: redact(String(error)) })
+      log.warn(error instanceof Problem ? error.what : 'poll failed', { error: redact(String(error)) })
     }
     if (emergencyStop(parts.keys) === undefined) backups.poll()
     await clock.sleep(pace, signal).catch(() => undefined)
@@ -152,13 +114,11 @@ async function backUp<Lan>(
 ): Promise<void> {
   await using lan = await parts.lan.open({ repository, spec, fence: 0, registerDeployKey: noRegistration })
   await parts.lan.backUp(lan, (text) => parts.log.warn(`backup of ${spec.name}: ${text}`), signal)
-  // The app says how old the newest one is; when it does not answer, it learns it with the next facts.
-  await upload(parts, repository, await parts.lan.gather(spec, lan)).catch((error: unknown) =>
-    parts.log.warn('uploading facts', { error: redact(String(error)) }),
-  )
+  // The app shows the age of the latest backup. If this upload fails, the next one carries the same information.
+  await tryUpload(parts, repository, await parts.lan.gather(spec, lan))
 }
 
-/** Gathers and uploads facts of clusters that the app wants to plan. One cluster's trouble does not keep the others. */
+/** Gathers and uploads the facts that the app requested. A failure for one cluster does not affect the others. */
 async function uploadWantedFacts<Lan>(parts: AtWork<Lan>, answer: PollResponse): Promise<void> {
   for (const wanted of answer.factsWanted) {
     try {
@@ -179,7 +139,7 @@ async function uploadWantedFacts<Lan>(parts: AtWork<Lan>, answer: PollResponse):
       })
       await upload(parts, wanted.repository, await parts.lan.gather(spec, lan))
     } catch (error) {
-      parts.log.warn(`gathering facts of ${wanted.cluster}`, { error: redact(String(error)) })
+      parts.log.warn(`cannot gather facts for ${wanted.cluster}`, { error: redact(String(error)) })
     }
   }
 }
@@ -194,16 +154,10 @@ async function performJob<Lan>(parts: AtWork<Lan>, signed: SignedJob, signal: Ab
     clock,
     log: parts.log,
   })
-  const stop = new AbortController()
-  const look = (): void => {
-    const stopped = emergencyStop(keys)
-    if (stopped !== undefined) stop.abort(stopped)
-  }
-  // Whatever the app gives although it was told that this runner takes nothing.
-  look()
-  const looking = setInterval(look, STOP_LOOK_MS)
-  // A runner that is told to end, or that the app has not heard for too long, leaves its job running: whoever asks for work
-  // next gets it, and goes on from here.
+  // The app may send a job even though this runner reported that it takes none.
+  using stop = watchEmergencyStop(keys)
+  // On shutdown, or when the app was unreachable for too long, the job is left in the running state. The next runner to
+  // poll receives it and resumes it.
   const leaving = AbortSignal.any([signal, report.expired])
   const tell: Reporter = {
     ...report,
@@ -226,19 +180,20 @@ async function performJob<Lan>(parts: AtWork<Lan>, signed: SignedJob, signal: Ab
     stop.signal.throwIfAborted()
     await performAccepted(parts, job, tell, AbortSignal.any([report.signal, stop.signal, leaving]), leaving)
   } catch (error) {
-    const problem = asProblem(parts, 'performing a job', error, 'Comment `/slipway apply` to try again.')
+    if (leaving.aborted && error === leaving.reason) return
+    const problem = asProblem(parts, 'job failed', error, 'Comment `/slipway apply` to try again.')
     tell.emit({ kind: 'refused', problem: problem.toJSON() })
     tell.emit({ kind: 'finished', outcome: 'stopped', notes: [] })
   } finally {
-    clearInterval(looking)
-    if (signal.aborted) parts.log.info('ending in the middle of a job; it goes on at the next start', { job: order.id })
+    if (signal.aborted)
+      parts.log.info('shutting down during a job; it will resume at the next start', { job: order.id })
     else if (leaving.aborted)
-      parts.log.warn('the app is out of reach; the job goes on when it answers', { job: order.id })
+      parts.log.warn('the app is unreachable; the job will resume when it is back', { job: order.id })
     await report.close()
   }
 }
 
-/** What the app is told of whatever went wrong. What nobody foresaw is a defect, and has its place in the log. */
+/** Converts an error to a problem for the app. An unexpected error is a bug, and its stack is logged. */
 function asProblem<Lan>({ log }: RunnerParts<Lan>, doing: string, error: unknown, remedy: string): Problem {
   if (error instanceof Problem) return error
   log.error(doing, { error: redact(error instanceof Error ? (error.stack ?? '') : String(error)) })
@@ -246,7 +201,7 @@ function asProblem<Lan>({ log }: RunnerParts<Lan>, doing: string, error: unknown
     {
       code: 'runner.unexpected',
       what: redact(error instanceof Error ? error.message : String(error)),
-      remedy: `This is a defect; the runner's log has its place. ${remedy}`,
+      remedy: `This is a bug in Slipway; the runner's log has the stack trace. ${remedy}`,
       retry: 'later',
     },
     { cause: error },
@@ -254,8 +209,8 @@ function asProblem<Lan>({ log }: RunnerParts<Lan>, doing: string, error: unknown
 }
 
 /**
- * Performs one act of a rotation and tells the app; what goes wrong is told too, and keeps both keys as they are. An
- * answer that is lost costs nothing: the app asks for the same act again.
+ * Performs one rotation action and reports the result. A failure is reported too, and leaves both keys unchanged. A
+ * lost report is harmless, because the app requests the same action again.
  */
 async function performRotation<Lan>(parts: AtWork<Lan>, signed: SignedRotation, signal: AbortSignal): Promise<void> {
   const { clock, keys, identity, config, log } = parts
@@ -275,11 +230,11 @@ async function performRotation<Lan>(parts: AtWork<Lan>, signed: SignedRotation, 
     const result = await parts.lan.rotate(order, { mirror: mirror(repository), signal }, lan)
     if (result.kind !== 'waiting') log.info(`rotation for ${cluster}: ${result.kind}`, { rotation: id })
     await tell(result)
-    // Whoever plans next has to know the new fingerprint.
+    // The next plan needs the new fingerprint.
     if (result.kind === 'forgotten') await upload(parts, repository, await parts.lan.gather(spec, lan))
   } catch (error) {
     if (signal.aborted) return
-    const problem = asProblem(parts, `rotation for ${cluster}`, error, 'It is tried again.')
+    const problem = asProblem(parts, `rotation for ${cluster}`, error, 'The app will retry.')
     log.warn(`rotation for ${cluster}: ${problem.what}`, { rotation: id })
     if (problem.code !== 'runner.app-unreachable' && problem.code !== 'run.lease-lost')
       await tell({ kind: 'trouble', problem: wireProblem(problem.toJSON()) })
@@ -306,40 +261,36 @@ async function performAccepted<Lan>(
   const seen = await parts.lan.gather(spec, lan)
   const now = revalidatePlan(job, seen, parts.config)
   if ('refusal' in now) {
-    // The next plan has to know it, or it would be refused for the same reason.
-    await upload(parts, order.repository, seen).catch((error: unknown) =>
-      parts.log.warn('uploading facts', { error: redact(String(error)) }),
-    )
+    // Without these facts, the next plan would be rejected for the same reason.
+    await tryUpload(parts, order.repository, seen)
     throw now.refusal
   }
-  tell.emit({ kind: 'started', runner: parts.identity.name, steps: now.plan.steps.length })
   recordAppliedCommit(job, parts.keys)
-  const result = await runPlan({
+  await executePlan({
     job: order.id,
     plan: now.plan,
+    runner: parts.identity.name,
     actions: parts.actions,
     lan,
     journal: parts.journal,
     clock: parts.clock,
     emit: (event) => tell.emit(event),
     signal,
+    abandoned: leaving,
     ...optionalMachines(spec, seen),
+    async refreshFacts() {
+      const facts = await parts.lan.gather(spec, lan)
+      await tryUpload(parts, order.repository, facts)
+      return facts
+    },
+    notes: (facts) => [...parts.lan.notes(spec, facts), ...now.notes],
   })
-  if (leaving.aborted) return
-  // Who stops a runner at its own machine reads so on the pull, not that somebody cancelled.
-  const why: unknown = signal.aborted ? signal.reason : undefined
-  if (result.outcome !== 'succeeded' && why instanceof Problem && why.code === 'runner.emergency-stop')
-    tell.emit({ kind: 'refused', problem: why.toJSON() })
-  const facts = await parts.lan.gather(spec, lan)
-  await upload(parts, order.repository, facts).catch((error: unknown) =>
-    parts.log.warn('uploading facts', { error: redact(String(error)) }),
+}
+
+function tryUpload<Lan>(parts: AtWork<Lan>, repository: string, facts: Facts): Promise<void> {
+  return upload(parts, repository, facts).catch((error: unknown) =>
+    parts.log.warn('cannot upload facts', { error: redact(String(error)) }),
   )
-  tell.emit({
-    kind: 'finished',
-    outcome: result.outcome,
-    facts,
-    notes: result.outcome === 'succeeded' ? [...parts.lan.notes(spec, facts), ...now.notes] : [],
-  })
 }
 
 async function upload<Lan>(parts: AtWork<Lan>, repository: string, facts: Facts): Promise<void> {
@@ -364,5 +315,5 @@ function mirrorOf<Lan>(parts: AtWork<Lan>, repository: string): GitMirror {
 }
 
 async function noRegistration(): Promise<void> {
-  throw new Problem({ code: 'runner.no-job', what: 'a deploy key is registered within a job only', retry: 'never' })
+  throw new Problem({ code: 'runner.no-job', what: 'a deploy key can only be registered during a job', retry: 'never' })
 }

@@ -8,34 +8,34 @@ import type { Log } from '../../src/ports/log.ts'
 import { REQUEST_TIMEOUT_MS, type AppClient } from './app-client.ts'
 import { wireEvent } from './wire-event.ts'
 
-/** Events are sent together this often, so that a busy plan does not mean a request per line. */
+/** Events are batched at this interval, to avoid one request per event. */
 const FLUSH_MS = 1_000
-/** A sign of life at least this often keeps the lease, which lasts 90 s. */
+/** A heartbeat at this interval renews the lease, which lasts 90 s. */
 const RENEW_MS = 15_000
-/** Events in one upload; the app takes 200. */
+/** Events per upload. The app accepts 200. */
 const BATCH = 100
-/** Log text in one upload; the app takes 200,000 characters. */
+/** Log characters per upload. The app accepts 200,000. */
 const LOG_CHARACTERS = 100_000
 /**
- * How long a lease counts here, from before the request that it was granted by: on this machine's own clock, which may
- * be minutes away from the app's, and shorter by what one more request may take before anybody looks.
+ * How long the runner relies on a lease, measured from before the request that granted it. It uses the local clock,
+ * which may differ from the app's by minutes, and leaves room for one more request before expiry is checked.
  */
 const LEASE_HERE_MS = LEASE_MS - REQUEST_TIMEOUT_MS - 2 * FLUSH_MS
-/** How long the last events are offered to an app that does not answer. */
+/** How long the final events are retried while the app is unreachable. */
 const FINAL_FLUSH_MS = 60_000
 
-/** Between two offers of the last events. */
+/** The delay between those retries. */
 const FINAL_RETRY_MS = 2_000
 
-/** Sends a job's events in order, keeps its lease, and says when the job must stop. */
+/** Sends a job's events in order, renews its lease, and signals when the job must stop. */
 export interface Reporter {
   emit(event: RunEventBody): void
   log(line: string): void
-  /** Aborted when the lease is lost, or when a cancel was asked for. */
+  /** Aborted when the lease is lost or the job is cancelled. */
   readonly signal: AbortSignal
-  /** Aborted when the app was out of reach for longer than the lease lasts: whose job it is now, only the app knows. */
+  /** Aborted when the app was unreachable for longer than the lease. Another runner may own the job by then. */
   readonly expired: AbortSignal
-  /** Sends what is left and ends. */
+  /** Sends the remaining events and stops. */
   close(): Promise<void>
 }
 
@@ -53,7 +53,7 @@ export function reporter(input: {
   let queue: RunEvent[] = []
   let logText = ''
   let seq = 0
-  // The job came with an answer that took at most one request's time.
+  // The response that delivered the job may have taken up to one request timeout.
   let leaseUntil = clock.now() + LEASE_HERE_MS - REQUEST_TIMEOUT_MS
   let lastSent = clock.now()
 
@@ -75,7 +75,7 @@ export function reporter(input: {
       abort.abort(
         new Problem({
           code: 'runner.lease-lost',
-          what: 'the lease on this cluster is with somebody else now',
+          what: 'another job or runner now holds the lease on this cluster',
           retry: 'later',
         }),
       )
@@ -92,7 +92,7 @@ export function reporter(input: {
       try {
         await flush()
       } catch (error) {
-        input.log.warn('reporting to the app', { error: redact(String(error)) })
+        input.log.warn('cannot report to the app', { error: redact(String(error)) })
       }
       if (clock.now() > leaseUntil) expiry.abort()
     }
@@ -121,17 +121,17 @@ export function reporter(input: {
           (error: unknown) => error instanceof Problem && error.retry === 'never',
         )
         if (refused || clock.now() > until) {
-          input.log.warn('the end of a run was not taken in by the app', { job, events: queue.length })
+          input.log.warn('the app did not acknowledge the final events of a run', { job, events: queue.length })
           break
         }
-        // Nothing was taken in: the app is out of reach, or does not acknowledge what it gets.
+        // No progress: the app is unreachable or does not acknowledge the events.
         if (queue.length + logText.length >= left) await clock.sleep(FINAL_RETRY_MS)
       }
     },
   }
 }
 
-/** One plain line for the kept output and the runner's own log. */
+/** Formats an event as one line for the run log and the runner's own log. */
 export function eventLine(event: RunEventBody): string | undefined {
   const said = (problem: ProblemFields): string =>
     `${problem.what} (${problem.code})${problem.remedy === undefined ? '' : ` → ${problem.remedy}`}`
@@ -143,7 +143,7 @@ export function eventLine(event: RunEventBody): string | undefined {
     case 'step-progress':
       return `${event.step}: ${redact(event.text)}`
     case 'step-done':
-      if (event.outcome === 'away') return `${event.step}: left for another time, its machine is away`
+      if (event.outcome === 'away') return `${event.step}: skipped, its machine is offline`
       return `${event.step}: ${event.outcome === 'already' ? 'already done' : 'done'} in ${(event.tookMs / 1000).toFixed(1)} s`
     case 'step-failed':
       return `${event.step}: failed: ${redact(said(event.problem))}`

@@ -5,8 +5,8 @@ import { FactsJson, WIRE_LIMITS } from '../../src/core/model/wire.ts'
 import { redact } from '../../src/secrets/redact.ts'
 
 /**
- * An event as it may leave the LAN: without what looks like a secret, and within the bounds of the wire. An event that
- * the app had to refuse would be lost with the end of its run, and the run would begin anew.
+ * Redacts an event and truncates it to the wire limits before it leaves the LAN. If the app rejected an event, the end
+ * of the run would be lost with it, and the run would restart.
  */
 export function wireEvent(event: RunEventBody): RunEventBody {
   switch (event.kind) {
@@ -24,7 +24,7 @@ export function wireEvent(event: RunEventBody): RunEventBody {
     case 'finished': {
       const { facts, ...rest } = event
       const notes = event.notes.slice(0, WIRE_LIMITS.notes).map((note) => clean(note, WIRE_LIMITS.text))
-      // Machines are asked what they are, and may answer anything.
+      // Facts come from the machines, which may report anything.
       return { ...rest, notes, ...(facts !== undefined && FactsJson.safeParse(facts).success ? { facts } : {}) }
     }
     default:
@@ -32,7 +32,7 @@ export function wireEvent(event: RunEventBody): RunEventBody {
   }
 }
 
-/** A problem as {@link wireEvent} lets it leave the LAN. */
+/** Redacts and truncates a problem, like {@link wireEvent}. */
 export function wireProblem({ code, what, where, remedy, retry }: ProblemFields): ProblemFields {
   return {
     code: shorten(code, WIRE_LIMITS.code),

@@ -6,21 +6,21 @@ import type { Keystore } from './keystore.ts'
 import { readStateDocument } from './state-document.ts'
 
 /**
- * The facts documents that this runner made, by the hash that a job names: a plan is recomputed with exactly the facts
- * that it was made with. The newest of each cluster and those of a few plans before are kept.
+ * The facts documents that this runner gathered, by hash. A job names a hash, so that its plan is recomputed from
+ * exactly the same facts. The latest few documents of each cluster are kept.
  */
 export interface FactsArchive {
-  /** Keeps a document and returns its hash. */
+  /** Stores a document and returns its hash. */
   keep(repository: string, facts: Facts): string
-  /** Only what was seen of this very cluster: the app names the hash. */
+  /** Returns only facts of this cluster, because the hash comes from the app. */
   byHash(repository: string, cluster: string, hash: string): Facts | undefined
   /** Hash of the newest document, per `repository/cluster`. */
   newest(): Readonly<Record<string, string>>
-  /** What was seen last of a cluster. */
+  /** The latest facts of a cluster. */
   last(repository: string, cluster: string): Facts | undefined
 }
 
-/** Plans older than this many documents of a cluster have to be made anew. */
+/** A plan whose facts are older than this many documents must be recomputed. */
 const KEPT_PER_CLUSTER = 20
 
 /** Hashes by `repository/cluster`, newest first. */
@@ -34,12 +34,12 @@ export function factsArchive(keys: Keystore): FactsArchive {
     try {
       return Index.parse(JSON.parse(keys.read(INDEX) ?? '{}'))
     } catch {
-      // A damaged one is made anew by the next look; until then plans with the facts of before are made again.
+      // The next upload rebuilds a corrupt index. Plans that use earlier facts are then recomputed.
       return {}
     }
   }
   const file = (hash: string): string => `facts/${hash}.json`
-  // The schema's optional members may be undefined where the type says absent; JSON has no undefined.
+  // Zod types optional fields as possibly undefined, but parsed JSON never contains undefined.
   const read = (hash: string | undefined): Facts | undefined =>
     hash === undefined ? undefined : (readStateDocument(keys, file(hash), FactsJson) as Facts | undefined)
   return {

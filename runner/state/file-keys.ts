@@ -11,47 +11,43 @@ import type { LanKeys } from './keys.ts'
 /** The SHA-256 of each downloaded artifact, by URL. */
 const ArtifactDigests = z.record(z.string(), z.string())
 
-/** A run that was interrupted is taken up again within a day; after that a new token is better. */
+/** An interrupted run reuses its token for up to a day. After that, a new token is generated. */
 const TOKEN_KEPT_MS = 24 * 3_600_000
 
-/** It also encrypts what etcd keeps of the cluster's authorities, so it is as long as a key. */
+/** The token also encrypts the cluster's CAs in the datastore, so it has the length of a key. */
 const K3S_TOKEN_BYTES = 32
 
-/** Hexadecimal digits. */
 function newK3sToken(): string {
   return randomBytes(K3S_TOKEN_BYTES).toString('hex')
 }
 
-/** Folder of a cluster's keys in the keystore. */
+/** The directory of a cluster's keys in the keystore. */
 export function clusterDirectory(repository: string, cluster: string): string {
   return `clusters/${repository}/${cluster}`
 }
 
-/** The pair with which this runner logs in on all machines; made at first use. */
+/** The key pair with which this runner logs in to all machines. Generated on first use. */
 export function siteKey(keys: Keystore): Promise<SshKeyPair> {
   return keys.sshKey('site/key', 'slipway-runner')
 }
 
-/**
- * Path of a cluster's deploy key, for programs that want a file; or, while it is replaced, of the one that comes after it
- * or was before it.
- */
+/** The path of a cluster's deploy key, or of its successor or predecessor during a rotation. */
 export function deployKeyFile(keys: Keystore, repository: string, cluster: string, which?: 'next' | 'old'): string {
   return keys.path(`${clusterDirectory(repository, cluster)}/deploy-key${which === undefined ? '' : `.${which}`}`)
 }
 
 const NEXT = 'deploy-key.next'
-/** Id of the rotation that made the next pair. */
+/** Holds the id of the rotation that generated the next key pair. */
 const NEXT_FOR = 'deploy-key.next.for'
 const OLD = 'deploy-key.old'
 const NEXT_AGE = 'age-key.next'
-/** Id of the rotation that made the next identity, or took it over. */
+/** Holds the id of the rotation that generated or adopted the next identity. */
 const NEXT_AGE_FOR = 'age-key.next.for'
 const OLD_AGE = 'age-key.old'
 
 /**
- * A cluster's keys as files of the keystore: `clusters/<repository>/<cluster>/…`.
- * @param keyType - Of deploy keys that are made from now on.
+ * Stores a cluster's keys in the keystore, under `clusters/<repository>/<cluster>/`.
+ * @param keyType - The type of newly generated deploy keys.
  */
 export function fileLanKeys(
   keys: Keystore,
@@ -93,7 +89,7 @@ export function fileLanKeys(
     },
     pendingDeployKey,
     async nextDeployKey(rotation) {
-      // What a switch left behind that was cut off is the deploy key by now.
+      // After an interrupted switch, the leftover next key is already the current deploy key.
       const isLeft = (await pendingDeployKey()) === undefined
       if (isLeft || (rotation !== undefined && line(NEXT_FOR) !== rotation)) removePair(NEXT)
       if (rotation !== undefined) write(NEXT_FOR, `${rotation}\n`)
@@ -120,14 +116,14 @@ export function fileLanKeys(
       if (line('age-key') !== undefined) return
       const [present, next] = await find()
       if (present === undefined) return
-      // Cut off here, it is done again: nothing was adopted before the present one is there.
+      // Write the current identity last. Its presence marks the adoption as done, so an interrupted one is repeated.
       if (next !== undefined) write(NEXT_AGE, `${next}\n`)
       await keys.readOrMake(`${folder}/age-key`, async () => `${present}\n`)
     },
     async nextAgeKey(asked) {
       const left = line(NEXT_AGE)
       const isOther = left !== undefined && asked !== undefined && line(NEXT_AGE_FOR) !== asked.rotation
-      // What a switch left behind that was cut off is the identity by now.
+      // After an interrupted switch, the leftover next identity is already the current one.
       const isPresent = left === (await ageKey()).identity
       if (isPresent || (isOther && !(await asked.isSealed(await ageRecipient(left)))))
         keys.remove(`${folder}/${NEXT_AGE}`)

@@ -5,7 +5,7 @@ import { RepositoryOffer } from '../../src/core/model/wire.ts'
 import type { Keystore } from './keystore.ts'
 import { readStateDocument } from './state-document.ts'
 
-/** Who this runner is to its app: written at enrolment, never by the app afterwards. */
+/** The runner's enrolment record. The app cannot change it after enrolment. */
 export const RunnerIdentity = z.strictObject({
   app: z.url(),
   runner: z.string(),
@@ -17,7 +17,7 @@ export type RunnerIdentity = z.infer<typeof RunnerIdentity>
 
 export const IDENTITY_FILE = 'identity.json'
 export const SIGNING_KEY_FILE = 'signing-key.pem'
-/** The runner's own read-only key for one repository: GitHub takes a key for one repository only. */
+/** The runner's read-only key for one repository. GitHub does not allow sharing a deploy key between repositories. */
 export const gitKeyFile = (repository: string): string => `git/${repository}/key`
 
 export function readIdentity(keys: Keystore): RunnerIdentity | undefined {

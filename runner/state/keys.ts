@@ -1,75 +1,75 @@
 import type { AgeKeyPair } from '../../src/secrets/age.ts'
 import type { SshKeyPair } from '../../src/secrets/ssh-key.ts'
 
-/** Key material of one cluster, made on the LAN and kept by the runner alone. */
+/** A cluster's key material. It is generated on the LAN and stored only by the runner. */
 export interface LanKeys {
-  /** The pair with which the runner logs in on hosts; its public half is put onto machines that it makes. */
+  /** The key pair with which the runner logs in to hosts. Its public key is installed on the VMs that it creates. */
   site(): Promise<SshKeyPair>
-  /** The cluster's deploy key, made when there is none yet. */
+  /** The cluster's deploy key. Generated on first use. */
   deployKey(): Promise<SshKeyPair>
   /**
-   * The deploy key as it shall be registered. It is made anew when the spec asks for another kind by now, as long as the
-   * forge was never seen to have it: afterwards a key is replaced by a rotation alone.
+   * The deploy key to register. If the spec now asks for another key type, it is regenerated, unless it was ever
+   * registered. After that, only a rotation replaces it.
    */
   deployKeyToRegister(): Promise<SshKeyPair>
-  /** Fingerprint of the deploy key that the forge was seen to have, `undefined` before that. */
+  /** The fingerprint of the deploy key that is known to be registered with the forge, if any. */
   registeredKey(): string | undefined
   recordRegisteredKey(fingerprint: string): void
-  /** The forge has no key of this cluster any more. */
+  /** Records that the forge no longer has a key for this cluster. */
   forgetRegisteredKey(): void
   /**
-   * The pair that shall replace the deploy key, of the kind that the spec asks for, made when there is none yet; `undefined` after the switch.
-   * It is never the deploy key itself.
-   * @param rotation - Id of the one that makes it: what another one left, or a backup brought back, is dropped.
+   * The key pair that will replace the deploy key, of the type in the spec. Generated on first use, and never the
+   * current key.
+   * @param rotation - The rotation's id. A key left by another rotation or restored from a backup is discarded.
    */
   nextDeployKey(rotation?: string): Promise<SshKeyPair>
   pendingDeployKey(): Promise<SshKeyPair | undefined>
-  /** Makes the next pair the deploy key and keeps the one before it; cut off anywhere, it is done again to the same end. */
+  /** Promotes the next key pair and keeps the previous one. Safe to repeat after an interruption. */
   switchDeployKey(): Promise<void>
-  /** Drops the pair from before the switch. */
+  /** Deletes the key pair from before the switch. */
   forgetOldDeployKey(): void
   ageKey(): Promise<AgeKeyPair>
   /**
-   * Takes over the identities that the cluster has when there are none here yet: those of a state folder that was lost.
-   * @param find - The cluster's own, the present one first; asked only then.
+   * Adopts the cluster's own identities if none are stored here, which means that the state directory was lost.
+   * @param find - Returns the cluster's identities, the current one first. Called only in that case.
    */
   adoptAgeKeys(find: () => Promise<readonly string[]>): Promise<void>
   /**
-   * The identity that shall replace the cluster's, made when there is none yet. It is never the present one.
-   * @param asked - By which rotation: what another one left, or a backup brought back, may have been retired for a reason,
-   * and is dropped unless something is sealed to it.
+   * The identity that will replace the cluster's. Generated on first use, and never the current one.
+   * @param asked - The requesting rotation. An identity left by another rotation or restored from a backup may have
+   * been retired for a reason, so it is discarded unless a file is encrypted to it.
    */
   nextAgeKey(asked?: {
     readonly rotation: string
     readonly isSealed: (recipient: string) => Promise<boolean>
   }): Promise<AgeKeyPair>
   /**
-   * Makes the next identity the cluster's and keeps the one before, which the cluster gets no more, until the next switch;
-   * cut off anywhere, it is done again to the same end.
+   * Promotes the next identity. The previous one is no longer delivered to the cluster, but is kept until the next
+   * switch. Safe to repeat after an interruption.
    */
   switchAgeKey(): Promise<void>
-  /** Every identity that the cluster shall open with, a line each: one, and two while it is replaced. */
+  /** The identities that the cluster decrypts with, one per line. There are two during a rotation. */
   ageIdentities(): Promise<string>
-  /** Recorded host key of a machine (`ssh-ed25519 AAAA…`), for the generation of its disk that `mark` names. */
+  /** The recorded host key of a machine (`ssh-ed25519 AAAA…`). */
   hostKey(machine: string): string | undefined
   recordHostKey(machine: string, publicKey: string): void
   forgetHostKey(machine: string): void
-  /** Path of the recorded one, for people. */
+  /** The path of the recorded host key, for messages. */
   hostKeyFile(machine: string): string
-  /** The administrator's kubeconfig as kubeadm wrote it. */
+  /** The admin kubeconfig, as the distribution wrote it. */
   kubeconfig(): string | undefined
   recordKubeconfig(text: string): void
-  /** The cluster was destroyed: the next one of its name is a new one, and takes nobody's place. */
+  /** Called when the cluster is destroyed, so that a later cluster of the same name counts as new. */
   forgetKubeconfig(): void
   /**
-   * What an interrupted init or join must find again: the token, and the certificate key. Made once per cluster and
-   * renewed when older than its life.
+   * The token and certificate key that an interrupted init or join must reuse. Generated once per cluster and renewed
+   * when expired.
    */
   bootstrapToken(): string | undefined
   recordBootstrapToken(token: string): void
-  /** The secret by which machines come into a K3s cluster, made when there is none yet; it stays for the cluster's life. */
+  /** The token that machines join a K3s cluster with. Generated on first use and kept for the cluster's lifetime. */
   k3sToken(): Promise<string>
-  /** That of a cluster which came out of a backup, in the place of whatever was there. */
+  /** Replaces the token with the one from a restored backup. */
   recordK3sToken(token: string): void
   /** The password that K3s agents join with; `undefined` if the cluster has no separate agent token. */
   k3sAgentToken(): string | undefined

@@ -21,26 +21,24 @@ import type { SshKeyPair } from '../../src/secrets/ssh-key.ts'
 import { newSshKeyOfType, readAnySshKey } from '../../src/secrets/ssh-key-of-type.ts'
 
 /**
- * The runner's secrets as files of its own user: folders 0700, files 0600, written whole or not at all. Nothing in here
- * leaves the LAN; what others need of it are public halves.
+ * Stores the runner's secrets as files owned by its user: directories 0700, files 0600, written atomically. Only public
+ * keys ever leave the LAN.
  */
 export interface Keystore {
   readonly folder: string
-  /** Text of a file, `undefined` when there is none. */
+  /** Returns `undefined` if the file does not exist. */
   read(name: string): string | undefined
-  /** Replaces a file in one step; survives a power loss. */
+  /** Replaces a file atomically and durably. */
   write(name: string, text: string): void
   remove(name: string): void
-  /**
-   * The text of a file, made and written first when there is none. Two processes that ask at once get the same text.
-   */
+  /** Reads a file, creating it first if it does not exist. Concurrent processes get the same content. */
   readOrMake(name: string, make: () => Promise<string>): Promise<string>
   /**
-   * An OpenSSH pair under `name` and `name.pub`.
-   * @param type - Of the one that is made when there is none; one that is there may be of another.
+   * Reads or generates an OpenSSH key pair, stored as `name` and `name.pub`.
+   * @param type - The type to generate. An existing pair may have another type.
    */
   sshKey(name: string, comment: string, type?: KeyType): Promise<SshKeyPair>
-  /** Path of a file for programs that want one (ssh). */
+  /** The path of a file, for commands such as ssh. */
   path(name: string): string
 }
 
@@ -56,17 +54,17 @@ export function fileKeystore(folder: string): Keystore {
     return Number(marker)
   }
   readFormat()
-  // Made by the first write: whoever only looks may be another user than the one who works with it.
+  // The first write creates the directory, because a read-only command may run as a different user than the runner.
   if (((statSync(folder, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0) chmodSync(folder, 0o700)
   const path = (name: string): string => {
     const full = normalize(join(folder, name))
     if (!full.startsWith(folder + sep))
-      throw new Problem({ code: 'runner.keystore-name', what: `"${name}" leaves the keystore`, retry: 'never' })
+      throw new Problem({ code: 'runner.keystore-name', what: `"${name}" is outside the keystore`, retry: 'never' })
     return full
   }
   const prepare = (name: string): string => {
     const full = path(name)
-    // By itself, so that an error names this folder and not one in it.
+    // Created separately, so that an error names this directory and not a subdirectory.
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     // Under sudo the marker would belong to root, and the runner could not read it.
     if (readFormat() < FORMAT_VERSIONS.runner && statSync(folder).uid === (process.getuid?.() ?? 0))
@@ -82,7 +80,7 @@ export function fileKeystore(folder: string): Keystore {
       try {
         const content = Buffer.from(text)
         let at = 0
-        // On a disk that is nearly full one call writes a part; the next one says why.
+        // On a nearly full disk, one call writes only part of the content and the next reports the error.
         while (at < content.length) at += writeSync(fd, content, at)
         fsyncSync(fd)
       } finally {
@@ -112,7 +110,7 @@ export function fileKeystore(folder: string): Keystore {
       const target = prepare(name)
       const staged = stage(target, await make())
       try {
-        // A link fails when somebody else was first; then theirs counts.
+        // The link fails if another process created the file first. Its content then wins.
         linkSync(staged, target)
         syncFolder(dirname(target))
       } catch (error) {
@@ -125,7 +123,7 @@ export function fileKeystore(folder: string): Keystore {
     async sshKey(name, comment, type = 'ed25519') {
       const privateKey = await this.readOrMake(name, async () => (await newSshKeyOfType(type, comment)).privateKey)
       const pair = await readAnySshKey(privateKey)
-      // Programs offer what it says: one that another pair has left would be refused.
+      // SSH offers the key in the .pub file, so a stale one from another pair would be rejected.
       const half = `${pair.publicKey}\n`
       if (read(`${name}.pub`) !== half) this.write(`${name}.pub`, half)
       return { privateKey: pair.privateKey, publicKey: pair.publicKey }

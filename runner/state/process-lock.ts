@@ -7,9 +7,9 @@ import type { Keystore } from './keystore.ts'
 const Holder = z.object({ pid: z.number(), since: z.string() })
 
 /**
- * Takes a lock of the operating system on the file `NAME.sqlite` of the keystore: it ends with the process, however that
- * ends, so nothing stale is ever left. Who holds it is for `NAME.json` beside it.
- * @returns the file in its first transaction, locked until it is closed; `undefined` when another process has it.
+ * Takes an operating system lock on `NAME.sqlite` in the keystore. The lock ends with the process, so it is never
+ * stale. The caller records the holder in `NAME.json`.
+ * @returns the database in its first transaction, locked until closed, or `undefined` if another process holds it.
  */
 export function lockFile(keys: Keystore, name: string): DatabaseSync | undefined {
   const file = keys.path(`${name}.sqlite`)
@@ -17,7 +17,7 @@ export function lockFile(keys: Keystore, name: string): DatabaseSync | undefined
   const database = new DatabaseSync(file, { timeout: 0 })
   try {
     chmodSync(file, 0o600)
-    // With this mode the lock of the first write is kept until the file is closed.
+    // In this mode, the lock from the first write is held until the file is closed.
     database.exec('PRAGMA locking_mode = EXCLUSIVE')
     database.exec('PRAGMA synchronous = FULL')
     database.exec('BEGIN EXCLUSIVE')
@@ -29,7 +29,7 @@ export function lockFile(keys: Keystore, name: string): DatabaseSync | undefined
   }
 }
 
-/** ` (process 4711, since 2026-11-21T12:00:00.000Z)`, where the holder of a lock has said so. */
+/** ` (process 4711, since 2026-11-21T12:00:00.000Z)`, or an empty string if the lock's holder is not recorded. */
 export function holderText(keys: Keystore, name: string): string {
   try {
     const { pid, since } = Holder.parse(JSON.parse(keys.read(`${name}.json`) ?? ''))
@@ -39,7 +39,7 @@ export function holderText(keys: Keystore, name: string): string {
   }
 }
 
-/** SQLite's result code for a file that somebody else has locked. */
+/** SQLite's result code for a file that another process has locked. */
 const SQLITE_BUSY = 5
 
 function isBusy(error: unknown): boolean {

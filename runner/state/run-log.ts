@@ -5,9 +5,9 @@ import type { Keystore } from './keystore.ts'
 import type { RunEvent } from '../../src/core/model/run-event.ts'
 import { RunEventJson } from '../../src/core/model/wire.ts'
 
-/** Runs that are kept; older ones are removed when a new one starts. */
+/** The number of runs to keep. Older ones are deleted when a new run starts. */
 const KEPT_RUNS = 50
-/** Largest file of a run that is read; one event has about 200 bytes. */
+/** The largest run log that is read. One event takes about 200 bytes. */
 const MAX_BYTES = 16 * 1024 * 1024
 
 const Header = z.strictObject({
@@ -17,7 +17,7 @@ const Header = z.strictObject({
   steps: z.int(),
   startedAt: z.string(),
 })
-/** What a kept run begins with. */
+/** The first line of a run log. */
 export type RunHeader = z.infer<typeof Header>
 
 export interface KeptRun extends RunHeader {
@@ -27,7 +27,7 @@ export interface KeptRun extends RunHeader {
 const folderOf = (keys: Keystore): string => keys.path('runs')
 const fileOf = (keys: Keystore, job: string): string => keys.path(`runs/${job}.jsonl`)
 
-/** Keeps the events of a run of this machine, line by line as they come, for `slipway logs`. */
+/** Starts the log of a local run, for `slipway logs`. Returns a function that appends an event. */
 export function keepRun(keys: Keystore, header: RunHeader): (event: RunEvent) => void {
   mkdirSync(folderOf(keys), { recursive: true, mode: 0o700 })
   for (const old of jobsOf(keys).slice(KEPT_RUNS - 1)) rmSync(fileOf(keys, old), { force: true })
@@ -37,7 +37,7 @@ export function keepRun(keys: Keystore, header: RunHeader): (event: RunEvent) =>
   return append
 }
 
-/** Ids of the kept runs, newest first; they begin with their time. */
+/** The ids of the stored runs, newest first. An id starts with its timestamp. */
 export function jobsOf(keys: Keystore): readonly string[] {
   try {
     return readdirSync(folderOf(keys))
@@ -51,7 +51,7 @@ export function jobsOf(keys: Keystore): readonly string[] {
   }
 }
 
-/** A kept run; `undefined` when there is none of that id. A line cut short by a power loss is passed over. */
+/** Reads a stored run, or returns `undefined` if there is none. Skips a line that a power loss truncated. */
 export function readRun(keys: Keystore, job: string): KeptRun | undefined {
   if (!jobsOf(keys).includes(job)) return undefined
   const file = join(folderOf(keys), `${job}.jsonl`)
@@ -61,7 +61,7 @@ export function readRun(keys: Keystore, job: string): KeptRun | undefined {
   if (!header.success) return undefined
   const events = lines.flatMap((line) => {
     const parsed = RunEventJson.safeParse(tryJson(line))
-    // The schema's optional members may be undefined where the type says absent; JSON has no undefined.
+    // Zod types optional fields as possibly undefined, but parsed JSON never contains undefined.
     return parsed.success ? [parsed.data as RunEvent] : []
   })
   return { ...header.data, events }

@@ -5,17 +5,19 @@ import { clusterDirectory } from './file-keys.ts'
 import { repositoryPath } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { LOCAL } from '../../src/forge/local/index.ts'
+
+/** The repository id of clusters that `slipway apply` created without the app. */
+export const LOCAL_REPOSITORY = 'local'
 
 type Owner = Pick<ClusterSpec, 'name' | 'repository'>
 
-/** Ids under which this keystore may hold clusters: `local`, and the repositories that the runner was enrolled for. */
+/** Repository ids that this keystore may hold clusters for: `local` and those that the runner is enrolled for. */
 export function repositoriesOf(keys: Keystore): readonly string[] {
-  return [LOCAL.id, ...(readIdentity(keys)?.repositories ?? []).map(({ repository }) => repository)]
+  return [LOCAL_REPOSITORY, ...(readIdentity(keys)?.repositories ?? []).map(({ repository }) => repository)]
 }
 
 /**
- * The id under which it has the administrator's credentials of a cluster that was built from here.
+ * The repository id under which a cluster's admin credentials are stored.
  * @throws Problem `kube.no-credentials`
  */
 export function repositoryOfBuilt(keys: Keystore, spec: Owner): string {
@@ -27,26 +29,28 @@ export function repositoryOfBuilt(keys: Keystore, spec: Owner): string {
 export function noCredentials(keys: Keystore, cluster: string): Problem {
   return new Problem({
     code: 'kube.no-credentials',
-    what: `there is no kubeconfig of "${cluster}" in ${keys.folder}`,
-    remedy: 'It is kept by the runner that made the cluster: run this there, or after slipway apply.',
+    what: `no kubeconfig for "${cluster}" in ${keys.folder}`,
+    remedy: 'Run this on the runner that created the cluster, or run slipway apply first.',
     retry: 'later',
   })
 }
 
 /**
- * The id under which it keeps what belongs to a cluster: that of its repository where the runner is enrolled for that, and
- * `local` where it is not, or where the cluster was made before.
+ * The repository id under which a cluster's state is stored. It is `local` if the runner is not enrolled for the
+ * repository, or if the cluster was created before enrolment.
  */
 export function repositoryOfCluster(keys: Keystore, { name, repository }: Owner): string {
   const enrolled = enrolledFor(keys, repository.sshUrl)
-  return !hasCredentials(keys, enrolled, name) && hasCredentials(keys, LOCAL.id, name) ? LOCAL.id : enrolled
+  return !hasCredentials(keys, enrolled, name) && hasCredentials(keys, LOCAL_REPOSITORY, name)
+    ? LOCAL_REPOSITORY
+    : enrolled
 }
 
-/** The id under which the runner is enrolled for a repository; `local` where it is not. */
+/** The id under which the runner is enrolled for a repository, or `local` if it is not enrolled for it. */
 export function enrolledFor(keys: Keystore, sshUrl: string): string {
   const path = repositoryPath(sshUrl)
   const offers = readIdentity(keys)?.repositories ?? []
-  return offers.find((offer) => repositoryPath(offer.sshUrl) === path)?.repository ?? LOCAL.id
+  return offers.find((offer) => repositoryPath(offer.sshUrl) === path)?.repository ?? LOCAL_REPOSITORY
 }
 
 function hasCredentials(keys: Keystore, repository: string, cluster: string): boolean {

@@ -3,27 +3,27 @@ import { clusterDirectory } from './file-keys.ts'
 import { holderText, lockFile } from './process-lock.ts'
 import { nextFence } from '../../src/core/model/fence.ts'
 import { Problem } from '../../src/core/model/problem.ts'
-import { LOCAL } from '../../src/forge/local/index.ts'
+import { LOCAL_REPOSITORY } from './stored-clusters.ts'
 
-/** The right to be the only one on this machine who changes a cluster. */
+/** The exclusive right on this machine to change a cluster. */
 export interface WriterLock extends Disposable {
-  /** Rises with every lock of this cluster; each script on a host refuses a lower one than it has seen. */
+  /** Increases with every lock of this cluster. Scripts on a host reject a lower fence than the last one seen. */
   readonly fence: number
 }
 
 /**
- * Takes the lock of a cluster. Who holds it, with process id and fence, is in `lock.json` beside it.
+ * Locks a cluster. The holder's process id and fence are recorded in `lock.json`.
  * @param now - Epoch milliseconds.
  * @throws Problem `apply.busy`
  */
 export function lockWriter(keys: Keystore, cluster: string, now: number): WriterLock {
-  const name = `${clusterDirectory(LOCAL.id, cluster)}/lock`
+  const name = `${clusterDirectory(LOCAL_REPOSITORY, cluster)}/lock`
   const database = lockFile(keys, name)
   if (database === undefined)
     throw new Problem({
       code: 'apply.busy',
-      what: `another process is at work on ${cluster}${holderText(keys, name)}`,
-      remedy: 'Wait until it has ended, or stop it with Ctrl-C where it runs.',
+      what: `${cluster} is locked by another process${holderText(keys, name)}`,
+      remedy: 'Wait for that process to finish, or stop it with Ctrl-C.',
       retry: 'later',
     })
   try {

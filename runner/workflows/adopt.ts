@@ -1,4 +1,4 @@
-import { ownerMark, readMark } from '../../src/core/model/owner-mark.ts'
+import { ownerMark, readMark, repositoryPath } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { targetOf } from '../host/ssh-target.ts'
@@ -7,26 +7,72 @@ import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
 import { providerOf } from '../providers/index.ts'
 import type { OwnerMarkers } from '../providers/provider.ts'
+import type { RunnerConfig } from '../config.ts'
+import { readIdentity } from '../state/identity.ts'
+import { fileKeystore } from '../state/keystore.ts'
+import { withExistingCluster } from './lan-session.ts'
 
 const LOOK_MS = 30_000
 
-/** Whole or not at all, and only while the mark is the one that was looked at. */
+/** Replaces the marker atomically, and only if it has not changed since it was read. */
 const WRITE = `
-[ "$(cat /var/lib/slipway/cluster)" = "$BEFORE" ] || { echo "its mark has changed meanwhile" >&2; exit 1; }
+[ "$(cat /var/lib/slipway/cluster)" = "$BEFORE" ] || { echo "the ownership marker changed after it was read" >&2; exit 1; }
 printf '%s\\n' "$MARK" > /var/lib/slipway/cluster.new && mv /var/lib/slipway/cluster.new /var/lib/slipway/cluster`
 
-/** What a machine says of whose it is. */
+/** A machine's ownership, according to its markers. */
 export interface Claim {
   readonly machine: string
-  /** `ours`: nothing to do. `lost`: it is of a cluster with this name, and its mark is to be written again. */
+  /** `ours`: nothing to do. `lost`: it belongs to a cluster of this name, but its marker must be rewritten. */
   readonly state: 'ours' | 'lost' | 'other' | 'away'
-  /** Repositories that its marks name instead, `git.example/jane/homelab`. */
+  /** The repositories that its markers name, such as `git.example/jane/homelab`. */
   readonly repositories: readonly string[]
 }
 
+/** How an adoption informs and asks the user. */
+export interface AdoptUi {
+  inspected(machines: readonly Claim[]): void
+  /** @param formerRepositories - The other repositories that the markers name. */
+  confirm(formerRepositories: readonly string[]): Promise<boolean>
+  readonly signal: AbortSignal
+}
+
+export interface AdoptResult {
+  /** The ownership of each machine before the adoption. */
+  readonly machines: readonly Claim[]
+  readonly outcome: 'nothing-to-do' | 'declined' | 'adopted'
+}
+
 /**
- * Whose the machines of a cluster say they are. The host itself decides, which answers with its recorded key: a VM may have
- * lost the line in its notes.
+ * Inspects a cluster's machines and, once confirmed, rewrites their outdated or missing ownership markers.
+ * @throws Problem `adopt.served` if they belong to another repository that this runner still serves.
+ */
+export function adoptCluster(config: RunnerConfig, spec: ClusterSpec, ui: AdoptUi): Promise<AdoptResult> {
+  return withExistingCluster(config, spec, async (lan) => {
+    const machines = await claims(lan, ui.signal)
+    const lost = machines.filter(({ state }) => state === 'lost')
+    const current = repositoryPath(spec.repository.sshUrl)
+    const former = [...new Set(lost.flatMap(({ repositories }) => repositories))].filter((path) => path !== current)
+    const enrolled = readIdentity(fileKeystore(config.state))?.repositories ?? []
+    const served = former.find((path) => enrolled.some(({ sshUrl }) => repositoryPath(sshUrl) === path))
+    if (served !== undefined)
+      throw new Problem({
+        code: 'adopt.served',
+        what: `these machines belong to cluster "${spec.name}" of ${served}, which this runner also serves`,
+        remedy:
+          'Give this cluster its own machines. If that repository no longer exists, enrol the runner again first.',
+        retry: 'never',
+      })
+    ui.inspected(machines)
+    if (lost.length === 0) return { machines, outcome: 'nothing-to-do' }
+    if (!(await ui.confirm(former))) return { machines, outcome: 'declined' }
+    await adoptMachines(lan, ui.signal)
+    return { machines, outcome: 'adopted' }
+  })
+}
+
+/**
+ * Reads the ownership of a cluster's machines. The marker on the host, authenticated by its recorded host key, is
+ * authoritative, because a VM's notes may have lost their marker line.
  */
 export async function claims(lan: Lan, signal: AbortSignal): Promise<readonly Claim[]> {
   return Promise.all(
@@ -34,7 +80,7 @@ export async function claims(lan: Lan, signal: AbortSignal): Promise<readonly Cl
   )
 }
 
-/** Writes the cluster's mark onto the machines that lost it; what carries any other mark stays as it is. */
+/** Rewrites the marker on `lost` machines. Machines with any other marker are left alone. */
 export async function adoptMachines(lan: Lan, signal: AbortSignal): Promise<void> {
   for (const machine of lan.spec.machines) {
     const found = await seen(machine, lan, signal)
@@ -51,16 +97,16 @@ async function markHost(machine: Machine, before: string, lan: Lan, signal: Abor
   const options = { timeoutMs: LOOK_MS, signal }
   const result = await lan.remote.run(targetOf(machine, lan), WRITE, parameters, options)
   if (result.exit !== 0)
-    throw scriptProblem(machine.name, `writing the mark of ${machine.name}`, result, {
+    throw scriptProblem(machine.name, `writing the ownership marker of ${machine.name}`, result, {
       code: 'adopt.mark',
-      remedy: 'Mend what it names on the machine, then run this again.',
+      remedy: 'Fix the reported error on the machine, then run this again.',
     })
 }
 
 interface Seen {
-  /** The host's mark, empty when it has none; `undefined` when it did not answer. */
+  /** The host's marker: empty if it has none, `undefined` if the host is unreachable. */
   readonly host: string | undefined
-  /** It is a node of another cluster by now, whatever its mark says. */
+  /** True if the host has joined another cluster, whatever its marker says. */
   readonly isTheirs: boolean
   readonly vm: OwnerMarkers | undefined
 }
@@ -88,7 +134,7 @@ function claimOf({ name }: Machine, { host, isTheirs, vm }: Seen, spec: ClusterS
   const repositories = [...new Set(read.flatMap((mark) => mark?.repository ?? []))]
   const claim = (state: Claim['state']): Claim => ({ machine: name, state, repositories })
   if (isTheirs || read.some((mark) => mark?.cluster !== spec.name || mark.machine !== name)) return claim('other')
-  // An existing machine that has not joined yet is nobody's; a VM that nobody marked is somebody's.
+  // An unmarked existing host simply has not joined yet. An unmarked VM was not created by Slipway.
   if (marks.length === 0) return claim(vm === undefined ? 'ours' : 'other')
   const whole = vm === undefined || vm.markers.length > 0
   return claim(whole && marks.every((mark) => mark === ownerMark(spec, name)) ? 'ours' : 'lost')

@@ -1,23 +1,22 @@
 import type { RunnerConfig } from '../config.ts'
 import { fileKeystore } from '../state/keystore.ts'
 import type { Lan } from '../clients/lan.ts'
-import type { LanAccess } from '../agent/loop.ts'
-import { lanAccess } from '../agent/start.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { repositoryOfCluster } from '../state/stored-clusters.ts'
+import { repositoryOfBuilt, repositoryOfCluster } from '../state/stored-clusters.ts'
+import { type LanAccess, lanAccess } from './lan-access.ts'
+import type { Facts } from '../../src/core/model/facts.ts'
 
-/** What work on the network from this machine is given beside the cluster. */
 export interface LanSession {
-  /** 0 when only looking. */
+  /** 0 for read-only access. */
   readonly fence: number
-  /** Id under which the keystore has the cluster; found there when left out. */
+  /** The repository id under which the cluster's state is stored. Looked up if omitted. */
   readonly repository?: string
   readonly registerDeployKey?: (title: string, publicKey: string) => Promise<void>
   readonly removeDeployKey?: (fingerprint: string) => Promise<void>
 }
 
-/** Opens the way to a cluster's machines, as a `runner.yaml` says, for the time of `work`. */
+/** Connects to a cluster's machines as configured in `runner.yaml`, for the duration of `work`. */
 export async function withLan<T>(
   config: RunnerConfig,
   spec: ClusterSpec,
@@ -36,10 +35,32 @@ export async function withLan<T>(
   return await work(lan, access)
 }
 
+/**
+ * Like {@link withLan}, for work that takes no lock on a cluster that was created from this machine.
+ * @throws Problem `kube.no-credentials`
+ */
+export async function withExistingCluster<T>(
+  config: RunnerConfig,
+  spec: ClusterSpec,
+  work: (lan: Lan) => Promise<T>,
+): Promise<T> {
+  return withLan(config, spec, { fence: 0, repository: repositoryOfBuilt(fileKeystore(config.state), spec) }, work)
+}
+
+/** @throws Problem `kube.no-credentials` unless the cluster was created from this machine. */
+export function assertClusterExists(config: RunnerConfig, spec: ClusterSpec): void {
+  repositoryOfBuilt(fileKeystore(config.state), spec)
+}
+
+/** Gathers a cluster's current facts. Changes nothing. */
+export function inspectCluster(config: RunnerConfig, spec: ClusterSpec): Promise<Facts> {
+  return withLan(config, spec, { fence: 0 }, (lan, access) => access.gather(spec, lan))
+}
+
 async function noRegistration(): Promise<void> {
   throw new Problem({
     code: 'runner.no-job',
-    what: 'a deploy key is registered by `slipway apply` only',
+    what: 'only `slipway apply` can register a deploy key',
     retry: 'never',
   })
 }

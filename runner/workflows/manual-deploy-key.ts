@@ -1,35 +1,25 @@
 import { ACCESS_DENIED_CODES } from '../cluster/gitops/await-access.ts'
 import type { Lan } from '../clients/lan.ts'
 import { Problem } from '../../src/core/model/problem.ts'
-import type { RemoteAddress } from '../../src/forge/local/remote-address.ts'
 
-/** A person has to find a page and paste a line; whoever needs longer starts the command again. */
+/** Time for the user to open a page and paste a key. After that, the command must be run again. */
 const WAIT_MS = 30 * 60_000
-/** Pace of the attempts to read the repository with the key. */
+/** How often access to the repository is probed. */
 const ASK_EVERY_MS = 3_000
 
-/** What waiting for a person at a forge takes. */
+/** The context for waiting while the user adds or removes a deploy key on the forge. */
 export interface AtForge {
   readonly lan: Pick<Lan, 'forge' | 'clock'>
-  /** Where deploy keys are added and removed. */
+  /** The page where deploy keys are managed. */
   readonly page: string
   readonly show: (text: string) => void
   readonly signal: AbortSignal
 }
 
-/** Page of a forge where its deploy keys are, for the two that are known. */
-export function deployKeyPage(origin: RemoteAddress | undefined): string {
-  if (origin === undefined) return 'the repository'
-  if (origin.host === 'github.com') return `${origin.webUrl}/settings/keys`
-  if (origin.host === 'gitlab.com') return `${origin.webUrl}/-/settings/repository#js-deploy-keys-settings`
-  return origin.webUrl
-}
-
 /**
- * What stands in for the app on a person's machine: shows the public key that has to be registered, and waits until the
- * repository lets it in.
- * @param which - `next` for the one that shall replace the cluster's.
- * @throws Problem `apply.deploy-key` after half an hour.
+ * Prints the public key for the user to register, and waits until the repository accepts it.
+ * @param which - `next` for the key that will replace the current one.
+ * @throws Problem `apply.deploy-key` after 30 minutes.
  */
 export async function awaitDeployKey(
   at: AtForge,
@@ -41,11 +31,11 @@ export async function awaitDeployKey(
   at.show(
     [
       '',
-      'The cluster reads its repository with a deploy key that was made here. Register its public half, read-only:',
+      'The cluster needs a deploy key to read its repository. Register this public key as read-only:',
       `  where  ${at.page}`,
       `  title  ${key.title}`,
       `  key    ${key.publicKey.split(' ').slice(0, 2).join(' ')}`,
-      'Write access stays off. This goes on as soon as the key works; Ctrl-C stops, and the same command goes on here.',
+      'Leave write access off. Slipway continues once the key works. After Ctrl-C, run the same command to resume.',
       '',
       '',
     ].join('\n'),
@@ -53,7 +43,7 @@ export async function awaitDeployKey(
   if (await comesTrue(at, letsIn)) return
   throw new Problem({
     code: 'apply.deploy-key',
-    what: 'the deploy key was not registered within half an hour',
+    what: 'the deploy key was not registered within 30 minutes',
     where: at.page,
     remedy: 'Register it there, then run the same command again.',
     retry: 'later',
@@ -61,8 +51,8 @@ export async function awaitDeployKey(
 }
 
 /**
- * Shows which key a cluster needs no more, and waits until the repository refuses it while it lets the new one in.
- * @throws Problem `rotation.old-key-stays` after half an hour.
+ * Prints the key for the user to remove, and waits until the repository rejects it while accepting the new one.
+ * @throws Problem `rotation.old-key-stays` after 30 minutes.
  */
 export async function awaitRemoval(at: AtForge, fingerprint: string): Promise<void> {
   const isGone = async (): Promise<boolean> => (await answerFor(at.lan, 'old')) === 'refused' && (await isLetIn(at.lan))
@@ -73,7 +63,7 @@ export async function awaitRemoval(at: AtForge, fingerprint: string): Promise<vo
       'The cluster has fetched with its new deploy key. Remove the old one:',
       `  where  ${at.page}`,
       `  key    ${fingerprint}`,
-      'This goes on as soon as the old key no longer works; Ctrl-C stops, and the same command goes on here.',
+      'Slipway continues once the old key stops working. After Ctrl-C, run the same command to resume.',
       '',
       '',
     ].join('\n'),
@@ -81,7 +71,7 @@ export async function awaitRemoval(at: AtForge, fingerprint: string): Promise<vo
   if (await comesTrue(at, isGone)) return
   throw new Problem({
     code: 'rotation.old-key-stays',
-    what: `the old deploy key ${fingerprint} still works after half an hour`,
+    what: `the old deploy key ${fingerprint} still works after 30 minutes`,
     where: at.page,
     remedy: 'Remove it there, then run the same command again.',
     retry: 'later',
@@ -101,7 +91,7 @@ async function isLetIn(lan: AtForge['lan'], which?: 'next'): Promise<boolean> {
   return (await answerFor(lan, which)) === 'let in'
 }
 
-/** What the repository says to a key; a connection that is lost says nothing of it. */
+/** Probes the repository with a key. A lost connection proves nothing, and yields `none`. */
 function answerFor(lan: AtForge['lan'], which?: 'next' | 'old'): Promise<'let in' | 'refused' | 'none'> {
   return lan.forge.probeDeployKey(which).then(
     () => 'let in',

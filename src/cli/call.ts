@@ -3,14 +3,14 @@ import type { Call, Globals } from './command.ts'
 import { isCheckout } from './installation.ts'
 import type { Terminal } from './output/terminal.ts'
 
-/** Flags that were not given are absent. */
+/** The global options as Commander parses them. Flags that were not passed are absent. */
 export type GivenGlobals = Omit<Globals, 'json' | 'debug'> & {
   readonly json?: true
   readonly debug?: true
   readonly color: boolean
 }
 
-/** What a command is run with. */
+/** Builds the context that a command runs with. */
 export function callOf(
   terminal: Terminal,
   globals: GivenGlobals,
@@ -30,7 +30,7 @@ export function callOf(
   }
 }
 
-/** As this command was begun: through npm or not, and with the options that say what it works on. */
+/** The prefix for suggested commands: `slipway` or `npx slipway`, with this invocation's path options. */
 function beginning({ C, config, knownHosts }: GivenGlobals, { environment }: Terminal): string {
   const options = Object.entries({ '-C': C, '--config': config, '--known-hosts': knownHosts })
   return [
@@ -40,7 +40,7 @@ function beginning({ C, config, knownHosts }: GivenGlobals, { environment }: Ter
   ].join(' ')
 }
 
-/** A path as a shell takes it. */
+/** Quotes a path for the shell if necessary. */
 export function typed(path: string): string {
   return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`
 }

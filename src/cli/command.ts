@@ -5,7 +5,7 @@ import type { Terminal } from './output/terminal.ts'
 /** Options that every command takes. */
 export interface Globals {
   readonly json: boolean
-  /** Folder to work in instead of the current one. */
+  /** The working directory, if not the current one. */
   readonly C?: string
   readonly config?: string
   readonly knownHosts?: string
@@ -19,13 +19,13 @@ export interface Call<Options> {
   readonly names: readonly string[]
   readonly globals: Globals
   readonly terminal: Terminal
-  /** How the next command is begun, for the person who typed this one: `slipway`, or `npx slipway -C ~/home`. */
+  /** The prefix for suggested commands, such as `slipway` or `npx slipway -C ~/home`. */
   readonly slipway: string
-  /** Text for people on standard output; with `--json` it is left out. */
+  /** Prints text to standard output. Suppressed by `--json`. */
   readonly say: (text: string) => void
-  /** Text for people on standard error, `--json` or not: warnings, questions, hints. */
+  /** Prints warnings, prompts and hints to standard error, even with `--json`. */
   readonly note: (text: string) => void
-  /** The command's one JSON document; without `--json` it is left out. */
+  /** Prints one JSON document, only with `--json`. */
   readonly json: (value: Readonly<Record<string, unknown>>) => void
 }
 
@@ -40,36 +40,33 @@ export interface CommandEntry {
 
 /** A command's definition. Its help and its section of the reference page are both generated from it. */
 export interface CommandSpec<Options> {
-  /** As Commander takes it: `[cluster...]`, `<name>`, `<file> <path>`. */
+  /** In Commander syntax: `[cluster...]`, `<name>`, `<file> <path>`. */
   readonly arguments?: string
   readonly argumentText?: string
   readonly options?: readonly (readonly [flags: string, text: string])[]
-  /** More for the reference page, in Markdown. */
+  /** Longer description for the reference page, in Markdown. */
   readonly details?: string
   /** What `--json` prints, as an example in TypeScript's type notation. */
   readonly output: string
-  /** Exit status → when. */
+  /** The meaning of each exit status. */
   readonly exits: Readonly<Record<number, string>>
   /** @returns the exit status */
   run(call: Call<Options>): Promise<number>
 }
 
-/** A command of any options; Commander checks flags, so what a command's own type says is what it was given. */
+/** A command with any options type. Commander validates the flags, so they match the command's own type. */
 export type AnyCommand = CommandSpec<never>
 
 export const GLOBAL_OPTIONS: readonly (readonly [flags: string, text: string])[] = [
-  ['--json', 'print JSON instead of text'],
-  ['-C <folder>', 'work in this folder instead of the current one'],
+  ['--json', 'Print JSON instead of text'],
+  ['-C <directory>', 'Run in this directory instead of the current one'],
   [
     '--config <file>',
-    "the runner's settings; default: runner.yaml at the root of the repository, if it is there and not in Git",
+    'Path to the runner configuration (default: runner.yaml in the repository root, unless Git tracks it)',
   ],
-  [
-    '--known-hosts <file>',
-    'host keys of the forge that `origin` is at; those of github.com and gitlab.com are built in',
-  ],
-  ['--no-color', 'no colours; the variable NO_COLOR does the same'],
-  ['--debug', 'show where an unexpected error came from'],
+  ['--known-hosts <file>', 'SSH host keys of the `origin` remote (those of github.com and gitlab.com are built in)'],
+  ['--no-color', 'Disable coloured output (same as setting NO_COLOR)'],
+  ['--debug', 'Print a stack trace on errors'],
 ]
 
 /**
@@ -88,7 +85,8 @@ export async function buildProgram(
     .exitOverride()
     .configureOutput({ writeOut: terminal.out, writeErr: terminal.err, getOutHasColors: () => false })
     .configureHelp({ showGlobalOptions: true, subcommandTerm: (command) => command.name() })
-    .helpCommand(true)
+    .helpOption('-h, --help', 'Show help')
+    .helpCommand('help [command]', 'Show help for a command')
   for (const [flags, text] of GLOBAL_OPTIONS) program.addOption(new Option(flags, text))
   const groups = new Map<string, Command>()
   for (const entry of commands) {
@@ -115,16 +113,16 @@ export async function buildProgram(
   return program
 }
 
-/** Descriptions of the groups that commands come in. */
+/** Descriptions of the command groups. */
 const GROUPS: Readonly<Record<string, string>> = {
-  secrets: 'sealed files (SOPS, age) and who can open them; works on any repository',
-  keys: 'deploy keys of clusters: how old they are, and their replacement',
-  backup: 'sealed backups of etcd, certificates and keys',
-  runner: 'the agent on your network that does the work',
-  token: 'one-time tokens with which runners enrol',
+  secrets: 'Manage SOPS-encrypted files and their age recipients, in any repository',
+  keys: 'Inspect, rotate and revoke cluster keys',
+  backup: 'Create, inspect and restore encrypted cluster backups',
+  runner: 'Manage runners, the agents that apply plans on your network',
+  token: 'Manage one-time tokens for runner enrolment',
 }
 
-/** Commander gives a command its arguments, then its options, then itself. */
+/** Commander calls an action with the arguments, then the options, then the command. */
 function readArguments(given: readonly unknown[]): { readonly options: unknown; readonly names: readonly string[] } {
   const names = given
     .slice(0, -2)

@@ -7,8 +7,8 @@ import { processTerminal, type Terminal } from './output/terminal.ts'
 
 /**
  * Runs one command.
- * @param given - Arguments after the program's own name.
- * @returns the exit status: 0 done, 1 a problem or a wrong command line; others as a command's own page says.
+ * @param given - The arguments after the program name.
+ * @returns the exit status: 0 on success, 1 on an error or invalid usage, others as documented by the command.
  */
 export async function main(given: readonly string[], terminal: Terminal = processTerminal()): Promise<number> {
   const argv = asCommand(given)
@@ -34,13 +34,13 @@ export async function main(given: readonly string[], terminal: Terminal = proces
 function usage({ code, message }: CommanderError): ProblemFields {
   return {
     code: 'cli.usage',
-    what: code === 'commander.help' ? 'no command is named' : message.replace(/^error: /, ''),
-    remedy: 'See the command with --help.',
+    what: code === 'commander.help' ? 'no command given' : message.replace(/^error: /, ''),
+    remedy: 'Run the command with --help for usage.',
     retry: 'never',
   }
 }
 
-/** What is typed out of habit, as the command that does it. Commander's own `help` looks no further than a group. */
+/** Maps `--version` and `help GROUP COMMAND` to commands. Commander's own `help` stops at the group. */
 function asCommand(argv: readonly string[]): readonly string[] {
   const [first, ...rest] = argv
   if (first === '--version' || first === '-V') return ['version', ...rest]

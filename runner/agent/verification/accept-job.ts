@@ -19,7 +19,7 @@ import type { Keystore } from '../../state/keystore.ts'
 import { backupProblems } from './backup-policy.ts'
 import { policyProblems, siteProblems } from './policy.ts'
 
-/** A job that this runner has convinced itself of: the plan is its own, from its own copy of the commit. */
+/** A verified job. The runner computed the plan itself, from its own copy of the commit. */
 export interface AcceptedJob {
   readonly order: z.infer<typeof JobRequest>
   readonly fence: number
@@ -41,25 +41,26 @@ export interface Acceptance {
 
 const appliedFile = (repository: string, cluster: string): string => `clusters/${repository}/${cluster}/applied-commit`
 
-/** The commit that was applied last here, if any was. */
+/** The commit that this runner applied last, if any. */
 export function appliedCommit(keys: Keystore, repository: string, cluster: string): string | undefined {
   return keys.read(appliedFile(repository, cluster))?.trim()
 }
 
-/** The order inside a signed job, once its signature is proved. */
+/** Verifies a job's signature and returns its request. */
 export async function verifyJobRequest(signed: SignedJob, appKey: string): Promise<z.infer<typeof JobRequest>> {
   if (!(await verifySignature(appKey, jobText(signed.fence, signed.order), signed.signature)))
     throw refused(
       'runner.job-signature',
       'the job is not signed by the app that this runner was enrolled with',
-      'Look who answers at the address of the app.',
+      "Check which server responds at the app's URL.",
     )
   return JobRequest.parse(JSON.parse(signed.order))
 }
 
 /**
- * Trusts nobody: fetches the commit with its own key, plans it anew and compares digests, then asks its own policy.
- * @throws Problem with what was refused and where to allow it.
+ * Verifies a job without trusting the app: fetches the commit with the runner's own key, plans it again, compares the
+ * digests and evaluates the runner's policy.
+ * @throws Problem that says why the job was rejected and where to allow it.
  */
 export async function acceptJob(
   order: z.infer<typeof JobRequest>,
@@ -99,8 +100,8 @@ export async function acceptJob(
   if (newest !== undefined && newest !== order.commit && !(await mirror.isAncestor(newest, order.commit)))
     throw refused(
       'runner.older-commit',
-      `commit ${order.commit.slice(0, 12)} does not follow ${newest.slice(0, 12)}, which was applied before`,
-      `If going back is meant, or the branch was written anew, remove ${keys.path(appliedFile(order.repository, order.cluster))} on the runner.`,
+      `commit ${order.commit.slice(0, 12)} is not a descendant of the last applied commit, ${newest.slice(0, 12)}`,
+      `If you mean to roll back, or the branch was rewritten, remove ${keys.path(appliedFile(order.repository, order.cluster))} on the runner.`,
     )
 
   const file = clusterFile(order.cluster)
@@ -111,19 +112,19 @@ export async function acceptJob(
       `${file} is not in commit ${order.commit.slice(0, 12)}`,
       'Merge a commit that has it.',
     )
-  // What was begun here goes on to its end, as it does when the file changes in the middle.
+  // A job that was already started here may finish, as it would if the file changed during the run.
   if (newest !== order.commit && (await mirror.readFile(tip, file)) !== text)
     throw refused(
       'runner.changed-since',
       `${file} was changed on ${offer.branch} after commit ${order.commit.slice(0, 12)}`,
-      'Nothing to do: what the branch asks for now is planned by itself.',
+      'No action needed: the latest commit is planned automatically.',
     )
   const { spec: parsed, problems } = parseClusterSpec(text, file, { repository: repositoryOf(offer) })
   if (parsed === undefined || problems.length > 0)
     throw refused(
       'runner.spec',
       problems.map((problem) => `${problem.file}:${problem.line}: ${problem.what}`).join('; '),
-      'Mend the spec in a new pull.',
+      'Fix the spec in a new pull request.',
     )
   const facts =
     order.factsHash === undefined
@@ -143,15 +144,15 @@ export async function acceptJob(
     throw refused(
       'runner.plan',
       planned.problems.map((problem) => problem.what).join('; '),
-      planned.problems[0]?.remedy ?? 'Mend the spec in a new pull.',
+      planned.problems[0]?.remedy ?? 'Fix the spec in a new pull request.',
     )
   if (planned.plan.digest !== order.planDigest)
     throw refused(
       'runner.digest',
-      `planned here, commit ${order.commit.slice(0, 12)} gives plan ${planned.plan.digest.slice(0, 12)}, the app says ${order.planDigest.slice(0, 12)}`,
-      'See that app and runner run the same version, then comment `/slipway plan`.',
+      `the runner computed plan ${planned.plan.digest.slice(0, 12)} for commit ${order.commit.slice(0, 12)}, but the app requested ${order.planDigest.slice(0, 12)}`,
+      'Check that the app and the runner are the same version, then comment `/slipway plan`.',
     )
-  // The refusals of the plan are the more telling ones.
+  // Prefer the plan's violations, which are more specific.
   const refusals = policyProblems(planned.plan, facts, offer.fullName, config)
   const denied =
     refusals.length > 0 ? refusals : [...siteProblems(spec, offer.fullName, config), ...backupProblems(spec, config)]
@@ -162,7 +163,7 @@ export async function acceptJob(
   return { order, fence, spec, blueprint: drawn, facts, plan: planned.plan }
 }
 
-/** Remembers a commit as applied, so that an older one needs consent on this machine. */
+/** Records a commit as applied, so that applying an older one needs manual action on the runner. */
 export function recordAppliedCommit(job: AcceptedJob, keys: Keystore): void {
   keys.write(appliedFile(job.order.repository, job.order.cluster), `${job.order.commit}\n`)
 }

@@ -13,21 +13,21 @@ import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 /** Kinds of steps that do what a rotation does: who may do those may do it. */
 const SAME_AS = ['register-deploy-key', 'point-engine'] as const
 
-/** The order inside a signed rotation, once its signature is proved. @throws Problem `runner.job-signature` */
+/** Verifies a rotation's signature and returns its request. @throws Problem `runner.job-signature` */
 export async function verifyRotationRequest(signed: SignedRotation, appKey: string): Promise<RotationTaskRequest> {
   if (await verifySignature(appKey, rotationText(signed.fence, signed.order), signed.signature))
     return RotationTaskRequest.parse(JSON.parse(signed.order))
   throw refused(
     'runner.job-signature',
     'the rotation is not signed by the app that this runner was enrolled with',
-    'Look who answers at the address of the app.',
+    "Check which server responds at the app's URL.",
   )
 }
 
 /**
- * The cluster whose key is replaced, as it was last applied here: what is merged and not applied yet does not count, and
- * no commit that the app could name does either.
- * @throws Problem with what was refused and where to allow it.
+ * Returns the cluster's spec as this runner last applied it. Merged but unapplied changes are ignored, and the app
+ * cannot choose the commit.
+ * @throws Problem that says why the rotation was rejected and where to allow it.
  */
 export async function acceptRotation(
   order: RotationTaskRequest,
@@ -35,7 +35,11 @@ export async function acceptRotation(
 ): Promise<ClusterSpec> {
   const { repository, cluster } = order
   if (Date.parse(order.expiresAt) <= now)
-    throw refused('runner.job-expired', `the rotation's order expired at ${order.expiresAt}`, 'It is given again.')
+    throw refused(
+      'runner.job-expired',
+      `the rotation request expired at ${order.expiresAt}`,
+      'The app will send it again.',
+    )
   const offer = identity.repositories.find((known) => known.repository === repository)
   if (offer === undefined)
     throw refused(
@@ -48,13 +52,13 @@ export async function acceptRotation(
   const file = clusterFile(cluster)
   const text = commit === undefined ? undefined : await mirrorOf(repository).readFile(commit, file)
   if (text === undefined)
-    throw refused('rotation.never-applied', `this runner has applied nothing for ${cluster}`, 'Run its plan first.')
+    throw refused('rotation.never-applied', `this runner has never applied ${cluster}`, 'Apply the cluster first.')
   const { spec, problems } = parseClusterSpec(text, file, { repository: repositoryOf(offer) })
   if (spec === undefined || problems.length > 0)
     throw refused(
       'runner.spec',
       problems.map((problem) => `${problem.file}:${problem.line}: ${problem.what}`).join('; '),
-      'Mend the spec in a new pull.',
+      'Fix the spec in a new pull request.',
     )
   const [first] = siteProblems(spec, offer.fullName, config)
   if (first !== undefined) throw first
@@ -72,7 +76,7 @@ export function assertStepsAllowed({ allow, file }: RunnerConfig): void {
     )
 }
 
-/** The cluster as the default branch has it now, as this runner itself has fetched it. */
+/** The cluster's spec at the tip of the default branch, fetched by the runner itself. */
 async function tipSpec(
   mirror: GitMirror,
   offer: RunnerIdentity['repositories'][number],
@@ -82,7 +86,7 @@ async function tipSpec(
   return parseClusterSpec(text ?? '', file, { repository: repositoryOf(offer) }).spec
 }
 
-/** Another kind of key is no step of a plan, so no job brings it here: a new key is of the kind that is merged. */
+/** Changing the key type produces no step, and so no job. A new key therefore takes its type from the merged spec. */
 function withKeyTypeOf(tip: ClusterSpec | undefined, applied: ClusterSpec): ClusterSpec {
   if (tip === undefined) return applied
   const { keyType: _, ...gitops } = applied.gitops

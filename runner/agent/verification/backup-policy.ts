@@ -3,8 +3,8 @@ import type { BackupBucket, ClusterSpec } from '../../../src/core/spec/cluster-s
 import type { RunnerConfig } from '../../config.ts'
 
 /**
- * Holds what a spec says of backups against `runner.yaml`: who may open them, and where they are copied to.
- * @returns every refusal; none for a cluster that is to end, since nothing is saved of it any more.
+ * Checks a spec's backup recipients and bucket against `runner.yaml`.
+ * @returns every violation. A cluster that is being destroyed has none, because it is no longer backed up.
  */
 export function backupProblems(
   spec: Pick<ClusterSpec, 'name' | 'backup' | 'lifecycle'>,
@@ -17,7 +17,7 @@ export function backupProblems(
       ? []
       : [
           denied(
-            `backups of ${spec.name} may not go to ${bucketAddress(bucket)}, which is not in \`allow.buckets\``,
+            `backups of ${spec.name} may not be copied to ${bucketAddress(bucket)}, which is not in \`allow.buckets\``,
             config,
           ),
         ]
@@ -25,8 +25,9 @@ export function backupProblems(
 }
 
 /**
- * A backup holds the key that this runner logs in with on all its machines. With one repository whoever decides there has
- * them anyway; with several, one must not come to the machines of another by naming itself.
+ * A backup contains the key that this runner uses to log in to all its machines. With one repository, its maintainers
+ * control those machines anyway. With several, one repository must not gain access to another's machines by adding a
+ * recipient.
  */
 export function recipientProblems(
   { name, backup }: Pick<ClusterSpec, 'name' | 'backup'>,
@@ -37,7 +38,10 @@ export function recipientProblems(
   return (backup?.etcd.recipients ?? [])
     .filter((recipient) => !backupRecipients.includes(recipient))
     .map((recipient) =>
-      denied(`backups of ${name} may not be opened by ${recipient}, who is not in \`allow.backupRecipients\``, config),
+      denied(
+        `backups of ${name} may not be encrypted to ${recipient}, which is not in \`allow.backupRecipients\``,
+        config,
+      ),
     )
 }
 
@@ -55,9 +59,9 @@ export function isAllowedBucket(address: string, allowed: readonly string[]): bo
 function denied(what: string, { file }: Pick<RunnerConfig, 'file'>): Problem {
   return new Problem({
     code: 'runner.denied',
-    what: `this runner's policy denies it: ${what}`,
+    what: `denied by the runner's policy: ${what}`,
     where: file,
-    remedy: `If this is meant, allow it in ${file} on the runner.`,
+    remedy: `If this is intended, allow it in ${file} on the runner.`,
     retry: 'later',
   })
 }

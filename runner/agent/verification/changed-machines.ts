@@ -2,16 +2,16 @@ import type { Plan } from '../../../src/core/model/plan.ts'
 import type { ProblemFields } from '../../../src/core/model/problem.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
 
-const SHOWN_NEXT = 'Comment `/slipway apply`: the plan as it is needed now is shown, and waits for your word.'
+const SHOWN_NEXT = 'Comment `/slipway apply` to see the updated plan, which then waits for your approval.'
 
-/** Most ways on in one sentence; the others come up when these are done. */
+/** The most remedies in one message. The rest appear once these are done. */
 const WAYS_ON = 3
 
 /**
- * Why a plan that was reviewed is not run on machines as they are now: something worse would happen than was read, or
- * there can be no plan until people have done something.
- * @param fresh - What planning from facts of this moment gives.
- * @param second - What speaks against it beyond that.
+ * Reports why a reviewed plan must not run on the machines in their current state: it would be more disruptive than
+ * reviewed, or planning now fails.
+ * @param fresh - The result of planning with current facts.
+ * @param second - An additional reason not to run the plan.
  */
 export function changedMachines(
   reviewed: Plan,
@@ -26,7 +26,7 @@ export function changedMachines(
   const ways = fresh.plan === undefined ? [...new Set(fresh.problems.flatMap(({ remedy }) => remedy ?? []))] : []
   return {
     code: 'runner.impact-rose',
-    what: `the machines are not as they were when this was planned: ${risks.join('; ')}`,
+    what: `the machines have changed since this was planned: ${risks.join('; ')}`,
     remedy: ways.length === 0 ? SHOWN_NEXT : ways.slice(0, WAYS_ON).join(' '),
     retry: 'later',
   }

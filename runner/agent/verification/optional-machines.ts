@@ -1,7 +1,7 @@
 import type { Facts } from '../../../src/core/model/facts.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 
-/** Machines that may be away, and those of them that do not answer now. */
+/** The machines that may be offline, and those of them that are unreachable now. */
 export function optionalMachines(
   { machines }: Pick<ClusterSpec, 'machines'>,
   facts: Pick<Facts, 'machines'>,

@@ -6,13 +6,13 @@ import { IMPACTS, type PlannedStep, type Step, type StepKind } from '../../../sr
 import type { RunnerConfig } from '../../config.ts'
 import { providers } from '../../providers/index.ts'
 
-/** What counts against `allow.destroys`, and is let or denied by it alone. */
+/** Steps that count against `allow.destroys` and are exempt from `allow.impact`. */
 const DESTROYS: readonly StepKind[] = ['destroy-vm', 'reset-host']
 
 /**
- * Holds a plan against `runner.yaml`. Deny by default: what a list does not name is refused.
- * @param facts - What the plan was made from: they say where the VMs and disks are that exist.
- * @returns every refusal, so that the file is edited once; empty when the plan may run.
+ * Checks a plan against `runner.yaml`. Anything that is not listed is denied.
+ * @param facts - The facts that the plan was made from. They locate the existing VMs and disks.
+ * @returns every violation, so that the file needs only one edit. Empty if the plan may run.
  */
 export function policyProblems(
   plan: Plan,
@@ -31,8 +31,8 @@ export function policyProblems(
 }
 
 /**
- * Holds a cluster against `runner.yaml` before anything of it is looked at: looking means logging in on its machines.
- * @returns every refusal; empty when the runner may reach all of it.
+ * Checks a cluster against `runner.yaml` before gathering facts, which involves logging in to its machines.
+ * @returns every violation. Empty if the runner may connect to all machines.
  */
 export function siteProblems(
   { name, machines }: Pick<ClusterSpec, 'name' | 'machines'>,
@@ -43,7 +43,7 @@ export function siteProblems(
     .filter(({ address }) => !allowedHost(address, config.allow.hosts))
     .map((machine) => `${machine.name}: ${machine.address} is not in \`allow.hosts\``)
   return [...clusterRefusals(name, repository, config), ...hosts].map((why) =>
-    denied(`this runner's policy keeps it away from ${name}: ${why}`, config),
+    denied(`this runner's policy denies access to ${name}: ${why}`, config),
   )
 }
 
@@ -61,7 +61,7 @@ function denied(what: string, { file }: RunnerConfig): Problem {
     code: 'runner.denied',
     what,
     where: file,
-    remedy: `If this is meant, allow it in ${file} on the runner.`,
+    remedy: `If this is intended, allow it in ${file} on the runner.`,
     retry: 'later',
   })
 }

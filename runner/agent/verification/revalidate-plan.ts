@@ -13,8 +13,8 @@ import { secondCluster } from './second-cluster.ts'
 import { stillNeeded } from './still-needed.ts'
 
 /**
- * What of an accepted plan is to be run on machines as they are now, or why nothing is. The app names the facts that the
- * plan was made with; so the policy is asked once more, about what is needed by the runner's own look.
+ * Returns the part of an accepted plan to run on the machines in their current state, or the reason to run nothing. The
+ * app chose the facts for the accepted plan, so the policy is evaluated again on a plan from fresh facts.
  */
 export function revalidatePlan(
   { plan, spec, blueprint, facts }: Pick<AcceptedJob, 'plan' | 'spec' | 'blueprint' | 'facts'>,
@@ -35,7 +35,9 @@ export function revalidatePlan(
   return { plan: stillNeeded(plan, fresh.plan), notes: fresh.plan.notes ?? [] }
 }
 
-/** Members were left out while nobody knew what they run, or were to be prepared only if they were none. */
+/**
+ * While the API was unreachable, the plan omitted nodes of unknown version, or prepared hosts only if not yet joined.
+ */
 function asksForMore(planned: Plan, now: Plan | undefined): boolean {
   const known = new Set(planned.steps.map(({ step }) => canonical(step)))
   return now?.steps.some(({ step }) => !known.has(canonical(step))) === true
@@ -44,8 +46,8 @@ function asksForMore(planned: Plan, now: Plan | undefined): boolean {
 function plannedSilent(cluster: string): Problem {
   return new Problem({
     code: PLANNED_WHILE_UNREACHABLE,
-    what: `the API of ${cluster} did not answer when this was planned, and does now: there is more to do`,
-    remedy: 'Nothing to do: it is planned anew. If this stays, comment `/slipway apply`.',
+    what: `the API of ${cluster} was unreachable when this was planned; it is back, and more steps are needed`,
+    remedy: 'Slipway plans again automatically. If it does not, comment `/slipway apply`.',
     retry: 'later',
   })
 }

@@ -1,12 +1,12 @@
 import type { Plan } from '../../../src/core/model/plan.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
 
-/** What takes something away. A check finds it wanting as long as the thing is there, whether it has to go or not. */
+/** Steps that remove something. Their checks only test whether it still exists, not whether it should be removed. */
 const REMOVALS: ReadonlySet<StepKind> = new Set(['drain-node', 'remove-node', 'destroy-vm', 'reset-host'])
 
 /**
- * The reviewed plan without the removals that a plan from fresh facts no longer asks for: a node whose VM seemed to be
- * gone, say, and is back. All other steps find out by themselves that they are done.
+ * Drops the removals that a plan from fresh facts no longer contains, such as a node whose VM seemed to be gone and is
+ * back. All other steps detect by themselves that they are done.
  */
 export function stillNeeded(reviewed: Plan, now: Plan): Plan {
   const wanted = new Set(now.steps.map(({ id }) => id))
@@ -16,7 +16,7 @@ export function stillNeeded(reviewed: Plan, now: Plan): Plan {
       .map(({ id, after }) => [id, after]),
   )
   if (gone.size === 0) return reviewed
-  // Who waited for a step that is left out waits for what that one waited for.
+  // A step that depended on a dropped step inherits its dependencies.
   const waits = (ids: readonly string[]): readonly string[] =>
     ids.flatMap((id) => (gone.has(id) ? waits(gone.get(id) ?? []) : [id]))
   return {

@@ -5,12 +5,12 @@ import type { ClusterSpec, ExistingHost } from '../../../src/core/spec/cluster-s
 import { sameSshKey } from '../../../src/secrets/ssh-key.ts'
 import type { Finding } from '../../../src/core/model/finding.ts'
 
-/** Hosts that are tried; a person reads no more. */
+/** The most hosts that are checked; a longer report would be unreadable. */
 const MAX_HOSTS = 100
-/** A login and one word. */
+/** Enough for an SSH login and one command. */
 const SCRIPT_TIMEOUT_MS = 30_000
 
-/** Whether existing hosts answer with the key of the spec and let the runner in. VMs that are to be made are left out. */
+/** Checks that each existing host presents the spec's host key and accepts the runner's login. VMs are skipped. */
 export async function hostFindings(spec: ClusterSpec, lan: Lan): Promise<readonly Finding[]> {
   const hosts = spec.machines.filter((machine) => machine.kind === 'host').slice(0, MAX_HOSTS)
   return Promise.all(hosts.map((host) => hostFinding(host, lan)))
@@ -24,21 +24,26 @@ async function hostFinding(host: ExistingHost, lan: Lan): Promise<Finding> {
     return {
       about,
       state: 'problem',
-      what: `nothing answers SSH at ${place}`,
-      remedy: 'Is it on, and is its SSH server reachable from here?',
+      what: `no SSH server responds at ${place}`,
+      remedy: 'Check that the host is running and that its SSH port is reachable from this machine.',
     }
   if (!sameSshKey(offered, host.hostKey))
     return {
       about,
       state: 'problem',
-      what: `${place} answers with another host key than the spec has: ${offered}`,
-      remedy: 'If the machine was installed anew, write that key into the spec; otherwise find out who answers.',
+      what: `the host key of ${place} differs from the spec: ${offered}`,
+      remedy:
+        'If the host was reinstalled, put this key in the spec. Otherwise, find out which machine has this address.',
     }
   try {
     const result = await lan.remote.run(targetOf(host, lan), 'id -u', {}, { timeoutMs: SCRIPT_TIMEOUT_MS })
     if (result.exit === 0 && result.stdout.trim() === '0')
-      return { about, state: 'fine', what: `${host.user}@${place} lets the runner in as root` }
-    return { about, state: 'problem', what: `${host.user}@${place}: a script ended with ${result.exit}` }
+      return { about, state: 'fine', what: `${host.user}@${place} accepts the login and has root access` }
+    return {
+      about,
+      state: 'problem',
+      what: `${host.user}@${place}: the test command exited with status ${result.exit}`,
+    }
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'ssh.login') throw error
     const { publicKey } = await lan.keys.site()
@@ -46,7 +51,7 @@ async function hostFinding(host: ExistingHost, lan: Lan): Promise<Finding> {
       about,
       state: 'problem',
       what: error.what,
-      remedy: `Add to ~${host.user}/.ssh/authorized_keys there: ${publicKey}`,
+      remedy: `Add this key to ~${host.user}/.ssh/authorized_keys on the host: ${publicKey}`,
     }
   }
 }

@@ -4,8 +4,8 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { StepId } from '../../../src/core/model/step.ts'
 
 /**
- * The part of a plan that concerns some machines: their steps, and all that these wait for.
- * @throws Problem `cli.machine` for a machine that the plan does not have.
+ * Limits a plan to the steps of some machines and their dependencies.
+ * @throws Problem `cli.machine` for a machine that is not in the plan.
  */
 export function limitedPlan(plan: Plan, machines: readonly string[]): Plan {
   const unknown = machines.filter((name) => !plan.machines.some(({ machine }) => machine === name))
@@ -17,7 +17,7 @@ export function limitedPlan(plan: Plan, machines: readonly string[]): Plan {
       retry: 'never',
     })
   const wanted = new Set<StepId>()
-  // What a step waits for is always earlier in the list, so one pass from the end finds everything.
+  // A step's dependencies always precede it, so one backward pass finds them all.
   for (const { id, machine, after } of plan.steps.toReversed()) {
     if (!wanted.has(id) && (machine === undefined || !machines.includes(machine))) continue
     for (const needed of [id, ...after]) wanted.add(needed)
@@ -27,12 +27,12 @@ export function limitedPlan(plan: Plan, machines: readonly string[]): Plan {
   const left = new Set(plan.machines.map(({ machine }) => machine).filter((name) => !touched.has(name)))
   return finalizePlan({
     cluster: plan.cluster,
-    // The whole plan's digest stands for the spec: a part of a plan is made of that plan.
+    // The partial plan derives from the full plan, so that plan's digest stands in for the spec's.
     specDigest: digest({ whole: plan.digest, machines }),
     steps,
     machines: plan.machines.map((entry) =>
       left.has(entry.machine) && entry.change !== 'untouched'
-        ? { machine: entry.machine, change: 'untouched', impact: 'nothing', summary: 'left out this time' }
+        ? { machine: entry.machine, change: 'untouched', impact: 'nothing', summary: 'skipped by --limit' }
         : entry,
     ),
     destroys: plan.destroys.filter(({ name }) => !left.has(name)),

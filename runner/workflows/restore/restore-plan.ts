@@ -3,17 +3,17 @@ import { type Plan, finalizePlan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { PlannedStep, Step, StepId } from '../../../src/core/model/step.ts'
 
-/** A restore: what is done to the machine before, and the step whose place the backup takes. */
+/** The steps that prepare the machine for a restore, and the init step that the restore replaces. */
 export interface RestorePlan {
-  /** Without the making of the control plane itself; may be empty. */
+  /** Excludes the init step. May be empty. */
   readonly preparation: Plan
   readonly init: Step<'init-control-plane' | 'init-k3s'>
-  /** All of it, for the policy of the runner. */
+  /** The preparation and the init step, for the runner's policy check. */
   readonly whole: Plan
 }
 
 /**
- * Of the plan of a new cluster, the making of its first control plane and all that this waits for.
+ * Takes the init step and its dependencies from the plan for a new cluster.
  * @throws Problem `restore.no-control-plane`
  */
 export function restorePlan(plan: Plan): RestorePlan {
@@ -21,7 +21,7 @@ export function restorePlan(plan: Plan): RestorePlan {
   if (planned?.step.kind !== 'init-control-plane' && planned?.step.kind !== 'init-k3s')
     throw new Problem({
       code: 'restore.no-control-plane',
-      what: `the plan of ${plan.cluster} makes no control plane that a backup could be restored on`,
+      what: `the plan for ${plan.cluster} creates no control plane to restore the backup on`,
       retry: 'never',
     })
   const wanted = new Set<StepId>()

@@ -3,8 +3,6 @@ import { clusterDirectory } from '../../state/file-keys.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { rotateDeployKey } from './rotate-deploy-key.ts'
 import { readStateDocument } from '../../state/state-document.ts'
-import { after } from '../../../src/app/app.ts'
-import { eventOf, VERIFY_WITHIN_MS } from '../../../src/app/rotation/record-rotation.ts'
 import type { Instant } from '../../../src/core/model/facts.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import {
@@ -18,20 +16,20 @@ import {
 } from '../../../src/core/rotation/deploy-key.ts'
 import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import { type AtForge, awaitDeployKey, awaitRemoval } from '../manual-deploy-key.ts'
+import { deployKeyEvent, VERIFY_WITHIN_MS } from '../../../src/core/rotation/deploy-key-event.ts'
 
-/** What a key is replaced with from a person's machine. */
 export interface LocalRotation extends AtForge {
   readonly lan: Lan
   readonly keys: Keystore
-  /** Told whenever another state is reached. */
+  /** Called on every state change. */
   readonly reached: (rotation: Rotation) => void
 }
 
 /**
- * Replaces a cluster's deploy key from a person's machine, through the same states as with an app: the person does at the
- * forge what the app would do. The state is kept beside the keys, so that after a stop anywhere the next call goes on.
- * @returns The rotation at its end.
- * @throws Problem that says what keeps it from going on; the cluster has a key that works meanwhile.
+ * Rotates a cluster's deploy key without the app. It uses the same state machine as the app, but the user adds and
+ * removes the keys on the forge. The state is stored next to the keys, so an interrupted rotation resumes.
+ * @returns The finished rotation.
+ * @throws Problem if the rotation cannot continue. The cluster still has a working key.
  */
 export async function rotateFromHere(hands: LocalRotation): Promise<Rotation> {
   const { keys, lan, signal } = hands
@@ -50,17 +48,6 @@ export async function rotateFromHere(hands: LocalRotation): Promise<Rotation> {
   return rotation
 }
 
-/** That this machine has the keys of a cluster. @throws Problem `rotation.no-key` */
-export function needOwnKeys({ keys, spec }: Lan): void {
-  if (keys.registeredKey() !== undefined) return
-  throw new Problem({
-    code: 'rotation.no-key',
-    what: `this machine keeps no registered deploy key of ${spec.name}`,
-    remedy: `Run slipway apply ${spec.name} first. Where an enrolled runner keeps the cluster's keys, comment /slipway rotate keys ${spec.name} instead.`,
-    retry: 'later',
-  })
-}
-
 async function begin(lan: Lan): Promise<Rotation> {
   const { name } = lan.spec
   const askedAt = now(lan)
@@ -70,7 +57,7 @@ async function begin(lan: Lan): Promise<Rotation> {
   return { id: askedAt, cluster: name, cause, askedAt, old, oldGone: false, state: 'asked' }
 }
 
-/** What brings a rotation further; `undefined` when the cluster has not fetched yet. */
+/** Performs the next action. Returns `undefined` if the cluster has not fetched with the new key yet. */
 async function nextEvent(rotation: Rotation, hands: LocalRotation): Promise<RotationEvent | undefined> {
   const { lan, signal } = hands
   const { id, cluster, old } = rotation
@@ -94,18 +81,19 @@ async function nextEvent(rotation: Rotation, hands: LocalRotation): Promise<Rota
     },
     lan,
   )
-  if (result.kind !== 'waiting') return eventOf(result, rotation, now(lan))
-  if ('at' in rotation && after(rotation.at, VERIFY_WITHIN_MS) < now(lan))
+  if (result.kind !== 'waiting') return deployKeyEvent(result, rotation, now(lan), sshFingerprint)
+  if ('at' in rotation && Date.parse(rotation.at) + VERIFY_WITHIN_MS < lan.clock.now())
     throw new Problem({
       code: 'rotation.not-verified',
-      what: `${cluster} was given its new deploy key and has not fetched with it; its engine says: ${result.message ?? 'nothing newer'}`,
-      remedy: 'Both keys are valid. See that the engine runs and reaches the forge, then run the same command again.',
+      what: `${cluster} has not fetched with its new deploy key; the GitOps engine reports: ${result.message ?? 'no new status'}`,
+      remedy:
+        'Both keys are valid. Check that the engine is running and can reach the repository, then run the same command again.',
       retry: 'later',
     })
   return undefined
 }
 
-/** Who registers a key by hand has no id of it. */
+/** The forge's id for a manually registered key is unknown, so the fingerprint stands in for it. */
 async function recorded(cluster: string, publicKey: string, registeredAt: Instant): Promise<RecordedKey> {
   const fingerprint = await sshFingerprint(publicKey)
   return { id: fingerprint, title: deployKeyTitle(cluster, fingerprint), publicKey, fingerprint, registeredAt }

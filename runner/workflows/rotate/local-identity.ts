@@ -1,49 +1,50 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { GitMirror } from '../../agent/git-mirror.ts'
+import { type GitMirror, gitMirror } from '../../agent/git-mirror.ts'
 import type { Lan } from '../../clients/lan.ts'
 import { rotateIdentity } from './rotate-identity.ts'
-import { VERIFY_WITHIN_MS } from '../../../src/app/rotation/record-rotation.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
-import { writeFileAtomic } from '../../../src/cli/secrets/file-io.ts'
+import { VERIFY_WITHIN_MS } from '../../../src/core/rotation/deploy-key-event.ts'
+import { deployKeyFile } from '../../state/file-keys.ts'
+import type { Keystore } from '../../state/keystore.ts'
 
-/** What an age identity is replaced with from a person's machine. */
 export interface LocalIdentityRotation {
   readonly lan: Lan
-  /** Of the repository, read with the cluster's own deploy key. */
+  /** A mirror of the repository, fetched with the cluster's own deploy key. */
   readonly mirror: GitMirror
-  /** Root of the checkout, which gets the files that are sealed anew. */
+  /** The root of the checkout that receives the re-encrypted files. */
   readonly root: string
+  /** Atomically replaces a file in the checkout. */
+  readonly writeFile: (file: string, content: Uint8Array) => void
   readonly signal: AbortSignal
 }
 
-/** How far one call has come. */
 export type IdentityRotated = {
   /** The cluster's new recipient. */
   readonly fresh: string
 } & (
   | { readonly state: 'done' }
-  /** The default branch has something sealed to the old identity; these files of the checkout are sealed to the new one. */
+  /** The default branch still uses the old identity. These files were re-encrypted in the checkout. */
   | { readonly state: 'sealed'; readonly files: readonly string[] }
 )
 
 /**
- * Replaces a cluster's age identity from a person's machine with the acts of the runner. Each of them may be repeated, so
- * what comes next is read from the cluster's keys and the default branch: the first call seals the repository anew in the
- * checkout, the one after the merge waits until the engine has applied that, and drops the old identity.
- * @throws Problem that says what keeps it from going on; the cluster opens everything meanwhile.
+ * Rotates a cluster's age identity without the app, using the same actions as the agent. The actions are idempotent, so
+ * progress is derived from the cluster's keys and the default branch. The first call re-encrypts the files in the
+ * checkout. A call after the merge waits for the engine to apply them, then drops the old identity.
+ * @throws Problem if the rotation cannot continue. The cluster can still decrypt every file.
  */
 export async function rotateIdentityFromHere(hands: LocalIdentityRotation): Promise<IdentityRotated> {
   const { lan, mirror, signal } = hands
   const added = await rotateIdentity({ act: 'add-identity', mirror, signal }, lan)
-  if (added.kind !== 'identity-added') throw new TypeError(`an identity was to be added: ${added.kind}`)
+  if (added.kind !== 'identity-added') throw new TypeError(`expected identity-added, got ${added.kind}`)
   const { old, fresh } = added
   const task = { old, fresh, mirror, signal }
   const sealed = await rotateIdentity({ act: 'seal-anew', ...task }, lan)
   if (sealed.kind === 'sealed') {
     for (const [path, text] of Object.entries(sealed.files)) {
       const before = (await mirror.readFile(sealed.commit, path)) ?? ''
-      takeIn(join(hands.root, path), { path, before, text, old, fresh })
+      takeIn(join(hands.root, path), { path, before, text, old, fresh }, hands.writeFile)
     }
     return { state: 'sealed', fresh, files: Object.keys(sealed.files) }
   }
@@ -53,13 +54,14 @@ export async function rotateIdentityFromHere(hands: LocalIdentityRotation): Prom
     signal.throwIfAborted()
     const look = await rotateIdentity({ act: 'await-applied', commit, ...task }, lan)
     if (look.kind === 'applied') break
-    // Somebody has sealed something to the old one since.
+    // A file has been encrypted to the old identity in the meantime.
     if (look.kind === 'stale') return rotateIdentityFromHere(hands)
     if (lan.clock.now() > until)
       throw new Problem({
         code: 'rotation.not-applied',
-        what: `the engine of ${lan.spec.name} has not applied and opened what is sealed to the new identity${look.kind === 'waiting' && look.message !== undefined ? `: ${look.message}` : ''}`,
-        remedy: 'The cluster has both identities. See that its engine runs, then run the same command again.',
+        what: `the engine of ${lan.spec.name} has not applied and decrypted the re-encrypted files${look.kind === 'waiting' && look.message !== undefined ? `: ${look.message}` : ''}`,
+        remedy:
+          'The cluster has both identities. Check that its GitOps engine is running, then run the same command again.',
         retry: 'later',
       })
   }
@@ -67,7 +69,17 @@ export async function rotateIdentityFromHere(hands: LocalIdentityRotation): Prom
   return dropped.kind === 'stale' ? rotateIdentityFromHere(hands) : { state: 'done', fresh }
 }
 
-/** Replaces a file of the checkout, unless an earlier call did. @throws Problem `rotation.changed-here` */
+/** A mirror of the cluster's repository that fetches with the cluster's own deploy key. */
+export function clusterMirror({ repository, spec }: Lan, keys: Keystore): GitMirror {
+  return gitMirror(
+    keys.path(`git/${repository}`),
+    spec.gitops.repository,
+    deployKeyFile(keys, repository, spec.name),
+    keys,
+  )
+}
+
+/** Replaces a file in the checkout, unless an earlier call already did. @throws Problem `rotation.changed-here` */
 function takeIn(
   file: string,
   change: {
@@ -77,16 +89,17 @@ function takeIn(
     readonly old: string
     readonly fresh: string
   },
+  writeFile: LocalIdentityRotation['writeFile'],
 ): void {
   const here = existsSync(file) ? readFileSync(file, 'utf8') : ''
   if (here.includes(change.fresh) && !here.includes(change.old)) return
   if (here !== change.before)
     throw new Problem({
       code: 'rotation.changed-here',
-      what: 'the file is not as the default branch has it, so sealing it anew would lose something',
+      what: 'the file differs from the default branch, so re-encrypting it would lose changes',
       where: change.path,
-      remedy: 'Bring this checkout to the default branch, with nothing uncommitted, then run the same command again.',
+      remedy: 'Check out the default branch with no uncommitted changes, then run the same command again.',
       retry: 'later',
     })
-  writeFileAtomic(file, Buffer.from(change.text))
+  writeFile(file, Buffer.from(change.text))
 }

@@ -24,29 +24,29 @@ import type { Lan } from '../../clients/lan.ts'
 import { checkApplied } from './rotate-identity.ts'
 
 const CONFIG = '.sops.yaml'
-/** Bytes of chance in what nobody has to know. */
+/** The number of random bytes in a generated value. */
 const GENERATED_BYTES = 32
-/** Annotation on pods that makes a restart happen once for each rotation. */
+/** A pod annotation that triggers exactly one restart per rotation. */
 const RESTARTED_FOR = 'slipway.dev/credential-rotation'
-/** How long one look lasts; the app asks again, and gives jobs their turn in between. */
+/** How long one action polls. The app then requests it again, and can run jobs in between. */
 const LOOK_FOR_MS = 20_000
 const LOOK_AGAIN_MS = 1_000
 
-/** One act of a credential's rotation, as the app asks for it. */
+/** One action of a credential rotation. */
 export interface CredentialTask {
   readonly act: CredentialAction
-  /** Of the rotation. */
+  /** The rotation's id. */
   readonly id: string
   readonly component: string
-  /** Commit of the merge, `restart-readers` only. */
+  /** The merge commit. Only for `restart-readers`. */
   readonly commit?: string
   readonly mirror: GitMirror
   readonly signal: AbortSignal
 }
 
 /**
- * Performs one act: makes and seals a new value that nobody sees, or restarts what reads it once the cluster has it.
- * @throws Problem that says what keeps it from going on
+ * Performs one action: generates and encrypts a new value, or restarts its consumers once the cluster has it.
+ * @throws Problem if the rotation cannot continue.
  */
 export async function rotateCredential(task: CredentialTask, lan: Lan): Promise<RotationResult> {
   const declared = credentialsOf(lan.spec, task.component)
@@ -55,13 +55,13 @@ export async function rotateCredential(task: CredentialTask, lan: Lan): Promise<
   const asked = declared.flatMap(({ keys }) => keys.filter(({ from }) => from === 'asked').map(({ name }) => name))
   if (asked.length > 0)
     throw refused(
-      `${asked.join(', ')} of ${task.component} is given by a person, so nobody can make it anew`,
-      `Change it by hand: slipway secrets set, in ${declared[0]?.file ?? ''}.`,
+      `${asked.join(', ')} of ${task.component} is supplied by the user and cannot be generated`,
+      `Change it in ${declared[0]?.file ?? ''} with slipway secrets set.`,
     )
   if (declared.some(needsManualRotation))
     throw refused(
-      `nobody here knows what reads the credential of ${task.component}`,
-      `Change it by hand: slipway secrets set, in ${declared[0]?.file ?? ''}; then restart what reads it.`,
+      `Slipway does not know which workloads use the credential of ${task.component}`,
+      `Change it in ${declared[0]?.file ?? ''} with slipway secrets set, then restart the workloads that use it.`,
     )
   return task.act === 'seal-credential' ? sealNew(task, declared, lan) : restartReaders(task, declared, lan)
 }
@@ -79,9 +79,9 @@ async function sealNew({ mirror }: CredentialTask, declared: Declared, lan: Lan)
     const { file, keys } = credential
     const present = await mirror.readFile(commit, file)
     if (present === undefined)
-      throw refused(`${file} is not in the repository`, `Make it first: slipway secrets new ${lan.spec.name}`)
+      throw refused(`${file} is not in the repository`, `Create it first: slipway secrets new ${lan.spec.name}`)
     const rule = ruleFor(rules, CONFIG, file)
-    if (rule === undefined) throw refused(`no rule of ${CONFIG} is for ${file}`, 'Add one.')
+    if (rule === undefined) throw refused(`no rule in ${CONFIG} matches ${file}`, 'Add a creation rule for it.')
     const values = Object.fromEntries(
       keys.map((key) => [
         key.name,
@@ -104,7 +104,7 @@ async function sealNew({ mirror }: CredentialTask, declared: Declared, lan: Lan)
   return { kind: 'sealed', commit, files }
 }
 
-/** The clear text of a sealed file with other values for some keys; whatever else somebody wrote into it stays. */
+/** The plaintext of an encrypted file with some values replaced. All other content is preserved. */
 async function withValues(
   sealed: string,
   { file, secret }: Declared[number],
@@ -115,8 +115,8 @@ async function withValues(
   const found = secretIn(await decryptFile(sealed, options), secret)
   if (found === undefined)
     throw refused(
-      `${file} holds no Secret ${secret}`,
-      `Move it away, and make it: slipway secrets new ${lan.spec.name}`,
+      `${file} does not contain Secret ${secret}`,
+      `Move the file aside and create it again: slipway secrets new ${lan.spec.name}`,
     )
   const { content } = await changeTree(
     sealed,
@@ -125,7 +125,7 @@ async function withValues(
         if (at !== found.document) return document
         let tree = document
         for (const [name, value] of Object.entries(values)) {
-          // Kubernetes takes the other one before a value in base64, which would stay as it was.
+          // Kubernetes prefers `stringData` to `data`, so the old base64 value would linger in the file.
           if (Object.hasOwn(found.data, name)) tree = withoutNode(tree, [...found.path, 'data', name], { file }) ?? tree
           tree = withNode(tree, [...found.path, 'stringData', name], { kind: 'str', value }, { file })
         }
@@ -145,7 +145,7 @@ async function restartReaders(task: CredentialTask, declared: Declared, lan: Lan
   const until = lan.clock.now() + LOOK_FOR_MS
   for (;;) {
     const look = await checkApplied(commit, mirror, lan)
-    // What was merged may have been changed or sealed anew since; what counts is what the cluster should have by now.
+    // The file may have changed since the merge, so compare with the commit that the engine has applied.
     const missing = look.applied === undefined ? look.missing : await notThere(look.applied, declared, mirror, lan)
     const waiting = missing ?? (await restart(task, declared, lan))
     if (waiting === undefined) return { kind: 'restarted' }
@@ -154,15 +154,15 @@ async function restartReaders(task: CredentialTask, declared: Declared, lan: Lan
   }
 }
 
-/** Whether the cluster's Secrets hold what the files of a commit hold: opened here, compared, and forgotten. */
+/** Compares the cluster's Secrets with the files of a commit, in memory. Returns `undefined` if they match. */
 async function notThere(commit: string, declared: Declared, mirror: GitMirror, lan: Lan): Promise<string | undefined> {
   const identities = await identitiesOf(lan)
   const kube = await lan.kube()
   for (const { file, namespace, secret } of declared) {
     const sealed = await mirror.readFile(commit, file)
-    if (sealed === undefined) return `${file} is not in the commit that is applied`
+    if (sealed === undefined) return `${file} is not in the applied commit`
     const wanted = secretIn(await decryptFile(sealed, { file, format: 'yaml', identities }), secret)
-    if (wanted === undefined) return `${file} holds no Secret ${secret} in the commit that is applied`
+    if (wanted === undefined) return `${file} does not contain Secret ${secret} in the applied commit`
     const live = await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name: secret })
     const data = isRecord(live?.['data']) ? live['data'] : {}
     const same = Object.entries(wanted.stringData).every(
@@ -174,14 +174,14 @@ async function notThere(commit: string, declared: Declared, mirror: GitMirror, l
 }
 
 interface FoundSecret {
-  /** Which of the file's documents it is in. */
+  /** The index of the YAML document that contains it. */
   readonly document: number
   readonly path: KeyPath
   readonly data: Readonly<Record<string, unknown>>
   readonly stringData: Readonly<Record<string, unknown>>
 }
 
-/** A Secret in a clear file: a manifest, or the template from which an operator makes it. */
+/** Finds a Secret in a decrypted file: a manifest, or a template from which an operator creates it. */
 function secretIn(clear: Uint8Array, secret: string): FoundSecret | undefined {
   const record = (value: unknown): Readonly<Record<string, unknown>> => (isRecord(value) ? value : {})
   for (const [document, parsed] of yamlDocuments(new TextDecoder().decode(clear)).entries()) {
@@ -200,7 +200,7 @@ function secretIn(clear: Uint8Array, secret: string): FoundSecret | undefined {
   return undefined
 }
 
-/** Restarts what reads one of the Secrets, once for each rotation; says what is not there again yet. */
+/** Restarts the workloads that use the Secrets, once per rotation. Returns `undefined` when all are available. */
 async function restart({ id }: CredentialTask, declared: Declared, lan: Lan): Promise<string | undefined> {
   const kube = await lan.kube()
   for (const { component, namespace, secret } of declared) {
@@ -209,7 +209,7 @@ async function restart({ id }: CredentialTask, declared: Declared, lan: Lan): Pr
     for (const { apiVersion, kind, metadata } of readers) {
       const ref = { apiVersion, kind, namespace: metadata.namespace ?? namespace, name: metadata.name }
       const live = await kube.get(ref)
-      if (live === undefined) return `${kind} ${metadata.name} is not there`
+      if (live === undefined) return `${kind} ${metadata.name} does not exist`
       const present = annotationsOf(live)[RESTARTED_FOR] === id
       const now = present
         ? live
@@ -234,7 +234,7 @@ function annotationsOf(workload: KubeObject): Readonly<Record<string, unknown>> 
   return isRecord(metadata['annotations']) ? metadata['annotations'] : {}
 }
 
-/** Every replica is new and available. */
+/** True if every replica is updated and available. */
 function isBack(workload: KubeObject): boolean {
   const { generation } = workload.metadata as { readonly generation?: number }
   const spec = isRecord(workload['spec']) ? workload['spec'] : {}

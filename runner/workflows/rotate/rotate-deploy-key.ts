@@ -8,34 +8,34 @@ import { awaitAccess } from '../../cluster/gitops/await-access.ts'
 import { writeRecord } from '../../cluster/gitops/record.ts'
 import type { Lan } from '../../clients/lan.ts'
 
-/** How long one look for a fetch lasts; the app asks again, and gives jobs their turn in between. */
+/** How long one action polls for a fetch. The app then requests it again, and can run jobs in between. */
 const LOOK_FOR_MS = 20_000
 const LOOK_AGAIN_MS = 1_000
-/** An engine takes a request in within seconds. After this long it was lost, and is made again. */
+/** An engine picks up a fetch request within seconds. After this long, the request was lost and is repeated. */
 const ASK_AGAIN_MS = 300_000
 
-/** What becomes of an act that met no problem. */
+/** The result of a successful action. */
 export type DeployKeyResult = Extract<
   RotationResult,
   { readonly kind: 'minted' | 'delivered' | 'fetched' | 'waiting' | 'forgotten' }
 >
 
-/** One act of a rotation, as the app asks for it. */
+/** One action of a deploy key rotation. */
 export interface RotationTask {
   readonly act: RunnerAction
-  /** Of the rotation, `mint` only. */
+  /** The rotation's id. Only for `mint`. */
   readonly id?: string
   /** Fingerprint of the new key, once there is one. */
   readonly fingerprint?: string
-  /** Mark of the fetch that is looked for, `verify` only. */
+  /** Identifies the fetch to wait for. Only for `verify`. */
   readonly stamp?: string
   readonly signal: AbortSignal
 }
 
 /**
- * Performs one act of a deploy key's rotation. Each may be cut off anywhere and asked for again; no private half leaves
- * the keystore but into the cluster's Secret, and the old one stays in use until the new one was let in by the forge.
- * @throws Problem that says what keeps it from going on; both keys stay valid then.
+ * Performs one action of a deploy key rotation. Each is safe to repeat after an interruption. A private key leaves the
+ * keystore only for the cluster's Secret, and the old key stays in use until the forge accepts the new one.
+ * @throws Problem if the rotation cannot continue. Both keys remain valid.
  */
 export async function rotateDeployKey(task: RotationTask, lan: Lan): Promise<DeployKeyResult> {
   switch (task.act) {
@@ -58,15 +58,15 @@ export async function rotateDeployKey(task: RotationTask, lan: Lan): Promise<Dep
 
 async function expected({ act, fingerprint }: RotationTask): Promise<string> {
   if (fingerprint !== undefined) return fingerprint
-  throw new Problem({ code: 'rotation.order', what: `"${act}" was asked without naming the key`, retry: 'never' })
+  throw new Problem({ code: 'rotation.order', what: `the "${act}" request does not name a key`, retry: 'never' })
 }
 
-/** Gives the cluster the new key in one update of its Secret, then asks the engine to fetch. */
+/** Delivers the new key in a single update of the cluster's Secret, then tells the engine to fetch. */
 async function deliver(fingerprint: string, signal: AbortSignal, lan: Lan): Promise<DeployKeyResult> {
   const pending = await lan.keys.pendingDeployKey()
   const letIn = pending !== undefined && (await sshFingerprint(pending.publicKey)) === fingerprint
   if (letIn) await awaitAccess(lan, 'next', { progress: () => undefined, signal })
-  // Also when a switch was cut off at its very end.
+  // Also completes a switch that was interrupted at its last step.
   if (letIn || pending === undefined) await lan.keys.switchDeployKey()
   await mustBeInUse(fingerprint, lan)
   lan.keys.recordRegisteredKey(fingerprint)
@@ -102,8 +102,8 @@ async function mustBeInUse(fingerprint: string, lan: Lan): Promise<void> {
   if (present === fingerprint) return
   throw new Problem({
     code: 'rotation.other-key',
-    what: `this runner keeps deploy key ${present} for ${lan.spec.name}, the rotation is about ${fingerprint}`,
-    remedy: `If this runner lost its state folder, comment \`/slipway apply\` to give ${lan.spec.name} a key anew.`,
+    what: `this runner has deploy key ${present} for ${lan.spec.name}, but the rotation expects ${fingerprint}`,
+    remedy: `If this runner lost its state directory, comment \`/slipway apply\` to give ${lan.spec.name} a new key.`,
     retry: 'later',
   })
 }

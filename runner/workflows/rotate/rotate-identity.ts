@@ -7,38 +7,38 @@ import { applyEngineCredentials } from '../../cluster/gitops/engine-credentials.
 import { type GitMirror, MAX_FILE_BYTES } from '../../agent/git-mirror.ts'
 import type { Lan } from '../../clients/lan.ts'
 
-/** How long one look for an applied commit lasts; the app asks again, and gives jobs their turn in between. */
+/** How long one action polls for an applied commit. The app then requests it again, and can run jobs in between. */
 const LOOK_FOR_MS = 20_000
 const LOOK_AGAIN_MS = 1_000
 
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
 
-/** Stands in whatever is sealed to an age recipient, of every format. */
+/** Appears in every file that is encrypted to an age recipient, in any format. */
 const AGE_ARMOR = '-----BEGIN AGE ENCRYPTED FILE-----'
 
-/** One act of the rotation of a cluster's age identity, as the app asks for it. */
+/** One action of an age identity rotation. */
 export interface IdentityTask {
   readonly act: IdentityAction
-  /** Of the rotation, where an app keeps it. */
+  /** The rotation's id, if the app drives it. */
   readonly id?: string
   readonly old?: string
   readonly fresh?: string
-  /** Commit of the merge that has to be applied, `await-applied` only. */
+  /** The merge commit that must be applied. Only for `await-applied`. */
   readonly commit?: string
   readonly mirror: GitMirror
   readonly signal: AbortSignal
 }
 
 /**
- * Performs one act. Identities go from the keystore into the cluster and nowhere else; what is sent are sealed files.
- * @throws Problem that says what keeps it from going on; the cluster opens everything with the identity it has.
+ * Performs one action. Identities go only from the keystore to the cluster; results contain only encrypted files.
+ * @throws Problem if the rotation cannot continue. The cluster can still decrypt every file.
  */
 export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<RotationResult> {
   if (!lan.spec.gitops.secrets.sops)
     throw new Problem({
       code: 'rotation.no-secrets',
-      what: `${lan.spec.name} has no age identity: its spec does not ask for SOPS`,
-      remedy: 'Set spec.gitops.secrets.sops, or rotate its keys only.',
+      what: `${lan.spec.name} has no age identity: SOPS is not enabled in its spec`,
+      remedy: 'Set spec.gitops.secrets.sops, or rotate only the deploy key.',
       retry: 'later',
     })
   switch (task.act) {
@@ -56,9 +56,9 @@ export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<Rota
     case 'drop-identity': {
       const { old, fresh } = pairOf(task)
       const own = await ownRecipients(lan)
-      // A switch that was cut off, or whose report was lost, leaves the new one alone.
+      // After an interrupted switch or a lost report, the new identity is the only one left.
       if (own.at(-1) !== fresh) throw otherIdentity(lan, fresh)
-      // The look that found nothing may be days old: the app, the forge or this runner could have been away.
+      // Check again: the last check may be days old if the app, the forge or this runner was offline.
       if (own.length > 1 && (await isSealedAtTip(task.mirror, old))) return { kind: 'stale' }
       await lan.keys.switchAgeKey()
       await applyEngineCredentials(lan, await lan.kube(), {
@@ -73,11 +73,11 @@ export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<Rota
   }
 }
 
-/** The repository's sealed files at the tip with a new data key each, sealed to the new recipient instead of the old. */
+/** Re-encrypts the files at the tip with new data keys, replacing the old recipient with the new one. */
 async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
   const { mirror } = task
   const pair = pairOf(task)
-  // Whoever asks for other recipients than those made here would have the secrets sealed to itself.
+  // Accept only recipients generated here. Otherwise the caller could have the secrets encrypted to its own key.
   const [present, next] = await ownRecipients(lan)
   if (present !== pair.old) throw otherIdentity(lan, pair.old)
   if (next !== pair.fresh) throw otherIdentity(lan, pair.fresh)
@@ -94,8 +94,8 @@ async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
     if (Object.keys(files).length > MAX_ENCRYPTED_FILES || characters > MAX_ENCRYPTED_CHARACTERS)
       throw new Problem({
         code: 'rotation.too-many-files',
-        what: `more than ${MAX_ENCRYPTED_FILES} files or ${MAX_ENCRYPTED_CHARACTERS} characters are sealed to ${lan.spec.name}`,
-        remedy: 'Add the new recipient and take the old one away by hand: slipway secrets updatekeys.',
+        what: `more than ${MAX_ENCRYPTED_FILES} files or ${MAX_ENCRYPTED_CHARACTERS} characters are encrypted to ${lan.spec.name}`,
+        remedy: 'Replace the old recipient with the new one manually, using slipway secrets updatekeys.',
         retry: 'later',
       })
   }
@@ -108,8 +108,8 @@ async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
     if (groups.slice(1).some(({ age }) => age.some(({ recipient }) => recipient === pair.old)))
       throw new Problem({
         code: 'rotation.key-groups',
-        what: `${path} has ${lan.spec.name} in a key group that is not its first`,
-        remedy: 'Seal this file by hand: slipway secrets updatekeys.',
+        what: `${path} has the recipient of ${lan.spec.name} in a key group other than the first`,
+        remedy: 'Update this file manually with slipway secrets updatekeys.',
         retry: 'later',
       })
     const now = new Date(lan.clock.now())
@@ -118,7 +118,7 @@ async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
   }
 }
 
-/** A file in which a recipient stands. One that cannot be read may be sealed to it, so nothing goes on without it. */
+/** Reads a file that mentions a recipient. An unreadable file might be encrypted to it, so it stops the rotation. */
 async function readNamed(mirror: GitMirror, commit: string, path: string): Promise<string> {
   const text = await mirror.readFile(commit, path)
   if (text === undefined) throw unreadable(path, `it is longer than ${MAX_FILE_BYTES / 1024} KiB`)
@@ -126,8 +126,8 @@ async function readNamed(mirror: GitMirror, commit: string, path: string): Promi
 }
 
 /**
- * Whether a file is sealed, and to this recipient: its name may also stand in prose.
- * @throws Problem `rotation.unreadable-file` when it is sealed in a way that cannot be told.
+ * True if a file is encrypted to this recipient, rather than merely mentioning it.
+ * @throws Problem `rotation.unreadable-file` if its SOPS metadata cannot be parsed.
  */
 function sealedTo(path: string, text: string, recipient: string): boolean {
   if (!text.includes(AGE_ARMOR)) return false
@@ -145,9 +145,10 @@ function unreadable(path: string, why: string, cause?: Problem): Problem {
   return new Problem(
     {
       code: 'rotation.unreadable-file',
-      what: `${path} names the old recipient, and whether it is sealed to it cannot be told: ${why}`,
+      what: `cannot determine whether ${path} is encrypted to the old recipient, which it mentions: ${why}`,
       where: path,
-      remedy: 'Mend the file, or take it or the recipient in it out; until then the cluster keeps its old identity.',
+      remedy:
+        'Fix or delete the file, or remove the recipient from it. Until then, the cluster keeps its old identity.',
       retry: 'later',
     },
     { cause },
@@ -167,7 +168,7 @@ async function awaitApplied(task: IdentityTask, lan: Lan): Promise<RotationResul
   }
 }
 
-/** Whether anything on the default branch, as it is now, is sealed to a recipient or shall be. */
+/** True if any file or creation rule at the tip of the default branch uses the recipient. */
 async function isSealedAtTip(mirror: GitMirror, recipient: string): Promise<boolean> {
   const tip = await mirror.fetch()
   for (const path of await mirror.filesWith(tip, recipient)) {
@@ -177,14 +178,14 @@ async function isSealedAtTip(mirror: GitMirror, recipient: string): Promise<bool
   return false
 }
 
-/** Whether an engine has come as far as a commit. */
+/** Whether an engine has applied a commit. */
 export type AppliedStatus =
-  /** The commit that it has applied and opened, with the one that was looked for in its history. */
+  /** The commit that the engine has applied and decrypted. It contains the requested commit. */
   | { readonly applied: string }
-  /** What is missing yet, in the engine's words where it has any. */
+  /** Why not, in the engine's words. Empty if it gives no reason. */
   | { readonly applied?: undefined; readonly missing: string }
 
-/** Looks once whether the engine has applied a commit and opened what is sealed in it. */
+/** Checks once whether the engine has applied a commit and decrypted its secrets. */
 export async function checkApplied(commit: string, mirror: GitMirror, lan: Lan): Promise<AppliedStatus> {
   const kube = await lan.kube()
   const objects = await Promise.all(lan.engine.watched(lan.spec).map((ref) => kube.get(ref)))
@@ -204,7 +205,7 @@ export async function checkApplied(commit: string, mirror: GitMirror, lan: Lan):
   return { applied }
 }
 
-/** Whether a commit that the engine has contains another. One that the mirror lacks is newer than the last fetch. */
+/** True if the engine's commit contains `commit`. If the mirror lacks it, it is newer than the last fetch. */
 function isIn(later: string, commit: string, mirror: GitMirror): Promise<boolean> {
   return mirror.isAncestor(commit, later).catch(async () => {
     await mirror.fetch()
@@ -212,7 +213,7 @@ function isIn(later: string, commit: string, mirror: GitMirror): Promise<boolean
   })
 }
 
-/** Recipients of the cluster's identities here: the present one, and the next one while there is one. */
+/** The recipients of the cluster's stored identities: the current one, then the next one if any. */
 async function ownRecipients(lan: Lan): Promise<readonly string[]> {
   return Promise.all((await lan.keys.ageIdentities()).split('\n').map((identity) => ageRecipient(identity)))
 }
@@ -221,7 +222,7 @@ function pairOf({ act, old, fresh }: IdentityTask): { readonly old: string; read
   if (old !== undefined && fresh !== undefined) return { old, fresh }
   throw new Problem({
     code: 'rotation.order',
-    what: `"${act}" was asked without naming the recipients`,
+    what: `the "${act}" request does not name the recipients`,
     retry: 'never',
   })
 }
@@ -229,8 +230,8 @@ function pairOf({ act, old, fresh }: IdentityTask): { readonly old: string; read
 function otherIdentity(lan: Lan, fresh: string): Problem {
   return new Problem({
     code: 'rotation.other-identity',
-    what: `this runner keeps no identity of ${fresh} for ${lan.spec.name}`,
-    remedy: `Give the runner its state folder as it was. If that is lost, comment \`/slipway rotate secrets ${lan.spec.name}\` to begin anew.`,
+    what: `this runner has no identity for recipient ${fresh} of ${lan.spec.name}`,
+    remedy: `Restore the runner's state directory. If it is lost, comment \`/slipway rotate secrets ${lan.spec.name}\` to start again.`,
     retry: 'later',
   })
 }

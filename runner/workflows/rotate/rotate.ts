@@ -7,14 +7,14 @@ import { rotateCredential } from './rotate-credential.ts'
 import { rotateDeployKey } from './rotate-deploy-key.ts'
 import { rotateIdentity } from './rotate-identity.ts'
 
-/** What an act of a rotation needs beside the LAN. */
+/** What a rotation action needs in addition to the LAN. */
 export interface RotationContext {
   /** The runner's own copy of the repository. */
   readonly mirror: GitMirror
   readonly signal: AbortSignal
 }
 
-/** Performs one act, of whichever key. @throws Problem that says what keeps it from going on */
+/** Performs one action of any kind of rotation. @throws Problem if the rotation cannot continue. */
 export function rotate(order: RotationTaskRequest, hands: RotationContext, lan: Lan): Promise<RotationResult> {
   const { id, act, fingerprint, stamp, old, fresh, commit, component = '' } = order
   const { mirror, signal } = hands

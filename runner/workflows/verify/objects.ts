@@ -2,20 +2,20 @@ import type { KubeObject } from '../../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { BUSYBOX } from '../../../templates/components/busybox.ts'
 
-/** What a look into a cluster puts there for its time; nothing else is in this namespace. */
+/** Holds the temporary test objects and nothing else. */
 export const NAMESPACE = 'slipway-verify'
 export const RESPONSE_TEXT = 'answer'
 const PORT = 8080
-/** K3s' servicelb takes the port of a Service on the nodes themselves, where Traefik has the usual ones. */
+/** K3s' servicelb binds a Service's port on the nodes, where Traefik already uses 80 and 443. */
 export const OUTSIDE_PORT = 18_080
-/** More than any packet carries, so that a page of it shows what small ones hide. */
+/** Larger than any packet, so that the response reveals MTU problems. */
 const LARGE_KIB = 256
 
 const everywhere = [{ operator: 'Exists' }]
 const labels = { app: RESPONSE_TEXT }
 const small = { requests: { cpu: '5m', memory: '8Mi' } }
 
-/** A web server on every node that says which one it is, and the names by which it is reached. */
+/** A web server on every node that returns the node's name, and the Services in front of it. */
 export function servers(outside: boolean): readonly KubeObject[] {
   const metadata = { name: RESPONSE_TEXT, namespace: NAMESPACE }
   const service = (name: string, type: string, port: number): KubeObject => ({
@@ -57,7 +57,7 @@ export function servers(outside: boolean): readonly KubeObject[] {
   ]
 }
 
-/** A web server as first process would not end when it is told to. */
+/** The shell stays PID 1, because httpd as PID 1 would ignore SIGTERM. */
 const SERVE = `mkdir -p /tmp/www && cd /tmp/www && echo "$NODE" > index.html
 dd if=/dev/zero of=large bs=1024 count=${LARGE_KIB} 2>/dev/null
 httpd -p ${PORT} -h /tmp/www
@@ -65,8 +65,8 @@ trap exit TERM
 while true; do sleep 3600 & wait; done`
 
 /**
- * A pod on a node that asks all servers, and says at its end whom it did not reach.
- * @param targets - Address of the server on each node.
+ * A pod that connects to every server from one node, and reports failures in its termination message.
+ * @param targets - The address of the server on each node.
  */
 export function clientPod(
   { network, components: { cephfs } }: Pick<ClusterSpec, 'network' | 'components'>,
@@ -106,8 +106,8 @@ export function clientPod(
 }
 
 /**
- * A new Service reaches the proxies of all nodes within seconds, so each question is asked again for half a minute. The last
- * lines are what Kubernetes keeps of a container that ended.
+ * A new Service takes a few seconds to reach every node's proxy, so each request is retried for half a minute. The
+ * results go to the termination log, which Kubernetes keeps after the container exits.
  */
 const ASK = `tries=10
 until_well() { n=0; while ! "$@"; do n=$((n + 1)); [ $n -lt $tries ] || return 1; sleep 3; done; }
@@ -115,11 +115,11 @@ small() { [ "$(timeout 3 wget -qO- "http://$2:${PORT}/" 2>/dev/null)" = "$1" ]; 
 large() { [ "$(timeout 5 wget -qO- "http://$2:${PORT}/large" 2>/dev/null | wc -c)" = ${LARGE_KIB * 1024} ]; }
 named() { timeout 3 wget -qO- "http://$SERVICE/" >/dev/null 2>&1; }
 known() { timeout 3 nslookup "$SERVICE" >/dev/null 2>&1; }
-# Whoever comes is told the protocol before anything is asked.
+# A Ceph monitor sends its protocol banner on connect.
 greeted() { [ "$(timeout 3 nc "$1" "$MONITOR_PORT" </dev/null 2>/dev/null | head -c 4)" = ceph ]; }
 for target in $TARGETS; do
   name=\${target%%=*} address=\${target#*=}
-  # Who was waited for once in vain will not come for the others.
+  # After one timeout, retry less for the remaining targets.
   if ! until_well small "$name" "$address"; then tries=2; echo "silent=$name"
   elif ! until_well large "$name" "$address"; then echo "large=$name"; fi
 done > /tmp/said
@@ -130,7 +130,7 @@ until_well named || { if known; then echo service=silent; else echo name=unknown
 echo end=yes >> /tmp/said
 head -c 4000 /tmp/said > /dev/termination-log`
 
-/** A claim of the default class, and a pod that writes to it and reads it again. */
+/** A claim of the default storage class, and a pod that writes to it and reads the data back. */
 export function volume(): readonly KubeObject[] {
   const metadata = { name: 'volume', namespace: NAMESPACE }
   return [

@@ -12,9 +12,9 @@ import { RESPONSE_TEXT, clientPod, NAMESPACE, OUTSIDE_PORT, servers, volume } fr
 const POD = { apiVersion: 'v1', kind: 'Pod', namespace: NAMESPACE } as const
 const GPU = 'nvidia.com/gpu'
 const LOOK_AGAIN_MS = 2_000
-/** Pulling one small image over a home connection. */
+/** Enough to pull one small image over a home connection. */
 const STARTED_WITHIN_MS = 3 * 60_000
-/** Ten nodes that do not answer at all. */
+/** Enough for ten unreachable nodes. */
 const ASKED_WITHIN_MS = 6 * 60_000
 const VOLUME_WITHIN_MS = 2 * 60_000
 const ADDRESS_WITHIN_MS = 60_000
@@ -24,15 +24,15 @@ const PAGE_MS = 5_000
 export interface Verification {
   readonly lan: Lan
   readonly signal: AbortSignal
-  /** Told each finding as it is made. */
+  /** Receives each finding as soon as it is known. */
   readonly found: (finding: Finding) => void
-  /** What is going on, for people. */
+  /** Receives progress messages. */
   readonly progress: (text: string) => void
 }
 
 /**
- * Tries out what a cluster is for: pods that reach each other, by address and by name, volumes, and addresses for the LAN.
- * Everything that it takes is in a namespace of its own, which is gone at the end; one that was cut off before is removed first.
+ * Tests pod-to-pod traffic, DNS, volumes and LoadBalancer addresses. All test objects are in their own namespace, which
+ * is deleted at the end. One left by an interrupted run is deleted first.
  */
 export async function verifyCluster(given: Verification): Promise<void> {
   const { lan, found, progress } = given
@@ -47,7 +47,7 @@ export async function verifyCluster(given: Verification): Promise<void> {
   await clear(kube, given)
   const giver = loadBalancerProvider(lan.spec)
   try {
-    progress('starting a small pod on every node')
+    progress('starting a test pod on every node')
     await kube.apply(servers(giver !== undefined), { signal: given.signal })
     const addresses = await started(kube, given)
     if (addresses !== undefined) for (const finding of await asked(kube, given, addresses)) found(finding)
@@ -67,11 +67,11 @@ function nodesFinding(nodes: readonly KubeObject[]): Finding {
     about: 'nodes',
     state: 'problem',
     what: `not Ready: ${away.join(', ')}`,
-    remedy: 'See `journalctl -u kubelet` there, and whether the machine is on.',
+    remedy: 'Check that the machine is running, and see `journalctl -u kubelet` on it.',
   }
 }
 
-/** What the device plugin offers to pods on each node that is to have GPUs. */
+/** Checks the GPUs that the device plugin advertises on each node that should have some. */
 function gpuFindings(spec: ClusterSpec, nodes: readonly KubeObject[]): readonly Finding[] {
   const machines = spec.machines.filter(({ gpus }) => gpus !== undefined)
   if (machines.length === 0) return []
@@ -88,21 +88,21 @@ function gpuFindings(spec: ClusterSpec, nodes: readonly KubeObject[]): readonly 
       {
         about: 'GPUs',
         state: 'fine',
-        what: `for pods: ${seen.map((one) => `${one.offered} on ${one.name}`).join(', ')}`,
+        what: `allocatable: ${seen.map((one) => `${one.offered} on ${one.name}`).join(', ')}`,
       },
     ]
   return [
     {
       about: 'GPUs',
       state: 'problem',
-      what: `for pods: ${wrong.map((one) => `${one.offered}${one.wanted === undefined ? '' : ` of ${one.wanted}`} on ${one.name}`).join(', ')}`,
+      what: `allocatable: ${wrong.map((one) => `${one.offered}${one.wanted === undefined ? '' : ` of ${one.wanted}`} on ${one.name}`).join(', ')}`,
       remedy:
-        'See `kubectl -n gpu-operator get pods -o wide`: the driver comes first, and takes up to twenty minutes on a new node.',
+        'See `kubectl -n gpu-operator get pods -o wide`. The driver is installed first, which takes up to 20 minutes on a new node.',
     },
   ]
 }
 
-/** Secrets that components wait for, each of which a sealed file of the repository is to bring. */
+/** Checks the Secrets that components need, which come from encrypted files in the repository. */
 async function secretFindings(kube: KubeApi, spec: ClusterSpec): Promise<readonly Finding[]> {
   const wanted = componentsOf(spec).flatMap(({ namespace, credentials = [] }) =>
     credentials.map(({ secret }) => ({ namespace, name: secret })),
@@ -113,13 +113,13 @@ async function secretFindings(kube: KubeApi, spec: ClusterSpec): Promise<readonl
     if ((await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name })) === undefined)
       missing.push(`${namespace}/${name}`)
   const about = 'secrets'
-  if (missing.length === 0) return [{ about, state: 'fine', what: 'all that components read are there' }]
+  if (missing.length === 0) return [{ about, state: 'fine', what: 'all Secrets that components need exist' }]
   return [
     {
       about,
       state: 'problem',
-      what: `not on the cluster: ${missing.join(', ')}`,
-      remedy: `\`slipway secrets new ${spec.name}\` seals those that the repository lacks; where it has them, \`slipway status ${spec.name}\` says what the engine makes of them.`,
+      what: `missing from the cluster: ${missing.join(', ')}`,
+      remedy: `Run \`slipway secrets new ${spec.name}\` to create those that the repository lacks. For the others, \`slipway status ${spec.name}\` shows the GitOps engine's errors.`,
     },
   ]
 }
@@ -127,12 +127,12 @@ async function secretFindings(kube: KubeApi, spec: ClusterSpec): Promise<readonl
 async function clear(kube: KubeApi, given: Verification): Promise<void> {
   const ref = { apiVersion: 'v1', kind: 'Namespace', name: NAMESPACE }
   if ((await kube.get(ref)) === undefined) return
-  given.progress('removing what was left of another look')
+  given.progress('deleting the test objects of an earlier run')
   await kube.delete(ref)
   await until(given, GONE_WITHIN_MS, async () => ((await kube.get(ref)) === undefined ? true : undefined))
 }
 
-/** The address of the server on each node, once those on Ready nodes answer; `undefined` when they do not start. */
+/** Waits for the servers on all Ready nodes and returns their addresses, or `undefined` if they do not start. */
 async function started(kube: KubeApi, given: Verification): Promise<ReadonlyMap<string, string> | undefined> {
   let pods: readonly KubeObject[] = []
   const ready = await until(given, STARTED_WITHIN_MS, async () => {
@@ -149,8 +149,8 @@ async function started(kube: KubeApi, given: Verification): Promise<ReadonlyMap<
   given.found({
     about: 'pods',
     state: 'problem',
-    what: `no small pod starts on ${waiting.map((pod) => `${nodeOf(pod)} (${whyNot(pod)})`).join(', ') || 'any node'}`,
-    remedy: `See \`kubectl describe pod -n ${NAMESPACE}\` while this runs: an image that cannot be pulled, or a network that is not ready.`,
+    what: `the test pod does not start on ${waiting.map((pod) => `${nodeOf(pod)} (${whyNot(pod)})`).join(', ') || 'any node'}`,
+    remedy: `Run \`kubectl describe pod -n ${NAMESPACE}\` during the test. Look for image pull errors or a network that is not ready.`,
   })
   return undefined
 }
@@ -160,7 +160,7 @@ async function asked(
   given: Verification,
   addresses: ReadonlyMap<string, string>,
 ): Promise<readonly Finding[]> {
-  given.progress('each asks all others')
+  given.progress('testing connections between all nodes')
   const names = [...addresses.keys()].toSorted()
   await kube.apply(
     names.map((name, at) => clientPod(given.lan.spec, name, at, addresses)),
@@ -182,38 +182,42 @@ async function asked(
   const mute = names.filter((name) => said.get(name)?.includes('end=yes') !== true)
   const findings = [
     finding('pods', of('silent'), {
-      fine: `those on ${names.length === 1 ? 'the only node reach themselves' : `${names.length} nodes reach each other`}`,
-      problem: 'do not reach',
-      remedy: 'See whether a firewall between the machines lets the network of pods through.',
+      fine:
+        names.length === 1
+          ? 'pods on the only node reach each other'
+          : `pods on ${names.length} nodes reach each other`,
+      problem: 'unreachable',
+      remedy: 'Check that no firewall between the machines blocks the pod network.',
     }),
     finding('large packets', of('large'), {
-      fine: 'arrive whole',
-      problem: 'small pages arrive, large ones do not',
+      fine: 'arrive intact',
+      problem: 'small responses arrive, large ones do not',
       remedy:
-        'A link between these machines carries smaller packets than the network of pods takes it for: see `network.cni.mtu`, which Cilium and Calico take.',
+        'A link between these machines has a smaller MTU than the pod network assumes. With Cilium or Calico, set `network.cni.mtu`.',
     }),
     ...(given.lan.spec.components.cephfs === undefined
       ? []
       : [
           finding('Ceph', of('monitor'), {
-            fine: 'its monitors answer on every node',
-            problem: 'no monitor answers',
-            remedy: 'See whether it runs, listens on `monitorPort`, and a firewall there lets these machines in.',
+            fine: 'the monitors are reachable from every node',
+            problem: 'monitor unreachable',
+            remedy:
+              'Check that the monitor is running, listens on `monitorPort`, and that its firewall allows these machines.',
           }),
         ]),
     finding('service names', [...of('name'), ...of('service')], {
-      fine: 'are known and lead to pods, on every node',
-      problem: 'no page by its name',
-      remedy: 'See the pods of CoreDNS and of kube-proxy, or Cilium, on these nodes.',
+      fine: 'resolve and reach pods on every node',
+      problem: 'cannot reach a Service by name',
+      remedy: 'Check the CoreDNS pods, and kube-proxy or Cilium on these nodes.',
     }),
   ]
   if (mute.length === 0) return findings
-  // What the others did not find wrong is not known to be right.
+  // With results missing, the absence of failures proves nothing, so report only the failures.
   const silence: Finding = {
     about: 'pods',
     state: 'problem',
-    what: `no answer from those on ${mute.join(', ')}`,
-    remedy: `See \`kubectl describe pod -n ${NAMESPACE}\` while this runs.`,
+    what: `no result from the test pods on ${mute.join(', ')}`,
+    remedy: `Run \`kubectl describe pod -n ${NAMESPACE}\` during the test.`,
   }
   return [silence, ...findings.filter(({ state }) => state === 'problem')]
 }
@@ -236,8 +240,8 @@ async function volumeFinding(kube: KubeApi, given: Verification): Promise<Findin
   const [first] = (await kube.list('storage.k8s.io/v1', 'StorageClass')).filter(
     ({ metadata }) => metadata.annotations?.[DEFAULT_CLASS] === 'true',
   )
-  if (first === undefined) return { about, state: 'not-looked-at', what: 'no storage class is the default' }
-  given.progress(`a volume of class ${first.metadata.name}`)
+  if (first === undefined) return { about, state: 'not-looked-at', what: 'there is no default storage class' }
+  given.progress(`testing a volume of class ${first.metadata.name}`)
   await kube.apply(volume(), { signal: given.signal })
   let pod: KubeObject | undefined
   await until(given, VOLUME_WITHIN_MS, async () => {
@@ -245,12 +249,12 @@ async function volumeFinding(kube: KubeApi, given: Verification): Promise<Findin
     return pod !== undefined && isOver(pod) ? true : undefined
   })
   if (pod !== undefined && statusOf(pod)['phase'] === 'Succeeded')
-    return { about, state: 'fine', what: `class ${first.metadata.name} makes one, and keeps what is written` }
+    return { about, state: 'fine', what: `class ${first.metadata.name} provisions writable volumes` }
   return {
     about,
     state: 'problem',
-    what: `class ${first.metadata.name} made none that can be written to: ${pod === undefined ? 'no pod' : whyNot(pod)}`,
-    remedy: `See \`kubectl describe pvc -n ${NAMESPACE}\` while this runs.`,
+    what: `class ${first.metadata.name} did not provision a writable volume: ${pod === undefined ? 'no pod' : whyNot(pod)}`,
+    remedy: `Run \`kubectl describe pvc -n ${NAMESPACE}\` during the test.`,
   }
 }
 
@@ -260,8 +264,8 @@ async function outsideFinding(
   giver: ReturnType<typeof loadBalancerProvider>,
 ): Promise<Finding> {
   const about = 'addresses for the LAN'
-  if (giver === undefined) return { about, state: 'not-looked-at', what: 'nothing in the spec gives Services any' }
-  given.progress('an address for the LAN')
+  if (giver === undefined) return { about, state: 'not-looked-at', what: 'the spec configures no load balancer' }
+  given.progress('testing a LoadBalancer Service')
   const address = await until(given, ADDRESS_WITHIN_MS, async () => {
     const service = await kube.get({ apiVersion: 'v1', kind: 'Service', namespace: NAMESPACE, name: 'outside' })
     const balancer = service === undefined ? {} : statusOf(service)['loadBalancer']
@@ -272,19 +276,19 @@ async function outsideFinding(
     return {
       about,
       state: 'problem',
-      what: `${GIVERS[giver]} gave a Service none within a minute`,
+      what: `${GIVERS[giver]} assigned no address to a Service within a minute`,
       remedy:
         giver === 'servicelb'
-          ? 'See the pods svclb-outside in kube-system while this runs.'
-          : 'See whether its pool has a free one, and its own pods.',
+          ? 'Check the svclb-outside pods in kube-system during the test.'
+          : 'Check that its pods are running and that its pool has a free address.',
     }
   const answered = await until(given, ADDRESS_WITHIN_MS, async () => (await page(address)) || undefined)
-  if (answered === true) return { about, state: 'fine', what: `${address} answers from here` }
+  if (answered === true) return { about, state: 'fine', what: `${address} is reachable from this machine` }
   return {
     about,
     state: 'problem',
-    what: `${GIVERS[giver]} gave ${address} to a Service, and nothing answers there`,
-    remedy: 'See whether this machine is in the same network, and whether anything else has that address.',
+    what: `${GIVERS[giver]} assigned ${address} to a Service, but it is unreachable`,
+    remedy: 'Check that this machine is on the same network, and that no other device uses that address.',
   }
 }
 
@@ -298,7 +302,7 @@ async function page(address: string): Promise<boolean> {
   }
 }
 
-/** Looks again until there is a result; `undefined` when there is none in time. */
+/** Polls until there is a result. Returns `undefined` on timeout. */
 async function until<T>(
   { lan: { clock }, signal }: Verification,
   withinMs: number,

@@ -1,25 +1,19 @@
-import { backupProblems } from '../../../runner/agent/verification/backup-policy.ts'
-import { policyProblems } from '../../../runner/agent/verification/policy.ts'
-import { fileKeystore } from '../../../runner/state/keystore.ts'
-import type { Lan } from '../../../runner/clients/lan.ts'
-import { systemClock } from '../../../runner/clients/system-clock.ts'
+import { applyCluster, type ApplyResult } from '../../../runner/index.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
-import { planWithFacts, resolveVersions } from '../../blueprint/versions.ts'
 import type { Plan } from '../../core/model/plan.ts'
-import { Problem } from '../../core/model/problem.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
-import { openWorkspace, readBuildable, takenFromOthers, type Workspace, workspaceAt } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
-import { awaitDeployKey, deployKeyPage } from '../../../runner/workflows/manual-deploy-key.ts'
-import { followNotes, needHostKeys } from '../workspace/followed-address.ts'
-import { limitedPlan } from '../../../runner/workflows/apply/limited-plan.ts'
 import { clusterState } from '../output/cluster-state.ts'
-import { type Progress, progress } from '../output/progress.ts'
-import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { assertCanPrompt, confirm } from '../output/confirm.ts'
+import type { Progress } from '../output/progress.ts'
+import { runView } from '../output/run-view.ts'
 import { INTERRUPTED } from '../output/terminal.ts'
-import { lockWriter } from '../../../runner/state/writer-lock.ts'
+import { openWorkspace, readBuildable, takenFromOthers, type Workspace, workspaceAt } from '../workspace/clusters.ts'
+import { deployKeyPage } from '../workspace/deploy-key-page.ts'
+import { followNotes, needHostKeys } from '../workspace/followed-address.ts'
+import { needRunnerConfig } from '../workspace/runner-file.ts'
 
 interface ApplyOptions {
   readonly yes?: boolean
@@ -30,26 +24,27 @@ interface ApplyOptions {
 
 export const apply: CommandSpec<ApplyOptions> = {
   arguments: '<cluster>',
-  argumentText: 'name of the cluster',
+  argumentText: 'Cluster name',
   options: [
-    ['--yes', 'do not ask'],
-    ['--dry-run', 'show what would be done, and end'],
-    ['--limit <machine...>', 'only the steps of these machines, and what those wait for'],
-    ['--steps', 'show every step of the plan'],
+    ['--yes', 'Skip the confirmation prompt'],
+    ['--dry-run', 'Show the plan without applying it'],
+    ['--limit <machine...>', 'Run only the steps of these machines, and their dependencies'],
+    ['--steps', 'Show every step of the plan'],
   ],
   details:
-    'The engine, actions and policy of the runner, with your own `runner.yaml`. Looks at the machines, shows the plan, asks, and goes on where an earlier run stopped. One process at a time works on a cluster. The first Ctrl-C lets running steps end, the second one ends the process; either way the next run finds out what was reached.',
+    'Uses the same executor and policy checks as a runner, with your own `runner.yaml`. It inspects the machines, shows the plan, asks for confirmation, and resumes where an earlier run stopped. Only one process at a time can change a cluster. The first Ctrl-C lets running steps finish, and the second exits immediately; either way, the next run detects what is already done.',
   output:
-    "one JSON document per line: { kind: 'plan', plan: Plan }, every RunEvent as it comes, { kind: 'deploy-key', title, publicKey, page } when a key has to be registered, and at the end { kind: 'result', outcome: 'nothing-to-do' | 'planned' | 'declined' | 'succeeded' | 'stopped' | 'cancelled', job?, notes?: string[] }",
+    "one JSON document per line: { kind: 'plan', plan: Plan }, each RunEvent as it occurs, { kind: 'deploy-key', title, publicKey, page } when a key must be registered, and finally { kind: 'result', outcome: 'nothing-to-do' | 'planned' | 'declined' | 'succeeded' | 'stopped' | 'cancelled', job?, notes?: string[] }",
   exits: {
-    0: 'everything is as the spec says, or with `--limit` that part of it',
-    1: 'a problem: the plan was refused, declined or stopped on the way',
+    0: 'the cluster matches the spec (with `--limit`, the selected machines do)',
+    1: 'error: the plan was denied or declined, or a step failed',
     2: 'with `--dry-run`: there are changes',
     130: 'interrupted',
   },
   async run(call) {
-    const { options, names, globals, terminal, slipway, say, json } = call
+    const { options, names, globals, terminal, say, json } = call
     const workspace = await openWorkspace(globals, terminal)
+    const { copy } = workspace
     const [cluster] = await readBuildable(workspace, names)
     const spec = cluster?.spec
     if (cluster === undefined || spec === undefined) {
@@ -57,133 +52,102 @@ export const apply: CommandSpec<ApplyOptions> = {
       json({ problems: cluster?.problems ?? [] })
       return 1
     }
-    needRepository(workspace, spec)
-    call.note(followNotes(workspace.copy, [spec]))
-    const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
-    const { withLan } = await import('../../../runner/workflows/lan-session.ts')
-    const { runLocally, runId } = await import('../../../runner/workflows/apply/local-run.ts')
-    const keys = fileKeystore(config.state)
-    using lock = options.dryRun === true ? undefined : lockWriter(keys, spec.name, systemClock.now())
-
-    let opened: Lan | undefined
+    // Ownership markers name the repository.
+    if (copy.repository === undefined) throw noOrigin(copy.root, copy)
+    needHostKeys(spec)
+    call.note(followNotes(copy, [spec]))
+    const page = deployKeyPage(copy.origin)
     let view: Progress | undefined
-    const page = deployKeyPage(workspace.copy.origin)
-    const registerDeployKey = async (title: string, publicKey: string): Promise<void> => {
-      if (opened === undefined) throw new TypeError('a deploy key is registered while a plan runs')
-      json({ kind: 'deploy-key', title, publicKey, page })
-      const show = (text: string): void => view?.tell(text)
-      await awaitDeployKey({ lan: opened, page, show, signal: terminal.interrupted }, { title, publicKey })
-    }
-    const removeDeployKey = async (fingerprint: string): Promise<void> => {
-      json({ kind: 'deploy-key-removal', fingerprint, page })
-      // A forge that is only a working copy can remove nothing.
-      view?.tell(`Remove the deploy key ${fingerprint} at ${page}: no cluster needs it any more.`)
-    }
-    const session = { fence: lock?.fence ?? 0, registerDeployKey, removeDeployKey }
-    return withLan(config, spec, session, async (lan, access) => {
-      opened = lan
-      const seen = await access.gather(spec, lan)
-      const made = planWithFacts(spec, seen)
-      const problems = [...made.problems, ...(await takenFromOthers(workspace, cluster, seen))]
-      if (made.plan === undefined || problems.length > 0) {
-        say(terminalProblems(problems))
-        json({ problems })
-        return 1
-      }
-      const plan = options.limit === undefined ? made.plan : limitedPlan(made.plan, options.limit)
-      say(terminalPlan(plan, { steps: options.steps === true }))
-      json({ kind: 'plan', plan })
-      const end = (outcome: string, status: number): number => {
-        json({ kind: 'result', outcome })
-        return status
-      }
-      if (plan.steps.length === 0) return end('nothing-to-do', 0)
-      const denied = [...policyProblems(plan, seen, undefined, config), ...backupProblems(spec, config)]
-      if (denied.length > 0) {
-        say(`\n${terminalProblems(denied.map((problem) => problem.toJSON()))}`)
-        json({ problems: denied })
-        return 1
-      }
-      await warnOfStaleBundle(workspace, resolveVersions(spec, seen), call)
-      if (options.dryRun === true) return end('planned', 2)
-      if (options.yes !== true && !(await agreed(plan, call))) {
-        say('Nothing was changed.\n')
-        return end('declined', 1)
-      }
-      const job = runId(spec.name, systemClock.now())
-      const shown = progress(plan, {
-        interactive: terminal.interactive && !globals.json,
-        columns: terminal.columns,
-        write: say,
-        now: () => systemClock.now(),
-      })
-      view = shown
-      say('\n')
-      const { outcome, facts, notes } = await runLocally({
-        plan,
-        lan,
-        keys,
-        job,
-        gather: () => access.gather(spec, lan),
-        notes: (facts) => access.notes(spec, facts),
-        onEvent: (event) => {
-          shown.event(event)
-          json({ ...event })
+    const result = await applyCluster(
+      {
+        config: await needRunnerConfig(copy.root, globals, terminal),
+        spec,
+        dryRun: options.dryRun === true,
+        limit: options.limit,
+        deployKeyPage: page,
+        collisions: (facts) => takenFromOthers(workspace, cluster, facts),
+        // Reading `interrupted` takes over Ctrl-C, so defer it until the run needs it.
+        get signal() {
+          return terminal.interrupted
         },
-        signal: terminal.interrupted,
-      }).finally(() => shown.end())
-      json({ kind: 'result', outcome: outcome.outcome, job, notes })
-      switch (outcome.outcome) {
-        case 'succeeded':
-          say(options.limit === undefined ? `\n✔ ${spec.name} is as its file says.\n\n` : '\n✔ This part is done.\n\n')
-          say(clusterState(facts))
-          say(
-            options.limit === undefined
-              ? `\nNext: ${slipway} kubeconfig ${spec.name} -o ${spec.name}.kubeconfig\n`
-              : `\nNext: ${slipway} apply ${spec.name}, for the rest\n`,
-          )
-          return 0
-        case 'cancelled':
-          say(`\n✖ Stopped between two steps. ${slipway} apply ${spec.name} goes on from here.\n`)
-          return INTERRUPTED
-        case 'stopped':
-          say(`\n✖ Stopped. What is done stays done; ${slipway} apply ${spec.name} goes on from here.\n`)
-          say(`Next: do what → says above, or read everything again: ${slipway} logs ${job}\n`)
-          return terminal.interrupted.aborted ? INTERRUPTED : 1
-        default:
-          return outcome satisfies never
-      }
-    })
+      },
+      {
+        planned(plan) {
+          say(terminalPlan(plan, { steps: options.steps === true }))
+          json({ kind: 'plan', plan })
+        },
+        allowed: (resolved) => warnOfStaleBundle(workspace, resolved, call),
+        confirm: async (plan) => options.yes === true || confirmPlan(plan, call),
+        started(plan) {
+          say('\n')
+          view = runView(plan, call)
+          return view
+        },
+        deployKeyNeeded: (title, publicKey) => json({ kind: 'deploy-key', title, publicKey, page }),
+        deployKeyObsolete(fingerprint) {
+          json({ kind: 'deploy-key-removal', fingerprint, page })
+          view?.tell(`Remove the deploy key ${fingerprint} at ${page}: no cluster needs it any more.`)
+        },
+        show: (text) => view?.tell(text),
+      },
+    )
+    return report(spec.name, result, call)
   },
 }
 
-function needRepository({ copy }: Workspace, spec: ClusterSpec): void {
-  // Without it nobody could say whose the machines are.
-  if (copy.repository === undefined) throw noOrigin(copy.root, copy)
-  needHostKeys(spec)
+/** Prints the result. @returns the exit status */
+function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>): number {
+  const { options, terminal, slipway, say, json } = call
+  if ('problems' in result) {
+    say(`${result.outcome === 'denied' ? '\n' : ''}${terminalProblems(result.problems)}`)
+    json({ problems: result.problems })
+    return 1
+  }
+  json({ kind: 'result', outcome: result.outcome, ...('job' in result && { job: result.job, notes: result.notes }) })
+  switch (result.outcome) {
+    case 'nothing-to-do':
+      return 0
+    case 'planned':
+      return 2
+    case 'declined':
+      say('Nothing was changed.\n')
+      return 1
+    case 'succeeded':
+      say(options.limit === undefined ? `\n✔ ${cluster} matches its spec.\n\n` : '\n✔ The selected steps are done.\n\n')
+      say(clusterState(result.facts))
+      say(
+        options.limit === undefined
+          ? `\nNext: ${slipway} kubeconfig ${cluster} -o ${cluster}.kubeconfig\n`
+          : `\nNext: ${slipway} apply ${cluster}, for the rest\n`,
+      )
+      return 0
+    case 'cancelled':
+      say(`\n✖ Stopped between two steps. To resume, run: ${slipway} apply ${cluster}\n`)
+      return INTERRUPTED
+    case 'stopped':
+      say(`\n✖ Stopped. Completed steps are kept. To resume, run: ${slipway} apply ${cluster}\n`)
+      say(`Next: follow the remedy (→) above, or read the full log: ${slipway} logs ${result.job}\n`)
+      return terminal.interrupted.aborted ? INTERRUPTED : 1
+    default:
+      return result satisfies never
+  }
 }
 
-/** The engine reads the default branch of the forge: what is not there yet will not come to the cluster. */
+/** The GitOps engine reads the remote's default branch, so files that are not pushed never reach the cluster. */
 async function warnOfStaleBundle({ copy }: Workspace, spec: ClusterSpec, { note }: Call<unknown>): Promise<void> {
-  const wanted = blueprint(spec).bundle
+  const desired = blueprint(spec).bundle
   const upstream = await workspaceAt(copy, `refs/remotes/origin/${copy.branch}`).catch(() => undefined)
-  const there = await upstream?.read([...wanted.keys()])
-  const missing = [...wanted].filter(([path, text]) => there?.get(path) !== text)
+  const pushed = await upstream?.read([...desired.keys()])
+  const missing = [...desired].filter(([path, text]) => pushed?.get(path) !== text)
   if (missing.length === 0) return
   note(
-    `! ${missing.length} of the files for the GitOps engine are not on ${copy.branch} of the remote, as far as this checkout knows.\n  → slipway render, commit, push; else the last step waits for them in vain.\n`,
+    `! ${missing.length} of the files for the GitOps engine are not on ${copy.branch} of the remote, as of the last fetch.\n  → Run slipway render, then commit and push. Otherwise the last step times out waiting for them.\n`,
   )
 }
 
-async function agreed(plan: Plan, { terminal, globals }: Call<unknown>): Promise<boolean> {
-  if (!terminal.interactive || globals.json)
-    throw new Problem({
-      code: 'apply.not-confirmed',
-      what: 'nobody can be asked here whether to go on',
-      remedy: 'Look at the plan with --dry-run, then give --yes.',
-      retry: 'never',
-    })
-  if (plan.destroys.length === 0) return /^y(es)?$/i.test((await terminal.ask('\nGo on? [y/N] ')).trim())
-  const answer = await terminal.ask(`\nThis destroys what stands above. Type the name of the cluster to go on: `)
+async function confirmPlan(plan: Plan, call: Call<unknown>): Promise<boolean> {
+  assertCanPrompt(call, 'apply.not-confirmed', 'Review the plan with --dry-run, then pass --yes.')
+  if (plan.destroys.length === 0) return confirm(call.terminal, 'Continue?')
+  const answer = await call.terminal.ask("\nThis destroys what is listed above. Type the cluster's name to continue: ")
   return answer.trim() === plan.cluster
 }

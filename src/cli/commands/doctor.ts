@@ -1,4 +1,4 @@
-import type { RunnerConfig } from '../../../runner/config.ts'
+import type { RunnerConfig } from '../../../runner/index.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
 import { count } from '../../core/report/plan-summary.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
@@ -11,17 +11,17 @@ import { programFindings } from '../doctor/programs.ts'
 import { remoteFindings } from '../doctor/remote.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 
-/** The app answers its health page at once. */
+/** The app's health endpoint responds immediately. */
 const APP_TIMEOUT_MS = 10_000
 
 export const doctor: CommandSpec<unknown> = {
   arguments: '[cluster...]',
-  argumentText: 'names of clusters; all of the repository when none is given',
+  argumentText: 'Cluster names (default: all clusters in the repository)',
   details:
-    'Programs, `runner.yaml`, the remote of the repository, the app, each Proxmox with the privileges of its token and its storages, existing hosts over SSH, clocks. With the settings of `slipway serve` in the environment, also the permissions and events of the GitHub App.',
+    'Checks the required binaries, `runner.yaml`, the Git remote, the app, each Proxmox connection with its token privileges and storages, SSH access to existing hosts, and clock skew. If the settings of `slipway serve` are in the environment, it also checks the permissions and events of the GitHub App.',
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
-  exits: { 0: 'nothing stands in the way', 1: 'something does' },
+  exits: { 0: 'no problems found', 1: 'problems found' },
   async run({ names, globals, terminal, say, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const findings: Finding[] = []
@@ -34,8 +34,8 @@ export const doctor: CommandSpec<unknown> = {
       config = await findRunnerConfig(workspace.copy.root, globals, terminal)
       return [
         config === undefined
-          ? { about: 'runner.yaml', state: 'not-looked-at', what: 'there is none here, so no machine is looked at' }
-          : { about: 'runner.yaml', state: 'fine', what: `${config.file} can be read` },
+          ? { about: 'runner.yaml', state: 'not-looked-at', what: 'not found, so machine checks are skipped' }
+          : { about: 'runner.yaml', state: 'fine', what: `${config.file} is valid` },
       ]
     })
     const specs: ClusterSpec[] = []
@@ -44,18 +44,18 @@ export const doctor: CommandSpec<unknown> = {
       specs.push(...read.flatMap(({ spec }) => spec ?? []))
       return read.map(({ cluster, problems }) =>
         problems.length === 0
-          ? { about: `cluster ${cluster}`, state: 'fine', what: 'its file has no problems' }
+          ? { about: `cluster ${cluster}`, state: 'fine', what: 'the spec is valid' }
           : {
               about: `cluster ${cluster}`,
               state: 'problem',
-              what: `its file has ${count(problems.length, 'problem')}`,
+              what: `the spec has ${count(problems.length, 'problem')}`,
               remedy: `slipway validate ${cluster}`,
             },
       )
     })
     const remote = await looking('remote', async () => remoteFindings(workspace.copy, specs))
     const helm = config?.tools.helm
-    // Whoever leaves the work to a runner needs none here.
+    // Helm is not needed on this machine if a runner elsewhere applies the plans.
     const needed = config !== undefined && specs.some(hasCharts)
     show(await programFindings({ needed, ...(helm === undefined ? {} : { path: helm }) }))
     show(settings)
@@ -66,11 +66,7 @@ export const doctor: CommandSpec<unknown> = {
     if (config !== undefined) for (const spec of specs) await lookAround(spec, config, show)
     json({ findings })
     const bad = findings.filter(({ state }) => state === 'problem').length
-    say(
-      bad === 0
-        ? '\n✔ Nothing stands in the way.\n'
-        : `\n✖ ${bad} ${bad === 1 ? 'thing stands' : 'things stand'} in the way.\n`,
-    )
+    say(bad === 0 ? '\n✔ No problems found.\n' : `\n✖ ${count(bad, 'problem')} found.\n`)
     return bad === 0 ? 0 : 1
   },
 }
@@ -87,15 +83,15 @@ async function appFindings(app: string): Promise<readonly Finding[]> {
   const answer = await fetch(url, { signal: AbortSignal.timeout(APP_TIMEOUT_MS), redirect: 'error' }).catch(
     () => undefined,
   )
-  if (answer?.ok === true) return [{ about: 'app', state: 'fine', what: `${url.origin} answers` }]
+  if (answer?.ok === true) return [{ about: 'app', state: 'fine', what: `${url.origin} is reachable` }]
   const what =
-    answer === undefined ? `${url.origin} does not answer` : `${url.origin} answers with HTTP ${answer.status}`
+    answer === undefined ? `${url.origin} is unreachable` : `${url.origin} responded with HTTP ${answer.status}`
   return [
     {
       about: 'app',
       state: 'problem',
       what,
-      remedy: 'See whether the app runs and its address in runner.yaml is right.',
+      remedy: 'Check that the app is running and that `app` in runner.yaml is correct.',
     },
   ]
 }
@@ -105,9 +101,8 @@ async function lookAround(
   config: RunnerConfig,
   show: (found: readonly Finding[]) => void,
 ): Promise<void> {
-  const { withLan } = await import('../../../runner/workflows/lan-session.ts')
-  const { providers } = await import('../../../runner/providers/index.ts')
-  // The state folder may be another user's.
+  const { providers, withLan } = await import('../../../runner/index.ts')
+  // The state directory may belong to another user.
   const state = await looking('state', async () => {
     await withLan(config, spec, { fence: 0 }, async (lan) => {
       for (const provider of providers) show(await looking(provider.name, () => provider.doctor(spec, lan, config)))

@@ -55,30 +55,33 @@ interface InitOptions {
 
 export const init: CommandSpec<InitOptions> = {
   arguments: '[name]',
-  argumentText: 'name of the cluster: lower-case letters, digits and hyphens; default: home',
+  argumentText: 'Cluster name: lower-case letters, digits and hyphens (default: home)',
   options: [
-    ['--engine <engine>', '`flux`, `argocd` or `fleet`; default: flux'],
+    ['--engine <engine>', 'GitOps engine: `flux`, `argocd` or `fleet` (default: flux)'],
     [
       '--host <address...>',
-      'machines that exist instead of new ones on Proxmox, such as `ada@192.168.1.20`; the first becomes the control plane',
+      'Use existing hosts, such as `ada@192.168.1.20`, instead of Proxmox VMs; the first becomes the control plane',
     ],
-    ['--distribution <name>', 'with `--host`: `kubeadm` or `k3s`; default: kubeadm'],
-    ['--connection <name>', 'name of the Proxmox connection in runner.yaml; default: lab'],
-    ['--node <name>', 'Proxmox node; default: pve1'],
-    ['--storage <name>', 'Proxmox storage for disks; default: local-lvm'],
-    ['--bridge <name>', 'Proxmox bridge; default: vmbr0'],
-    ['--gateway <address>', 'gateway of the network; default: the first address of the network, such as 10.4.0.1'],
+    ['--distribution <name>', 'Distribution to use with `--host`: `kubeadm` or `k3s` (default: kubeadm)'],
+    ['--connection <name>', 'Name of the Proxmox connection in runner.yaml (default: lab)'],
+    ['--node <name>', 'Proxmox node (default: pve1)'],
+    ['--storage <name>', 'Proxmox storage for disks (default: local-lvm)'],
+    ['--bridge <name>', 'Proxmox bridge (default: vmbr0)'],
+    ['--gateway <address>', 'Network gateway (default: the first address of the subnet, such as 10.4.0.1)'],
     [
       '--first-address <address>',
-      'first of three addresses in a row, with its prefix; default: 10.4.0.11/24, or the next that are free',
+      'First of three consecutive addresses, with prefix length (default: 10.4.0.11/24 or the next free ones)',
     ],
-    ['--first-id <id>', 'first of three VM ids in a row; default: 401, or the next that are free'],
-    ['--recovery <recipient>', 'age recipient (age1…) whose identity you keep; without it a pair is made'],
+    ['--first-id <id>', 'First of three consecutive VM ids (default: 401 or the next free ones)'],
+    [
+      '--recovery <recipient>',
+      'Public age key (age1…) for recovering secrets and backups (default: generate a key pair)',
+    ],
   ],
   details:
-    'Writes `clusters/NAME/cluster.yaml`, a first `clusters/NAME/apps/`, `slipway.policy.yaml`, `.sops.yaml`, `runner.example.yaml`, `schema/` for editors, and adds to `.gitignore`. Never overwrites a file: what is there stays as it is. A further cluster gets VM ids and addresses that no other one of the repository has, its rule in `.sops.yaml`, and backups for the same people; what it lacks is said. The host keys of machines that exist are taken from your `known_hosts`, or from the file of `--known-hosts`.',
+    'Writes `clusters/NAME/cluster.yaml`, a starter `clusters/NAME/apps/`, `slipway.policy.yaml`, `.sops.yaml`, `runner.example.yaml` and the editor schemas in `schema/`, and extends `.gitignore`. Existing files are never overwritten. An additional cluster gets unused VM ids and addresses, its own rule in `.sops.yaml` and the same backup recipients as the others; anything that you must add by hand is reported. Host keys of existing hosts come from your `known_hosts`, or from the file given with `--known-hosts`.',
   output: "{ cluster: string, files: { path: string, outcome: 'written' | 'extended' | 'kept' }[] }",
-  exits: { 0: 'done', 1: 'a problem; nothing was written' },
+  exits: { 0: 'success', 1: 'error; nothing was written' },
   async run({ options, names, globals, terminal, slipway, say, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const { copy } = workspace
@@ -109,7 +112,7 @@ export const init: CommandSpec<InitOptions> = {
     const put = (path: string, content: string, mode = 0o644): void => {
       files.push({ path, outcome: writeNew(target(path), content, mode) ? 'written' : 'kept' })
     }
-    // First of all, so that no secret is ever seen by `git add`.
+    // Written first, so that `git add` can never pick up a secret.
     files.push({ path: '.gitignore', outcome: extend(target('.gitignore'), starterIgnore()) })
     if (recovery?.identity !== undefined) put(RECOVERY_FILE, recovery.identity, 0o600)
     put(file, text)
@@ -126,20 +129,24 @@ export const init: CommandSpec<InitOptions> = {
     for (const [path, content] of schemaFiles()) put(path, content)
 
     for (const { path, outcome } of files)
-      say(`  ${SIGNS[outcome]} ${path}${outcome === 'kept' ? ' (kept as it was)' : ''}\n`)
+      say(`  ${SIGNS[outcome]} ${path}${outcome === 'kept' ? ' (unchanged)' : ''}\n`)
     if (files.some(({ path, outcome }) => path === RECOVERY_FILE && outcome === 'written'))
-      say(`\n! ${RECOVERY_FILE} opens everything that is sealed here. Move it to a safe place off this machine.\n`)
+      say(
+        `\n! ${RECOVERY_FILE} decrypts all secrets and backups of this repository. Move it to a safe place off this machine.\n`,
+      )
     if (!present.includes(name)) for (const text of leftOut()) say(`\n! ${text}\n`)
-    if (!copy.underGit) say('\nThis folder is under no Git yet: git init\n')
+    if (!copy.underGit) say('\nThis directory is not a Git repository yet. Run: git init\n')
     else if (copy.repository === undefined) {
       const change = copy.unsupportedOrigin === undefined ? 'add' : 'set-url'
-      say(`\nThere is no remote at a forge yet: git remote ${change} origin git@github.com:OWNER/NAME.git\n`)
+      say(
+        `\nThe repository has no GitHub or GitLab remote yet. Run: git remote ${change} origin git@github.com:OWNER/NAME.git\n`,
+      )
     }
-    say(`\nNext: make ${file} yours, then run ${slipway} validate\n`)
+    say(`\nNext: edit ${file}, then run ${slipway} validate\n`)
     json({ cluster: name, files })
     return 0
 
-    /** What a first cluster has and this one lacks, since files are there already. */
+    /** What the user must add by hand for this cluster, because existing files were left unchanged. */
     function leftOut(): readonly string[] {
       const unread = others.filter((other) => other.spec === undefined).map(({ cluster }) => cluster)
       const runner = files.some(({ path, outcome }) => path === RUNNER_EXAMPLE && outcome === 'kept')
@@ -147,9 +154,11 @@ export const init: CommandSpec<InitOptions> = {
       return [
         ...(unread.length === 0
           ? []
-          : [`${unread.join(', ')} cannot be read, so VM ids and addresses may be the same. Run ${slipway} validate`]),
+          : [
+              `Cannot parse the spec of ${unread.join(', ')}, so VM ids and addresses may collide. Run ${slipway} validate`,
+            ]),
         ...(recovery === undefined
-          ? [`${name} has no backup: nothing says who may open one. Add: backup: { etcd: { recipients: [age1…] } }`]
+          ? [`${name} has no backups, because no recipient is known. Add: backup: { etcd: { recipients: [age1…] } }`]
           : []),
         ...(sops === undefined
           ? [
@@ -167,15 +176,15 @@ export const init: CommandSpec<InitOptions> = {
 const SIGNS = { written: '+', extended: '~', kept: ' ' } as const
 
 interface Starter {
-  /** Text of the cluster's file, with backups for these people. */
+  /** The text of `cluster.yaml`, with backups encrypted to these recipients. */
   cluster(recovery: readonly string[] | undefined): string
-  /** Text of the example of `runner.yaml`. */
+  /** The text of `runner.example.yaml`. */
   readonly runner: string
-  /** What has to be added to one that is there, by field. */
+  /** The entries to add to an existing `runner.yaml`, by field. */
   readonly allowed: Readonly<Record<string, string>>
 }
 
-/** @param others - Clusters of the repository, whose VM ids and addresses are left to them. */
+/** @param others - The repository's other clusters, whose VM ids and addresses are taken. */
 function starterOf(
   name: string,
   given: InitOptions,
@@ -184,9 +193,9 @@ function starterOf(
 ): Starter {
   const engine = given.engine ?? STARTER.engine
   if (engine !== 'flux' && engine !== 'argocd' && engine !== 'fleet')
-    throw wrong(`"${engine}" is no GitOps engine`, 'Use flux, argocd or fleet.')
+    throw wrong(`"${engine}" is not a supported GitOps engine`, 'Use flux, argocd or fleet.')
   if (!/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name))
-    throw wrong(`"${name}" is no name for a cluster`, 'Use lower-case letters, digits and hyphens, at most 63.')
+    throw wrong(`"${name}" is not a valid cluster name`, 'Use lower-case letters, digits and hyphens, at most 63.')
   if (given.host !== undefined) {
     const answers = hostAnswersOf({ name, engine }, given, knownHosts)
     return {
@@ -196,7 +205,7 @@ function starterOf(
     }
   }
   if (given.distribution !== undefined)
-    throw wrong('--distribution is for machines that exist', 'Give them with --host, or change the file afterwards.')
+    throw wrong('--distribution requires --host', 'Pass existing hosts with --host, or edit the spec afterwards.')
   const answers = answersOf({ name, engine }, given, others)
   return {
     cluster: (recovery) => starterCluster({ ...answers, ...(recovery && { recovery }) }),
@@ -210,11 +219,11 @@ type Named = Pick<StarterAnswers, 'name' | 'engine'>
 function hostAnswersOf(named: Named, given: InitOptions, knownHosts: string | undefined): HostAnswers {
   const distribution = given.distribution ?? 'kubeadm'
   if (distribution !== 'kubeadm' && distribution !== 'k3s')
-    throw wrong(`"${distribution}" is no distribution that can be started with`, 'Use kubeadm or k3s.')
+    throw wrong(`"${distribution}" is not a supported distribution`, 'Use kubeadm or k3s.')
   const hosts = (given.host ?? []).map((text): StarterHost => {
     const [, user, address = ''] = /^(?:([a-z_][a-z0-9_-]*)@)?([\d.]+)$/.exec(text) ?? []
     if (parseAddress(address) === undefined)
-      throw wrong(`"${text}" is no address of a machine`, 'Write one like 192.168.1.20 or ada@192.168.1.20.')
+      throw wrong(`"${text}" is not a valid host address`, 'Use the form 192.168.1.20 or ada@192.168.1.20.')
     return { address, ...(user === undefined ? {} : { user }), hostKey: knownHostKey(address, knownHosts) }
   })
   return { ...named, distribution, hosts }
@@ -223,19 +232,19 @@ function hostAnswersOf(named: Named, given: InitOptions, knownHosts: string | un
 function answersOf({ name, engine }: Named, given: InitOptions, others: readonly ClusterSpec[]): StarterAnswers {
   const word = (text: string | undefined, fallback: string): string => {
     if (text !== undefined && !/^[A-Za-z0-9][\w.-]{0,62}$/.test(text))
-      throw wrong(`"${text}" is no name`, 'Use letters, digits, dots, hyphens and underscores.')
+      throw wrong(`"${text}" is not a valid name`, 'Use letters, digits, dots, hyphens and underscores.')
     return text ?? fallback
   }
   const firstAddress = given.firstAddress ?? freeAddress(others)
   const first = parseInterface(firstAddress)
   if (first === undefined)
-    throw wrong(`"${firstAddress}" is no address with its prefix`, `Write one like ${STARTER.firstAddress}.`)
+    throw wrong(`"${firstAddress}" is not an address with a prefix length`, `Use the form ${STARTER.firstAddress}.`)
   const gateway = given.gateway ?? formatAddress(subnetOf(first.address, first.prefix).base + 1)
   if (parseAddress(gateway) === undefined)
-    throw wrong(`"${gateway}" is no address`, `Write one like ${STARTER.gateway}.`)
+    throw wrong(`"${gateway}" is not a valid address`, `Use the form ${STARTER.gateway}.`)
   const id = Number(given.firstId ?? freeId(others))
   if (!Number.isInteger(id) || id < 100 || id > 999_999_997)
-    throw wrong(`"${given.firstId}" is no VM id`, 'Proxmox takes 100 to 999999999.')
+    throw wrong(`"${given.firstId}" is not a valid VM id`, 'Proxmox accepts 100 to 999999999.')
   return {
     name,
     connection: word(given.connection, STARTER.connection),
@@ -253,10 +262,10 @@ function wrong(what: string, remedy: string): Problem {
   return new Problem({ code: 'cli.option', what, remedy, retry: 'never' })
 }
 
-/** Machines of the starter cluster. */
+/** The number of machines in the starter cluster. */
 const MACHINES = 3
 
-/** The first VM id from the usual one on with which none of the starter's machines is that of another cluster. */
+/** The first VM id, counting from the default, that starts a range which no other cluster uses. */
 function freeId(others: readonly ClusterSpec[]): number {
   const taken = others.flatMap(({ machines }) =>
     machines.flatMap((machine) => (machine.kind === 'vm' ? machine.vmid : [])),
@@ -267,7 +276,7 @@ function freeId(others: readonly ClusterSpec[]): number {
   )
 }
 
-/** As {@link freeId}, for addresses; with its prefix. */
+/** Like {@link freeId}, for addresses. Includes the prefix length. */
 function freeAddress(others: readonly ClusterSpec[]): string {
   const usual = parseInterface(STARTER.firstAddress)
   if (usual === undefined) return STARTER.firstAddress
@@ -289,8 +298,8 @@ function firstFree(from: number, taken: readonly NumberRange[]): number {
 }
 
 /**
- * Whose identities people keep, for backups and secrets of the new cluster: the one that was given, those of another
- * cluster's backups, or a new pair with the first `.sops.yaml`.
+ * The recovery recipients for the new cluster's backups and secrets: the one passed, else those of another cluster's
+ * backups, else a new key pair if there is no `.sops.yaml` yet.
  */
 async function recoveryOf(
   given: string | undefined,
@@ -299,8 +308,8 @@ async function recoveryOf(
 ): Promise<{ readonly recipients: readonly string[]; readonly identity?: string } | undefined> {
   if (given !== undefined) {
     if (/^age1[02-9ac-hj-np-z]{58}$/.test(given)) return { recipients: [given] }
-    // Not quoted: people mix up the two halves, and the other one is a secret.
-    throw wrong('the value of --recovery is no age recipient', 'Give the public half, which begins with age1.')
+    // Do not echo the value: it may be the private key, passed by mistake.
+    throw wrong('the value of --recovery is not an age recipient', 'Pass the public key, which begins with age1.')
   }
   const kept = others.flatMap(({ spec }) => spec?.backup?.etcd ?? [])[0]
   if (kept !== undefined) return { recipients: kept.recipients }
@@ -309,7 +318,10 @@ async function recoveryOf(
   return { recipients: [pair.recipient], identity: `# public key: ${pair.recipient}\n${pair.identity}\n` }
 }
 
-/** `.sops.yaml` with a rule for the secrets of a cluster; nothing where its form takes none, or nobody is known to seal to. */
+/**
+ * `.sops.yaml` with a rule for the cluster's secrets, or `undefined` if no rule can be appended or there are no
+ * recipients.
+ */
 function sopsFor(name: string, recipients: readonly string[], before: string | undefined): string | undefined {
   const hasRule = (text: string): boolean => {
     try {
@@ -336,7 +348,7 @@ function writeNew(path: string, content: string, mode: number): boolean {
   }
 }
 
-/** Adds the lines that a file does not have yet; comments come along with the lines that they stand above. */
+/** Creates the file, or appends the lines that it lacks, without their comments. */
 function extend(path: string, wanted: string): 'written' | 'extended' | 'kept' {
   if (writeNew(path, wanted, 0o644)) return 'written'
   const present = readFileSync(path, 'utf8')

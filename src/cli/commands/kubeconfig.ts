@@ -1,26 +1,30 @@
 import { writeFileSync, renameSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { RunnerConfig } from '../../../runner/config.ts'
-import { fileKeystore } from '../../../runner/state/keystore.ts'
-import { clusterDirectory } from '../../../runner/state/file-keys.ts'
+import {
+  clusterDirectory,
+  enrolledFor,
+  fileKeystore,
+  noCredentials,
+  repositoriesOf,
+  type RunnerConfig,
+} from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { findRepositoryRoot, openWorkingCopy } from '../../forge/local/working-copy.ts'
-import { enrolledFor, noCredentials, repositoriesOf } from '../../../runner/state/stored-clusters.ts'
 import { workFolder } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { needRunnerConfig } from '../workspace/runner-file.ts'
 
 export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?: boolean }> = {
   arguments: '<cluster>',
-  argumentText: 'name of the cluster',
+  argumentText: 'Cluster name',
   options: [
-    ['-o, --output <file>', 'write a file that only you can read, instead of standard output'],
-    ['--force', 'replace the file when it is there'],
+    ['-o, --output <file>', 'Write to a file with mode 0600 instead of standard output'],
+    ['--force', 'Overwrite the file if it exists'],
   ],
   details:
-    'Runs where the cluster was made: on the runner, or where `slipway apply` ran. Whoever has this text has the whole cluster.',
+    'Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. The kubeconfig grants full access to the cluster.',
   output: '{ cluster: string, file?: string, kubeconfig?: string }',
-  exits: { 0: 'printed or written', 1: 'a problem' },
+  exits: { 0: 'success', 1: 'error' },
   async run({ options, names, globals, terminal, say, note, json }) {
     const cluster = names[0] ?? ''
     const { root } = await findRepositoryRoot(workFolder(globals, terminal))
@@ -38,11 +42,11 @@ export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?
   },
 }
 
-/** Of the repositories that this keystore works for: where several have a cluster of this name, of the one at `root`. */
+/** Finds the stored kubeconfig. If several repositories have a cluster of this name, the one at `root` is used. */
 async function keptKubeconfig(config: RunnerConfig, cluster: string, root: string): Promise<string> {
   const keys = fileKeystore(config.state)
   const found = new Map<string, string>()
-  // The name of a cluster is a folder's name; what is none has no file either.
+  // The name becomes part of a path, and an invalid name cannot have a kubeconfig.
   if (/^[a-z0-9-]{1,63}$/.test(cluster))
     for (const repository of repositoriesOf(keys)) {
       const text = keys.read(`${clusterDirectory(repository, cluster)}/kubeconfig`)
@@ -58,8 +62,8 @@ async function keptKubeconfig(config: RunnerConfig, cluster: string, root: strin
   }
   throw new Problem({
     code: 'kube.ambiguous',
-    what: `several repositories have a cluster "${cluster}" here`,
-    remedy: `Run this in a clone of the one that is meant, or see ${keys.folder}/clusters for each.`,
+    what: `several repositories on this runner have a cluster named "${cluster}"`,
+    remedy: `Run this in a clone of the repository that you mean, or look in ${keys.folder}/clusters.`,
     retry: 'never',
   })
 }
@@ -75,8 +79,8 @@ function writePrivate(file: string, text: string, force: boolean): void {
     throw new Problem(
       {
         code: 'cli.output',
-        what: present ? `${file} is there already` : `writing ${file}`,
-        ...(present ? { remedy: 'Give --force to replace it.' } : {}),
+        what: present ? `${file} already exists` : `cannot write ${file}`,
+        ...(present ? { remedy: 'Pass --force to overwrite it.' } : {}),
         retry: 'never',
       },
       { cause },

@@ -1,7 +1,13 @@
 import { existsSync } from 'node:fs'
-import type { JournalEntry } from '../../../runner/executor/journal.ts'
-import { eventLine } from '../../../runner/agent/reporter.ts'
-import { fileKeystore, type Keystore } from '../../../runner/state/keystore.ts'
+import {
+  eventLine,
+  fileKeystore,
+  jobsOf,
+  type JournalEntry,
+  journalOf,
+  type Keystore,
+  readRun,
+} from '../../../runner/index.ts'
 import { listAll } from '../../app/state/update-document.ts'
 import { keys as documentKeys, type LogDocument } from '../../app/state/documents.ts'
 import { Problem } from '../../core/model/problem.ts'
@@ -11,7 +17,6 @@ import type { Store } from '../../ports/store.ts'
 import { openDatabase } from '../session/app-database.ts'
 import { workFolder } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
-import { jobsOf, readRun } from '../../../runner/state/run-log.ts'
 import { needRunnerConfig } from '../workspace/runner-file.ts'
 import { table } from '../output/table.ts'
 
@@ -20,21 +25,21 @@ interface LogsOptions {
   readonly database?: string
 }
 
-/** The journal goes back for hundreds. */
+/** The journal can hold hundreds of runs. */
 const LISTED_RUNS = 50
 
 export const logs: CommandSpec<LogsOptions> = {
   arguments: '[job]',
-  argumentText: 'id of a run, needed with `--database`; else the newest of this machine when none is given',
+  argumentText: 'Run id (default: the latest run on this machine; required with `--database`)',
   options: [
-    ['--list', 'show which runs are kept'],
-    ['--database <file>', "read the output that the app kept, on the app's host"],
+    ['--list', 'List the stored runs'],
+    ['--database <file>', "Read the log from the app's database, on the app's host"],
   ],
   details:
-    'Runs of `slipway apply` are kept with all their events, the newest 50. Of a job that a runner did for the app, this machine has the journal: what it did, and when. The whole output is kept by the app.',
+    'The latest 50 runs of `slipway apply` are stored with all their events. For a job from the app, the runner stores only its journal of steps and times; the app stores the full log.',
   output:
     '{ runs: { job: string, cluster?: string, startedAt?: string, steps?: number }[] } with `--list`; else { job: string, events?: RunEvent[], journal?: JournalEntry[], log?: string }',
-  exits: { 0: 'found', 1: 'nothing is kept of that run' },
+  exits: { 0: 'success', 1: 'the run was not found' },
   async run(call) {
     const { options, names, globals, terminal } = call
     if (options.database !== undefined) {
@@ -51,7 +56,7 @@ export const logs: CommandSpec<LogsOptions> = {
   },
 }
 
-/** Runs of this machine. Of those for the app it has no more than the journal, which names no cluster. */
+/** A run on this machine. Jobs from the app appear only in the journal, which does not name the cluster. */
 interface Run {
   readonly job: string
   readonly cluster?: string
@@ -66,24 +71,24 @@ async function runsOf(keys: Keystore): Promise<readonly Run[]> {
     .flatMap((job) => readRun(keys, job) ?? [])
     .map(({ job, cluster, startedAt, steps, events }): Run => {
       const last = events.at(-1)
-      return { job, cluster, startedAt, steps, ended: last?.kind === 'finished' ? last.outcome : 'without an end' }
+      return { job, cluster, startedAt, steps, ended: last?.kind === 'finished' ? last.outcome : 'unfinished' }
     })
   const journal = Map.groupBy(await journalEntries(keys), ({ job }) => job)
   for (const { job } of kept) journal.delete(job)
   const others = [...journal].map(([job, entries]): Run => {
     const steps = new Set(entries.map(({ step }) => step)).size
-    return { job, startedAt: entries[0]?.at ?? '', steps, ended: 'see its journal' }
+    return { job, startedAt: entries[0]?.at ?? '', steps, ended: 'see journal' }
   })
   return [...kept, ...others].sort((a, b) => (a.startedAt < b.startedAt ? 1 : -1)).slice(0, LISTED_RUNS)
 }
 
 async function list(keys: Keystore, { say, json }: Call<LogsOptions>): Promise<number> {
   const runs = await runsOf(keys)
-  if (runs.length === 0) say('No run is kept here yet.\n')
+  if (runs.length === 0) say('No runs on this machine yet.\n')
   else
     say(
       table([
-        ['run', 'cluster', 'steps', 'ended'],
+        ['run', 'cluster', 'steps', 'result'],
         ...runs.map(({ job, cluster = '', steps, ended }) => [job, cluster, String(steps), ended]),
       ]),
     )
@@ -109,12 +114,11 @@ async function show(keys: Keystore, job: string | undefined, { say, json }: Call
   return 0
 }
 
-const KINDS = { intent: 'about to be done', done: 'done', failed: 'failed' } as const
+const KINDS = { intent: 'starting', done: 'done', failed: 'failed' } as const
 
 async function journalEntries(keys: Keystore, job?: string): Promise<readonly JournalEntry[]> {
   if (!existsSync(keys.path('journal.jsonl'))) return []
-  const { fileJournal } = await import('../../../runner/executor/journal.ts')
-  return fileJournal(keys.path('journal.jsonl')).entries(job)
+  return journalOf(keys).entries(job)
 }
 
 async function fromApp(store: Store, { names, say, json }: Call<LogsOptions>): Promise<number> {
@@ -122,8 +126,8 @@ async function fromApp(store: Store, { names, say, json }: Call<LogsOptions>): P
   if (job === undefined)
     throw new Problem({
       code: 'cli.argument',
-      what: 'the id of the run is missing',
-      remedy: 'It is in the address of its output; slipway status --database FILE shows the newest of each cluster.',
+      what: 'a run id is required with --database',
+      remedy: "Take it from the URL of the run's log, or list the latest runs with slipway status --database FILE.",
       retry: 'never',
     })
   const parts = await listAll<LogDocument>(store, documentKeys.logs(job))
@@ -137,8 +141,8 @@ async function fromApp(store: Store, { names, say, json }: Call<LogsOptions>): P
 function nothingKept(job: string | undefined): Problem {
   return new Problem({
     code: 'cli.no-run',
-    what: job === undefined ? 'no run is kept here' : `nothing is kept here of the run "${job}"`,
-    remedy: "See slipway logs --list, or ask on the app's host with --database.",
+    what: job === undefined ? 'no runs found' : `run "${job}" not found`,
+    remedy: "List runs with slipway logs --list, or use --database on the app's host.",
     retry: 'never',
   })
 }

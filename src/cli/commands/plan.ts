@@ -1,6 +1,4 @@
-import type { RunnerConfig } from '../../../runner/config.ts'
-import { backupProblems } from '../../../runner/agent/verification/backup-policy.ts'
-import { policyProblems } from '../../../runner/agent/verification/policy.ts'
+import type { RunnerConfig } from '../../../runner/index.ts'
 import { planWithFacts } from '../../blueprint/versions.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import type { Plan } from '../../core/model/plan.ts'
@@ -18,23 +16,23 @@ interface Planned {
   readonly problems: readonly (ProblemFields | FileProblem)[]
   readonly plan?: Plan
   readonly facts?: Facts
-  /** What `runner.yaml` would refuse. */
+  /** What `runner.yaml` would deny. */
   readonly denied: readonly ProblemFields[]
 }
 
 export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boolean; readonly at?: string }> = {
   arguments: '[cluster...]',
-  argumentText: 'names of clusters; all of the repository when none is given',
+  argumentText: 'Cluster names (default: all clusters in the repository)',
   options: [
-    ['--facts <source>', '`live`: look at the machines; `none`: plan from the text alone; or a JSON file of facts'],
-    ['--steps', 'show every step'],
-    ['--at <commit>', 'read a commit, branch or tag instead of the files on disk'],
+    ['--facts <source>', 'Source of facts: `live` inspects the machines, `none` uses only the spec; or a JSON file'],
+    ['--steps', 'Show every step'],
+    ['--at <commit>', 'Read a commit, branch or tag instead of the working tree'],
   ],
   details:
-    'Without `--facts`, machines are looked at when there is a `runner.yaml`; otherwise the plan is that of a new cluster, and says so.',
+    'Changes nothing. Without `--facts`, the machines are inspected if there is a `runner.yaml`. Otherwise the plan assumes a new cluster, and says so.',
   output:
     "{ clusters: { cluster: string, problems: Problem[], facts: { from: 'live' | 'none' | 'file', document?: Facts }, plan?: Plan, denied: Problem[] }[] }",
-  exits: { 0: 'nothing to change', 1: 'a problem: there is no plan', 2: 'there are changes' },
+  exits: { 0: 'no changes', 1: 'error; there is no plan', 2: 'there are changes' },
   async run({ options, names, globals, terminal, slipway, say, note, json }) {
     const workspace = await openWorkspace(globals, terminal, options.at)
     const clusters = await readBuildable(workspace, names)
@@ -49,7 +47,7 @@ export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boole
       if (found === undefined) say(terminalProblems(problems))
       else say(terminalPlan(found, { steps: options.steps === true }))
       if (denied.length > 0) {
-        say('\nrunner.yaml would refuse this:\n')
+        say('\nrunner.yaml would deny this plan:\n')
         for (const { what } of denied) say(`  ✖ ${what}\n`)
       }
       say('\n')
@@ -64,7 +62,7 @@ export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boole
       const allowed = changed.find(({ denied }) => denied.length === 0)
       say(
         allowed === undefined
-          ? `Next: allow this in runner.yaml, or change the cluster's file, then run ${slipway} plan\n`
+          ? `Next: allow this in runner.yaml, or change the spec, then run ${slipway} plan\n`
           : `Next: ${nextAfterPlan(config !== undefined, `${slipway} apply ${allowed.cluster}`)}\n`,
       )
     }
@@ -102,16 +100,16 @@ async function planOne(
     const denied =
       config === undefined || made.plan === undefined
         ? []
-        : [...policyProblems(made.plan, facts, undefined, config), ...backupProblems(spec, config)]
+        : (await import('../../../runner/index.ts')).localPolicyProblems(made.plan, spec, facts, config)
     return {
       cluster,
       facts,
       problems: made.problems,
-      denied: denied.map((problem) => problem.toJSON()),
+      denied,
       ...(made.plan === undefined ? {} : { plan: made.plan }),
     }
   } catch (error) {
-    // One cluster's trouble does not keep the others from being shown.
+    // A failure in one cluster must not hide the plans of the others.
     const problem = asProblem(error)
     if (problem.code === 'cli.unexpected') throw error
     return { cluster, problems: [problem], denied: [] }

@@ -25,24 +25,24 @@ interface Rendered {
   readonly cluster: string
   readonly files: Bundle
   readonly changes: readonly BundleChange[]
-  /** The folder of the user's own manifests, when it holds nothing and gets no seed either. */
+  /** The user's apps directory, if it is empty and gets no starter files. */
   readonly emptyApps?: string
-  /** What is to be said of credentials of its components that are not there. */
+  /** A warning about component credentials that are missing from the repository. */
   readonly unsealed?: string
 }
 
 export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: boolean }> = {
   arguments: '[cluster...]',
-  argumentText: 'names of clusters; all of the repository when none is given',
+  argumentText: 'Cluster names (default: all clusters in the repository)',
   options: [
-    ['--check', 'write nothing; exit with 2 when a file is missing, stale or left over'],
-    ['--stdout', 'write nothing; print the files'],
+    ['--check', 'Write nothing; exit with 2 if a file is missing, outdated or obsolete'],
+    ['--stdout', 'Print the files instead of writing them'],
   ],
   details:
-    'The folder belongs to Slipway: files there that the cluster no longer implies are removed. A first `apps/` folder is written with the first bundle, when there is none; nothing else is touched. The app does the same on pull requests.',
+    'Slipway owns `gitops/` and removes files there that the spec no longer produces. The first render also creates a starter `apps/` directory if there is none. Nothing else is modified. The app does the same on pull requests.',
   output:
     "{ clusters: { cluster: string, changes: { path: string, change: 'added' | 'changed' | 'removed' }[], files?: Record<string, string> }[], written: boolean }",
-  exits: { 0: 'the files are as they should be, or were written', 1: 'a problem', 2: 'with `--check`: files differ' },
+  exits: { 0: 'the files are up to date or were written', 1: 'error', 2: 'with `--check`: files differ' },
   async run({ options, names, globals, terminal, say, note, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const clusters = await readClusters(workspace, names)
@@ -68,7 +68,8 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
         if (emptyApps !== undefined) say(`! ${emptyAppsWarning(emptyApps)}.\n`)
         if (unsealed !== undefined) say(`! ${unsealed}.\n`)
       }
-      if (written && changes.length > 0) say('Next: commit them; the engine reads the default branch.\n')
+      if (written && changes.length > 0)
+        say('Next: commit and push them; the GitOps engine reads the default branch.\n')
     }
     json({
       clusters: rendered.map(({ cluster, files, changes: found }) => ({
@@ -87,7 +88,7 @@ const SIGNS = { added: '+', changed: '~', removed: '-' } as const
 function summary(changes: number, written: boolean): string {
   if (changes === 0) return '✔ The files are up to date.\n'
   const files = `${changes} ${changes === 1 ? 'file' : 'files'}`
-  return written ? `✔ ${files} written.\n` : `✖ ${files} to write: slipway render\n`
+  return written ? `✔ ${files} written.\n` : `✖ ${files} out of date. Run: slipway render\n`
 }
 
 async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<Rendered> {

@@ -9,9 +9,9 @@ import type { CommandSpec } from '../command.ts'
 
 export const schema: CommandSpec<unknown> = {
   details:
-    'Writes `schema/cluster.schema.json` and `schema/policy.schema.json`, as `slipway init` does at first; run it after an upgrade. Editors with yaml-language-server find them by the first line of a file: `# yaml-language-server: $schema=../../schema/cluster.schema.json`. Slipway itself never reads them.',
+    'Writes `schema/cluster.schema.json` and `schema/policy.schema.json`, which `slipway init` also creates. Run it after upgrading Slipway. Editors that use yaml-language-server find a schema through the first line of a file: `# yaml-language-server: $schema=../../schema/cluster.schema.json`. Slipway itself never reads these files.',
   output: '{ files: { path: string, changed: boolean }[] }',
-  exits: { 0: 'the files are those of this release', 1: 'a problem; nothing was written' },
+  exits: { 0: 'the schemas are up to date', 1: 'error; nothing was written' },
   async run({ globals, terminal, say, json }) {
     const { root } = await findRepositoryRoot(workFolder(globals, terminal))
     const files = [...schemaFiles()].map(([path, text]) => {
@@ -20,7 +20,7 @@ export const schema: CommandSpec<unknown> = {
       if (before !== undefined && !isSchemaOfOurs(before))
         throw new Problem({
           code: 'cli.schema',
-          what: `${path} is no schema of Slipway, and stays as it is`,
+          what: `${path} is not a Slipway schema and was not overwritten`,
           where: target,
           remedy: 'Move it elsewhere, then run this again.',
           retry: 'never',
@@ -32,7 +32,7 @@ export const schema: CommandSpec<unknown> = {
       writeFileSync(target, text)
       say(`  ~ ${path}\n`)
     }
-    say('✔ The schemas are those of this release.\n')
+    say('✔ The schemas are up to date.\n')
     json({ files: files.map(({ path, changed }) => ({ path, changed })) })
     return 0
   },

@@ -15,7 +15,7 @@ import { openWorkspace, readClusters, type ClusterAt } from '../workspace/cluste
 import type { Call, CommandSpec } from '../command.ts'
 import { readFacts } from '../workspace/facts-source.ts'
 import { incomparable } from '../workspace/followed-address.ts'
-import type { RunnerConfig } from '../../../runner/config.ts'
+import type { RunnerConfig } from '../../../runner/index.ts'
 import { needRunnerConfig } from '../workspace/runner-file.ts'
 import { table } from '../output/table.ts'
 
@@ -25,12 +25,12 @@ interface StatusOptions {
 
 export const status: CommandSpec<StatusOptions> = {
   arguments: '[cluster...]',
-  argumentText: 'names of clusters; all when none is given',
-  options: [['--database <file>', 'what the app knows, on its host, instead of looking at the machines']],
-  details: 'Looks at the machines through `runner.yaml`; changes nothing.',
+  argumentText: 'Cluster names (default: all clusters)',
+  options: [['--database <file>', "Read the state from the app's database instead of inspecting the machines"]],
+  details: 'Inspects the machines using `runner.yaml`. Changes nothing.',
   output:
     '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with `--database` { clusters: { repo, cluster, orphaned, commit?, pull?, job?: Job, silentSince?: string, facts? }[] }',
-  exits: { 0: 'everything could be looked at', 1: 'a problem' },
+  exits: { 0: 'all clusters were inspected', 1: 'error' },
   async run(call) {
     const { options, names, globals, terminal, say, json } = call
     if (options.database !== undefined) return fromApp(call)
@@ -71,7 +71,7 @@ async function look({ cluster, spec, problems }: ClusterAt, config: RunnerConfig
   const backup = backupState(spec, facts)
   const kept = backup === undefined ? {} : { backup }
   const unseen = spec.machines.filter(({ name }) => !Object.hasOwn(facts.machines, name)).map(({ name }) => name)
-  // What a plan would say of machines that nobody looked at is no state.
+  // If no machine was observed, the plan says nothing about the cluster's state.
   if (unseen.length === spec.machines.length) return { cluster, facts, ...kept, problems: [notSeen(unseen)] }
   return {
     cluster,
@@ -85,8 +85,8 @@ async function look({ cluster, spec, problems }: ClusterAt, config: RunnerConfig
 function notSeen(machines: readonly string[]): ProblemFields {
   return {
     code: 'status.not-seen',
-    what: `Proxmox did not answer, so nothing is known of ${machines.slice(0, 5).join(', ')}${machines.length > 5 ? ' and others' : ''}`,
-    remedy: 'See why: `slipway doctor`.',
+    what: `the provider did not respond, so the state is unknown for ${machines.slice(0, 5).join(', ')}${machines.length > 5 ? ' and others' : ''}`,
+    remedy: 'Run `slipway doctor` to find the cause.',
     retry: 'later',
   }
 }
@@ -97,14 +97,14 @@ function statusText({ cluster, facts, plan, backup, problems }: Seen): string {
   const notes = (plan?.notes ?? []).map((note) => `! ${visible(note)}\n`).join('')
   const said = `${state}${notes}${problems.length === 0 ? '' : terminalProblems(problems)}`
   if (problems.length > 0 && plan === undefined) return said
-  if (plan === undefined || plan.steps.length === 0) return `${said}✔ as the file says, nothing to change\n`
+  if (plan === undefined || plan.steps.length === 0) return `${said}✔ matches the spec, no changes\n`
   return `${said}! ${headline(plan)}: ${plan.steps.length} steps\n  → slipway plan ${cluster}\n`
 }
 
 function backupLine(state: BackupState, cluster: string): string {
-  if (state.uncopied) return `! ${describeBackup(state)}\n  → see why: slipway backup now ${cluster}\n`
+  if (state.uncopied) return `! ${describeBackup(state)}\n  → to see the error, run: slipway backup now ${cluster}\n`
   if (!state.overdue) return `  ${describeBackup(state)}\n`
-  return `! ${describeBackup(state)}\n  → see that slipway runner works, or take one now: slipway backup now ${cluster}\n`
+  return `! ${describeBackup(state)}\n  → check that the runner is running, or take a backup now: slipway backup now ${cluster}\n`
 }
 
 async function fromApp({ options, names, terminal, say, json }: Call<StatusOptions>): Promise<number> {
@@ -112,8 +112,8 @@ async function fromApp({ options, names, terminal, say, json }: Call<StatusOptio
   try {
     const all = await clusterStatus({ store })
     const clusters = names.length === 0 ? all : all.filter(({ cluster }) => names.includes(cluster))
-    if (clusters.length === 0) say('The app knows no such cluster.\n')
-    else say(table([['cluster', 'repository', 'commit', 'last run', 'looked at'], ...clusters.map(appRow)]))
+    if (clusters.length === 0) say("No matching clusters in the app's database.\n")
+    else say(table([['cluster', 'repository', 'commit', 'last run', 'last inspected'], ...clusters.map(appRow)]))
     json({ clusters })
     return 0
   } finally {
@@ -123,12 +123,12 @@ async function fromApp({ options, names, terminal, say, json }: Call<StatusOptio
 
 function appRow({ cluster, repo, commit, job, silentSince, facts, orphaned }: ClusterStatus): readonly string[] {
   return [
-    orphaned ? `${cluster} (its file is gone)` : cluster,
+    orphaned ? `${cluster} (spec deleted)` : cluster,
     `${repo.forge}/${repo.id}`,
     commit?.slice(0, 7) ?? '',
     job === undefined
       ? 'none'
-      : `${jobWords(job)}${silentSince === undefined ? '' : `, no word from ${job.state === 'running' ? job.runner : 'it'} since ${silentSince}`}, ${job.order.id}`,
+      : `${jobWords(job)}${silentSince === undefined ? '' : `, no report from ${job.state === 'running' ? job.runner : 'the runner'} since ${silentSince}`}, ${job.order.id}`,
     facts === undefined ? 'never' : `${facts.takenAt} by ${facts.runner}`,
   ]
 }

@@ -7,13 +7,13 @@ import type { CommandSpec } from '../command.ts'
 
 export const validate: CommandSpec<{ readonly at?: string }> = {
   arguments: '[cluster...]',
-  argumentText: 'names of clusters; all of the repository when none is given',
-  options: [['--at <commit>', 'read a commit, branch or tag instead of the files on disk']],
+  argumentText: 'Cluster names (default: all clusters in the repository)',
+  options: [['--at <commit>', 'Read a commit, branch or tag instead of the working tree']],
   details:
-    'Reads text only; nothing is contacted. The same check runs on every pull request. No two clusters of a repository may have the same VM id or address on one connection, or the same host.',
+    'Works offline and reports every problem with its location and a remedy. The same validation runs on every pull request. Two clusters in a repository must not share a host, or a VM id or address on the same connection.',
   output:
     '{ clusters: { cluster: string, file: string, problems: FileProblem[] }[], policy: { file: string, problems: FileProblem[] } }',
-  exits: { 0: 'no problems', 1: 'problems' },
+  exits: { 0: 'no problems found', 1: 'problems found' },
   async run({ options, names, globals, terminal, slipway, say, json }) {
     const workspace = await openWorkspace(globals, terminal, options.at)
     const clusters = await readBuildable(workspace, names)

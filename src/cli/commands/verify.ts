@@ -1,20 +1,19 @@
-import { fileKeystore } from '../../../runner/state/keystore.ts'
 import type { Finding } from '../../core/model/finding.ts'
-import { repositoryOfBuilt } from '../../../runner/state/stored-clusters.ts'
 import { openWorkspace, readCluster } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { findingText, looking } from '../doctor/finding.ts'
 import { needRunnerConfig } from '../workspace/runner-file.ts'
 import { INTERRUPTED } from '../output/terminal.ts'
+import { assertClusterExists, verifyCluster, withExistingCluster } from '../../../runner/index.ts'
 
 export const verify: CommandSpec<unknown> = {
   arguments: '<cluster>',
-  argumentText: 'a cluster of the repository that runs',
+  argumentText: 'Name of a running cluster',
   details:
-    'Small pods on every node ask each other for pages, one writes to a volume of the default storage class, and a Service gets an address that is asked from here. All of it is in the namespace `slipway-verify`, which is removed at the end. It takes about a minute.',
+    'Starts a small pod on every node and tests HTTP between them, writes to a volume of the default storage class, and connects to a LoadBalancer Service from this machine. Everything runs in the namespace `slipway-verify`, which is deleted afterwards. It takes about a minute.',
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
-  exits: { 0: 'everything works that could be tried', 1: 'something does not', 130: 'interrupted' },
+  exits: { 0: 'all checks that ran passed', 1: 'a check failed', 130: 'interrupted' },
   async run({ names, globals, terminal, say, note, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const spec = await readCluster(workspace, names[0] ?? '')
@@ -24,11 +23,9 @@ export const verify: CommandSpec<unknown> = {
       findings.push(finding)
       say(findingText(finding))
     }
-    const { withLan } = await import('../../../runner/workflows/lan-session.ts')
-    const { verifyCluster } = await import('../../../runner/workflows/verify/verify-cluster.ts')
-    const repository = repositoryOfBuilt(fileKeystore(config.state), spec)
+    assertClusterExists(config, spec)
     const failed = await looking(`cluster ${spec.name}`, () =>
-      withLan(config, spec, { fence: 0, repository }, async (lan) => {
+      withExistingCluster(config, spec, async (lan) => {
         const progress = (text: string): void => note(`· ${text}\n`)
         await verifyCluster({ lan, found, progress, signal: terminal.interrupted })
         return []
@@ -38,7 +35,7 @@ export const verify: CommandSpec<unknown> = {
     for (const finding of failed) found(finding)
     json({ findings })
     const bad = findings.filter(({ state }) => state === 'problem').length
-    say(bad === 0 ? '\n✔ What could be tried works.\n' : `\n✖ ${bad} of these ${bad === 1 ? 'does' : 'do'} not work.\n`)
+    say(bad === 0 ? '\n✔ No checks failed.\n' : `\n✖ ${bad} ${bad === 1 ? 'check' : 'checks'} failed.\n`)
     return bad === 0 ? 0 : 1
   },
 }

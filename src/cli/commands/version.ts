@@ -7,7 +7,7 @@ export const version: CommandSpec<unknown> = {
   exits: { 0: 'always' },
   async run({ say, json }) {
     const found = { slipway: slipwayVersion(), planner: PLANNER, node: process.version }
-    say(`slipway ${found.slipway}, planning rules ${found.planner}, Node ${found.node}\n`)
+    say(`slipway ${found.slipway}, planner ${found.planner}, Node ${found.node}\n`)
     json(found)
     return 0
   },

@@ -3,7 +3,7 @@ import { FileProblems } from '../../core/model/problem.ts'
 import { visible } from '../../core/report/escape.ts'
 import { asProblem, withoutSecrets } from '../output/failure.ts'
 
-/** Findings of one look; whatever it throws is a finding too. */
+/** Runs a check. Anything that it throws becomes a finding. */
 export async function looking(about: string, look: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
   try {
     return await look()
@@ -23,7 +23,7 @@ export async function looking(about: string, look: () => Promise<readonly Findin
 
 const SIGNS = { fine: '✔', warning: '!', problem: '✖', 'not-looked-at': '·' } as const
 
-/** A finding in the terminal, with its remedy below it. */
+/** Formats a finding for the terminal, with its remedy on the next line. */
 export function findingText({ about, state, what, remedy }: Finding): string {
   return `${SIGNS[state]} ${about}: ${visible(what)}\n${remedy === undefined ? '' : `  → ${visible(remedy)}\n`}`
 }

@@ -1,12 +1,11 @@
 import { execFile } from 'node:child_process'
 import type { Finding } from '../../core/model/finding.ts'
 
-/** A program tells its version at once. */
 const VERSION_TIMEOUT_MS = 10_000
-/** Node's first release that runs TypeScript as it is and has SQLite. */
+/** The first Node release that runs TypeScript directly and includes SQLite. */
 const NEEDED_NODE = 24
 
-/** The programs that Slipway starts on this machine. @param helm - Path, when charts have to be rendered. */
+/** Checks the binaries that Slipway runs on this machine. Helm is needed only to render charts. */
 export async function programFindings(helm: {
   readonly needed: boolean
   readonly path?: string
@@ -22,16 +21,23 @@ export async function programFindings(helm: {
           remedy: `Install Node ${NEEDED_NODE} or newer.`,
         },
     await program('git', 'git', ['--version'], 'Install git.'),
-    await program('ssh', 'ssh', ['-V'], 'Install the OpenSSH client; git reads repositories through it.'),
+    await program('ssh', 'ssh', ['-V'], 'Install the OpenSSH client, which Git uses to fetch repositories.'),
   ]
   if (helm.path !== undefined)
-    findings.push(await program('helm', helm.path, ['version', '--short'], 'Put helm there, or correct `tools.helm`.'))
+    findings.push(
+      await program(
+        'helm',
+        helm.path,
+        ['version', '--short'],
+        'Install helm at that path, or fix `tools.helm` in runner.yaml.',
+      ),
+    )
   else if (helm.needed)
     findings.push({
       about: 'helm',
       state: 'problem',
-      what: 'a cluster here has charts, and runner.yaml names no helm',
-      remedy: 'Install helm and name its path as `tools.helm` in runner.yaml.',
+      what: 'a cluster uses Helm charts, but `tools.helm` is not set in runner.yaml',
+      remedy: 'Install helm and set `tools.helm` in runner.yaml to its path.',
     })
   return findings
 }
@@ -41,7 +47,7 @@ function program(about: string, path: string, args: readonly string[], remedy: s
     execFile(path, args, { timeout: VERSION_TIMEOUT_MS, killSignal: 'SIGKILL' }, (error, stdout, stderr) => {
       const said = `${stdout}${stderr}`.trim().split('\n')[0] ?? ''
       if (error === null) resolve({ about, state: 'fine', what: said })
-      else resolve({ about, state: 'problem', what: `${path} does not run`, remedy })
+      else resolve({ about, state: 'problem', what: `cannot run ${path}`, remedy })
     })
   })
 }

@@ -5,8 +5,8 @@ import { followWarnings, unknownHostKeys } from '../workspace/followed-address.t
 import type { Finding } from '../../core/model/finding.ts'
 
 /**
- * Whether `slipway render` will know where the repository is, and the clusters too.
- * @throws Problem `git.no-origin`, as it does.
+ * Checks that `slipway render` and the clusters can locate the repository.
+ * @throws Problem `git.no-origin`, like `slipway render`.
  */
 export function remoteFindings(copy: WorkingCopy, specs: readonly ClusterSpec[]): readonly Finding[] {
   if (copy.repository === undefined) throw noOrigin(copy.root, copy)
@@ -15,7 +15,7 @@ export function remoteFindings(copy: WorkingCopy, specs: readonly ClusterSpec[])
   return [{ about: 'remote', state: 'fine', what: copy.repository.sshUrl }]
 }
 
-/** The app asks the forge itself, so whoever leaves the work to it needs none here. */
+/** Only a warning, because the app gets the host keys from the forge itself. */
 function hostKeyWarnings(specs: readonly ClusterSpec[]): readonly Pick<Finding, 'what' | 'remedy'>[] {
   const [unknown] = specs.flatMap((spec) => unknownHostKeys(spec) ?? [])
   return unknown === undefined
@@ -23,7 +23,7 @@ function hostKeyWarnings(specs: readonly ClusterSpec[]): readonly Pick<Finding, 
     : [
         {
           what: unknown.what,
-          remedy: '`apply`, and `plan` and `status` of a cluster that exists, need --known-hosts FILE.',
+          remedy: 'Pass --known-hosts FILE to `apply`, and to `plan` and `status` once the cluster exists.',
         },
       ]
 }

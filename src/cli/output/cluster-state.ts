@@ -5,10 +5,10 @@ import { table } from './table.ts'
 
 const ENGINES = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' } as const
 
-/** What exists: nodes, the GitOps engine, and the public halves of what was made for it. */
+/** Formats the observed state: nodes, the GitOps engine and its public keys. */
 export function clusterState(facts: Facts): string {
   const { kubernetes, gitops } = facts
-  if (kubernetes === undefined) return `${facts.cluster}: no Kubernetes answers\n`
+  if (kubernetes === undefined) return `${facts.cluster}: the Kubernetes API is unreachable\n`
   const nodes = Object.entries(kubernetes.nodes).sort(([a], [b]) => (a < b ? -1 : 1))
   const certificates = certificateExpiry(facts)
   const lines = [
@@ -30,13 +30,13 @@ export function clusterState(facts: Facts): string {
     const at = status?.commit === undefined ? '' : ` at ${status.commit.slice(0, 7)}`
     const message = status?.message === undefined || status.state === 'ready' ? '' : `: ${visible(status.message)}`
     lines.push(
-      `  ${ENGINES[engine]}${version === undefined ? '' : ` ${visible(version)}`}: ${status?.state ?? 'not looked at'}${at}${message}\n`,
+      `  ${ENGINES[engine]}${version === undefined ? '' : ` ${visible(version)}`}: ${status?.state ?? 'unknown'}${at}${message}\n`,
     )
     if (deployKey !== undefined)
       lines.push(
         `  deploy key ${deployKey.fingerprint}, ${deployKey.registered ? 'registered read-only' : 'not registered yet'}\n`,
       )
-    if (recipient !== undefined) lines.push(`  secrets are sealed to ${recipient}\n`)
+    if (recipient !== undefined) lines.push(`  secrets are encrypted to ${recipient}\n`)
   }
   return lines.join('')
 }

@@ -1,7 +1,7 @@
-/** Terminal colours by number, as SGR sequences take them. */
+/** SGR colour codes. */
 const [RED, GREEN, YELLOW, CYAN, DIM] = [31, 32, 33, 36, 2] as const
 
-/** Signs that lines begin with, and their colour. The words beside a sign say the same. */
+/** The symbols that start a line, and their colours. */
 const SIGNS: readonly (readonly [RegExp, number])[] = [
   [/^(\s*)(✖)/, RED],
   [/^(\s*)(!)(?= )/, RED],
@@ -14,7 +14,7 @@ const SIGNS: readonly (readonly [RegExp, number])[] = [
   [/^(\s*)(·)/, DIM],
 ]
 
-/** Colours the sign that each line begins with; a colour carries nothing that the words do not say. */
+/** Colours the symbol at the start of each line. Colour never carries information that the text lacks. */
 export function coloured(text: string): string {
   return text
     .split('\n')

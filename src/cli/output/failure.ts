@@ -5,7 +5,7 @@ import { coloured } from './color.ts'
 import type { Terminal } from './terminal.ts'
 import { redact } from '../../secrets/redact.ts'
 
-/** What went wrong, as a person reads it: what, where, and what to do. */
+/** Formats a problem for the terminal: what failed, where, and how to fix it. */
 export function problemText(problem: ProblemFields): string {
   return [
     `✖ ${visible(problem.what)} (${problem.code})`,
@@ -15,13 +15,13 @@ export function problemText(problem: ProblemFields): string {
   ].join('\n')
 }
 
-/** What to do where the app would ask again by itself, and a command does not. */
+/** Remedies for errors that the app retries automatically but a command does not. */
 const ONCE: Readonly<Record<string, string>> = {
-  'forge.unavailable': 'See that this machine reaches it, then run this again.',
+  'forge.unavailable': 'Check that this machine can reach it, then run this again.',
   'forge.rate-limited': 'Run this again in a few minutes.',
 }
 
-/** Any error as a Problem; what neither it nor the system has named is our own defect. Stacks are shown with `--debug` only. */
+/** Converts any error to a problem. One that is neither a Problem nor a known system error is a bug. */
 export function asProblem(error: unknown): ProblemFields {
   if (error instanceof Problem) {
     const fields = error.toJSON()
@@ -33,20 +33,20 @@ export function asProblem(error: unknown): ProblemFields {
   return {
     code: 'cli.unexpected',
     what: redact(error instanceof Error ? error.message : String(error)),
-    remedy: 'This is a defect in slipway. Run it again with --debug and report what it shows.',
+    remedy: 'This is a bug in Slipway. Run the command again with --debug and report the output.',
     retry: 'never',
   }
 }
 
-/** Rights, names and room of files are whoever's machine it is. */
+/** Missing files, permissions and disk space are for the user to fix, and are not bugs. */
 function refusedBySystem(error: unknown): ProblemFields | undefined {
   if (!(error instanceof Error) || !('code' in error)) return undefined
   const path = 'path' in error ? String(error.path) : undefined
   const about = (what: string, remedy: string): ProblemFields => ({ code: 'cli.file', what, remedy, retry: 'never' })
   if (error.code === 'ENOSPC')
     return about(
-      `there is no room left${path === undefined ? '' : ` for ${path}`}`,
-      'Make room on that disk, then run this again.',
+      `no disk space left${path === undefined ? '' : ` for ${path}`}`,
+      'Free some space on that disk, then run this again.',
     )
   if (path === undefined) return undefined
   const user = process.getuid?.() ?? 'USER'
@@ -55,15 +55,15 @@ function refusedBySystem(error: unknown): ProblemFields | undefined {
     case 'EPERM':
       return 'syscall' in error && error.syscall === 'mkdir'
         ? about(
-            `user ${user} may not make the folder ${path}`,
-            `Make it for that user: sudo install -d -m 700 -o ${user} ${path}`,
+            `user ${user} is not permitted to create the directory ${path}`,
+            `Create it for that user: sudo install -d -m 700 -o ${user} ${path}`,
           )
         : about(
-            `user ${user} has no right to ${path}`,
-            'Give it, or the folder that it is in, to the user that runs this.',
+            `user ${user} is not permitted to access ${path}`,
+            'Give this user access to it and to its parent directory.',
           )
     case 'ENOENT':
-      return about(`there is no ${path}`, 'Make it, or correct its name where it is written.')
+      return about(`${path} does not exist`, 'Create it, or fix the path where it is configured.')
     default:
       return undefined
   }
@@ -79,11 +79,11 @@ export function withoutSecrets<P extends ProblemFields>(problem: P): P {
   }
 }
 
-/** Why a file cannot be read, where a problem names no more than the file. */
+/** The reason that a file is unreadable, for problems whose message ends with the file's path. */
 function reasonOf({ what, cause }: Problem): string {
   if (!(cause instanceof Error) || !('path' in cause) || !('code' in cause)) return ''
   if (!what.endsWith(String(cause.path))) return ''
-  return cause.code === 'ENOENT' ? ': there is no such file' : ` (${String(cause.code)})`
+  return cause.code === 'ENOENT' ? ': no such file' : ` (${String(cause.code)})`
 }
 
 /** The stack of an error and of its causes, without secrets. */
@@ -97,10 +97,10 @@ export function stackText(error: unknown): string {
   return `${redact(stacks.join('\ncaused by: '))}\n`
 }
 
-/** Causes that are followed; longer chains go in circles. */
+/** Bounds the chain of causes, which may be circular. */
 const MAX_CAUSES = 5
 
-/** Says what ended a command, in the form that was asked for. @returns the exit status */
+/** Reports the error that ended a command, as text or JSON. @returns the exit status */
 export function reportFailure(error: unknown, { json, debug, color }: GivenGlobals, terminal: Terminal): number {
   const problems = error instanceof FileProblems ? error.problems.map(withoutSecrets) : [asProblem(error)]
   if (json === true) terminal.out(`${JSON.stringify({ problems })}\n`)

@@ -5,23 +5,23 @@ import { stepLabels } from '../../core/report/step-labels.ts'
 import type { RunEvent } from '../../core/model/run-event.ts'
 import type { PlannedStep, StepId } from '../../core/model/step.ts'
 
-/** How often the lines at the bottom are drawn again, so that their times move. */
+/** How often the live lines are redrawn to update their timers. */
 const REDRAW_MS = 1_000
-/** Longer lines are no easier to read. */
+/** Wider lines are harder to read. */
 const MAX_COLUMNS = 110
 
 export interface Progress {
   event(event: RunEvent): void
-  /** Lets a text of its own scroll up among the finished lines. */
+  /** Prints a message above the live lines. */
   tell(text: string): void
-  /** Takes the live lines away; what has scrolled up stays. */
+  /** Clears the live lines. Finished lines stay. */
   end(): void
 }
 
-/** A step that goes on for so long is told in a log too, where nothing moves, and again after as long. */
+/** Without a terminal, a step that runs this long is reported, and again at the same interval. */
 const TELL_AFTER_MS = 60_000
 
-/** Where lines go. Without `interactive`, finished lines are written, and those that take long once a minute. */
+/** The output target. If it is not interactive, only finished and long-running steps are printed. */
 export interface Screen {
   readonly interactive: boolean
   readonly columns: number
@@ -31,8 +31,8 @@ export interface Screen {
 }
 
 /**
- * A run as it goes on: what is finished scrolls up, one line for each machine at work stays at the bottom. Columns are
- * steady: sign, step, machine, words, time on the right.
+ * Displays a run's progress. Finished steps scroll up, and running steps stay at the bottom. The columns are fixed:
+ * symbol, step count, machine, description and duration.
  */
 export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen): Progress {
   const steps = new Map<StepId, PlannedStep>(plan.steps.map((step) => [step.id, step]))
@@ -54,7 +54,7 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
     const room = Math.max(10, width - left.length - time.length - 2)
     return `${left}${shorten(said, room).padEnd(room)}  ${time}`.trimEnd()
   }
-  /** Steps at work, for so many milliseconds at least. */
+  /** Lines for the steps that have been running for at least `ms`. */
   const live = (ms = 0): readonly string[] =>
     [...running].flatMap(([id, { since, text }]) => {
       if (screen.now() - since < ms) return []
@@ -66,7 +66,7 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
       for (const text of finished) screen.write(`${text}\n`)
       return
     }
-    // Up to where the live lines began, and everything from there on is written again.
+    // Move the cursor to the first live line and redraw from there.
     const up = drawn === 0 ? '' : `\u001B[${drawn}A\u001B[J`
     const lines = live()
     drawn = lines.length
@@ -95,16 +95,14 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
           ended += 1
           const { done } = stepLabels(event.step)
           if (event.outcome === 'away')
-            return draw([
-              line('○', `${ended}/${plan.steps.length}`, event.step, 'left for another time: it is away', ''),
-            ])
-          const words = event.outcome === 'already' ? `${done} already` : done
+            return draw([line('○', `${ended}/${plan.steps.length}`, event.step, 'skipped: the machine is offline', '')])
+          const words = event.outcome === 'already' ? `${done} (unchanged)` : done
           return draw([line('✔', `${ended}/${plan.steps.length}`, event.step, words, seconds(event.tookMs))])
         }
         case 'step-failed': {
           running.delete(event.step)
           return draw([
-            line('✖', '', event.step, `${event.step} stopped`, seconds(event.tookMs)),
+            line('✖', '', event.step, `${event.step} failed`, seconds(event.tookMs)),
             ...problemLines(event.problem),
           ])
         }

@@ -4,7 +4,7 @@ import type { Log } from '../../ports/log.ts'
 import { redactor, redactValue } from '../../secrets/redact.ts'
 import type { Terminal } from './terminal.ts'
 
-/** The log of a long-running command: lines for a person at a terminal, JSON lines for everybody else. */
+/** The log of a long-running command: readable lines on a terminal, JSON lines otherwise. */
 export function serviceLog(
   terminal: Pick<Terminal, 'interactive' | 'out'>,
   json: boolean,
@@ -16,7 +16,7 @@ export function serviceLog(
     (sign: string) =>
     (message: string, fields: Readonly<Record<string, unknown>> = {}): void => {
       const more = Object.keys(fields).length === 0 ? '' : `  ${JSON.stringify(redactValue(fields, clean))}`
-      // What machines and the app say must not steer the terminal, nor look like another line.
+      // Text from machines and the app must not control the terminal or fake another log line.
       const line = visible(`${clean(message)}${more}`).replaceAll('\n', ' ')
       terminal.out(`${new Date().toISOString().slice(11, 19)} ${sign} ${line}\n`)
     }

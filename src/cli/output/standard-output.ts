@@ -3,8 +3,8 @@ import { writeSync } from 'node:fs'
 const STANDARD_OUTPUT = 1
 
 /**
- * Standard output without the stream that Node has for it, which takes as long to make as a hundred values to open. That
- * stream is left what cannot be written at once, since the reader is slow or gone, and everything after it.
+ * Writes to standard output without `process.stdout`, which takes as long to create as decrypting a hundred values. If
+ * a write fails because the reader is slow or gone, the rest of the output goes through that stream.
  */
 export class StandardOutput {
   #streamed = false
@@ -21,7 +21,7 @@ export class StandardOutput {
   }
 }
 
-/** A reader that has seen enough, as `head` has, wants nothing more; a run that was told to it goes on. */
+/** Ignores EPIPE, so that a run continues after a reader such as `head` has exited. */
 function unlessGone(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EPIPE') throw error
 }

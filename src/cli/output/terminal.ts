@@ -1,9 +1,9 @@
 import { StandardOutput } from './standard-output.ts'
 
-/** Longest text that is read from standard input; tokens have a hundred characters. */
+/** The longest text read from standard input. A token has about a hundred characters. */
 const MAX_INPUT_CHARACTERS = 64 * 1024
 
-/** Longest file that is read from standard input: as much as a sealed file may have. */
+/** The largest file read from standard input: one byte more than the limit for an encrypted file. */
 const MAX_INPUT_BYTES = 8 * 1024 * 1024 + 1
 
 /**
@@ -12,13 +12,13 @@ const MAX_INPUT_BYTES = 8 * 1024 * 1024 + 1
  */
 const DUPLICATE_SIGNAL_MS = 1_000
 
-/** Where a command runs: what it may write to, ask and look at. Tests give their own. */
+/** A command's input, output and environment. Tests supply their own. */
 export interface Terminal {
   readonly out: (text: string) => void
-  /** Content of a file, on standard output as it is. */
+  /** Writes raw bytes to standard output. */
   readonly outBytes: (content: Uint8Array) => void
   readonly err: (text: string) => void
-  /** A person sits in front of it: lines may be redrawn and questions asked. */
+  /** True on a TTY, where lines can be redrawn and the user can be prompted. */
   readonly interactive: boolean
   readonly colour: boolean
   readonly columns: number
@@ -26,21 +26,21 @@ export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Everything on standard input, at most 64 KiB. */
   input(): Promise<string>
-  /** Standard input as it is, at most 8 MiB and one byte, so that a reader sees that it was longer. */
+  /** Reads raw standard input, at most 8 MiB plus one byte, so that the caller can detect oversized input. */
   inputBytes(): Promise<Uint8Array>
   ask(question: string): Promise<string>
-  /** Asks without showing what is typed. */
+  /** Prompts without echoing the input. */
   askSecret(question: string): Promise<string>
   /** Aborted at the first Ctrl-C or SIGTERM. */
   readonly interrupted: AbortSignal
 }
 
-/** Exit status of a process that was interrupted, by convention. */
+/** The conventional exit status of an interrupted process. */
 export const INTERRUPTED = 130
 
 /**
- * The process's own terminal. Only a command that looks at `interrupted` changes what Ctrl-C does: for it, the first one
- * asks to stop and the second one ends the process.
+ * The process's own terminal. Ctrl-C keeps its default behaviour until a command reads `interrupted`. After that, the
+ * first Ctrl-C requests a graceful stop and the second exits.
  */
 export function processTerminal(): Terminal {
   const { env } = process
@@ -95,7 +95,7 @@ export function processTerminal(): Terminal {
     },
     async askSecret(question) {
       output.write(question)
-      // The reader echoes what is typed to where it writes, so it writes nowhere.
+      // Readline echoes input to its output stream, so give it one that discards everything.
       const [{ createInterface }, { Writable }] = [await import('node:readline/promises'), await import('node:stream')]
       const lines = createInterface({
         input: process.stdin,
@@ -115,7 +115,7 @@ export function processTerminal(): Terminal {
     async ask(question) {
       const { createInterface } = await import('node:readline/promises')
       const lines = createInterface({ input: process.stdin, output: process.stdout })
-      // While it reads a line, the terminal hands Ctrl-C to the reader instead of sending a signal.
+      // While readline is active, Ctrl-C reaches it as an event instead of a signal.
       lines.once('SIGINT', () => interrupting().abort())
       try {
         return await lines.question(question, { signal: interrupting().signal })

@@ -8,8 +8,8 @@ import { writeFileAtomic } from './file-io.ts'
 const MARK = '# Written by slipway secrets check --install-hook.'
 
 /**
- * Writes the hook that Git runs before a commit. One of somebody else's is left alone.
- * @returns its path.
+ * Installs the Git pre-commit hook. A hook that Slipway did not write is never replaced.
+ * @returns the hook's path.
  * @throws Problem `secrets.hook`
  */
 export async function installHook(folder: string): Promise<string> {
@@ -18,11 +18,11 @@ export async function installHook(folder: string): Promise<string> {
   if (root === undefined || common === undefined)
     throw new Problem({
       code: 'secrets.hook',
-      what: `${folder} is under no Git`,
+      what: `${folder} is not in a Git repository`,
       remedy: 'Run it inside a checkout.',
       retry: 'never',
     })
-  // Asked file by file, since Git is run here with hooks turned off.
+  // Read each config scope separately, because Slipway overrides `core.hooksPath` whenever it runs Git.
   const configured =
     (await gitLine(folder, 'config', '--local', '--get', '--type=path', 'core.hooksPath')) ??
     (await gitLine(folder, 'config', '--global', '--get', '--type=path', 'core.hooksPath'))
@@ -32,7 +32,7 @@ export async function installHook(folder: string): Promise<string> {
   if (before !== undefined && !before.includes(MARK))
     throw new Problem({
       code: 'secrets.hook',
-      what: 'there is a pre-commit hook already',
+      what: 'a pre-commit hook already exists',
       where: path,
       remedy: `Add this line to it: ${command()}`,
       retry: 'never',
@@ -43,7 +43,7 @@ export async function installHook(folder: string): Promise<string> {
   return path
 }
 
-/** This very program, so that the hook needs no PATH. */
+/** Uses absolute paths, so that the hook does not depend on PATH. */
 function command(): string {
   const quoted = (text: string): string => `'${text.replaceAll("'", String.raw`'\''`)}'`
   return `${quoted(process.execPath)} ${quoted(launcherPath())} secrets check --staged`

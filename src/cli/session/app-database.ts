@@ -6,17 +6,17 @@ import { visible } from '../../core/report/escape.ts'
 import { sqliteStore, type SqliteStore } from '../../store/sqlite.ts'
 import type { Terminal } from '../output/terminal.ts'
 
-/** For `--database`, wherever a command looks into the app's database. */
-export const DATABASE_OPTION = ['--database <file>', "the app's database; default: SLIPWAY_DATABASE"] as const
+/** The `--database` option of commands that read the app's database. */
+export const DATABASE_OPTION = ['--database <file>', "Path to the app's database (default: SLIPWAY_DATABASE)"] as const
 
-/** Whether a command is to work on an app's clusters; otherwise on those that `slipway apply` made from this machine. */
+/** True if a command should use the app's database rather than the local state of `slipway apply`. */
 export function isAppNamed(given: string | undefined, terminal: Terminal): boolean {
   return (given ?? terminal.environment['SLIPWAY_DATABASE'] ?? '') !== ''
 }
 
 /**
- * Opens the database of an app on this machine; the app may be running.
- * @throws Problem `cli.database` when it is not named or not there: an empty one is not made.
+ * Opens the app's database on this machine. The app may be running.
+ * @throws Problem `cli.database` if no path is configured or the file does not exist. It is never created here.
  */
 export function openDatabase(given: string | undefined, terminal: Terminal): SqliteStore {
   const name = given ?? terminal.environment['SLIPWAY_DATABASE']
@@ -28,8 +28,8 @@ export function openDatabase(given: string | undefined, terminal: Terminal): Sql
   }
   throw new Problem({
     code: 'cli.database',
-    what: file === undefined ? "the app's database is not named" : `there is no database ${file}`,
-    remedy: "Run this on the app's host, and give --database FILE or set SLIPWAY_DATABASE.",
+    what: file === undefined ? 'no app database is configured' : `database ${file} does not exist`,
+    remedy: "Run this on the app's host, and pass --database FILE or set SLIPWAY_DATABASE.",
     retry: 'never',
   })
 }

@@ -6,7 +6,7 @@ import { Problem } from '../../core/model/problem.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { Terminal } from '../output/terminal.ts'
 
-/** For commands that act as the app does, on its host and with its settings; the app may be running. */
+/** Opens the app with its own settings, for commands that run on its host. The app may be running. */
 export async function withApp<T>(
   database: string | undefined,
   terminal: Terminal,
@@ -28,8 +28,8 @@ export async function withApp<T>(
 }
 
 /**
- * The repository of a cluster that the app knows by this name.
- * @throws Problem `cli.cluster-unknown`, or `cli.cluster-twice` when several repositories have one.
+ * Finds the repository of the cluster with this name in the app's database.
+ * @throws Problem `cli.cluster-unknown`, or `cli.cluster-twice` if several repositories have such a cluster.
  */
 export async function clusterInApp(app: Pick<App, 'store'>, name: string): Promise<RepoRef> {
   const all = (await listAll<ClusterDocument>(app.store, 'cluster/')).map(({ value }) => value)
@@ -38,15 +38,18 @@ export async function clusterInApp(app: Pick<App, 'store'>, name: string): Promi
   if (one === undefined)
     throw new Problem({
       code: 'cli.cluster-unknown',
-      what: `the app knows no cluster "${name}"`,
-      remedy: all.length === 0 ? 'Merge one first.' : `It knows ${all.map(({ cluster }) => cluster).join(', ')}.`,
+      what: `cluster "${name}" not found in the app's database`,
+      remedy:
+        all.length === 0
+          ? 'Merge a cluster spec first.'
+          : `Known clusters: ${all.map(({ cluster }) => cluster).join(', ')}.`,
       retry: 'never',
     })
   if (others.length > 0)
     throw new Problem({
       code: 'cli.cluster-twice',
       what: `several repositories have a cluster "${name}": ${found.map(({ repo }) => `${repo.forge}/${repo.id}`).join(', ')}`,
-      remedy: 'Ask on a pull of the one that is meant: `/slipway rotate keys`.',
+      remedy: 'Comment `/slipway rotate keys` on a pull request in the repository that you mean.',
       retry: 'never',
     })
   return one.repo

@@ -12,26 +12,26 @@ import { openWorkingCopy, pathsOnDisk, type WorkingCopy } from '../../forge/loca
 import type { Globals } from '../command.ts'
 import type { Terminal } from '../output/terminal.ts'
 
-/** The repository that a command works on, at the files of the disk or of one commit. */
+/** The repository that a command works on: its working tree or one commit. */
 export interface Workspace {
   readonly copy: WorkingCopy
-  /** Commit that is looked at; absent for the files on disk. */
+  /** Absent for the working tree. */
   readonly commit?: string
-  /** Paths of regular files below a folder. */
+  /** The paths of the regular files under a directory. */
   paths(prefix: string): Promise<readonly string[]>
-  /** Texts of files; a path that is not there is absent. */
+  /** Reads files. Paths that do not exist are omitted. */
   read(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
 }
 
-/** One cluster's file, read. */
+/** A parsed cluster file. */
 export interface ClusterAt extends ClusterText {
   readonly problems: readonly FileProblem[]
 }
 
-/** Stands in where the repository has no remote yet; nothing that is shown or written depends on it. */
+/** A placeholder for a repository without a remote. Nothing that is printed or written depends on it. */
 export const NO_ORIGIN: Repository = { sshUrl: 'ssh://git@origin.invalid/not/yet.git', branch: 'main', knownHosts: [] }
 
-/** @param at - A commit, branch or tag to read instead of the files on disk. */
+/** @param at - A commit, branch or tag to read instead of the working tree. */
 export async function openWorkspace(globals: Globals, terminal: Terminal, at?: string): Promise<Workspace> {
   const knownHosts = globals.knownHosts === undefined ? undefined : resolve(terminal.folder, globals.knownHosts)
   const copy = await openWorkingCopy(workFolder(globals, terminal), knownHosts)
@@ -49,13 +49,17 @@ export async function openWorkspace(globals: Globals, terminal: Terminal, at?: s
   return workspaceAt(copy, at)
 }
 
-/** @param at - A commit, branch or tag. @throws Problem `git.commit` when there is none of this name. */
+/** @param at - A commit, branch or tag. @throws Problem `git.commit` if it does not exist. */
 export async function workspaceAt(copy: WorkingCopy, at: string): Promise<Workspace> {
   const commit = at.startsWith('-')
     ? undefined
     : await gitLine(copy.root, 'rev-parse', '--verify', '--quiet', `${at}^{commit}`)
   if (commit === undefined)
-    throw new Problem({ code: 'git.commit', what: `"${at}" names no commit of this repository`, retry: 'never' })
+    throw new Problem({
+      code: 'git.commit',
+      what: `"${at}" is not a commit, branch or tag of this repository`,
+      retry: 'never',
+    })
   const forge = localForge(copy)
   return {
     copy,
@@ -65,28 +69,28 @@ export async function workspaceAt(copy: WorkingCopy, at: string): Promise<Worksp
   }
 }
 
-/** The folder that a command was asked to work in. @throws Problem `cli.no-folder` */
+/** The command's working directory. @throws Problem `cli.no-folder` */
 export function workFolder(globals: Globals, terminal: Terminal): string {
   if (globals.C === undefined) return terminal.folder
   const folder = resolve(terminal.folder, globals.C)
   if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() === true) return folder
   throw new Problem({
     code: 'cli.no-folder',
-    what: `there is no folder ${folder}`,
-    remedy: 'Correct what stands behind -C.',
+    what: `directory ${folder} does not exist`,
+    remedy: 'Fix the path passed to -C.',
     retry: 'never',
   })
 }
 
-/** Names of the clusters of a repository, in their order. */
+/** The sorted names of the repository's clusters. */
 export async function clustersIn(workspace: Workspace): Promise<readonly string[]> {
   const paths = await workspace.paths('clusters')
   return [...new Set(paths.flatMap((path) => clusterOfFile(path) ?? []))].sort()
 }
 
 /**
- * Reads the named clusters, or all of the repository in order of their names.
- * @throws Problem `cli.no-cluster` when there is none, or not the one that was named.
+ * Reads the named clusters, or all clusters sorted by name.
+ * @throws Problem `cli.no-cluster` if there are none or a named one does not exist.
  */
 export async function readClusters(workspace: Workspace, names: readonly string[]): Promise<readonly ClusterAt[]> {
   const present = await clustersIn(workspace)
@@ -99,14 +103,11 @@ export async function readClusters(workspace: Workspace, names: readonly string[
       code: 'cli.no-cluster',
       what:
         path !== undefined
-          ? `${path} is no cluster of ${root}: each has a file clusters/NAME/cluster.yaml there, and is called NAME`
+          ? `${path} is not a cluster in ${root}: a cluster is named after its file, clusters/NAME/cluster.yaml`
           : wanted.length === 0
-            ? `there is no clusters/NAME/cluster.yaml in ${root}; only the root of a repository is read`
-            : `there is no ${missing.map(clusterFile).join(' or ')} in ${root}`,
-      remedy:
-        present.length === 0
-          ? 'Start one: slipway init'
-          : `${present.length === 1 ? 'There is' : 'There are'} ${present.join(', ')}.`,
+            ? `no clusters/NAME/cluster.yaml found in ${root}; clusters must be at the repository root`
+            : `${missing.map(clusterFile).join(' and ')} not found in ${root}`,
+      remedy: present.length === 0 ? 'Create one with: slipway init' : `Available clusters: ${present.join(', ')}.`,
       retry: 'never',
     })
   const files = await workspace.read(wanted.map(clusterFile))
@@ -123,15 +124,16 @@ export async function readClusters(workspace: Workspace, names: readonly string[
 }
 
 /**
- * The named clusters, or all, with what they would take from others of the repository among their problems: such a cluster is
- * not to be built, and has no spec.
+ * Like {@link readClusters}, but also reports collisions with other clusters. A cluster that collides has no spec, so
+ * it cannot be built.
  * @throws Problem `cli.no-cluster`
  */
 export async function readBuildable(workspace: Workspace, names: readonly string[]): Promise<readonly ClusterAt[]> {
   const wanted = await readClusters(workspace, names)
   const others = (await clustersIn(workspace)).filter((name) => !wanted.some(({ cluster }) => cluster === name))
   const all = [...wanted, ...(others.length === 0 ? [] : await readClusters(workspace, others))]
-  // In either order, since one that is to be destroyed is told nothing; whose file is older takes a look at Git's history.
+  // Check both orders, because a cluster that is being destroyed reports no collisions. Git history, which tells which
+  // file is older, is read only if there is a collision.
   const collide = [all, all.toReversed()].some((order) => collisions(order).length > 0)
   const shared = collide ? collisions(await byAge(workspace, all)) : []
   return wanted.map((one) => {
@@ -142,7 +144,7 @@ export async function readBuildable(workspace: Workspace, names: readonly string
   })
 }
 
-/** What a cluster would take from others for machines that it does not have yet, whichever of them was there first. */
+/** Collisions of a cluster's not yet existing machines with other clusters, regardless of which file is older. */
 export async function takenFromOthers(
   workspace: Workspace,
   cluster: ClusterAt,
@@ -153,7 +155,7 @@ export async function takenFromOthers(
   return collisions([{ ...cluster, has: machinesIn(facts) }], await readClusters(workspace, others))
 }
 
-/** Clusters as their files came into the repository, those that are in no commit last: what a copy has is the first one's. */
+/** Sorts clusters by when their files were added, uncommitted ones last. The older one wins a collision. */
 async function byAge(
   { copy, commit = 'HEAD' }: Workspace,
   clusters: readonly ClusterAt[],
@@ -165,7 +167,7 @@ async function byAge(
 }
 
 /**
- * The spec of one cluster that has to be right.
+ * Reads the spec of one cluster, which must be valid.
  * @throws Problem `cli.no-cluster`, `cli.spec`
  */
 export async function readCluster(workspace: Workspace, name: string): Promise<ClusterSpec> {
@@ -174,12 +176,12 @@ export async function readCluster(workspace: Workspace, name: string): Promise<C
   throw new Problem({
     code: 'cli.spec',
     what: `${cluster?.file ?? clusterFile(name)} has ${cluster?.problems.length ?? 0} problems; the first: ${cluster?.problems[0]?.what ?? ''}`,
-    remedy: `See all of them: slipway validate ${name}`,
+    remedy: `List them with: slipway validate ${name}`,
     retry: 'never',
   })
 }
 
-/** People also give the folder or the file. */
+/** Accepts a cluster's directory or file in place of its name. */
 function bareName(name: string): string {
   return /^(?:\.\/)?clusters\/([^/]+)(?:\/.*)?$/.exec(name)?.[1] ?? name
 }

@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { RunnerConfig } from '../../../runner/config.ts'
+import type { RunnerConfig } from '../../../runner/index.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import { noFacts } from '../../core/model/facts.ts'
 import { Problem } from '../../core/model/problem.ts'
@@ -8,16 +8,16 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { FactsJson } from '../../core/model/wire.ts'
 import type { Terminal } from '../output/terminal.ts'
 
-/** What a plan is compared with: the network as it is now, nothing, or a document that was kept. */
+/** Where the facts for a plan come from: the live network, nowhere, or a saved document. */
 export type FactsSource =
   | { readonly from: 'live'; readonly config: RunnerConfig }
   | { readonly from: 'none'; readonly because?: string }
   | { readonly from: 'file'; readonly file: string }
 
-/** Largest facts document; one of 1,000 machines has about 1 MB. */
+/** The largest facts document. One for 1,000 machines takes about 1 MB. */
 const MAX_BYTES = 8 * 1024 * 1024
 
-/** @param wanted - `live`, `none`, a file, or nothing: live when there is a `runner.yaml`. */
+/** @param wanted - `live`, `none` or a file. Defaults to `live` if there is a `runner.yaml`. */
 export function factsSource(
   wanted: string | undefined,
   config: RunnerConfig | undefined,
@@ -29,17 +29,17 @@ export function factsSource(
   if (wanted === undefined)
     return {
       from: 'none',
-      because: 'there is no runner.yaml, so nothing was looked at: this is the plan of a new cluster',
+      because: 'no runner.yaml found, so no machines were inspected; this plan assumes a new cluster',
     }
   throw new Problem({
     code: 'runner.no-config',
-    what: '--facts live needs a runner.yaml, which says how the machines are reached',
-    remedy: 'Name one with --config FILE, or plan from the text alone with --facts none.',
+    what: '--facts live requires a runner.yaml to reach the machines',
+    remedy: 'Pass --config FILE, or plan from the spec alone with --facts none.',
     retry: 'never',
   })
 }
 
-/** Facts of one cluster from that source. Live: looks, changes nothing. */
+/** Reads a cluster's facts from the source. Changes nothing. */
 export async function readFacts(source: FactsSource, spec: ClusterSpec): Promise<Facts> {
   switch (source.from) {
     case 'none':
@@ -47,8 +47,8 @@ export async function readFacts(source: FactsSource, spec: ClusterSpec): Promise
     case 'file':
       return factsFile(source.file, spec.name)
     case 'live': {
-      const { withLan } = await import('../../../runner/workflows/lan-session.ts')
-      return withLan(source.config, spec, { fence: 0 }, (lan, access) => access.gather(spec, lan))
+      const { inspectCluster } = await import('../../../runner/index.ts')
+      return inspectCluster(source.config, spec)
     }
     default:
       return source satisfies never
@@ -60,8 +60,8 @@ function factsFile(file: string, cluster: string): Facts {
     new Problem(
       {
         code: 'facts.file',
-        what: `reading facts from ${file}: ${what}`,
-        remedy: 'Give a document as `slipway plan --json` shows it under `facts.document` of the cluster.',
+        what: `cannot load facts from ${file}: ${what}`,
+        remedy: "Use the cluster's `facts.document` from the output of `slipway plan --json`.",
         retry: 'never',
       },
       { cause },
@@ -77,7 +77,7 @@ function factsFile(file: string, cluster: string): Facts {
   const parsed = FactsJson.safeParse(value)
   if (!parsed.success)
     throw bad(parsed.error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '))
-  if (parsed.data.cluster !== cluster) throw bad(`it is of the cluster "${parsed.data.cluster}", not "${cluster}"`)
-  // The schema's optional members may be undefined where the type says absent; JSON has no undefined.
+  if (parsed.data.cluster !== cluster) throw bad(`it describes cluster "${parsed.data.cluster}", not "${cluster}"`)
+  // Zod types optional fields as possibly undefined, but parsed JSON never contains undefined.
   return parsed.data as Facts
 }

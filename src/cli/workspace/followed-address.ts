@@ -4,7 +4,7 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import type { WorkingCopy } from '../../forge/local/working-copy.ts'
 import { NO_ORIGIN } from './clusters.ts'
 
-/** What every machine may know: `git.lan`, an address, but no `nas` and no `github.com-work`. */
+/** Hosts that any machine could resolve: `git.lan` or an IP address, but not `nas` or `github.com-work`. */
 const KNOWN_HOST = /:|\.(?:xn--)?[^.-]+$|^localhost$/
 
 interface Warning {
@@ -12,28 +12,28 @@ interface Warning {
   readonly remedy: string
 }
 
-/** What to say of clusters whose engines might follow something else than is meant. None is a refusal: each may be right. */
+/** Warns if a GitOps engine might follow the wrong repository or branch. These are not errors: each may be intended. */
 export function followWarnings(copy: WorkingCopy, specs: readonly ClusterSpec[]): readonly Warning[] {
   return specs.flatMap((spec) => [...aliasWarning(spec), ...branchWarning(copy, spec)])
 }
 
-/** The same, for a terminal. */
+/** Formats {@link followWarnings} for the terminal. */
 export function followNotes(copy: WorkingCopy, specs: readonly ClusterSpec[]): string {
   return followWarnings(copy, specs)
     .map(({ what, remedy }) => `! ${what}\n  → ${remedy}\n`)
     .join('')
 }
 
-/** An alias of `~/.ssh/config` is known to no other machine. */
+/** An alias from `~/.ssh/config` does not resolve on other machines. */
 function aliasWarning({ name, gitops }: ClusterSpec): readonly Warning[] {
   const { sshUrl } = gitops.repository
   const host = new URL(sshUrl).hostname
   if (KNOWN_HOST.test(host)) return []
   return [
     {
-      what: `the GitOps engine of ${name} is to follow ${sshUrl}, and the cluster may not know a host called "${host}"`,
+      what: `the GitOps engine of ${name} will follow ${sshUrl}, but the cluster may be unable to resolve "${host}"`,
       remedy:
-        'Give the address that every machine knows: git remote set-url origin git@github.com:OWNER/NAME.git, or gitops.repository in the spec.',
+        'Use the full host name: git remote set-url origin git@github.com:OWNER/NAME.git, or set gitops.repository in the spec.',
     },
   ]
 }
@@ -43,30 +43,30 @@ function branchWarning({ branchGuessed, repository }: WorkingCopy, { name, gitop
   if (branchGuessed !== true || sshUrl !== repository?.sshUrl || branch !== repository.branch) return []
   return [
     {
-      what: `the GitOps engine of ${name} is to follow "${branch}", the current branch: this checkout does not know the default one`,
-      remedy: 'Ask the forge: git remote set-head origin --auto',
+      what: `the GitOps engine of ${name} will follow the current branch, "${branch}", because the default branch is unknown`,
+      remedy: 'Fetch the name of the default branch: git remote set-head origin --auto',
     },
   ]
 }
 
-/** Without the host keys of a forge of one's own no engine can be pointed at it. */
+/** An engine cannot be configured for a self-hosted forge without its SSH host keys. */
 export function unknownHostKeys({ gitops: { repository } }: ClusterSpec): Problem | undefined {
   if (repository.knownHosts.length > 0) return undefined
   return new Problem({
     code: 'git.known-hosts',
-    what: `the SSH host keys of ${new URL(repository.sshUrl).host} are not known, and the cluster must not trust whoever answers`,
-    remedy: 'Give them with --known-hosts FILE, from a source that you trust.',
+    what: `the SSH host keys of ${new URL(repository.sshUrl).host} are unknown, so the cluster could not verify the server`,
+    remedy: 'Get them from a trusted source and pass them with --known-hosts FILE.',
     retry: 'never',
   })
 }
 
-/** Before an engine is given its keys. @throws Problem `git.known-hosts` */
+/** Call before giving an engine its credentials. @throws Problem `git.known-hosts` */
 export function needHostKeys(spec: ClusterSpec): void {
   const unknown = unknownHostKeys(spec)
   if (unknown !== undefined) throw unknown
 }
 
-/** An engine that is pointed already cannot be compared without them: it would seem to differ. */
+/** Without the host keys, an engine that is already configured would wrongly appear to differ from the spec. */
 export function incomparable(spec: ClusterSpec, facts: Facts): Problem | undefined {
   const hasOrigin = spec.gitops.repository.sshUrl !== NO_ORIGIN.sshUrl
   return hasOrigin && facts.gitops?.pointedDigest !== undefined ? unknownHostKeys(spec) : undefined

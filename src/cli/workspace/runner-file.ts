@@ -1,16 +1,16 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { readRunnerConfig, type RunnerConfig } from '../../../runner/config.ts'
+import type { RunnerConfig } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import type { Globals } from '../command.ts'
 import type { Terminal } from '../output/terminal.ts'
 
-/** Where a runner's settings are looked for in a repository. */
+/** The default location of the runner configuration in a repository. */
 export const RUNNER_FILE = 'runner.yaml'
 
 /**
- * The `runner.yaml` that was named, or the one at the root; `undefined` when neither is there.
+ * Reads the file passed with `--config`, or else `runner.yaml` at the root. Returns `undefined` if there is neither.
  * @throws Problem `runner.config-in-git`
  */
 export async function findRunnerConfig(
@@ -18,25 +18,32 @@ export async function findRunnerConfig(
   globals: Globals,
   terminal: Terminal,
 ): Promise<RunnerConfig | undefined> {
-  if (globals.config !== undefined) return readRunnerConfig(resolve(terminal.folder, globals.config))
+  if (globals.config !== undefined) return loadConfig(resolve(terminal.folder, globals.config))
   const usual = join(root, RUNNER_FILE)
   if (!existsSync(usual)) return undefined
   await needOwnFile(root)
-  return readRunnerConfig(usual)
+  return loadConfig(usual)
+}
+
+/** Imports the runner only now, so that commands start quickly where there is no `runner.yaml`. */
+async function loadConfig(file: string): Promise<RunnerConfig> {
+  const { readRunnerConfig } = await import('../../../runner/index.ts')
+  return readRunnerConfig(file)
 }
 
 /**
- * A branch that is checked out for a look brings its files along. This one says where tokens are sent and which program is
- * started, so it counts only when no branch can have brought it.
+ * `runner.yaml` decides where tokens are sent and which binaries run. It is trusted only if untracked, because
+ * otherwise checking out a branch for review could replace it.
  */
 async function needOwnFile(root: string): Promise<void> {
-  // Some disks take Runner.yaml for the same file.
+  // Case-insensitive file systems treat Runner.yaml as the same file.
   if ((await gitLine(root, 'ls-files', '--', `:(icase)${RUNNER_FILE}`)) === undefined) return
   throw new Problem({
     code: 'runner.config-in-git',
-    what: `${RUNNER_FILE} is in Git, so whoever wrote this branch could say where your tokens are sent`,
+    what: `${RUNNER_FILE} is tracked by Git, so the author of this branch could control where your tokens are sent`,
     where: join(root, RUNNER_FILE),
-    remedy: `If this branch is somebody else's, go back to yours. If the file is your own, copy it to a place outside the repository and name that with --config; then take it out of Git, which deletes it in every clone.`,
+    remedy:
+      'If this is not your branch, switch back to yours. If the file is yours, copy it outside the repository and pass it with --config. Then remove it from Git, which deletes it in every clone.',
     retry: 'never',
   })
 }
@@ -47,9 +54,9 @@ export async function needRunnerConfig(root: string, globals: Globals, terminal:
   if (config !== undefined) return config
   throw new Problem({
     code: 'runner.no-config',
-    what: `there is no ${RUNNER_FILE} in ${root}: it says how this machine reaches your network, and what it may do there`,
+    what: `no ${RUNNER_FILE} found in ${root}; it defines how this machine reaches your network and what it may do there`,
     remedy:
-      'Copy runner.example.yaml, which `slipway init` writes, to runner.yaml and fill it in; or name one: --config FILE',
+      'Copy runner.example.yaml, which `slipway init` writes, to runner.yaml and fill it in, or pass --config FILE.',
     retry: 'never',
   })
 }

@@ -1,7 +1,7 @@
 import type { HostAnswers, StarterAnswers } from '../../../templates/starters/cluster.ts'
 import { formatAddress, parseInterface } from '../../core/spec/ipv4.ts'
 
-/** What `runner.yaml` has to allow for the starter cluster alone, by field. */
+/** The `runner.yaml` entries that the starter cluster needs, by field. */
 export function allowedFor({ name, firstAddress, firstId }: StarterAnswers): Readonly<Record<string, string>> {
   const first = parseInterface(firstAddress)?.address ?? 0
   return {
@@ -11,7 +11,7 @@ export function allowedFor({ name, firstAddress, firstId }: StarterAnswers): Rea
   }
 }
 
-/** The same for machines that exist. */
+/** Like {@link allowedFor}, for existing hosts. */
 export function allowedForHosts({ name, hosts }: HostAnswers): Readonly<Record<string, string>> {
   return { clusters: `[${name}]`, hosts: `[${hosts.map(({ address }) => address).join(', ')}]` }
 }
@@ -32,13 +32,13 @@ allow:
   nodes: [${answers.node}]
   storages: [${[...new Set([answers.storage, 'local'])].join(', ')}]
   bridges: [${answers.bridge}]
-  vlans: [] # tags that a provider may give its machines there, such as 30
-  pools: [slipway] # for a provider with this pool, where the rights of the token end
+  vlans: [] # VLAN tags that VMs may use, such as 30
+  pools: [slipway] # Proxmox pools that VMs may join; limit the token's privileges to them
   hosts: ${hosts}
 ${TAIL}`
 }
 
-/** The same for machines that exist. */
+/** Like {@link starterRunner}, for existing hosts. */
 export function starterRunnerForHosts(answers: HostAnswers): string {
   const { clusters = '', hosts } = allowedForHosts(answers)
   return `${head(clusters)}allow:
@@ -47,15 +47,15 @@ ${TAIL}`
 }
 
 function head(clusters: string): string {
-  return `# How this machine reaches your network, and what Slipway may do there. Copy to runner.yaml, fill in, chmod 600.
-# What is not allowed here is refused, whatever a repository or an app asks.
-state: .slipway # keys, journal, kept output; never commit it
+  return `# How this machine reaches your network, and what Slipway may do there. Copy to runner.yaml, edit, chmod 600.
+# Anything not allowed here is denied, whatever a repository or the app requests.
+state: .slipway # keys, journal and run logs; never commit it
 clusters: ${clusters}
 `
 }
 
 const TAIL = `  steps: all
-  impact: reboot # the gravest that a step may have: nothing, live, restart, drain, reboot, replace, data-loss
-  destroys: 0 # machines that one run may destroy
-# tools: { helm: /usr/local/bin/helm } # for Cilium, Fleet, and SOPS with Argo CD, whose charts it renders
+  impact: reboot # most disruptive impact allowed: nothing, live, restart, drain, reboot, replace, data-loss
+  destroys: 0 # number of machines that one run may destroy
+# tools: { helm: /usr/local/bin/helm } # renders the charts for Cilium, Fleet, and SOPS with Argo CD
 `

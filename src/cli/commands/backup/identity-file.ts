@@ -3,12 +3,12 @@ import { resolve } from 'node:path'
 import { Problem } from '../../../core/model/problem.ts'
 import type { Terminal } from '../../output/terminal.ts'
 
-/** A key file of age has a few lines. */
+/** An age key file has only a few lines. */
 const MAX_BYTES = 64 * 1024
 
 /**
- * The identities of a key file as `age-keygen` writes it.
- * @param file - `-` for standard input, so that a key can come out of a password manager without touching a disk.
+ * Reads the identities from a key file in `age-keygen` format.
+ * @param file - `-` reads standard input, so a key can come from a password manager without touching a disk.
  * @throws Problem `cli.identity`
  */
 export async function readIdentityFile(file: string | undefined, terminal: Terminal): Promise<readonly string[]> {
@@ -19,8 +19,8 @@ export async function readIdentityFile(file: string | undefined, terminal: Termi
   if (identities.length > 0) return identities
   throw new Problem({
     code: 'cli.identity',
-    what: file === undefined ? 'a backup is opened with an identity' : `there is no age identity in ${file}`,
-    remedy: 'Give --identity FILE with a line AGE-SECRET-KEY-1…, or - for standard input.',
+    what: file === undefined ? 'an age identity is required to decrypt a backup' : `no age identity found in ${file}`,
+    remedy: 'Pass --identity FILE with a line AGE-SECRET-KEY-1…, or - for standard input.',
     retry: 'never',
   })
 }
@@ -31,6 +31,9 @@ function fileText(file: string, { folder }: Terminal): string {
     if (statSync(path).size <= MAX_BYTES) return readFileSync(path, 'utf8')
     throw new RangeError('the file is larger than 64 KiB')
   } catch (cause) {
-    throw new Problem({ code: 'cli.identity', what: `reading the identity in ${path}`, retry: 'never' }, { cause })
+    throw new Problem(
+      { code: 'cli.identity', what: `cannot read the identity file ${path}`, retry: 'never' },
+      { cause },
+    )
   }
 }

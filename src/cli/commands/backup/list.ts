@@ -1,13 +1,13 @@
-import { bucketAddress } from '../../../../runner/agent/verification/backup-policy.ts'
 import {
   type BackupDirectory,
+  bucketAddress,
   fileBackups,
+  fileKeystore,
   invalidRecords,
   mebibytes,
-} from '../../../../runner/backup/backup-directory.ts'
-import { fileKeystore } from '../../../../runner/state/keystore.ts'
+  repositoriesOf,
+} from '../../../../runner/index.ts'
 import type { BackupBucket } from '../../../core/spec/cluster-spec.ts'
-import { repositoriesOf } from '../../../../runner/state/stored-clusters.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { needRunnerConfig } from '../../workspace/runner-file.ts'
@@ -15,9 +15,9 @@ import { table } from '../../output/table.ts'
 
 export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
   arguments: '[cluster...]',
-  argumentText: 'names of clusters; all of the repository when none is given',
+  argumentText: 'Cluster names (default: all clusters in the repository)',
   output: '{ clusters: { cluster: string, folder: string, backups: BackupRecord[] }[] }',
-  exits: { 0: 'shown', 1: 'a problem' },
+  exits: { 0: 'success', 1: 'error' },
   async run({ names, globals, terminal, say, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const clusters = await readClusters(workspace, names)
@@ -30,7 +30,7 @@ export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
         return folder.list().length === 0 ? [] : [{ cluster, folder, bucket: spec?.backup?.etcd.s3 }]
       }),
     )
-    if (kept.length === 0) say('No backup is kept here yet: slipway backup now CLUSTER\n')
+    if (kept.length === 0) say('No backups on this machine yet. Create one with: slipway backup now CLUSTER\n')
     for (const one of kept) say(listing(one))
     json({
       clusters: kept.map(({ cluster, folder }) => ({ cluster, folder: folder.directory, backups: folder.list() })),
@@ -56,10 +56,10 @@ function listing({ cluster, folder, bucket }: Kept): string {
       file,
     ])
   const recipients = folder.list()[0]?.recipients ?? []
-  return `${cluster}, in ${folder.directory}\n${table([['taken', 'why', 'Kubernetes', 'size', 'file'], ...rows])}  the newest can be opened by ${recipients.join(', ')}\n${bucket === undefined ? '' : missingIn(bucket, folder)}`
+  return `${cluster}, in ${folder.directory}\n${table([['taken', 'reason', 'Kubernetes', 'size', 'file'], ...rows])}  the newest is encrypted to ${recipients.join(', ')}\n${bucket === undefined ? '' : missingIn(bucket, folder)}`
 }
 
-/** A copy that failed is told in the log of the runner alone. */
+/** Reports copies missing from the bucket, because a failed copy otherwise shows only in the runner's log. */
 function missingIn(bucket: BackupBucket, folder: BackupDirectory): string {
   const where = bucketAddress(bucket)
   const all = folder.list()

@@ -1,33 +1,33 @@
-import { recipientProblems } from '../../../../runner/agent/verification/backup-policy.ts'
-import { backupCluster } from '../../../../runner/backup/backup-cluster.ts'
-import { mebibytes } from '../../../../runner/backup/backup-directory.ts'
-import { LONG_COPY_TIMEOUT_MS, tryCopyBackups } from '../../../../runner/backup/copy-backups.ts'
-import { fileKeystore } from '../../../../runner/state/keystore.ts'
-import { repositoryOfBuilt } from '../../../../runner/state/stored-clusters.ts'
+import {
+  backupCluster,
+  LONG_COPY_TIMEOUT_MS,
+  mebibytes,
+  recipientProblems,
+  tryCopyBackups,
+  withExistingCluster,
+} from '../../../../runner/index.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { needRunnerConfig } from '../../workspace/runner-file.ts'
 
 export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
   arguments: '<cluster>',
-  argumentText: 'name of the cluster',
+  argumentText: 'Cluster name',
   details:
-    'Runs where the cluster was made: on the runner, or where `slipway apply` ran. The runner does the same by itself at the times that `backup.etcd.schedule` names. Only the people behind `backup.etcd.recipients` can open the file. With `backup.etcd.s3` it is copied there as well; a bucket that cannot take it is named, and gets it with the next one.',
+    'Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. The runner also takes backups on the schedule in `backup.etcd.schedule`. The file is encrypted to `backup.etcd.recipients`. If `backup.etcd.s3` is set, it is also copied to that bucket; a failed copy is reported and retried with the next backup.',
   output: '{ cluster: string, file: string, backup: BackupRecord }',
-  exits: { 0: 'taken and verified', 1: 'a problem' },
+  exits: { 0: 'the backup was taken and verified', 1: 'error' },
   async run({ names, globals, terminal, say, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const spec = await readCluster(workspace, names[0] ?? '')
     const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
     const [refused] = recipientProblems(spec, config)
     if (refused !== undefined) throw refused
-    const { withLan } = await import('../../../../runner/workflows/lan-session.ts')
-    const repository = repositoryOfBuilt(fileKeystore(config.state), spec)
-    return withLan(config, spec, { fence: 0, repository }, async (lan) => {
+    return withExistingCluster(config, spec, async (lan) => {
       const record = await backupCluster(lan, 'by hand', terminal.interrupted)
       const file = lan.backups.path(record)
       say(
-        `✔ ${file}\n  ${mebibytes(record.snapshotBytes)} at revision ${record.revision}, sealed to ${record.recipients.length === 1 ? 'one recipient' : `${record.recipients.length} recipients`}\n\nNext: copy it to another machine; this one may be lost too.\n`,
+        `✔ ${file}\n  ${mebibytes(record.snapshotBytes)} at revision ${record.revision}, encrypted to ${record.recipients.length === 1 ? 'one recipient' : `${record.recipients.length} recipients`}\n\nNext: copy the backup to another machine, in case this one is lost.\n`,
       )
       json({ cluster: spec.name, file, backup: record })
       const tell = (text: string): void => say(`! ${text}\n`)

@@ -1,36 +1,18 @@
 import { join, resolve } from 'node:path'
-import { policyProblems } from '../../../../runner/agent/verification/policy.ts'
-import { type BackupContents, openBackup } from '../../../../runner/backup/archive.ts'
-import { fileStream } from '../../../../runner/backup/backup-directory.ts'
-import { formerControlPlanes } from '../../../../runner/backup/former-control-planes.ts'
-import { restoreCluster } from '../../../../runner/backup/restore-cluster.ts'
-import { distributionOf } from '../../../../runner/distributions/registry.ts'
-import { restoreState, type RestoreState } from '../../../../runner/backup/restore-state.ts'
-import { restoreKeys } from '../../../../runner/backup/restore-keys.ts'
-import { readIdentity } from '../../../../runner/state/identity.ts'
-import { fileKeystore, type Keystore } from '../../../../runner/state/keystore.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
-import { systemClock } from '../../../../runner/clients/system-clock.ts'
-import { blueprint } from '../../../blueprint/blueprint.ts'
-import type { Facts } from '../../../core/model/facts.ts'
-import { planCluster } from '../../../core/planner/plan-cluster.ts'
-import { withBackupVersion } from '../../../core/catalog/running-versions.ts'
+import { restoreBackup, type RestoreProposal } from '../../../../runner/index.ts'
+import { encryptedSecretFile } from '../../../core/encrypted-secret.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { terminalPlan, terminalProblems } from '../../../core/report/terminal.ts'
-import { encryptedSecretFile } from '../../../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../../../core/spec/cluster-spec.ts'
-import { LOCAL } from '../../../forge/local/index.ts'
-import { ageRecipient } from '../../../secrets/age.ts'
-import { readIdentityFile } from './identity-file.ts'
-import { restorePlan } from '../../../../runner/workflows/restore/restore-plan.ts'
-import { clusterState } from '../../output/cluster-state.ts'
-import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../../command.ts'
-import { progress } from '../../output/progress.ts'
-import { needRunnerConfig } from '../../workspace/runner-file.ts'
+import { clusterState } from '../../output/cluster-state.ts'
+import { assertCanPrompt, confirm } from '../../output/confirm.ts'
+import { runView } from '../../output/run-view.ts'
 import { INTERRUPTED } from '../../output/terminal.ts'
 import { SopsConfigs } from '../../secrets/sops-config.ts'
-import { lockWriter } from '../../../../runner/state/writer-lock.ts'
+import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
+import { needRunnerConfig } from '../../workspace/runner-file.ts'
+import { readIdentityFile } from './identity-file.ts'
 
 interface RestoreOptions {
   readonly from?: string
@@ -41,20 +23,20 @@ interface RestoreOptions {
 
 export const backupRestore: CommandSpec<RestoreOptions> = {
   arguments: '<cluster>',
-  argumentText: 'name of the cluster',
+  argumentText: 'Cluster name',
   options: [
-    ['--from <file>', 'the sealed backup, …tar.age'],
-    ['--identity <file>', 'age identity of a recipient; `-` reads it from standard input'],
-    ['--over <cluster>', 'the name again: what the control plane that is there now holds may be lost'],
-    ['--yes', 'do not ask'],
+    ['--from <file>', 'Encrypted backup file (….tar.age)'],
+    ['--identity <file>', 'File with the age identity of a recipient, or `-` for standard input'],
+    ['--over <cluster>', "Repeat the cluster's name to overwrite an existing control plane and lose its data"],
+    ['--yes', 'Skip the confirmation prompt'],
   ],
   details:
-    "Needs the repository, a `runner.yaml`, the backup and an identity, and nothing that was lost. Prepares the machine as a plan would (a VM is made when there is none), puts back the cluster's keys and authorities, and restores etcd, or the file in which K3s keeps a cluster of one server. Everything since the backup is gone. Works for a file with one control plane; others join afterwards with `slipway apply`. Stop a `slipway runner` on this machine first.",
+    "Needs only the repository, a `runner.yaml`, the backup and an identity. It prepares the machine as `slipway apply` would, creating the VM if necessary, then restores the cluster's keys, its CAs, and etcd or the SQLite database of a single K3s server. All changes since the backup are lost. The spec must have exactly one control plane; add the others afterwards with `slipway apply`. Stop any `slipway runner` on this machine first.",
   output:
     "{ outcome: 'restored' | 'declined', cluster: string, takenAt: string, keys: { written: string[], kept: string[] }, unseenPlanes: string[] }",
   exits: {
-    0: 'restored: the API answers with what was saved',
-    1: 'a problem; the same command goes on',
+    0: 'the cluster was restored and its API responds',
+    1: 'error; run the same command to resume',
     130: 'interrupted',
   },
   async run(call) {
@@ -66,215 +48,87 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
     if (options.from === undefined)
       throw new Problem({
         code: 'cli.argument',
-        what: 'a restore needs a backup',
-        remedy: 'Give --from FILE; see slipway backup list.',
+        what: '--from is required',
+        remedy: 'Pass --from FILE. To list the backups, run slipway backup list.',
         retry: 'never',
       })
-    const file = resolve(terminal.folder, options.from)
-    const contents = await openBackup(fileStream(file), identities, async (found) => found)
-    needFitting(spec, contents)
-    const over = needName(options.over, spec)
-
-    const keys = fileKeystore(config.state)
-    using lock = lockWriter(keys, spec.name, systemClock.now())
-    const repository = repositoryFor(keys, contents)
-    const { withLan } = await import('../../../../runner/workflows/lan-session.ts')
-    const { runLocally, runId } = await import('../../../../runner/workflows/apply/local-run.ts')
-    const restored = restoreKeys(keys, repository, contents)
-    return withLan(config, spec, { fence: lock.fence, repository }, async (lan, access) => {
-      const seen = await access.gather(spec, lan)
-      const resolved = withBackupVersion(spec, contents.manifest.kubernetesVersion, seen)
-      const made = planCluster(resolved, blueprint(resolved), asNew(seen))
-      if (made.plan === undefined) {
-        say(terminalProblems(made.problems))
-        json({ problems: made.problems })
-        return 1
-      }
-      const { preparation, init, whole } = restorePlan(made.plan)
-      // Before a machine is made that it could not be restored on.
-      distributionOf(spec).backup.assertRestorable(contents, init.target.machine)
-      if (!over) needNobody(spec, seen, init.target.machine, await restoreState(lan, init, contents))
-      const former = await formerControlPlanes(lan, contents, init.target.machine, config)
-      needNoFormer(spec, former.holding)
-      const denied = policyProblems(whole, seen, undefined, config)
-      if (denied.length > 0) {
-        say(terminalProblems(denied.map((problem) => problem.toJSON())))
-        json({ problems: denied })
-        return 1
-      }
-      if (preparation.steps.length > 0) say(terminalPlan(preparation, { steps: true }))
-      const { takenAt } = contents.manifest
-      say(`\n${init.target.machine} becomes the control plane of ${spec.name} as it was on ${takenAt}.\n`)
-      if (former.unseen.length > 0) say(`\n${warningOf(spec, former.unseen)}\n`)
-      if (options.yes !== true && !(await agreed(call))) {
-        say('Nothing was changed on a machine.\n')
-        json({ outcome: 'declined', cluster: spec.name, takenAt, keys: restored, unseenPlanes: former.unseen })
-        return 1
-      }
-      const shown = progress(preparation, {
-        interactive: terminal.interactive && !globals.json,
-        columns: terminal.columns,
-        write: say,
-        now: () => systemClock.now(),
-      })
-      const { outcome } = await runLocally({
-        plan: preparation,
-        lan,
-        keys,
-        job: runId(spec.name, systemClock.now()),
-        gather: () => access.gather(spec, lan),
-        notes: () => [],
-        onEvent: (event) => {
-          shown.event(event)
-          json({ ...event })
+    const result = await restoreBackup(
+      {
+        config,
+        spec,
+        file: resolve(terminal.folder, options.from),
+        identities,
+        over: options.over,
+        // Reading `interrupted` takes over Ctrl-C, so defer it until the run needs it.
+        get signal() {
+          return terminal.interrupted
         },
-        signal: terminal.interrupted,
-      }).finally(() => shown.end())
-      if (outcome.outcome !== 'succeeded') {
-        say(`\n✖ ${init.target.machine} is not ready. The same command goes on from here.\n`)
-        return terminal.interrupted.aborted ? INTERRUPTED : 1
-      }
-      await openBackup(fileStream(file), identities, (again, snapshot) => {
-        if (again.manifest.snapshot.sha256 !== contents.manifest.snapshot.sha256)
-          throw new Problem({ code: 'backup.archive', what: `${file} was replaced meanwhile`, retry: 'later' })
-        return restoreCluster(lan, {
-          step: init,
-          contents: again,
-          snapshot,
-          over,
-          progress: (text) => say(`◐ ${text}\n`),
-          signal: terminal.interrupted,
-        })
-      })
-      const facts = await access.gather(spec, lan)
-      say(`\n✔ ${spec.name} is back as of ${takenAt}.\n\n${clusterState(facts)}`)
-      const unnamed = await unnamedRecipient(workspace.copy.root, spec, lan)
-      if (unnamed !== undefined)
-        say(
-          `! .sops.yaml does not name ${unnamed}, the recipient that ${spec.name} has from the backup: it opens nothing that is sealed by that file\n  → name it there, in the place of a later one, then seal anew with your own key or the recovery key: slipway secrets updatekeys .\n`,
-        )
-      for (const name of restored.kept) say(`! ${name} was here already and stays; the backup has another one\n`)
+      },
+      {
+        confirm: (proposal) => confirmRestore(spec.name, proposal, call),
+        started: (preparation) => runView(preparation, call),
+        progress: (text) => say(`◐ ${text}\n`),
+      },
+    )
+    if (result.outcome === 'rejected') {
+      say(terminalProblems(result.problems))
+      json({ problems: result.problems })
+      return 1
+    }
+    const { machine, takenAt, keys, unreachableControlPlanes } = result.proposal
+    if (result.outcome === 'not-prepared') {
+      say(`\n✖ ${machine} is not ready. Run the same command to resume.\n`)
+      return terminal.interrupted.aborted ? INTERRUPTED : 1
+    }
+    json({ outcome: result.outcome, cluster: spec.name, takenAt, keys, unseenPlanes: unreachableControlPlanes })
+    if (result.outcome !== 'restored') {
+      say('No machine was changed.\n')
+      return 1
+    }
+    say(`\n✔ Restored ${spec.name} as of ${takenAt}.\n\n${clusterState(result.facts)}`)
+    const missing = recipientMissingFromRule(workspace.copy.root, spec, result.recipients)
+    if (missing !== undefined)
       say(
-        repository === LOCAL.id
-          ? `\nNext: slipway apply ${spec.name}, which brings the other machines back as well\n`
-          : `\nNext: slipway runner start, then comment /slipway apply on the pull that was applied last\n`,
+        `! .sops.yaml does not list ${missing}, the restored recipient of ${spec.name}, so the cluster cannot decrypt files encrypted with its rule\n  → Put it in place of the cluster's later recipient, then re-encrypt with your own key or the recovery key: slipway secrets updatekeys .\n`,
       )
-      json({ outcome: 'restored', cluster: spec.name, takenAt, keys: restored, unseenPlanes: former.unseen })
-      return 0
-    })
+    for (const name of keys.kept) say(`! ${name} already exists and was kept; the backup has a different one\n`)
+    say(
+      result.enrolled
+        ? '\nNext: slipway runner start, then comment /slipway apply on the last applied pull request\n'
+        : `\nNext: slipway apply ${spec.name}, which also brings back the other machines\n`,
+    )
+    return 0
   },
 }
 
-/** A cluster of that name, a control plane for it, and programs that can start its etcd. */
-function needFitting(spec: ClusterSpec, { manifest }: BackupContents): void {
-  const wrong = (what: string, remedy: string): Problem =>
-    new Problem({ code: 'restore.other', what, remedy, retry: 'never' })
-  if (manifest.cluster !== spec.name)
-    throw wrong(
-      `this is a backup of "${manifest.cluster}", not of "${spec.name}"`,
-      'Name that cluster, or another file.',
+async function confirmRestore(
+  cluster: string,
+  proposal: RestoreProposal,
+  call: Call<RestoreOptions>,
+): Promise<boolean> {
+  const { machine, takenAt, preparation, unreachableControlPlanes, wipeCommand } = proposal
+  const { options, terminal, say } = call
+  if (preparation.steps.length > 0) say(terminalPlan(preparation, { steps: true }))
+  say(`\n${machine} will become the control plane of ${cluster}, with its state as of ${takenAt}.\n`)
+  if (unreachableControlPlanes.length > 0)
+    say(
+      `\n! These control planes are unreachable: ${unreachableControlPlanes.join(', ')}. One that is only powered off still holds the old cluster. Keep it off the network until you have run this on it as root: ${wipeCommand}\n`,
     )
-  if (spec.machines.filter(({ role }) => role === 'control-plane').length !== 1)
-    throw wrong(
-      `the file of ${spec.name} has several control planes, and one is restored`,
-      'Leave one of them in the file for now, restore, then add the others again and apply.',
-    )
-  const datastore = distributionOf(spec).backup.snapshotSource(spec).datastore
-  if (manifest.distribution !== spec.kubernetes.distribution || manifest.datastore !== datastore)
-    throw wrong(
-      `the backup is of ${manifest.distribution} with ${manifest.datastore}, the file asks for ${spec.kubernetes.distribution} with ${datastore}`,
-      'Write the same into the file, restore, and change nothing else meanwhile.',
-    )
-  const minor = (version: string): string => version.split('.').slice(0, 2).join('.')
-  if (minor(manifest.kubernetesVersion) !== minor(spec.kubernetes.version))
-    throw wrong(
-      `the backup is of Kubernetes ${manifest.kubernetesVersion}, the file asks for ${spec.kubernetes.version}`,
-      `Write version ${manifest.kubernetesVersion}, restore, and upgrade afterwards.`,
-    )
+  if (options.yes === true) return true
+  assertCanPrompt(call, 'restore.not-confirmed', 'Review the backup with slipway backup show, then pass --yes.')
+  return confirm(terminal, 'Continue?')
 }
 
-/** @returns whether somebody agreed, by its name, that a control plane which is there is lost. */
-function needName(over: string | undefined, { name }: ClusterSpec): boolean {
-  if (over === undefined || over === name) return over === name
-  throw new Problem({
-    code: 'restore.over',
-    what: `--over says "${over}", the cluster is "${name}"`,
-    remedy: `Give --over ${name} when what it holds now may be lost.`,
-    retry: 'never',
-  })
-}
-
-/** @throws Problem `restore.occupied` when something lives that the restore would take the place of. */
-function needNobody(spec: ClusterSpec, seen: Facts, machine: string, state: RestoreState): void {
-  if (state === 'begun' || state === 'done') return
-  // A note of another restore says nothing of a cluster that answers: it may have been made after it.
-  if (state !== 'occupied' && seen.kubernetes === undefined) return
-  throw new Problem({
-    code: 'restore.occupied',
-    what:
-      seen.kubernetes === undefined
-        ? `${machine} has a control plane of ${spec.name} on its disk, although its API does not answer`
-        : `${spec.name} is alive: its API answers`,
-    where: machine,
-    remedy: `If what it holds now may be lost, give --over ${spec.name}.`,
-    retry: 'never',
-  })
-}
-
-/**
- * Two of three are a cluster that goes on beside the restored one, at the same address: no word on the first one allows that.
- * @throws Problem `restore.former-planes`
- */
-function needNoFormer({ name, kubernetes }: ClusterSpec, former: readonly string[]): void {
-  if (former.length === 0) return
-  throw new Problem({
-    code: 'restore.former-planes',
-    what: `control planes of ${name} are still there with a datastore of their own: ${former.join(', ')}`,
-    remedy: `Bring the cluster back with them. Or, if what they hold may be lost, run as root on each: ${forgetting(kubernetes)}`,
-    retry: 'never',
-  })
-}
-
-/** Two of three that are only switched off would go on as the old cluster when they come back. */
-function warningOf({ kubernetes }: ClusterSpec, unseen: readonly string[]): string {
-  return `! These control planes could not be looked at: ${unseen.join(', ')}. One that is only switched off still has the old cluster: keep it off the network until you have run there, as root: ${forgetting(kubernetes)}`
-}
-
-const forgetting = (kubernetes: ClusterSpec['kubernetes']): string =>
-  distributionOf({ kubernetes }).backup.wipeControlPlaneCommand
-
-/** What was seen of the machines; the cluster on them is no more. */
-function asNew({ kubernetes: _kubernetes, gitops: _gitops, apiSilent: _apiSilent, ...facts }: Facts): Facts {
-  return facts
-}
-
-/** The cluster's age recipient, when what is sealed for the cluster from now on would not be sealed to it. */
-async function unnamedRecipient(root: string, spec: ClusterSpec, { keys }: Lan): Promise<string | undefined> {
-  if (!spec.gitops.secrets.sops) return undefined
-  const own = await Promise.all((await keys.ageIdentities()).split('\n').map(ageRecipient))
+/** The cluster's age recipient, if `.sops.yaml` would not encrypt the cluster's new secrets to it. */
+function recipientMissingFromRule(root: string, spec: ClusterSpec, recipients: readonly string[]): string | undefined {
+  if (recipients.length === 0) return undefined
   const file = join(root, encryptedSecretFile(spec, { secret: 'any', namespace: 'default' }))
   try {
-    const rule = new SopsConfigs().rule(file)
-    return rule === undefined || rule.keyGroups.flat().some((one) => own.includes(one)) ? undefined : own[0]
+    const listed = new SopsConfigs().rule(file)?.keyGroups.flat()
+    return listed === undefined || listed.some((one) => recipients.includes(one)) ? undefined : recipients[0]
   } catch (error) {
     // An invalid .sops.yaml is reported by the commands that encrypt with it.
     if (error instanceof Problem) return undefined
     throw error
   }
-}
-
-/** Where a runner of this machine would look for the cluster's keys. */
-function repositoryFor(keys: Keystore, { manifest }: BackupContents): string {
-  const enrolled = readIdentity(keys)?.repositories.some(({ repository }) => repository === manifest.repository)
-  return enrolled === true ? manifest.repository : LOCAL.id
-}
-
-async function agreed({ terminal, globals }: Call<unknown>): Promise<boolean> {
-  if (terminal.interactive && !globals.json) return /^y(es)?$/i.test((await terminal.ask('\nGo on? [y/N] ')).trim())
-  throw new Problem({
-    code: 'restore.not-confirmed',
-    what: 'nobody can be asked here whether to go on',
-    remedy: 'Look at the backup with slipway backup show, then give --yes.',
-    retry: 'never',
-  })
 }

@@ -1,18 +1,17 @@
 import { resolve } from 'node:path'
-import { openBackup } from '../../../../runner/backup/archive.ts'
-import { fileStream, mebibytes } from '../../../../runner/backup/backup-directory.ts'
+import { fileStream, mebibytes, openBackup } from '../../../../runner/index.ts'
 import { visible } from '../../../core/report/escape.ts'
 import { readIdentityFile } from './identity-file.ts'
 import type { CommandSpec } from '../../command.ts'
 
 export const backupShow: CommandSpec<{ readonly identity?: string }> = {
   arguments: '<file>',
-  argumentText: 'the sealed backup, …tar.age',
-  options: [['--identity <file>', 'age identity of a recipient; `-` reads it from standard input']],
+  argumentText: 'Encrypted backup file (….tar.age)',
+  options: [['--identity <file>', 'File with the age identity of a recipient, or `-` for standard input']],
   details:
-    'The file is an age file with a tar archive in it: `age -d -i KEY FILE | tar t` shows the same without Slipway.',
+    'A backup is a tar archive encrypted with age. To list it without Slipway, run `age -d -i KEY FILE | tar t`.',
   output: '{ manifest: BackupManifest, files: string[] }',
-  exits: { 0: 'whole', 1: 'a problem: it cannot be opened, or it was changed' },
+  exits: { 0: 'the backup is intact', 1: 'the backup cannot be decrypted or was modified' },
   async run({ options, names, terminal, say, json }) {
     const identities = await readIdentityFile(options.identity, terminal)
     const file = resolve(terminal.folder, names[0] ?? '')
@@ -29,7 +28,7 @@ export const backupShow: CommandSpec<{ readonly identity?: string }> = {
         `  repository  ${repositoryUrl}`,
         `  ${datastore.padEnd(10)}  ${mebibytes(snapshot.bytes)}${keys}, revision ${snapshot.revision}`,
         `  files       ${files.length}: certificates, keys and manifests`,
-        '✔ whole, as its manifest says',
+        '✔ contents match the manifest',
         '',
       ]
         .map(visible)

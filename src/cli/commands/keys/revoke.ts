@@ -8,19 +8,23 @@ import type { CommandSpec } from '../../command.ts'
 
 export const keysRevoke: CommandSpec<{ readonly database?: string; readonly confirm?: string }> = {
   arguments: '<cluster>',
-  argumentText: 'name of the cluster',
-  options: [DATABASE_OPTION, ['--confirm <code>', 'the first eight letters of the fingerprint, to do it']],
+  argumentText: 'Cluster name',
+  options: [DATABASE_OPTION, ['--confirm <code>', "Confirm with the first eight characters of the key's fingerprint"]],
   details:
-    "Runs on the app's host with the app's settings. Without `--confirm` it says what will stop working, and does nothing. `slipway keys rotate` replaces a key without a gap.",
+    "Run this on the app's host, with the app's settings. Without `--confirm`, it only lists what will stop working. To replace a key without interruption, use `slipway keys rotate`.",
   output: '{ cluster: string, breaks: string[], code: string, revoked: boolean, problem?: Problem }',
-  exits: { 0: 'it is taken away', 1: 'a problem; it may still work', 2: 'nothing was done: it waits for `--confirm`' },
+  exits: {
+    0: 'the key was revoked',
+    1: 'error; the key may still work',
+    2: 'nothing was done; `--confirm` is required',
+  },
   async run({ options, names, terminal, say, json }) {
     const [cluster = ''] = names
     if (!isAppNamed(options.database, terminal))
       throw new Problem({
         code: 'rotation.needs-app',
-        what: 'a key is taken away through an app, and no database of one is named',
-        remedy: `Run this on the app's host with its settings. Without an app, remove the key at the forge, then run slipway keys rotate ${cluster}.`,
+        what: 'revoking a key requires the app, but no app database is configured',
+        remedy: `Run this on the app's host with its settings. Without an app, remove the key on GitHub or GitLab, then run slipway keys rotate ${cluster}.`,
         retry: 'never',
       })
     return withApp(options.database, terminal, async (app) => {
@@ -29,9 +33,9 @@ export const keysRevoke: CommandSpec<{ readonly database?: string; readonly conf
       const code = shortFingerprint(fingerprint)
       const breaks = revocationImpact(cluster)
       if (options.confirm !== code) {
-        say(`Taking ${fingerprint} away from ${cluster} at once has these effects:\n`)
+        say(`Revoking ${fingerprint} of ${cluster} now has these effects:\n`)
         for (const line of breaks) say(`  - ${line}\n`)
-        if (options.confirm !== undefined) say(`✖ ${options.confirm} is not the key that it uses now.\n`)
+        if (options.confirm !== undefined) say(`✖ ${options.confirm} does not match the key in use.\n`)
         say(`Next: slipway keys revoke ${cluster} --confirm ${code}\n`)
         json({ cluster, breaks, code, revoked: false })
         return 2
@@ -40,13 +44,13 @@ export const keysRevoke: CommandSpec<{ readonly database?: string; readonly conf
       const revoked = await revokeDeployKey(app, repo, cluster, fingerprint, cause)
       if (!revoked.gone) {
         const { problem } = revoked
-        say(`✖ ${fingerprint} still works: ${problem?.what ?? 'the app has not come to it'}\n`)
+        say(`✖ ${fingerprint} still works: ${problem?.what ?? 'the app has not processed the revocation yet'}\n`)
         if (problem?.remedy !== undefined) say(`  → ${problem.remedy}\n`)
-        say('The app tries again by itself.\nNext: slipway keys status\n')
+        say('The app will retry.\nNext: slipway keys status\n')
         json({ cluster, breaks, code, revoked: false, ...(problem === undefined ? {} : { problem }) })
         return 1
       }
-      say(`✔ ${fingerprint} is taken away; ${cluster} gets another one.\nNext: slipway keys status\n`)
+      say(`✔ Revoked ${fingerprint}; ${cluster} will get a new key.\nNext: slipway keys status\n`)
       json({ cluster, breaks, code, revoked: true })
       return 0
     })

@@ -9,13 +9,13 @@ import { table } from '../../output/table.ts'
 
 export const keysStatus: CommandSpec<{ readonly database?: string }> = {
   arguments: '[cluster...]',
-  argumentText: 'names of clusters; all when none is given',
+  argumentText: 'Cluster names (default: all clusters)',
   options: [DATABASE_OPTION],
   details:
-    "Reads the app's database; public halves and names only. With no cluster named, the Git keys of the runners, the app's own token at GitLab and its key at GitHub are among them. What is due comes from `spec.rotation` of the policy on the default branch, or from the end that a certificate or a token has.",
+    "Reads the app's database, which holds only public keys and names. Without a cluster name, it also lists the runners' Git keys, the app's GitLab token and its GitHub private key. Due dates come from `spec.rotation` in the policy on the default branch, or from the expiry of a certificate or token.",
   output:
     '{ clusters: { repo, cluster: string, keys: { cluster, what, key, since?, due?, note?, state }[], rotation?: Rotation, identityRotation?: IdentityRotation, credentialRotations: CredentialRotation[] }[], runners: { cluster, what, key, since?, note? }[], own: { what, key, since?, due?, note? }[] }',
-  exits: { 0: 'nothing is due within two weeks', 1: 'a problem', 2: 'a key is due, or will be within two weeks' },
+  exits: { 0: 'nothing is due within two weeks', 1: 'error', 2: 'a key is overdue or due within two weeks' },
   async run({ options, names, terminal, say, json }) {
     const store = openDatabase(options.database, terminal)
     try {
@@ -25,8 +25,8 @@ export const keysStatus: CommandSpec<{ readonly database?: string }> = {
       const runners = await runnerKeyRows({ store })
       const rows = [...clusters.flatMap(({ keys }) => keys), ...(names.length === 0 ? [...runners, ...own] : [])]
       const now = Date.parse(await store.now())
-      if (rows.length === 0) say('The app has registered no key of such a cluster yet.\n')
-      else say(table([['cluster', 'what', 'key', 'state', 'age'], ...rows.map((row) => cells(row, now))]))
+      if (rows.length === 0) say('No keys found.\n')
+      else say(table([['cluster', 'type', 'key', 'state', 'age'], ...rows.map((row) => cells(row, now))]))
       for (const { cluster, rotation, identityRotation, credentialRotations } of clusters) {
         say(goingOn(cluster, 'deploy key', rotation))
         say(goingOn(cluster, 'age identity', identityRotation))
@@ -51,6 +51,6 @@ function goingOn(
 ): string {
   if (rotation === undefined || rotation.state === 'done') return ''
   const { problem } = rotation.trouble ?? {}
-  const trouble = problem === undefined ? '' : `  ✖ ${problem.what}\n  → ${problem.remedy ?? 'It is tried again.'}\n`
-  return `${cluster}: its ${what} is being replaced, ${rotation.state}\n${trouble}`
+  const trouble = problem === undefined ? '' : `  ✖ ${problem.what}\n  → ${problem.remedy ?? 'The app will retry.'}\n`
+  return `${cluster}: rotating the ${what} (state: ${rotation.state})\n${trouble}`
 }

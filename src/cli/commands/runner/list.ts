@@ -7,7 +7,7 @@ export const runnerList: CommandSpec<{ readonly database?: string }> = {
   options: [DATABASE_OPTION],
   output:
     '{ runners: { id: string, repositories: { forge: string, id: string }[], enrolledAt: string, lastSeen?: string, version?: string, revoked?: string }[] }',
-  exits: { 0: 'always, unless there is a problem', 1: 'a problem' },
+  exits: { 0: 'success', 1: 'error' },
   async run({ options, terminal, say, json }) {
     const store = openDatabase(options.database, terminal)
     try {

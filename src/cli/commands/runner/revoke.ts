@@ -6,11 +6,11 @@ import type { CommandSpec } from '../../command.ts'
 
 export const runnerRevoke: CommandSpec<{ readonly database?: string }> = {
   arguments: '<runner>',
-  argumentText: 'name of the runner',
+  argumentText: 'Runner name',
   options: [DATABASE_OPTION],
-  details: 'Its read-only key at the forge stays: remove it there.',
+  details: "The runner's read-only deploy key is not deleted. Remove it on GitHub or GitLab.",
   output: '{ runner: string, revoked: boolean }',
-  exits: { 0: 'it may not ask any more', 1: 'a problem' },
+  exits: { 0: 'the runner is revoked', 1: 'error' },
   async run({ options, names, terminal, say, json }) {
     const runner = names[0] ?? ''
     const store = openDatabase(options.database, terminal)
@@ -19,13 +19,13 @@ export const runnerRevoke: CommandSpec<{ readonly database?: string }> = {
       if (!known.includes(runner))
         throw new Problem({
           code: 'runner.unknown',
-          what: `there is no runner "${runner}"`,
-          remedy: known.length === 0 ? 'None has enrolled yet.' : `There is ${known.join(', ')}.`,
+          what: `runner "${runner}" not found`,
+          remedy: known.length === 0 ? 'No runner has enrolled yet.' : `Enrolled runners: ${known.join(', ')}.`,
           retry: 'never',
         })
       const revoked = await revokeRunner({ store }, runner)
-      say(revoked ? `✔ ${runner} may not ask for work any more.\n` : `✔ ${runner} was revoked already.\n`)
-      say(`Next: remove the key "slipway runner ${runner}" at the forge.\n`)
+      say(revoked ? `✔ Revoked ${runner}.\n` : `✔ ${runner} was already revoked.\n`)
+      say(`Next: remove the deploy key "slipway runner ${runner}" on GitHub or GitLab.\n`)
       json({ runner, revoked })
       return 0
     } finally {

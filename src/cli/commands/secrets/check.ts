@@ -7,6 +7,7 @@ import {
   auditFile,
   decryptTree,
   formatOf,
+  inspectFile,
   isSecretPath,
   nearestConfig,
   parseConfigFile,
@@ -166,13 +167,16 @@ async function clustersOf(files: RepositoryFiles): Promise<readonly ClusterSpec[
   return specs
 }
 
+/** True if the file has SOPS metadata, even if it is invalid. The audit then reports what is wrong with it. */
 function isEncryptedFile(content: Uint8Array, path: string): boolean {
-  return (
-    hasSopsBlock(Buffer.from(content).toString('latin1')) &&
-    auditFile(content, { file: path, format: formatOf(path) }).every(
-      ({ code, what }) => code !== 'sops.not-sealed' || !what.startsWith('the file is not encrypted'),
-    )
-  )
+  if (!hasSopsBlock(Buffer.from(content).toString('latin1'))) return false
+  try {
+    inspectFile(content, { file: path, format: formatOf(path) })
+    return true
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error
+    return error.code !== 'sops.not-sealed'
+  }
 }
 
 async function decryptionProblem(

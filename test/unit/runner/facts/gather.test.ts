@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { factsArchive } from '../../../../runner/state/facts-archive.ts'
 import { gatherFacts } from '../../../../runner/facts/gather.ts'
-import { lanAccess } from '../../../../runner/agent/start.ts'
+import { lanAccess } from '../../../../runner/workflows/lan-access.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
 import { hostFacts } from '../../../../runner/facts/host-facts.ts'
 import type { Lan } from '../../../../runner/clients/lan.ts'

@@ -73,7 +73,7 @@ async function site() {
     branch,
     root,
     delivered,
-    rotate: () => rotateIdentityFromHere({ lan, mirror, root, signal }),
+    rotate: () => rotateIdentityFromHere({ lan, mirror, root, writeFile: writeFileSync, signal }),
   }
 }
 

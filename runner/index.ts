@@ -1,0 +1,33 @@
+/**
+ * The runner's interface for the CLI, which imports no other runner module. It loads the SSH and Kubernetes clients, so
+ * commands that do not always need it import it dynamically.
+ */
+export { readRunnerConfig, type RunnerConfig } from './config.ts'
+
+export { enroll } from './agent/enroll.ts'
+export { eventLine } from './agent/reporter.ts'
+export { startRunner } from './agent/start.ts'
+export { assertStepsAllowed } from './agent/verification/accept-rotation.ts'
+export { bucketAddress, recipientProblems } from './agent/verification/backup-policy.ts'
+
+export { adoptCluster, type Claim } from './workflows/adopt.ts'
+export { applyCluster, localPolicyProblems, type ApplyResult } from './workflows/apply/apply-cluster.ts'
+export { journalOf } from './workflows/lan-access.ts'
+export { assertClusterExists, inspectCluster, withExistingCluster, withLan } from './workflows/lan-session.ts'
+export { restoreBackup, type RestoreProposal } from './workflows/restore/restore-backup.ts'
+export { rotateFromHere } from './workflows/rotate/local-deploy-key.ts'
+export { clusterMirror, rotateIdentityFromHere, type IdentityRotated } from './workflows/rotate/local-identity.ts'
+export { withLocalRotation } from './workflows/rotate/local-session.ts'
+export { verifyCluster } from './workflows/verify/verify-cluster.ts'
+
+export { openBackup } from './backup/archive.ts'
+export { backupCluster } from './backup/backup-cluster.ts'
+export { type BackupDirectory, fileBackups, fileStream, invalidRecords, mebibytes } from './backup/backup-directory.ts'
+export { LONG_COPY_TIMEOUT_MS, tryCopyBackups } from './backup/copy-backups.ts'
+export type { JournalEntry } from './executor/journal.ts'
+export { providers } from './providers/index.ts'
+
+export { clusterDirectory, siteKey } from './state/file-keys.ts'
+export { fileKeystore, type Keystore } from './state/keystore.ts'
+export { jobsOf, readRun } from './state/run-log.ts'
+export { enrolledFor, noCredentials, repositoriesOf } from './state/stored-clusters.ts'

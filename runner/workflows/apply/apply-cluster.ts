@@ -1,0 +1,119 @@
+import { planWithFacts, resolveVersions } from '../../../src/blueprint/versions.ts'
+import type { Facts } from '../../../src/core/model/facts.ts'
+import type { Plan } from '../../../src/core/model/plan.ts'
+import type { ProblemFields } from '../../../src/core/model/problem.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import { backupProblems } from '../../agent/verification/backup-policy.ts'
+import { policyProblems } from '../../agent/verification/policy.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { systemClock } from '../../clients/system-clock.ts'
+import type { RunnerConfig } from '../../config.ts'
+import type { RunOutcome } from '../../executor/run-plan.ts'
+import { fileKeystore } from '../../state/keystore.ts'
+import { lockWriter } from '../../state/writer-lock.ts'
+import { type LanSession, withLan } from '../lan-session.ts'
+import { awaitDeployKey } from '../manual-deploy-key.ts'
+import { limitedPlan } from './limited-plan.ts'
+import { runId, runLocally, type RunView } from './local-run.ts'
+
+export interface ApplyRequest {
+  readonly config: RunnerConfig
+  readonly spec: ClusterSpec
+  readonly dryRun: boolean
+  /** Run only the steps of these machines, and their dependencies. */
+  readonly limit: readonly string[] | undefined
+  /** The page where the user manages deploy keys. */
+  readonly deployKeyPage: string
+  /** Finds collisions with the repository's other clusters, given the machines that already exist. */
+  readonly collisions: (facts: Facts) => Promise<readonly ProblemFields[]>
+  readonly signal: AbortSignal
+}
+
+/** How an apply informs and asks the user. */
+export interface ApplyUi {
+  planned(plan: Plan): void
+  /** Called once `runner.yaml` allows the plan. @param spec - With its versions resolved. */
+  allowed(spec: ClusterSpec): Promise<void>
+  confirm(plan: Plan): Promise<boolean>
+  started(plan: Plan): RunView
+  deployKeyNeeded(title: string, publicKey: string): void
+  /** Without the app, only the user can remove a deploy key. */
+  deployKeyObsolete(fingerprint: string): void
+  /** Prints instructions during the run. */
+  show(text: string): void
+}
+
+export type ApplyResult =
+  | { readonly outcome: 'invalid' | 'denied'; readonly problems: readonly ProblemFields[] }
+  | { readonly outcome: 'nothing-to-do' | 'planned' | 'declined' }
+  | {
+      readonly outcome: RunOutcome['outcome']
+      readonly job: string
+      readonly facts: Facts
+      readonly notes: readonly string[]
+    }
+
+/** What `runner.yaml` denies of a plan that is applied without the app. */
+export function localPolicyProblems(
+  plan: Plan,
+  spec: ClusterSpec,
+  facts: Facts,
+  config: RunnerConfig,
+): readonly ProblemFields[] {
+  return [...policyProblems(plan, facts, undefined, config), ...backupProblems(spec, config)].map((problem) =>
+    problem.toJSON(),
+  )
+}
+
+/** Applies a spec without the app: lock, gather facts, plan, check the policy, confirm, execute. */
+export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<ApplyResult> {
+  const { config, spec } = request
+  const keys = fileKeystore(config.state)
+  using lock = request.dryRun ? undefined : lockWriter(keys, spec.name, systemClock.now())
+  let connected: Lan | undefined
+  const session: LanSession = {
+    fence: lock?.fence ?? 0,
+    async registerDeployKey(title, publicKey) {
+      if (connected === undefined) throw new TypeError('a deploy key can only be registered while a plan runs')
+      ui.deployKeyNeeded(title, publicKey)
+      const context = {
+        lan: connected,
+        page: request.deployKeyPage,
+        show: (text: string) => ui.show(text),
+        signal: request.signal,
+      }
+      await awaitDeployKey(context, { title, publicKey })
+    },
+    removeDeployKey: async (fingerprint) => ui.deployKeyObsolete(fingerprint),
+  }
+  return await withLan(config, spec, session, async (lan, access): Promise<ApplyResult> => {
+    connected = lan
+    const observed = await access.gather(spec, lan)
+    const planned = planWithFacts(spec, observed)
+    const problems = [...planned.problems, ...(await request.collisions(observed))]
+    if (planned.plan === undefined || problems.length > 0) return { outcome: 'invalid', problems }
+    const plan = request.limit === undefined ? planned.plan : limitedPlan(planned.plan, request.limit)
+    ui.planned(plan)
+    if (plan.steps.length === 0) return { outcome: 'nothing-to-do' }
+
+    const denied = localPolicyProblems(plan, spec, observed, config)
+    if (denied.length > 0) return { outcome: 'denied', problems: denied }
+    await ui.allowed(resolveVersions(spec, observed))
+    if (request.dryRun) return { outcome: 'planned' }
+    if (!(await ui.confirm(plan))) return { outcome: 'declined' }
+
+    const job = runId(spec.name, systemClock.now())
+    const view = ui.started(plan)
+    const { outcome, facts, notes } = await runLocally({
+      plan,
+      lan,
+      keys,
+      job,
+      gather: () => access.gather(spec, lan),
+      notes: (latest) => access.notes(spec, latest),
+      onEvent: (event) => view.event(event),
+      signal: request.signal,
+    }).finally(() => view.end())
+    return { outcome: outcome.outcome, job, facts, notes }
+  })
+}

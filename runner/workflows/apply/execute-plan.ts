@@ -1,0 +1,39 @@
+import type { Facts } from '../../../src/core/model/facts.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { type RunInput, type RunOutcome, runPlan } from '../../executor/run-plan.ts'
+
+export interface Execution<Lan> extends RunInput<Lan> {
+  /** The name reported in the `started` event. */
+  readonly runner: string
+  /** Gathers and stores the facts after the last step. */
+  readonly refreshFacts: () => Promise<Facts>
+  /** Notes for the user, if the run succeeded. */
+  readonly notes: (facts: Facts) => readonly string[]
+  /** Aborted if the run will be resumed later, in which case it must not be reported as finished. */
+  readonly abandoned?: AbortSignal
+}
+
+export interface ExecutionResult {
+  readonly outcome: RunOutcome
+  readonly facts: Facts
+  readonly notes: readonly string[]
+}
+
+/**
+ * Runs an approved plan and emits all its events, from `started` to `finished`. Both the agent and the CLI use this.
+ * @throws the reason of `abandoned`, if it is aborted by the time the steps have ended.
+ */
+export async function executePlan<Lan>(execution: Execution<Lan>): Promise<ExecutionResult> {
+  const { plan, runner, emit, signal } = execution
+  emit({ kind: 'started', runner, steps: plan.steps.length })
+  const outcome = await runPlan(execution)
+  execution.abandoned?.throwIfAborted()
+  // Report an emergency stop as such, so that it does not look like a cancellation.
+  const reason: unknown = signal.reason
+  if (outcome.outcome !== 'succeeded' && reason instanceof Problem && reason.code === 'runner.emergency-stop')
+    emit({ kind: 'refused', problem: reason.toJSON() })
+  const facts = await execution.refreshFacts()
+  const notes = outcome.outcome === 'succeeded' ? execution.notes(facts) : []
+  emit({ kind: 'finished', outcome: outcome.outcome, facts, notes })
+  return { outcome, facts, notes }
+}

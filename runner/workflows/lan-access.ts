@@ -1,0 +1,64 @@
+import { join } from 'node:path'
+import type { Facts, Instant } from '../../src/core/model/facts.ts'
+import type { RotationResult, RotationTaskRequest } from '../../src/core/model/wire.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { backupCluster } from '../backup/backup-cluster.ts'
+import { fileBackups } from '../backup/backup-directory.ts'
+import { LONG_COPY_TIMEOUT_MS, tryCopyBackups } from '../backup/copy-backups.ts'
+import type { Lan } from '../clients/lan.ts'
+import { openLan } from '../clients/open-lan.ts'
+import { systemClock } from '../clients/system-clock.ts'
+import type { RunnerConfig } from '../config.ts'
+import { fileJournal, type Journal } from '../executor/journal.ts'
+import { gatherFacts } from '../facts/gather.ts'
+import { factsArchive } from '../state/facts-archive.ts'
+import type { Keystore } from '../state/keystore.ts'
+import { rotate, type RotationContext } from './rotate/rotate.ts'
+
+/** The operations on the LAN that the agent and the CLI share. A connection is opened for one job and then closed. */
+export interface LanAccess<Lan> {
+  open(input: {
+    readonly repository: string
+    readonly spec: ClusterSpec
+    readonly fence: number
+    readonly registerDeployKey: (title: string, publicKey: string) => Promise<void>
+    readonly removeDeployKey?: (fingerprint: string) => Promise<void>
+  }): Promise<Lan & AsyncDisposable>
+  gather(spec: ClusterSpec, lan: Lan): Promise<Facts>
+  /** Performs one action of a key rotation. */
+  rotate(request: RotationTaskRequest, context: RotationContext, lan: Lan): Promise<RotationResult>
+  /** When this runner's latest backup of a cluster was taken. */
+  newestBackup(repository: string, cluster: string): Instant | undefined
+  /** Takes a scheduled backup and copies it to the bucket. A failed copy is only a warning. */
+  backUp(lan: Lan, warn: (text: string) => void, signal: AbortSignal): Promise<void>
+  /** Notes for the user at the end of a successful run. They contain no secrets. */
+  notes(spec: ClusterSpec, facts: Facts): readonly string[]
+}
+
+/** Access to the real LAN, as configured in `runner.yaml`. */
+export function lanAccess(config: RunnerConfig, keys: Keystore): LanAccess<Lan> {
+  const archive = factsArchive(keys)
+  return {
+    open: (input) => openLan(config, keys, input),
+    gather: (spec, lan) => gatherFacts(spec, lan, archive.last(lan.repository, spec.name)),
+    rotate,
+    newestBackup: (repository, cluster) => fileBackups(keys, repository, cluster).newest(systemClock.now())?.takenAt,
+    async backUp(lan, warn, signal) {
+      await backupCluster(lan, 'by schedule', signal)
+      await tryCopyBackups(lan, warn, signal, LONG_COPY_TIMEOUT_MS)
+    },
+    notes: resultNotes,
+  }
+}
+
+/** The journal, which records the intent and outcome of every step. */
+export const journalOf = (keys: Keystore): Journal => fileJournal(join(keys.folder, 'journal.jsonl'))
+
+/** Tells the user how to reach the cluster. */
+export function resultNotes(spec: ClusterSpec, facts: Facts): readonly string[] {
+  if (facts.kubernetes === undefined) return []
+  const { host, port } = spec.endpoint
+  return [
+    `the API is at ${host}:${port}; run \`slipway kubeconfig ${spec.name}\` on the runner to get the admin kubeconfig`,
+  ]
+}

@@ -1,0 +1,150 @@
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { withBackupVersion } from '../../../src/core/catalog/running-versions.ts'
+import type { Facts } from '../../../src/core/model/facts.ts'
+import type { Plan } from '../../../src/core/model/plan.ts'
+import { Problem, type ProblemFields } from '../../../src/core/model/problem.ts'
+import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import { ageRecipient } from '../../../src/secrets/age.ts'
+import { policyProblems } from '../../agent/verification/policy.ts'
+import { type BackupContents, openBackup } from '../../backup/archive.ts'
+import { fileStream } from '../../backup/backup-directory.ts'
+import { formerControlPlanes } from '../../backup/former-control-planes.ts'
+import { restoreCluster } from '../../backup/restore-cluster.ts'
+import { restoreKeys } from '../../backup/restore-keys.ts'
+import { restoreState } from '../../backup/restore-state.ts'
+import { systemClock } from '../../clients/system-clock.ts'
+import type { RunnerConfig } from '../../config.ts'
+import { distributionOf } from '../../distributions/registry.ts'
+import { readIdentity } from '../../state/identity.ts'
+import { fileKeystore, type Keystore } from '../../state/keystore.ts'
+import { LOCAL_REPOSITORY } from '../../state/stored-clusters.ts'
+import { lockWriter } from '../../state/writer-lock.ts'
+import { runId, runLocally, type RunView } from '../apply/local-run.ts'
+import { withLan } from '../lan-session.ts'
+import {
+  assertNoExistingCluster,
+  assertNoFormerControlPlanes,
+  assertSpecMatchesBackup,
+  mayOverwrite,
+} from './preflight.ts'
+import { restorePlan } from './restore-plan.ts'
+
+export interface RestoreBackupRequest {
+  readonly config: RunnerConfig
+  readonly spec: ClusterSpec
+  /** The path of the encrypted backup. */
+  readonly file: string
+  readonly identities: readonly string[]
+  /** The cluster's name, if an existing control plane may be overwritten. */
+  readonly over: string | undefined
+  readonly signal: AbortSignal
+}
+
+/** What a restore is about to do. */
+export interface RestoreProposal {
+  readonly machine: string
+  readonly takenAt: string
+  readonly preparation: Plan
+  /** Former control planes that could not be inspected. If they are only powered off, they still hold the old cluster. */
+  readonly unreachableControlPlanes: readonly string[]
+  /** The command that wipes such a control plane. */
+  readonly wipeCommand: string
+  /** The keystore files that were restored, and those that already existed with other content. */
+  readonly keys: ReturnType<typeof restoreKeys>
+}
+
+/** How a restore informs and asks the user. */
+export interface RestoreUi {
+  confirm(proposal: RestoreProposal): Promise<boolean>
+  started(preparation: Plan): RunView
+  progress(text: string): void
+}
+
+export type RestoreResult =
+  | { readonly outcome: 'rejected'; readonly problems: readonly ProblemFields[] }
+  | { readonly outcome: 'declined' | 'not-prepared'; readonly proposal: RestoreProposal }
+  | {
+      readonly outcome: 'restored'
+      readonly proposal: RestoreProposal
+      readonly facts: Facts
+      /** True if this machine's runner is enrolled for the backup's repository. */
+      readonly enrolled: boolean
+      /** The cluster's age recipients. Empty if it does not use SOPS. */
+      readonly recipients: readonly string[]
+    }
+
+/** Restores a cluster's control plane: restore the keys, run the preflight checks, confirm, prepare the host, restore. */
+export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi): Promise<RestoreResult> {
+  const { config, spec, file, identities } = request
+  const contents = await openBackup(fileStream(file), identities, async (found) => found)
+  assertSpecMatchesBackup(spec, contents)
+  const over = mayOverwrite(request.over, spec)
+  const { backup } = distributionOf(spec)
+
+  const keys = fileKeystore(config.state)
+  using lock = lockWriter(keys, spec.name, systemClock.now())
+  const repository = repositoryFor(keys, contents)
+  const restoredKeys = restoreKeys(keys, repository, contents)
+  return await withLan(config, spec, { fence: lock.fence, repository }, async (lan, access): Promise<RestoreResult> => {
+    const observed = await access.gather(spec, lan)
+    const resolved = withBackupVersion(spec, contents.manifest.kubernetesVersion, observed)
+    const planned = planCluster(resolved, blueprint(resolved), withoutCluster(observed))
+    if (planned.plan === undefined) return { outcome: 'rejected', problems: planned.problems }
+    const { preparation, init, whole } = restorePlan(planned.plan)
+    const { machine } = init.target
+
+    backup.assertRestorable(contents, machine)
+    if (!over) assertNoExistingCluster(spec, observed, machine, await restoreState(lan, init, contents))
+    const former = await formerControlPlanes(lan, contents, machine, config)
+    assertNoFormerControlPlanes(spec.name, former.holding, backup.wipeControlPlaneCommand)
+    const denied = policyProblems(whole, observed, undefined, config)
+    if (denied.length > 0) return { outcome: 'rejected', problems: denied.map((problem) => problem.toJSON()) }
+
+    const proposal: RestoreProposal = {
+      machine,
+      takenAt: contents.manifest.takenAt,
+      preparation,
+      unreachableControlPlanes: former.unseen,
+      wipeCommand: backup.wipeControlPlaneCommand,
+      keys: restoredKeys,
+    }
+    if (!(await ui.confirm(proposal))) return { outcome: 'declined', proposal }
+
+    const { signal } = request
+    const view = ui.started(preparation)
+    const { outcome } = await runLocally({
+      plan: preparation,
+      lan,
+      keys,
+      job: runId(spec.name, systemClock.now()),
+      gather: () => access.gather(spec, lan),
+      notes: () => [],
+      onEvent: (event) => view.event(event),
+      signal,
+    }).finally(() => view.end())
+    if (outcome.outcome !== 'succeeded') return { outcome: 'not-prepared', proposal }
+
+    await openBackup(fileStream(file), identities, (reread, snapshot) => {
+      if (reread.manifest.snapshot.sha256 !== contents.manifest.snapshot.sha256)
+        throw new Problem({ code: 'backup.archive', what: `${file} changed during the restore`, retry: 'later' })
+      const progress = (text: string): void => ui.progress(text)
+      return restoreCluster(lan, { step: init, contents: reread, snapshot, over, progress, signal })
+    })
+    const facts = await access.gather(spec, lan)
+    const ageIdentities = spec.gitops.secrets.sops ? (await lan.keys.ageIdentities()).split('\n') : []
+    const recipients = await Promise.all(ageIdentities.map(ageRecipient))
+    return { outcome: 'restored', proposal, facts, enrolled: repository !== LOCAL_REPOSITORY, recipients }
+  })
+}
+
+/** The facts about the machines only, so that the planner treats the cluster as new. */
+function withoutCluster({ kubernetes: _kubernetes, gitops: _gitops, apiSilent: _apiSilent, ...facts }: Facts): Facts {
+  return facts
+}
+
+/** The repository id under which this machine's runner will look for the cluster's keys. */
+function repositoryFor(keys: Keystore, { manifest }: BackupContents): string {
+  const enrolled = readIdentity(keys)?.repositories.some(({ repository }) => repository === manifest.repository)
+  return enrolled === true ? manifest.repository : LOCAL_REPOSITORY
+}

@@ -1,0 +1,31 @@
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { Lan } from '../../clients/lan.ts'
+import { systemClock } from '../../clients/system-clock.ts'
+import type { RunnerConfig } from '../../config.ts'
+import { fileKeystore, type Keystore } from '../../state/keystore.ts'
+import { LOCAL_REPOSITORY } from '../../state/stored-clusters.ts'
+import { lockWriter } from '../../state/writer-lock.ts'
+import { withLan } from '../lan-session.ts'
+
+/**
+ * Locks and connects to a cluster that `slipway apply` created from this machine, for the duration of a rotation.
+ * @throws Problem `rotation.no-key` unless this machine holds the cluster's registered deploy key.
+ */
+export async function withLocalRotation<T>(
+  config: RunnerConfig,
+  spec: ClusterSpec,
+  work: (lan: Lan, keys: Keystore) => Promise<T>,
+): Promise<T> {
+  const keys = fileKeystore(config.state)
+  using lock = lockWriter(keys, spec.name, systemClock.now())
+  return await withLan(config, spec, { fence: lock.fence, repository: LOCAL_REPOSITORY }, (lan) => {
+    if (lan.keys.registeredKey() !== undefined) return work(lan, keys)
+    throw new Problem({
+      code: 'rotation.no-key',
+      what: `this machine has no registered deploy key for ${spec.name}`,
+      remedy: `Run slipway apply ${spec.name} first. If an enrolled runner holds the cluster's keys, comment /slipway rotate keys ${spec.name} instead.`,
+      retry: 'later',
+    })
+  })
+}

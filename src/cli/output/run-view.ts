@@ -1,0 +1,20 @@
+import type { Plan } from '../../core/model/plan.ts'
+import type { Call } from '../command.ts'
+import { type Progress, progress } from './progress.ts'
+
+/** Displays a run as progress lines or, with `--json`, as one document per event. */
+export function runView(plan: Plan, { terminal, globals, say, json }: Call<unknown>): Progress {
+  const lines = progress(plan, {
+    interactive: terminal.interactive && !globals.json,
+    columns: terminal.columns,
+    write: say,
+    now: () => Date.now(),
+  })
+  return {
+    ...lines,
+    event(event) {
+      lines.event(event)
+      json({ ...event })
+    },
+  }
+}
