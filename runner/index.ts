@@ -15,8 +15,12 @@ export { applyCluster, localPolicyProblems, type ApplyResult } from './workflows
 export { journalOf } from './workflows/lan-access.ts'
 export { assertClusterExists, inspectCluster, withExistingCluster, withLan } from './workflows/lan-session.ts'
 export { restoreBackup, type RestoreProposal } from './workflows/restore/restore-backup.ts'
-export { rotateFromHere } from './workflows/rotate/local-deploy-key.ts'
-export { clusterMirror, rotateIdentityFromHere, type IdentityRotated } from './workflows/rotate/local-identity.ts'
+export { rotateDeployKeyLocally as rotateFromHere } from './workflows/rotate/local-deploy-key.ts'
+export {
+  clusterMirror,
+  rotateIdentityLocally as rotateIdentityFromHere,
+  type IdentityRotated,
+} from './workflows/rotate/local-identity.ts'
 export { withLocalRotation } from './workflows/rotate/local-session.ts'
 export { verifyCluster } from './workflows/verify/verify-cluster.ts'
 
@@ -29,5 +33,5 @@ export { providers } from './providers/index.ts'
 
 export { clusterDirectory, siteKey } from './state/file-keys.ts'
 export { fileKeystore, type Keystore } from './state/keystore.ts'
-export { jobsOf, readRun } from './state/run-log.ts'
+export { storedRunIds as jobsOf, readRun } from './state/run-log.ts'
 export { enrolledFor, noCredentials, repositoriesOf } from './state/stored-clusters.ts'

@@ -24,7 +24,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 /** The app serves requests from memory and its database, so this is generous. */
 export const REQUEST_TIMEOUT_MS = 20_000
 /** The app's responses are small. A larger one comes from some other server. */
-const MAX_ANSWER_BYTES = 1024 * 1024
+const MAX_RESPONSE_BYTES = 1024 * 1024
 
 /** The runner's client for the app. Every call is outbound, signed in both directions, and bounded in time and size. */
 export interface AppClient {
@@ -72,9 +72,9 @@ export async function appClient(identity: AppIdentity, signingKey: string, clock
     const expected = signedResponseText({ nonce, status: answer.status, bodySha256: sha256(answer.text) })
     const signed = await verifySignature(identity.appKey, expected, answer.signature)
     if (answer.status >= 400) {
-      const refused = ErrorResponse.safeParse(tryJson(answer.text))
-      if (refused.data?.problem.code === 'wire.malformed') throw incompatible(refused.data.problem.what, 'app')
-      if (refused.success) throw new Problem(clean(refused.data.problem))
+      const failure = ErrorResponse.safeParse(tryJson(answer.text))
+      if (failure.data?.problem.code === 'wire.malformed') throw incompatible(failure.data.problem.what, 'app')
+      if (failure.success) throw new Problem(clean(failure.data.problem))
       throw unreachable(path, `HTTP ${answer.status}`)
     }
     if (!signed)
@@ -113,9 +113,9 @@ export async function enrollAtApp(
     authorization: `Bearer ${token}`,
   })
   if (answer.status >= 400) {
-    const refused = ErrorResponse.safeParse(tryJson(answer.text))
-    throw refused.success
-      ? new Problem(clean(refused.data.problem))
+    const failure = ErrorResponse.safeParse(tryJson(answer.text))
+    throw failure.success
+      ? new Problem(clean(failure.data.problem))
       : unreachable('/runner/v1/enroll', `HTTP ${answer.status}`)
   }
   return EnrollResponse.parse(tryJson(answer.text))
@@ -149,7 +149,7 @@ async function post(
       redirect: 'error',
       signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     })
-    const bytes = await limited(response.body)
+    const bytes = await readLimited(response.body)
     return {
       status: response.status,
       text: new TextDecoder().decode(bytes),
@@ -161,12 +161,12 @@ async function post(
 }
 
 /** Reads a response body, up to the size limit. */
-async function limited(body: AsyncIterable<Uint8Array> | null): Promise<Buffer> {
+async function readLimited(body: AsyncIterable<Uint8Array> | null): Promise<Buffer> {
   const parts: Uint8Array[] = []
   let size = 0
   for await (const part of body ?? []) {
     size += part.length
-    if (size > MAX_ANSWER_BYTES) throw new Error('the response is too large')
+    if (size > MAX_RESPONSE_BYTES) throw new Error('the response is too large')
     parts.push(part)
   }
   return Buffer.concat(parts)

@@ -25,10 +25,10 @@ export async function enroll(input: {
     throw new Problem({
       code: 'runner.other-app',
       what: `this runner is already enrolled with ${before.app}`,
-      remedy: `If the app has moved: ${newIdentity(keys)} A second runner needs its own \`state\` directory.`,
+      remedy: `If the app has moved: ${reenrollInstructions(keys)} A second runner needs its own \`state\` directory.`,
       retry: 'never',
     })
-  const signer = await signerFrom(await keys.readOrMake(SIGNING_KEY_FILE, newSigningKey))
+  const signer = await signerFrom(await keys.readOrCreate(SIGNING_KEY_FILE, newSigningKey))
   // The repository id is only known from the response, so the key gets a temporary name. It is reused after a crash.
   const pending = 'git/pending/key'
   const pair = await keys.sshKey(pending, `slipway-runner/${name}`)
@@ -45,28 +45,28 @@ export async function enroll(input: {
       remedy: 'Use lower-case letters, digits and hyphens, at most 42.',
       retry: 'never',
     })
-  const answer = await enrollAtApp(app, token, request.data)
-  if (before !== undefined && before.appKey !== answer.appKey)
+  const response = await enrollAtApp(app, token, request.data)
+  if (before !== undefined && before.appKey !== response.appKey)
     throw new Problem({
       code: 'runner.app-key',
       what: 'the signing key of the app at this URL differs from the pinned key',
-      remedy: `If this is expected: ${newIdentity(keys)}`,
+      remedy: `If this is expected: ${reenrollInstructions(keys)}`,
       retry: 'never',
     })
-  for (const offer of answer.repositories) needSameRepository(offer, before)
-  for (const repository of answer.repositories) {
+  for (const offer of response.repositories) assertSameRepository(offer, before)
+  for (const repository of response.repositories) {
     keys.write(gitKeyFile(repository.repository), pair.privateKey)
     keys.write(`${gitKeyFile(repository.repository)}.pub`, `${pair.publicKey}\n`)
   }
   const known = (before?.repositories ?? []).filter(
-    (old) => !answer.repositories.some((offered) => offered.repository === old.repository),
+    (old) => !response.repositories.some((offered) => offered.repository === old.repository),
   )
   const identity: RunnerIdentity = {
     app,
-    runner: answer.runner,
+    runner: response.runner,
     name,
-    appKey: answer.appKey,
-    repositories: [...known, ...answer.repositories],
+    appKey: response.appKey,
+    repositories: [...known, ...response.repositories],
   }
   keys.write(IDENTITY_FILE, `${JSON.stringify(identity, null, 2)}\n`)
   keys.remove(pending)
@@ -75,7 +75,7 @@ export async function enroll(input: {
 }
 
 /** Only the identity file may go: the same directory holds the keys to all machines, and the backups. */
-function newIdentity(keys: Keystore): string {
+function reenrollInstructions(keys: Keystore): string {
   const file = keys.path(IDENTITY_FILE)
   return `rename ${file} to ${IDENTITY_FILE}.old and enrol again with a new token. Leave the rest of the directory as it is.`
 }
@@ -84,7 +84,7 @@ function newIdentity(keys: Keystore): string {
  * `runner.yaml` allows repositories by name, but the app supplies their URLs. A URL must match the name, and its host
  * must not change.
  */
-function needSameRepository(
+function assertSameRepository(
   { repository, fullName, sshUrl }: RepositoryOffer,
   before: RunnerIdentity | undefined,
 ): void {

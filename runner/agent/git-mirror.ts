@@ -10,9 +10,9 @@ const GIT_TIMEOUT_MS = 120_000
 /** Largest file that is read from a commit. */
 export const MAX_FILE_BYTES = 1024 * 1024
 /** Cached files: the specs of recently applied clusters, which are read every minute. */
-const REMEMBERED_FILES = 16
+const CACHED_FILES = 16
 /** Cached ancestry checks. The same ones repeat while an engine catches up. */
-const REMEMBERED_ORDERS = 64
+const CACHED_ANCESTRY_CHECKS = 64
 
 /**
  * The runner's own bare copy of a repository, fetched with its own read-only key and a pinned host key. Nothing from
@@ -37,39 +37,39 @@ export interface GitMirror {
   filesWith(commit: string, text: string): Promise<readonly string[]>
 }
 
-export function gitMirror(folder: string, repository: Repository, keyFile: string, keys: Keystore): GitMirror {
-  const knownHosts = join(folder, 'known_hosts')
-  const bare = join(folder, 'mirror.git')
+export function gitMirror(directory: string, repository: Repository, keyFile: string, keys: Keystore): GitMirror {
+  const knownHosts = join(directory, 'known_hosts')
+  const bare = join(directory, 'mirror.git')
   const branch = `refs/heads/${repository.branch}`
   const environment = gitEnvironment(keyFile, knownHosts)
   const fetchBranch = async (): Promise<void> => {
     if (!/^ssh:\/\/[\w.@:[\]-]+\/[\w./~-]+$/.test(repository.sshUrl))
       throw new Problem({ code: 'git.url', what: `"${repository.sshUrl}" is not an ssh:// address`, retry: 'never' })
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
-    keys.write(relativeTo(keys.folder, knownHosts), repository.knownHosts.map((line) => `${line}\n`).join(''))
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
+    keys.write(relativeTo(keys.directory, knownHosts), repository.knownHosts.map((line) => `${line}\n`).join(''))
     if (!existsSync(join(bare, 'HEAD'))) await runGit(['init', '--quiet', '--bare', bare], environment)
     const options = ['--quiet', '--no-tags', '--no-recurse-submodules', '--prune']
     const fetch = ['fetch', ...options, '--', repository.sshUrl, `+${branch}:${branch}`]
     await runGit(['--git-dir', bare, ...fetch], environment)
   }
   /** Git never refetches objects that a corrupt copy appears to have. */
-  const fetchAnew = async (): Promise<void> => {
+  const reclone = async (): Promise<void> => {
     rmSync(bare, { recursive: true, force: true })
     await fetchBranch()
   }
   let last: Promise<unknown> = Promise.resolve()
   /** Serializes fetches, which would otherwise compete for the branch's lock. */
-  const inTurn = (fetch: () => Promise<void>): Promise<void> => {
+  const serialized = (fetch: () => Promise<void>): Promise<void> => {
     const fetched = last.then(fetch)
     last = fetched.catch(() => undefined)
     return fetched
   }
   const git = (args: readonly string[]): Promise<Buffer> => {
-    const ask = (): Promise<Buffer> => runGit(['--git-dir', bare, ...args], environment)
-    return ask().catch(async (error: unknown) => {
-      if (!isDamage(error)) throw error
-      await inTurn(fetchAnew)
-      return ask()
+    const load = (): Promise<Buffer> => runGit(['--git-dir', bare, ...args], environment)
+    return load().catch(async (error: unknown) => {
+      if (!isCorruption(error)) throw error
+      await serialized(reclone)
+      return load()
     })
   }
   const hex = (commit: string): string => {
@@ -77,23 +77,23 @@ export function gitMirror(folder: string, repository: Repository, keyFile: strin
       throw new Problem({ code: 'git.commit', what: `"${commit}" is not a commit id`, retry: 'never' })
     return commit
   }
-  const orders = remembering<boolean>(REMEMBERED_ORDERS)
-  const files = remembering<string | undefined>(REMEMBERED_FILES)
+  const ancestry = lruCache<boolean>(CACHED_ANCESTRY_CHECKS)
+  const files = lruCache<string | undefined>(CACHED_FILES)
   return {
     async fetch() {
-      await inTurn(() =>
+      await serialized(() =>
         fetchBranch().catch((error: unknown) => {
-          if (!isDamage(error)) throw error
-          return fetchAnew()
+          if (!isCorruption(error)) throw error
+          return reclone()
         }),
       )
       const tip = fetchedTip(bare) ?? (await git(['rev-parse', '--verify', branch])).toString().trim()
       // The tip exists, so it is its own ancestor.
-      await orders(`${tip} ${tip}`, async () => true)
+      await ancestry(`${tip} ${tip}`, async () => true)
       return tip
     },
     isAncestor: async (ancestor, commit) =>
-      orders(`${hex(ancestor)} ${hex(commit)}`, () =>
+      ancestry(`${hex(ancestor)} ${hex(commit)}`, () =>
         git(['merge-base', '--is-ancestor', ancestor, commit]).then(
           () => true,
           (error: unknown) => {
@@ -141,21 +141,21 @@ function fetchedTip(bare: string): string | undefined {
 }
 
 /** An LRU cache. Errors are not cached. */
-function remembering<T>(limit: number): (question: string, ask: () => Promise<T>) => Promise<T> {
-  const answers = new Map<string, T>()
-  return async (question, ask) => {
-    const known = answers.has(question)
-    const answer = known ? (answers.get(question) as T) : await ask()
+function lruCache<T>(limit: number): (key: string, load: () => Promise<T>) => Promise<T> {
+  const entries = new Map<string, T>()
+  return async (key, load) => {
+    const known = entries.has(key)
+    const value = known ? (entries.get(key) as T) : await load()
     // Reinsert the entry, so that it is evicted last.
-    answers.delete(question)
-    answers.set(question, answer)
-    for (const oldest of answers.keys()) if (answers.size > limit) answers.delete(oldest)
-    return answer
+    entries.delete(key)
+    entries.set(key, value)
+    for (const oldest of entries.keys()) if (entries.size > limit) entries.delete(oldest)
+    return value
   }
 }
 
 /** Git's errors for a corrupt repository. A power loss can leave empty files or a stale ref lock. */
-const DAMAGED =
+const CORRUPT =
   /object \w+ \(stored in .* is corrupt|did not send all necessary objects|not a git repo|\.lock': File exists/
 
 /** How OpenSSH and forges reject a key for a repository. A lost connection matches none of these. */
@@ -230,8 +230,8 @@ class GitExit extends Problem {
   }
 }
 
-function isDamage(error: unknown): boolean {
-  return error instanceof GitExit && DAMAGED.test(error.what)
+function isCorruption(error: unknown): boolean {
+  return error instanceof GitExit && CORRUPT.test(error.what)
 }
 
 /** Git must start nothing else after a fetch: no hooks and no maintenance, not even a check for it. */
@@ -254,6 +254,6 @@ async function runGit(args: readonly string[], env: Readonly<Record<string, stri
   throw new GitExit(ended.exit, `git ${args.find((arg) => /^[a-z-]+$/.test(arg)) ?? ''}: ${ended.words}`)
 }
 
-function relativeTo(folder: string, path: string): string {
-  return path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : path
+function relativeTo(directory: string, path: string): string {
+  return path.startsWith(`${directory}/`) ? path.slice(directory.length + 1) : path
 }

@@ -38,9 +38,9 @@ import type { LanAccess } from '../workflows/lan-access.ts'
 /** The poll interval while the app is unreachable. It limits load, yet notices recovery within a minute. */
 const RETRY_MS = 10_000
 /** Events that are not reported when a job ends only because this process abandons it. */
-const ENDINGS: ReadonlySet<RunEventBody['kind']> = new Set(['step-failed', 'refused', 'finished'])
+const FINAL_EVENTS: ReadonlySet<RunEventBody['kind']> = new Set(['step-failed', 'refused', 'finished'])
 
-export interface RunnerParts<Lan> {
+export interface RunnerDependencies<Lan> {
   readonly identity: RunnerIdentity
   readonly config: RunnerConfig
   readonly keys: Keystore
@@ -55,146 +55,146 @@ export interface RunnerParts<Lan> {
 }
 
 /** A running agent: its dependencies and its open mirrors, by repository. */
-interface AtWork<Lan> extends RunnerParts<Lan> {
+interface Agent<Lan> extends RunnerDependencies<Lan> {
   readonly mirrors: Map<string, GitMirror>
 }
 
 /** Polls the app and runs one job at a time until `signal` aborts. Errors are reported and never end the loop. */
-export async function runnerLoop<Lan>(runner: RunnerParts<Lan>, signal: AbortSignal): Promise<void> {
-  const parts: AtWork<Lan> = { ...runner, mirrors: new Map() }
-  const { client, clock, log } = parts
+export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: AbortSignal): Promise<void> {
+  const agent: Agent<Lan> = { ...runner, mirrors: new Map() }
+  const { client, clock, log } = agent
   const backups = backupTimer({
-    clusters: () => appliedClusters({ ...parts, mirror: (repository) => mirrorOf(parts, repository) }),
-    newest: ({ repository, spec }) => parts.lan.newestBackup(repository, spec.name),
-    backUp: (cluster, stop) => backUp(parts, cluster, AbortSignal.any([stop, signal])),
+    clusters: () => appliedClusters({ ...agent, mirror: (repository) => mirrorOf(agent, repository) }),
+    newest: ({ repository, spec }) => agent.lan.newestBackup(repository, spec.name),
+    backUp: (cluster, stop) => backUp(agent, cluster, AbortSignal.any([stop, signal])),
     clock,
     log,
   })
   let lastNote: string | undefined
   while (!signal.aborted) {
-    let pace = RETRY_MS
+    let intervalMs = RETRY_MS
     try {
-      const stopped = emergencyStop(parts.keys) !== undefined
-      const answer = await client.poll({
+      const stopped = emergencyStop(agent.keys) !== undefined
+      const response = await client.poll({
         wire: WIRE,
-        version: parts.version,
+        version: agent.version,
         planners: [PLANNER],
         idle: !stopped,
-        facts: { ...parts.archive.newest() },
-        clusters: parts.config.clusters,
+        facts: { ...agent.archive.newest() },
+        clusters: agent.config.clusters,
       })
-      pace = answer.paceMs
-      if (answer.note !== undefined && answer.note !== lastNote) log.warn(answer.note)
-      lastNote = answer.note
+      intervalMs = response.paceMs
+      if (response.note !== undefined && response.note !== lastNote) log.warn(response.note)
+      lastNote = response.note
       // Jobs and rotations take priority over scheduled backups, and must not overlap with them.
-      if (answer.job !== undefined || answer.rotation !== undefined) await backups.abort()
-      if (answer.job !== undefined) {
-        await performJob(parts, answer.job, signal)
-        pace = 0
+      if (response.job !== undefined || response.rotation !== undefined) await backups.abort()
+      if (response.job !== undefined) {
+        await performJob(agent, response.job, signal)
+        intervalMs = 0
       }
       try {
-        if (answer.rotation !== undefined) await performRotation(parts, answer.rotation, signal)
+        if (response.rotation !== undefined) await performRotation(agent, response.rotation, signal)
       } finally {
         // Upload last: a rotation request expires in minutes, and probing unreachable clusters can take longer.
-        await uploadWantedFacts(parts, answer)
+        await uploadRequestedFacts(agent, response)
       }
     } catch (error) {
       log.warn(error instanceof Problem ? error.what : 'poll failed', { error: redact(String(error)) })
     }
-    if (emergencyStop(parts.keys) === undefined) backups.poll()
-    await clock.sleep(pace, signal).catch(() => undefined)
+    if (emergencyStop(agent.keys) === undefined) backups.poll()
+    await clock.sleep(intervalMs, signal).catch(() => undefined)
   }
   await backups.abort()
 }
 
 async function backUp<Lan>(
-  parts: AtWork<Lan>,
+  agent: Agent<Lan>,
   { repository, spec }: AppliedCluster,
   signal: AbortSignal,
 ): Promise<void> {
-  await using lan = await parts.lan.open({ repository, spec, fence: 0, registerDeployKey: noRegistration })
-  await parts.lan.backUp(lan, (text) => parts.log.warn(`backup of ${spec.name}: ${text}`), signal)
+  await using lan = await agent.lan.open({ repository, spec, fence: 0, registerDeployKey: noRegistration })
+  await agent.lan.backUp(lan, (text) => agent.log.warn(`backup of ${spec.name}: ${text}`), signal)
   // The app shows the age of the latest backup. If this upload fails, the next one carries the same information.
-  await tryUpload(parts, repository, await parts.lan.gather(spec, lan))
+  await tryUpload(agent, repository, await agent.lan.gather(spec, lan))
 }
 
 /** Gathers and uploads the facts that the app requested. A failure for one cluster does not affect the others. */
-async function uploadWantedFacts<Lan>(parts: AtWork<Lan>, answer: PollResponse): Promise<void> {
-  for (const wanted of answer.factsWanted) {
+async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, response: PollResponse): Promise<void> {
+  for (const requested of response.factsWanted) {
     try {
-      const mirror = mirrorOf(parts, wanted.repository)
+      const mirror = mirrorOf(agent, requested.repository)
       const tip = await mirror.fetch()
-      const text = await mirror.readFile(tip, clusterFile(wanted.cluster))
-      const offer = parts.identity.repositories.find((known) => known.repository === wanted.repository)
+      const text = await mirror.readFile(tip, clusterFile(requested.cluster))
+      const offer = agent.identity.repositories.find((known) => known.repository === requested.repository)
       if (text === undefined || offer === undefined) continue
-      const { spec } = parseClusterSpec(text, clusterFile(wanted.cluster), { repository: repositoryOf(offer) })
+      const { spec } = parseClusterSpec(text, clusterFile(requested.cluster), { repository: repositoryOf(offer) })
       if (spec === undefined) continue
-      const [denied] = siteProblems(spec, offer.fullName, parts.config)
+      const [denied] = siteProblems(spec, offer.fullName, agent.config)
       if (denied !== undefined) throw denied
-      await using lan = await parts.lan.open({
-        repository: wanted.repository,
+      await using lan = await agent.lan.open({
+        repository: requested.repository,
         spec,
         fence: 0,
         registerDeployKey: noRegistration,
       })
-      await upload(parts, wanted.repository, await parts.lan.gather(spec, lan))
+      await upload(agent, requested.repository, await agent.lan.gather(spec, lan))
     } catch (error) {
-      parts.log.warn(`cannot gather facts for ${wanted.cluster}`, { error: redact(String(error)) })
+      agent.log.warn(`cannot gather facts for ${requested.cluster}`, { error: redact(String(error)) })
     }
   }
 }
 
-async function performJob<Lan>(parts: AtWork<Lan>, signed: SignedJob, signal: AbortSignal): Promise<void> {
-  const { clock, keys, identity } = parts
-  const order = await verifyJobRequest(signed, identity.appKey)
+async function performJob<Lan>(agent: Agent<Lan>, signed: SignedJob, signal: AbortSignal): Promise<void> {
+  const { clock, keys, identity } = agent
+  const request = await verifyJobRequest(signed, identity.appKey)
   const report = reporter({
-    client: parts.client,
-    job: order.id,
+    client: agent.client,
+    job: request.id,
     fence: signed.fence,
     clock,
-    log: parts.log,
+    log: agent.log,
   })
   // The app may send a job even though this runner reported that it takes none.
   using stop = watchEmergencyStop(keys)
   // On shutdown, or when the app was unreachable for too long, the job is left in the running state. The next runner to
   // poll receives it and resumes it.
-  const leaving = AbortSignal.any([signal, report.expired])
-  const tell: Reporter = {
+  const abandoned = AbortSignal.any([signal, report.expired])
+  const events: Reporter = {
     ...report,
     emit: (event) => {
-      if (leaving.aborted && ENDINGS.has(event.kind)) return
+      if (abandoned.aborted && FINAL_EVENTS.has(event.kind)) return
       const line = eventLine(event)
-      if (line !== undefined) parts.log.info(line, { job: order.id, cluster: order.cluster })
+      if (line !== undefined) agent.log.info(line, { job: request.id, cluster: request.cluster })
       report.emit(event)
     },
   }
   try {
-    const job = await acceptJob(order, signed.fence, {
+    const job = await acceptJob(request, signed.fence, {
       identity,
-      config: parts.config,
+      config: agent.config,
       keys,
-      archive: parts.archive,
-      mirror: (repository) => mirrorOf(parts, repository),
+      archive: agent.archive,
+      mirror: (repository) => mirrorOf(agent, repository),
       now: clock.now(),
     })
     stop.signal.throwIfAborted()
-    await performAccepted(parts, job, tell, AbortSignal.any([report.signal, stop.signal, leaving]), leaving)
+    await performAccepted(agent, job, events, AbortSignal.any([report.signal, stop.signal, abandoned]), abandoned)
   } catch (error) {
-    if (leaving.aborted && error === leaving.reason) return
-    const problem = asProblem(parts, 'job failed', error, 'Comment `/slipway apply` to try again.')
-    tell.emit({ kind: 'refused', problem: problem.toJSON() })
-    tell.emit({ kind: 'finished', outcome: 'stopped', notes: [] })
+    if (abandoned.aborted && error === abandoned.reason) return
+    const problem = asProblem(agent, 'job failed', error, 'Comment `/slipway apply` to try again.')
+    events.emit({ kind: 'refused', problem: problem.toJSON() })
+    events.emit({ kind: 'finished', outcome: 'stopped', notes: [] })
   } finally {
     if (signal.aborted)
-      parts.log.info('shutting down during a job; it will resume at the next start', { job: order.id })
-    else if (leaving.aborted)
-      parts.log.warn('the app is unreachable; the job will resume when it is back', { job: order.id })
+      agent.log.info('shutting down during a job; it will resume at the next start', { job: request.id })
+    else if (abandoned.aborted)
+      agent.log.warn('the app is unreachable; the job will resume when it is back', { job: request.id })
     await report.close()
   }
 }
 
 /** Converts an error to a problem for the app. An unexpected error is a bug, and its stack is logged. */
-function asProblem<Lan>({ log }: RunnerParts<Lan>, doing: string, error: unknown, remedy: string): Problem {
+function asProblem<Lan>({ log }: RunnerDependencies<Lan>, doing: string, error: unknown, remedy: string): Problem {
   if (error instanceof Problem) return error
   log.error(doing, { error: redact(error instanceof Error ? (error.stack ?? '') : String(error)) })
   return new Problem(
@@ -212,101 +212,101 @@ function asProblem<Lan>({ log }: RunnerParts<Lan>, doing: string, error: unknown
  * Performs one rotation action and reports the result. A failure is reported too, and leaves both keys unchanged. A
  * lost report is harmless, because the app requests the same action again.
  */
-async function performRotation<Lan>(parts: AtWork<Lan>, signed: SignedRotation, signal: AbortSignal): Promise<void> {
-  const { clock, keys, identity, config, log } = parts
-  const order = await verifyRotationRequest(signed, identity.appKey)
-  const { id, repository, cluster, act } = order
-  const tell = (result: RotationResult): Promise<void> =>
-    parts.client.rotation({ id, repository, cluster, fence: signed.fence, act, result })
+async function performRotation<Lan>(agent: Agent<Lan>, signed: SignedRotation, signal: AbortSignal): Promise<void> {
+  const { clock, keys, identity, config, log } = agent
+  const request = await verifyRotationRequest(signed, identity.appKey)
+  const { id, repository, cluster, act } = request
+  const events = (result: RotationResult): Promise<void> =>
+    agent.client.rotation({ id, repository, cluster, fence: signed.fence, act, result })
   try {
-    const mirror = (of: string): GitMirror => mirrorOf(parts, of)
-    const spec = await acceptRotation(order, { identity, config, keys, mirror, now: clock.now() })
-    await using lan = await parts.lan.open({
+    const mirror = (of: string): GitMirror => mirrorOf(agent, of)
+    const spec = await acceptRotation(request, { identity, config, keys, mirror, now: clock.now() })
+    await using lan = await agent.lan.open({
       repository,
       spec,
       fence: signed.fence,
       registerDeployKey: noRegistration,
     })
-    const result = await parts.lan.rotate(order, { mirror: mirror(repository), signal }, lan)
+    const result = await agent.lan.rotate(request, { mirror: mirror(repository), signal }, lan)
     if (result.kind !== 'waiting') log.info(`rotation for ${cluster}: ${result.kind}`, { rotation: id })
-    await tell(result)
+    await events(result)
     // The next plan needs the new fingerprint.
-    if (result.kind === 'forgotten') await upload(parts, repository, await parts.lan.gather(spec, lan))
+    if (result.kind === 'forgotten') await upload(agent, repository, await agent.lan.gather(spec, lan))
   } catch (error) {
     if (signal.aborted) return
-    const problem = asProblem(parts, `rotation for ${cluster}`, error, 'The app will retry.')
+    const problem = asProblem(agent, `rotation for ${cluster}`, error, 'The app will retry.')
     log.warn(`rotation for ${cluster}: ${problem.what}`, { rotation: id })
     if (problem.code !== 'runner.app-unreachable' && problem.code !== 'run.lease-lost')
-      await tell({ kind: 'trouble', problem: wireProblem(problem.toJSON()) })
+      await events({ kind: 'trouble', problem: wireProblem(problem.toJSON()) })
   }
 }
 
 async function performAccepted<Lan>(
-  parts: AtWork<Lan>,
+  agent: Agent<Lan>,
   job: AcceptedJob,
-  tell: Reporter,
+  events: Reporter,
   signal: AbortSignal,
-  leaving: AbortSignal,
+  abandoned: AbortSignal,
 ): Promise<void> {
-  const { order, spec, fence } = job
-  await using lan = await parts.lan.open({
-    repository: order.repository,
+  const { request, spec, fence } = job
+  await using lan = await agent.lan.open({
+    repository: request.repository,
     spec,
     fence,
     registerDeployKey: (title, publicKey) =>
-      parts.client.registerDeployKey({ job: order.id, fence, cluster: order.cluster, title, publicKey }),
+      agent.client.registerDeployKey({ job: request.id, fence, cluster: request.cluster, title, publicKey }),
     removeDeployKey: (fingerprint) =>
-      parts.client.removeDeployKey({ job: order.id, fence, cluster: order.cluster, fingerprint }),
+      agent.client.removeDeployKey({ job: request.id, fence, cluster: request.cluster, fingerprint }),
   })
-  const seen = await parts.lan.gather(spec, lan)
-  const now = revalidatePlan(job, seen, parts.config)
+  const observed = await agent.lan.gather(spec, lan)
+  const now = revalidatePlan(job, observed, agent.config)
   if ('refusal' in now) {
     // Without these facts, the next plan would be rejected for the same reason.
-    await tryUpload(parts, order.repository, seen)
+    await tryUpload(agent, request.repository, observed)
     throw now.refusal
   }
-  recordAppliedCommit(job, parts.keys)
+  recordAppliedCommit(job, agent.keys)
   await executePlan({
-    job: order.id,
+    job: request.id,
     plan: now.plan,
-    runner: parts.identity.name,
-    actions: parts.actions,
+    runner: agent.identity.name,
+    actions: agent.actions,
     lan,
-    journal: parts.journal,
-    clock: parts.clock,
-    emit: (event) => tell.emit(event),
+    journal: agent.journal,
+    clock: agent.clock,
+    emit: (event) => events.emit(event),
     signal,
-    abandoned: leaving,
-    ...optionalMachines(spec, seen),
+    abandoned,
+    ...optionalMachines(spec, observed),
     async refreshFacts() {
-      const facts = await parts.lan.gather(spec, lan)
-      await tryUpload(parts, order.repository, facts)
+      const facts = await agent.lan.gather(spec, lan)
+      await tryUpload(agent, request.repository, facts)
       return facts
     },
-    notes: (facts) => [...parts.lan.notes(spec, facts), ...now.notes],
+    notes: (facts) => [...agent.lan.notes(spec, facts), ...now.notes],
   })
 }
 
-function tryUpload<Lan>(parts: AtWork<Lan>, repository: string, facts: Facts): Promise<void> {
-  return upload(parts, repository, facts).catch((error: unknown) =>
-    parts.log.warn('cannot upload facts', { error: redact(String(error)) }),
+function tryUpload<Lan>(agent: Agent<Lan>, repository: string, facts: Facts): Promise<void> {
+  return upload(agent, repository, facts).catch((error: unknown) =>
+    agent.log.warn('cannot upload facts', { error: redact(String(error)) }),
   )
 }
 
-async function upload<Lan>(parts: AtWork<Lan>, repository: string, facts: Facts): Promise<void> {
-  parts.archive.keep(repository, facts)
-  await parts.client.facts(repository, facts)
+async function upload<Lan>(agent: Agent<Lan>, repository: string, facts: Facts): Promise<void> {
+  agent.archive.save(repository, facts)
+  await agent.client.facts(repository, facts)
 }
 
-function mirrorOf<Lan>(parts: AtWork<Lan>, repository: string): GitMirror {
-  const offer = parts.identity.repositories.find((known) => known.repository === repository)
+function mirrorOf<Lan>(agent: Agent<Lan>, repository: string): GitMirror {
+  const offer = agent.identity.repositories.find((known) => known.repository === repository)
   if (offer === undefined)
     throw new Problem({
       code: 'runner.denied',
       what: `this runner was not enrolled for repository ${repository}`,
       retry: 'never',
     })
-  const { keys, mirrors } = parts
+  const { keys, mirrors } = agent
   const open = mirrors.get(repository)
   if (open !== undefined) return open
   const mirror = gitMirror(keys.path(`git/${repository}`), repositoryOf(offer), keys.path(gitKeyFile(repository)), keys)

@@ -20,7 +20,7 @@ const LOG_CHARACTERS = 100_000
  * How long the runner relies on a lease, measured from before the request that granted it. It uses the local clock,
  * which may differ from the app's by minutes, and leaves room for one more request before expiry is checked.
  */
-const LEASE_HERE_MS = LEASE_MS - REQUEST_TIMEOUT_MS - 2 * FLUSH_MS
+const LOCAL_LEASE_MS = LEASE_MS - REQUEST_TIMEOUT_MS - 2 * FLUSH_MS
 /** How long the final events are retried while the app is unreachable. */
 const FINAL_FLUSH_MS = 60_000
 
@@ -54,23 +54,23 @@ export function reporter(input: {
   let logText = ''
   let seq = 0
   // The response that delivered the job may have taken up to one request timeout.
-  let leaseUntil = clock.now() + LEASE_HERE_MS - REQUEST_TIMEOUT_MS
+  let leaseUntil = clock.now() + LOCAL_LEASE_MS - REQUEST_TIMEOUT_MS
   let lastSent = clock.now()
 
   async function flush(): Promise<void> {
     const events = queue.slice(0, BATCH)
     const sentLog = logText.slice(0, LOG_CHARACTERS)
-    const asked = clock.now()
-    const answer = await client.events(job, {
+    const requestedAt = clock.now()
+    const response = await client.events(job, {
       fence,
       events: events as never,
       ...(sentLog === '' ? {} : { log: sentLog }),
     })
     lastSent = clock.now()
-    queue = queue.filter((event) => event.seq > answer.acknowledged)
+    queue = queue.filter((event) => event.seq > response.acknowledged)
     logText = logText.slice(sentLog.length)
-    if (answer.lease === 'held') leaseUntil = asked + LEASE_HERE_MS
-    if (answer.lease === 'lost') {
+    if (response.lease === 'held') leaseUntil = requestedAt + LOCAL_LEASE_MS
+    if (response.lease === 'lost') {
       queue = []
       abort.abort(
         new Problem({
@@ -80,7 +80,7 @@ export function reporter(input: {
         }),
       )
     }
-    if (answer.cancel)
+    if (response.cancel)
       abort.abort(new Problem({ code: 'runner.cancelled', what: 'the run was cancelled', retry: 'later' }))
   }
 
@@ -133,7 +133,7 @@ export function reporter(input: {
 
 /** Formats an event as one line for the run log and the runner's own log. */
 export function eventLine(event: RunEventBody): string | undefined {
-  const said = (problem: ProblemFields): string =>
+  const describe = (problem: ProblemFields): string =>
     `${problem.what} (${problem.code})${problem.remedy === undefined ? '' : ` → ${problem.remedy}`}`
   switch (event.kind) {
     case 'started':
@@ -146,9 +146,9 @@ export function eventLine(event: RunEventBody): string | undefined {
       if (event.outcome === 'away') return `${event.step}: skipped, its machine is offline`
       return `${event.step}: ${event.outcome === 'already' ? 'already done' : 'done'} in ${(event.tookMs / 1000).toFixed(1)} s`
     case 'step-failed':
-      return `${event.step}: failed: ${redact(said(event.problem))}`
+      return `${event.step}: failed: ${redact(describe(event.problem))}`
     case 'refused':
-      return `refused: ${redact(said(event.problem))}`
+      return `refused: ${redact(describe(event.problem))}`
     case 'finished':
       return `finished: ${event.outcome}`
     default:

@@ -62,7 +62,7 @@ function lockState(keys: Keystore): Disposable {
     throw new Problem({
       code: 'runner.busy',
       what: `this runner is already running${holderText(keys, name)}`,
-      where: keys.folder,
+      where: keys.directory,
       remedy: 'Keep using that process, or stop it first.',
       retry: 'later',
     })

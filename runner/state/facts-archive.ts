@@ -11,7 +11,7 @@ import { readStateDocument } from './state-document.ts'
  */
 export interface FactsArchive {
   /** Stores a document and returns its hash. */
-  keep(repository: string, facts: Facts): string
+  save(repository: string, facts: Facts): string
   /** Returns only facts of this cluster, because the hash comes from the app. */
   byHash(repository: string, cluster: string, hash: string): Facts | undefined
   /** Hash of the newest document, per `repository/cluster`. */
@@ -21,7 +21,7 @@ export interface FactsArchive {
 }
 
 /** A plan whose facts are older than this many documents must be recomputed. */
-const KEPT_PER_CLUSTER = 20
+const MAX_PER_CLUSTER = 20
 
 /** Hashes by `repository/cluster`, newest first. */
 const Index = z.record(z.string(), z.array(z.string()))
@@ -43,14 +43,14 @@ export function factsArchive(keys: Keystore): FactsArchive {
   const read = (hash: string | undefined): Facts | undefined =>
     hash === undefined ? undefined : (readStateDocument(keys, file(hash), FactsJson) as Facts | undefined)
   return {
-    keep(repository, facts) {
+    save(repository, facts) {
       const hash = factsHash(facts)
       const all = index()
       const key = `${repository}/${facts.cluster}`
       const list = [hash, ...(all[key] ?? []).filter((other) => other !== hash)]
       keys.write(file(hash), canonical(facts))
-      keys.write(INDEX, JSON.stringify({ ...all, [key]: list.slice(0, KEPT_PER_CLUSTER) }))
-      for (const old of list.slice(KEPT_PER_CLUSTER)) keys.remove(file(old))
+      keys.write(INDEX, JSON.stringify({ ...all, [key]: list.slice(0, MAX_PER_CLUSTER) }))
+      for (const old of list.slice(MAX_PER_CLUSTER)) keys.remove(file(old))
       return hash
     },
     byHash: (repository, cluster, hash) => read(index()[`${repository}/${cluster}`]?.find((known) => known === hash)),

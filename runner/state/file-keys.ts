@@ -12,7 +12,7 @@ import type { LanKeys } from './keys.ts'
 const ArtifactDigests = z.record(z.string(), z.string())
 
 /** An interrupted run reuses its token for up to a day. After that, a new token is generated. */
-const TOKEN_KEPT_MS = 24 * 3_600_000
+const TOKEN_REUSE_MS = 24 * 3_600_000
 
 /** The token also encrypts the cluster's CAs in the datastore, so it has the length of a key. */
 const K3S_TOKEN_BYTES = 32
@@ -56,28 +56,28 @@ export function fileLanKeys(
   clock: Clock,
   keyType: KeyType = DEFAULT_KEY_TYPE,
 ): LanKeys {
-  const folder = clusterDirectory(repository, cluster)
-  const line = (name: string): string | undefined => keys.read(`${folder}/${name}`)?.trim()
-  const write = (name: string, text: string): void => keys.write(`${folder}/${name}`, text)
+  const directory = clusterDirectory(repository, cluster)
+  const line = (name: string): string | undefined => keys.read(`${directory}/${name}`)?.trim()
+  const write = (name: string, text: string): void => keys.write(`${directory}/${name}`, text)
   const hostKeyName = (machine: string): string => `host-keys/${machine}`
   const removePair = (name: string): void => {
-    keys.remove(`${folder}/${name}`)
-    keys.remove(`${folder}/${name}.pub`)
+    keys.remove(`${directory}/${name}`)
+    keys.remove(`${directory}/${name}.pub`)
   }
   const comment = `slipway-${cluster}`
-  const deployKey = (): Promise<SshKeyPair> => keys.sshKey(`${folder}/deploy-key`, comment, keyType)
+  const deployKey = (): Promise<SshKeyPair> => keys.sshKey(`${directory}/deploy-key`, comment, keyType)
   const pendingDeployKey = async (): Promise<SshKeyPair | undefined> => {
-    if (keys.read(`${folder}/${NEXT}`) === undefined) return undefined
-    const pending = await keys.sshKey(`${folder}/${NEXT}`, comment, keyType)
+    if (keys.read(`${directory}/${NEXT}`) === undefined) return undefined
+    const pending = await keys.sshKey(`${directory}/${NEXT}`, comment, keyType)
     return sameSshKey(pending.publicKey, (await deployKey()).publicKey) ? undefined : pending
   }
   const agePair = async (name: string): Promise<AgeKeyPair> => {
-    const text = await keys.readOrMake(`${folder}/${name}`, async () => `${(await newAgeKey()).identity}\n`)
+    const text = await keys.readOrCreate(`${directory}/${name}`, async () => `${(await newAgeKey()).identity}\n`)
     return { identity: text.trim(), recipient: await ageRecipient(text.trim()) }
   }
   const ageKey = (): Promise<AgeKeyPair> => agePair('age-key')
   const artifacts = (): Record<string, string> =>
-    readStateDocument(keys, `${folder}/artifacts.json`, ArtifactDigests) ?? {}
+    readStateDocument(keys, `${directory}/artifacts.json`, ArtifactDigests) ?? {}
   return {
     site: () => siteKey(keys),
     deployKey,
@@ -93,7 +93,7 @@ export function fileLanKeys(
       const isLeft = (await pendingDeployKey()) === undefined
       if (isLeft || (rotation !== undefined && line(NEXT_FOR) !== rotation)) removePair(NEXT)
       if (rotation !== undefined) write(NEXT_FOR, `${rotation}\n`)
-      return keys.sshKey(`${folder}/${NEXT}`, comment, keyType)
+      return keys.sshKey(`${directory}/${NEXT}`, comment, keyType)
     },
     async switchDeployKey() {
       const next = await pendingDeployKey()
@@ -105,12 +105,12 @@ export function fileLanKeys(
         write('deploy-key.pub', `${next.publicKey}\n`)
       }
       removePair(NEXT)
-      keys.remove(`${folder}/${NEXT_FOR}`)
+      keys.remove(`${directory}/${NEXT_FOR}`)
     },
     forgetOldDeployKey: () => removePair(OLD),
     registeredKey: () => line('registered-key'),
     recordRegisteredKey: (fingerprint) => write('registered-key', `${fingerprint}\n`),
-    forgetRegisteredKey: () => keys.remove(`${folder}/registered-key`),
+    forgetRegisteredKey: () => keys.remove(`${directory}/registered-key`),
     ageKey,
     async adoptAgeKeys(find) {
       if (line('age-key') !== undefined) return
@@ -118,15 +118,15 @@ export function fileLanKeys(
       if (present === undefined) return
       // Write the current identity last. Its presence marks the adoption as done, so an interrupted one is repeated.
       if (next !== undefined) write(NEXT_AGE, `${next}\n`)
-      await keys.readOrMake(`${folder}/age-key`, async () => `${present}\n`)
+      await keys.readOrCreate(`${directory}/age-key`, async () => `${present}\n`)
     },
     async nextAgeKey(asked) {
       const left = line(NEXT_AGE)
       const isOther = left !== undefined && asked !== undefined && line(NEXT_AGE_FOR) !== asked.rotation
       // After an interrupted switch, the leftover next identity is already the current one.
       const isPresent = left === (await ageKey()).identity
-      if (isPresent || (isOther && !(await asked.isSealed(await ageRecipient(left)))))
-        keys.remove(`${folder}/${NEXT_AGE}`)
+      if (isPresent || (isOther && !(await asked.isInUse(await ageRecipient(left)))))
+        keys.remove(`${directory}/${NEXT_AGE}`)
       if (asked !== undefined) write(NEXT_AGE_FOR, `${asked.rotation}\n`)
       return agePair(NEXT_AGE)
     },
@@ -137,27 +137,27 @@ export function fileLanKeys(
         write(OLD_AGE, `${identity}\n`)
         write('age-key', `${next}\n`)
       }
-      keys.remove(`${folder}/${NEXT_AGE}`)
-      keys.remove(`${folder}/${NEXT_AGE_FOR}`)
+      keys.remove(`${directory}/${NEXT_AGE}`)
+      keys.remove(`${directory}/${NEXT_AGE_FOR}`)
     },
     ageIdentities: async () => [...new Set([(await ageKey()).identity, line(NEXT_AGE) ?? []].flat())].join('\n'),
     hostKey: (machine) => line(hostKeyName(machine)),
     recordHostKey: (machine, publicKey) => write(hostKeyName(machine), `${publicKey.trim()}\n`),
-    forgetHostKey: (machine) => keys.remove(`${folder}/${hostKeyName(machine)}`),
-    hostKeyFile: (machine) => keys.path(`${folder}/${hostKeyName(machine)}`),
-    kubeconfig: () => keys.read(`${folder}/kubeconfig`),
+    forgetHostKey: (machine) => keys.remove(`${directory}/${hostKeyName(machine)}`),
+    hostKeyFile: (machine) => keys.path(`${directory}/${hostKeyName(machine)}`),
+    kubeconfig: () => keys.read(`${directory}/kubeconfig`),
     recordKubeconfig: (text) => write('kubeconfig', text),
-    forgetKubeconfig: () => keys.remove(`${folder}/kubeconfig`),
+    forgetKubeconfig: () => keys.remove(`${directory}/kubeconfig`),
     bootstrapToken() {
       const [token, madeAt] = (line('bootstrap-token') ?? '').split(' ')
-      return token !== undefined && token !== '' && clock.now() - Number(madeAt) < TOKEN_KEPT_MS ? token : undefined
+      return token !== undefined && token !== '' && clock.now() - Number(madeAt) < TOKEN_REUSE_MS ? token : undefined
     },
     recordBootstrapToken: (token) => write('bootstrap-token', `${token} ${clock.now()}\n`),
-    k3sToken: async () => (await keys.readOrMake(`${folder}/k3s-token`, async () => `${newK3sToken()}\n`)).trim(),
+    k3sToken: async () => (await keys.readOrCreate(`${directory}/k3s-token`, async () => `${newK3sToken()}\n`)).trim(),
     recordK3sToken: (token) => write('k3s-token', `${token}\n`),
     k3sAgentToken: () => line('k3s-agent-token'),
     recordK3sAgentToken(token) {
-      if (token === undefined) keys.remove(`${folder}/k3s-agent-token`)
+      if (token === undefined) keys.remove(`${directory}/k3s-agent-token`)
       else write('k3s-agent-token', `${token}\n`)
     },
     artifacts,

@@ -41,7 +41,7 @@ export interface LanKeys {
    */
   nextAgeKey(asked?: {
     readonly rotation: string
-    readonly isSealed: (recipient: string) => Promise<boolean>
+    readonly isInUse: (recipient: string) => Promise<boolean>
   }): Promise<AgeKeyPair>
   /**
    * Promotes the next identity. The previous one is no longer delivered to the cluster, but is kept until the next

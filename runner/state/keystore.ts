@@ -25,14 +25,14 @@ import { newSshKeyOfType, readAnySshKey } from '../../src/secrets/ssh-key-of-typ
  * keys ever leave the LAN.
  */
 export interface Keystore {
-  readonly folder: string
+  readonly directory: string
   /** Returns `undefined` if the file does not exist. */
   read(name: string): string | undefined
   /** Replaces a file atomically and durably. */
   write(name: string, text: string): void
   remove(name: string): void
   /** Reads a file, creating it first if it does not exist. Concurrent processes get the same content. */
-  readOrMake(name: string, make: () => Promise<string>): Promise<string>
+  readOrCreate(name: string, create: () => Promise<string>): Promise<string>
   /**
    * Reads or generates an OpenSSH key pair, stored as `name` and `name.pub`.
    * @param type - The type to generate. An existing pair may have another type.
@@ -46,8 +46,8 @@ export interface Keystore {
 const FORMAT_FILE = 'format'
 
 /** @throws Problem `format.too-new` if a newer release has written to the directory; nothing in it is changed. */
-export function fileKeystore(folder: string): Keystore {
-  const formatFile = join(folder, FORMAT_FILE)
+export function fileKeystore(directory: string): Keystore {
+  const formatFile = join(directory, FORMAT_FILE)
   const readFormat = (): number => {
     const marker = existsSync(formatFile) ? readFileSync(formatFile, 'utf8').trim() : '1'
     assertFormat('runner', marker, formatFile)
@@ -55,19 +55,19 @@ export function fileKeystore(folder: string): Keystore {
   }
   readFormat()
   // The first write creates the directory, because a read-only command may run as a different user than the runner.
-  if (((statSync(folder, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0) chmodSync(folder, 0o700)
+  if (((statSync(directory, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0) chmodSync(directory, 0o700)
   const path = (name: string): string => {
-    const full = normalize(join(folder, name))
-    if (!full.startsWith(folder + sep))
+    const full = normalize(join(directory, name))
+    if (!full.startsWith(directory + sep))
       throw new Problem({ code: 'runner.keystore-name', what: `"${name}" is outside the keystore`, retry: 'never' })
     return full
   }
   const prepare = (name: string): string => {
     const full = path(name)
     // Created separately, so that an error names this directory and not a subdirectory.
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
     // Under sudo the marker would belong to root, and the runner could not read it.
-    if (readFormat() < FORMAT_VERSIONS.runner && statSync(folder).uid === (process.getuid?.() ?? 0))
+    if (readFormat() < FORMAT_VERSIONS.runner && statSync(directory).uid === (process.getuid?.() ?? 0))
       renameSync(stage(formatFile, `${FORMAT_VERSIONS.runner}\n`), formatFile)
     mkdirSync(dirname(full), { recursive: true, mode: 0o700 })
     return full
@@ -95,24 +95,24 @@ export function fileKeystore(folder: string): Keystore {
   const read = (name: string): string | undefined =>
     existsSync(path(name)) ? readFileSync(path(name), 'utf8') : undefined
   return {
-    folder,
+    directory,
     path,
     read,
     write(name, text) {
       const target = prepare(name)
       renameSync(stage(target, text), target)
-      syncFolder(dirname(target))
+      syncDirectory(dirname(target))
     },
     remove: (name) => rmSync(path(name), { force: true }),
-    async readOrMake(name, make) {
+    async readOrCreate(name, create) {
       const present = read(name)
       if (present !== undefined) return present
       const target = prepare(name)
-      const staged = stage(target, await make())
+      const staged = stage(target, await create())
       try {
         // The link fails if another process created the file first. Its content then wins.
         linkSync(staged, target)
-        syncFolder(dirname(target))
+        syncDirectory(dirname(target))
       } catch (error) {
         if (!isExisting(error)) throw error
       } finally {
@@ -121,11 +121,11 @@ export function fileKeystore(folder: string): Keystore {
       return readFileSync(target, 'utf8')
     },
     async sshKey(name, comment, type = 'ed25519') {
-      const privateKey = await this.readOrMake(name, async () => (await newSshKeyOfType(type, comment)).privateKey)
+      const privateKey = await this.readOrCreate(name, async () => (await newSshKeyOfType(type, comment)).privateKey)
       const pair = await readAnySshKey(privateKey)
       // SSH offers the key in the .pub file, so a stale one from another pair would be rejected.
-      const half = `${pair.publicKey}\n`
-      if (read(`${name}.pub`) !== half) this.write(`${name}.pub`, half)
+      const publicKeyLine = `${pair.publicKey}\n`
+      if (read(`${name}.pub`) !== publicKeyLine) this.write(`${name}.pub`, publicKeyLine)
       return { privateKey: pair.privateKey, publicKey: pair.publicKey }
     },
   }
@@ -135,8 +135,8 @@ function isExisting(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'EEXIST'
 }
 
-function syncFolder(folder: string): void {
-  const fd = openSync(folder, 'r')
+function syncDirectory(directory: string): void {
+  const fd = openSync(directory, 'r')
   try {
     fsyncSync(fd)
   } finally {

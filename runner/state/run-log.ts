@@ -6,7 +6,7 @@ import type { RunEvent } from '../../src/core/model/run-event.ts'
 import { RunEventJson } from '../../src/core/model/wire.ts'
 
 /** The number of runs to keep. Older ones are deleted when a new run starts. */
-const KEPT_RUNS = 50
+const MAX_RUNS = 50
 /** The largest run log that is read. One event takes about 200 bytes. */
 const MAX_BYTES = 16 * 1024 * 1024
 
@@ -20,17 +20,17 @@ const Header = z.strictObject({
 /** The first line of a run log. */
 export type RunHeader = z.infer<typeof Header>
 
-export interface KeptRun extends RunHeader {
+export interface StoredRun extends RunHeader {
   readonly events: readonly RunEvent[]
 }
 
-const folderOf = (keys: Keystore): string => keys.path('runs')
+const directoryOf = (keys: Keystore): string => keys.path('runs')
 const fileOf = (keys: Keystore, job: string): string => keys.path(`runs/${job}.jsonl`)
 
 /** Starts the log of a local run, for `slipway logs`. Returns a function that appends an event. */
-export function keepRun(keys: Keystore, header: RunHeader): (event: RunEvent) => void {
-  mkdirSync(folderOf(keys), { recursive: true, mode: 0o700 })
-  for (const old of jobsOf(keys).slice(KEPT_RUNS - 1)) rmSync(fileOf(keys, old), { force: true })
+export function startRunLog(keys: Keystore, header: RunHeader): (event: RunEvent) => void {
+  mkdirSync(directoryOf(keys), { recursive: true, mode: 0o700 })
+  for (const old of storedRunIds(keys).slice(MAX_RUNS - 1)) rmSync(fileOf(keys, old), { force: true })
   const file = fileOf(keys, header.job)
   const append = (value: unknown): void => appendFileSync(file, `${JSON.stringify(value)}\n`, { mode: 0o600 })
   append(header)
@@ -38,9 +38,9 @@ export function keepRun(keys: Keystore, header: RunHeader): (event: RunEvent) =>
 }
 
 /** The ids of the stored runs, newest first. An id starts with its timestamp. */
-export function jobsOf(keys: Keystore): readonly string[] {
+export function storedRunIds(keys: Keystore): readonly string[] {
   try {
-    return readdirSync(folderOf(keys))
+    return readdirSync(directoryOf(keys))
       .filter((name) => name.endsWith('.jsonl'))
       .map((name) => name.slice(0, -'.jsonl'.length))
       .sort()
@@ -52,9 +52,9 @@ export function jobsOf(keys: Keystore): readonly string[] {
 }
 
 /** Reads a stored run, or returns `undefined` if there is none. Skips a line that a power loss truncated. */
-export function readRun(keys: Keystore, job: string): KeptRun | undefined {
-  if (!jobsOf(keys).includes(job)) return undefined
-  const file = join(folderOf(keys), `${job}.jsonl`)
+export function readRun(keys: Keystore, job: string): StoredRun | undefined {
+  if (!storedRunIds(keys).includes(job)) return undefined
+  const file = join(directoryOf(keys), `${job}.jsonl`)
   if (statSync(file).size > MAX_BYTES) return undefined
   const [first, ...lines] = readFileSync(file, 'utf8').split('\n')
   const header = Header.safeParse(tryJson(first ?? ''))

@@ -20,7 +20,7 @@ export function repositoriesOf(keys: Keystore): readonly string[] {
  * The repository id under which a cluster's admin credentials are stored.
  * @throws Problem `kube.no-credentials`
  */
-export function repositoryOfBuilt(keys: Keystore, spec: Owner): string {
+export function repositoryWithCredentials(keys: Keystore, spec: Owner): string {
   const repository = repositoryOfCluster(keys, spec)
   if (hasCredentials(keys, repository, spec.name)) return repository
   throw noCredentials(keys, spec.name)
@@ -29,7 +29,7 @@ export function repositoryOfBuilt(keys: Keystore, spec: Owner): string {
 export function noCredentials(keys: Keystore, cluster: string): Problem {
   return new Problem({
     code: 'kube.no-credentials',
-    what: `no kubeconfig for "${cluster}" in ${keys.folder}`,
+    what: `no kubeconfig for "${cluster}" in ${keys.directory}`,
     remedy: 'Run this on the runner that created the cluster, or run slipway apply first.',
     retry: 'later',
   })

@@ -12,7 +12,7 @@ import { readIdentity } from '../state/identity.ts'
 import { fileKeystore } from '../state/keystore.ts'
 import { withExistingCluster } from './lan-session.ts'
 
-const LOOK_MS = 30_000
+const SCRIPT_TIMEOUT_MS = 30_000
 
 /** Replaces the marker atomically, and only if it has not changed since it was read. */
 const WRITE = `
@@ -76,14 +76,14 @@ export function adoptCluster(config: RunnerConfig, spec: ClusterSpec, ui: AdoptU
  */
 export async function claims(lan: Lan, signal: AbortSignal): Promise<readonly Claim[]> {
   return Promise.all(
-    lan.spec.machines.map(async (machine) => claimOf(machine, await seen(machine, lan, signal), lan.spec)),
+    lan.spec.machines.map(async (machine) => claimOf(machine, await readMarkers(machine, lan, signal), lan.spec)),
   )
 }
 
 /** Rewrites the marker on `lost` machines. Machines with any other marker are left alone. */
 export async function adoptMachines(lan: Lan, signal: AbortSignal): Promise<void> {
   for (const machine of lan.spec.machines) {
-    const found = await seen(machine, lan, signal)
+    const found = await readMarkers(machine, lan, signal)
     if (claimOf(machine, found, lan.spec).state !== 'lost') continue
     const mark = ownerMark(lan.spec, machine.name)
     if (found.host !== '' && found.host !== mark) await markHost(machine, found.host ?? '', lan, signal)
@@ -94,7 +94,7 @@ export async function adoptMachines(lan: Lan, signal: AbortSignal): Promise<void
 
 async function markHost(machine: Machine, before: string, lan: Lan, signal: AbortSignal): Promise<void> {
   const parameters = { BEFORE: before, MARK: ownerMark(lan.spec, machine.name) }
-  const options = { timeoutMs: LOOK_MS, signal }
+  const options = { timeoutMs: SCRIPT_TIMEOUT_MS, signal }
   const result = await lan.remote.run(targetOf(machine, lan), WRITE, parameters, options)
   if (result.exit !== 0)
     throw scriptProblem(machine.name, `writing the ownership marker of ${machine.name}`, result, {
@@ -103,7 +103,7 @@ async function markHost(machine: Machine, before: string, lan: Lan, signal: Abor
     })
 }
 
-interface Seen {
+interface Markers {
   /** The host's marker: empty if it has none, `undefined` if the host is unreachable. */
   readonly host: string | undefined
   /** True if the host has joined another cluster, whatever its marker says. */
@@ -111,9 +111,9 @@ interface Seen {
   readonly vm: OwnerMarkers | undefined
 }
 
-async function seen(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Seen> {
-  const options = { timeoutMs: LOOK_MS, signal }
-  const said = await lan.remote.run(targetOf(machine, lan), LOOK_FOR_OWNER, {}, options).then(
+async function readMarkers(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Markers> {
+  const options = { timeoutMs: SCRIPT_TIMEOUT_MS, signal }
+  const output = await lan.remote.run(targetOf(machine, lan), LOOK_FOR_OWNER, {}, options).then(
     ({ stdout }) => stdout,
     (error: unknown) => {
       if (error instanceof Problem) return undefined
@@ -121,13 +121,13 @@ async function seen(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Se
     },
   )
   return {
-    host: said === undefined ? undefined : markIn(said),
-    isTheirs: said !== undefined && trustsAnotherCa(said, lan),
+    host: output === undefined ? undefined : markIn(output),
+    isTheirs: output !== undefined && trustsAnotherCa(output, lan),
     vm: await providerOf(machine).ownerMarkers(machine, lan),
   }
 }
 
-function claimOf({ name }: Machine, { host, isTheirs, vm }: Seen, spec: ClusterSpec): Claim {
+function claimOf({ name }: Machine, { host, isTheirs, vm }: Markers, spec: ClusterSpec): Claim {
   if (host === undefined) return { machine: name, state: 'away', repositories: [] }
   const marks = [host, ...(vm === undefined ? [] : vm.markers)].filter((mark) => mark !== '')
   const read = marks.map(readMark)

@@ -52,7 +52,7 @@ export function lanAccess(config: RunnerConfig, keys: Keystore): LanAccess<Lan> 
 }
 
 /** The journal, which records the intent and outcome of every step. */
-export const journalOf = (keys: Keystore): Journal => fileJournal(join(keys.folder, 'journal.jsonl'))
+export const journalOf = (keys: Keystore): Journal => fileJournal(join(keys.directory, 'journal.jsonl'))
 
 /** Tells the user how to reach the cluster. */
 export function resultNotes(spec: ClusterSpec, facts: Facts): readonly string[] {

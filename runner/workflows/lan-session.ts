@@ -3,7 +3,7 @@ import { fileKeystore } from '../state/keystore.ts'
 import type { Lan } from '../clients/lan.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { repositoryOfBuilt, repositoryOfCluster } from '../state/stored-clusters.ts'
+import { repositoryWithCredentials, repositoryOfCluster } from '../state/stored-clusters.ts'
 import { type LanAccess, lanAccess } from './lan-access.ts'
 import type { Facts } from '../../src/core/model/facts.ts'
 
@@ -44,12 +44,17 @@ export async function withExistingCluster<T>(
   spec: ClusterSpec,
   work: (lan: Lan) => Promise<T>,
 ): Promise<T> {
-  return withLan(config, spec, { fence: 0, repository: repositoryOfBuilt(fileKeystore(config.state), spec) }, work)
+  return withLan(
+    config,
+    spec,
+    { fence: 0, repository: repositoryWithCredentials(fileKeystore(config.state), spec) },
+    work,
+  )
 }
 
 /** @throws Problem `kube.no-credentials` unless the cluster was created from this machine. */
 export function assertClusterExists(config: RunnerConfig, spec: ClusterSpec): void {
-  repositoryOfBuilt(fileKeystore(config.state), spec)
+  repositoryWithCredentials(fileKeystore(config.state), spec)
 }
 
 /** Gathers a cluster's current facts. Changes nothing. */

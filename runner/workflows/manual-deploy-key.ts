@@ -5,10 +5,10 @@ import { Problem } from '../../src/core/model/problem.ts'
 /** Time for the user to open a page and paste a key. After that, the command must be run again. */
 const WAIT_MS = 30 * 60_000
 /** How often access to the repository is probed. */
-const ASK_EVERY_MS = 3_000
+const POLL_INTERVAL_MS = 3_000
 
 /** The context for waiting while the user adds or removes a deploy key on the forge. */
-export interface AtForge {
+export interface ManualKeyContext {
   readonly lan: Pick<Lan, 'forge' | 'clock'>
   /** The page where deploy keys are managed. */
   readonly page: string
@@ -22,12 +22,12 @@ export interface AtForge {
  * @throws Problem `apply.deploy-key` after 30 minutes.
  */
 export async function awaitDeployKey(
-  at: AtForge,
+  at: ManualKeyContext,
   key: { readonly title: string; readonly publicKey: string },
   which?: 'next',
 ): Promise<void> {
-  const letsIn = (): Promise<boolean> => isLetIn(at.lan, which)
-  if (await letsIn()) return
+  const isKeyAccepted = (): Promise<boolean> => isAccepted(at.lan, which)
+  if (await isKeyAccepted()) return
   at.show(
     [
       '',
@@ -40,7 +40,7 @@ export async function awaitDeployKey(
       '',
     ].join('\n'),
   )
-  if (await comesTrue(at, letsIn)) return
+  if (await pollUntil(at, isKeyAccepted)) return
   throw new Problem({
     code: 'apply.deploy-key',
     what: 'the deploy key was not registered within 30 minutes',
@@ -54,8 +54,9 @@ export async function awaitDeployKey(
  * Prints the key for the user to remove, and waits until the repository rejects it while accepting the new one.
  * @throws Problem `rotation.old-key-stays` after 30 minutes.
  */
-export async function awaitRemoval(at: AtForge, fingerprint: string): Promise<void> {
-  const isGone = async (): Promise<boolean> => (await answerFor(at.lan, 'old')) === 'refused' && (await isLetIn(at.lan))
+export async function awaitRemoval(at: ManualKeyContext, fingerprint: string): Promise<void> {
+  const isGone = async (): Promise<boolean> =>
+    (await probeKey(at.lan, 'old')) === 'refused' && (await isAccepted(at.lan))
   if (await isGone()) return
   at.show(
     [
@@ -68,7 +69,7 @@ export async function awaitRemoval(at: AtForge, fingerprint: string): Promise<vo
       '',
     ].join('\n'),
   )
-  if (await comesTrue(at, isGone)) return
+  if (await pollUntil(at, isGone)) return
   throw new Problem({
     code: 'rotation.old-key-stays',
     what: `the old deploy key ${fingerprint} still works after 30 minutes`,
@@ -78,21 +79,21 @@ export async function awaitRemoval(at: AtForge, fingerprint: string): Promise<vo
   })
 }
 
-async function comesTrue({ lan, signal }: AtForge, look: () => Promise<boolean>): Promise<boolean> {
+async function pollUntil({ lan, signal }: ManualKeyContext, check: () => Promise<boolean>): Promise<boolean> {
   const until = lan.clock.now() + WAIT_MS
   while (lan.clock.now() < until) {
-    await lan.clock.sleep(ASK_EVERY_MS, signal)
-    if (await look()) return true
+    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
+    if (await check()) return true
   }
   return false
 }
 
-async function isLetIn(lan: AtForge['lan'], which?: 'next'): Promise<boolean> {
-  return (await answerFor(lan, which)) === 'let in'
+async function isAccepted(lan: ManualKeyContext['lan'], which?: 'next'): Promise<boolean> {
+  return (await probeKey(lan, which)) === 'let in'
 }
 
 /** Probes the repository with a key. A lost connection proves nothing, and yields `none`. */
-function answerFor(lan: AtForge['lan'], which?: 'next' | 'old'): Promise<'let in' | 'refused' | 'none'> {
+function probeKey(lan: ManualKeyContext['lan'], which?: 'next' | 'old'): Promise<'let in' | 'refused' | 'none'> {
   return lan.forge.probeDeployKey(which).then(
     () => 'let in',
     (error: unknown) => {

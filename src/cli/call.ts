@@ -4,43 +4,43 @@ import { isCheckout } from './installation.ts'
 import type { Terminal } from './output/terminal.ts'
 
 /** The global options as Commander parses them. Flags that were not passed are absent. */
-export type GivenGlobals = Omit<Globals, 'json' | 'debug'> & {
+export type ParsedGlobals = Omit<Globals, 'json' | 'debug'> & {
   readonly json?: true
   readonly debug?: true
   readonly color: boolean
 }
 
 /** Builds the context that a command runs with. */
-export function callOf(
+export function createCall(
   terminal: Terminal,
-  globals: GivenGlobals,
+  globals: ParsedGlobals,
   options: unknown,
   names: readonly string[],
 ): Call<unknown> {
   const paint = (text: string): string => (globals.color && terminal.colour ? coloured(text) : text)
   return {
     options,
-    names,
+    args: names,
     globals: { ...globals, json: globals.json === true, debug: globals.debug === true },
     terminal,
-    slipway: beginning(globals, terminal),
-    say: (text) => (globals.json ? undefined : terminal.out(paint(text))),
-    note: (text) => terminal.err(paint(text)),
+    invocation: invocationPrefix(globals, terminal),
+    print: (text) => (globals.json ? undefined : terminal.out(paint(text))),
+    printError: (text) => terminal.err(paint(text)),
     json: (value) => (globals.json ? terminal.out(`${JSON.stringify(value)}\n`) : undefined),
   }
 }
 
 /** The prefix for suggested commands: `slipway` or `npx slipway`, with this invocation's path options. */
-function beginning({ C, config, knownHosts }: GivenGlobals, { environment }: Terminal): string {
+function invocationPrefix({ C, config, knownHosts }: ParsedGlobals, { environment }: Terminal): string {
   const options = Object.entries({ '-C': C, '--config': config, '--known-hosts': knownHosts })
   return [
     // Outside the checkout, npx could fetch an unrelated package named slipway.
     isCheckout && environment['npm_command'] === 'exec' ? 'npx slipway' : 'slipway',
-    ...options.flatMap(([flag, value]) => (value === undefined ? [] : [flag, typed(value)])),
+    ...options.flatMap(([flag, value]) => (value === undefined ? [] : [flag, shellQuote(value)])),
   ].join(' ')
 }
 
 /** Quotes a path for the shell if necessary. */
-export function typed(path: string): string {
+export function shellQuote(path: string): string {
   return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`
 }

@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander'
-import { callOf, type GivenGlobals } from './call.ts'
+import { createCall, type ParsedGlobals } from './call.ts'
 import type { Terminal } from './output/terminal.ts'
 
 /** Options that every command takes. */
@@ -16,15 +16,15 @@ export interface Globals {
 export interface Call<Options> {
   readonly options: Options
   /** Positional arguments in order. */
-  readonly names: readonly string[]
+  readonly args: readonly string[]
   readonly globals: Globals
   readonly terminal: Terminal
   /** The prefix for suggested commands, such as `slipway` or `npx slipway -C ~/home`. */
-  readonly slipway: string
+  readonly invocation: string
   /** Prints text to standard output. Suppressed by `--json`. */
-  readonly say: (text: string) => void
+  readonly print: (text: string) => void
   /** Prints warnings, prompts and hints to standard error, even with `--json`. */
-  readonly note: (text: string) => void
+  readonly printError: (text: string) => void
   /** Prints one JSON document, only with `--json`. */
   readonly json: (value: Readonly<Record<string, unknown>>) => void
 }
@@ -104,9 +104,9 @@ export async function buildProgram(
     else if (spec.arguments !== undefined) command.argument(spec.arguments, spec.argumentText)
     for (const [flags, text] of spec.options ?? []) command.addOption(new Option(flags, text))
     command.action(async (...given: unknown[]) => {
-      const { options, names } = readArguments(given)
-      const globals = program.opts<GivenGlobals>()
-      const call = callOf(terminal, globals, options, names)
+      const { options, names: args } = readArguments(given)
+      const globals = program.opts<ParsedGlobals>()
+      const call = createCall(terminal, globals, options, args)
       finished(await (spec as CommandSpec<unknown>).run(call))
     })
   }
@@ -124,9 +124,9 @@ const GROUPS: Readonly<Record<string, string>> = {
 
 /** Commander calls an action with the arguments, then the options, then the command. */
 function readArguments(given: readonly unknown[]): { readonly options: unknown; readonly names: readonly string[] } {
-  const names = given
+  const args = given
     .slice(0, -2)
     .flat()
     .filter((name) => typeof name === 'string')
-  return { options: given.at(-2), names }
+  return { options: given.at(-2), names: args }
 }

@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander'
 import type { ProblemFields } from '../core/model/problem.ts'
 import { buildProgram } from './command.ts'
-import type { GivenGlobals } from './call.ts'
+import type { ParsedGlobals } from './call.ts'
 import { commands } from './commands/index.ts'
 import { processTerminal, type Terminal } from './output/terminal.ts'
 
@@ -27,7 +27,7 @@ export async function main(given: readonly string[], terminal: Terminal = proces
       if (argv.includes('--json')) terminal.out(`${JSON.stringify({ problems: [withoutSecrets(usage(error))] })}\n`)
       return error.exitCode
     }
-    return reportFailure(error, program.opts<GivenGlobals>(), terminal)
+    return reportFailure(error, program.opts<ParsedGlobals>(), terminal)
   }
 }
 

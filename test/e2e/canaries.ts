@@ -34,7 +34,7 @@ const run = promisify(execFile)
 
 /** Every secret of the app, the forge, the runner, its machines and Proxmox. */
 export function canariesOf(site: E2eEnvironment): readonly Canary[] {
-  const files = filesBelow(site.keys.folder).flatMap((name) => {
+  const files = filesBelow(site.keys.directory).flatMap((name) => {
     const kind = SECRET_FILES.find(([pattern]) => pattern.test(name))?.[1]
     return kind === undefined ? [] : linesOf(name, readFileSync(site.keys.path(name), 'utf8'), kind)
   })
@@ -87,7 +87,7 @@ export async function leakLocations(site: E2eEnvironment): Promise<readonly Leak
     { name: 'process lists of machines', texts: site.world.hosts.processes() },
     {
       name: 'what the runner keeps',
-      texts: filesBelow(site.keys.folder)
+      texts: filesBelow(site.keys.directory)
         .filter(own)
         .map((name) => readFileSync(site.keys.path(name), 'latin1')),
     },

@@ -53,7 +53,7 @@ export async function engineApp(site: EngineEnvironment): Promise<EngineApp> {
     const file = join(folder, 'runner.yaml')
     const settings = {
       app: url,
-      state: keystore.folder,
+      state: keystore.directory,
       repositories: [REPO],
       clusters: [CLUSTER],
       allow: { hosts: ['198.18.0.0/15'], steps: 'all' },

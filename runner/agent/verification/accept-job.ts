@@ -21,7 +21,7 @@ import { policyProblems, siteProblems } from './policy.ts'
 
 /** A verified job. The runner computed the plan itself, from its own copy of the commit. */
 export interface AcceptedJob {
-  readonly order: z.infer<typeof JobRequest>
+  readonly request: z.infer<typeof JobRequest>
   readonly fence: number
   readonly spec: ClusterSpec
   readonly blueprint: Blueprint
@@ -49,7 +49,7 @@ export function appliedCommit(keys: Keystore, repository: string, cluster: strin
 /** Verifies a job's signature and returns its request. */
 export async function verifyJobRequest(signed: SignedJob, appKey: string): Promise<z.infer<typeof JobRequest>> {
   if (!(await verifySignature(appKey, jobText(signed.fence, signed.order), signed.signature)))
-    throw refused(
+    throw rejected(
       'runner.job-signature',
       'the job is not signed by the app that this runner was enrolled with',
       "Check which server responds at the app's URL.",
@@ -63,75 +63,75 @@ export async function verifyJobRequest(signed: SignedJob, appKey: string): Promi
  * @throws Problem that says why the job was rejected and where to allow it.
  */
 export async function acceptJob(
-  order: z.infer<typeof JobRequest>,
+  request: z.infer<typeof JobRequest>,
   fence: number,
-  with_: Acceptance,
+  context: Acceptance,
 ): Promise<AcceptedJob> {
-  const { identity, config, keys, archive } = with_
-  if (Date.parse(order.expiresAt) <= with_.now)
-    throw refused(
+  const { identity, config, keys, archive } = context
+  if (Date.parse(request.expiresAt) <= context.now)
+    throw rejected(
       'runner.job-expired',
-      `the job expired at ${order.expiresAt}`,
+      `the job expired at ${request.expiresAt}`,
       'Comment `/slipway apply` to queue it again.',
     )
-  const offer = identity.repositories.find((known) => known.repository === order.repository)
+  const offer = identity.repositories.find((known) => known.repository === request.repository)
   if (offer === undefined)
-    throw refused(
+    throw rejected(
       'runner.denied',
-      `this runner was not enrolled for repository ${order.repository}`,
+      `this runner was not enrolled for repository ${request.repository}`,
       'Enrol it with a token for that repository.',
     )
-  if (order.planner !== PLANNER)
-    throw refused(
+  if (request.planner !== PLANNER)
+    throw rejected(
       'runner.planner',
-      `the plan was made with planner version ${order.planner}, but this runner has version ${PLANNER}`,
-      order.planner > PLANNER ? 'Upgrade the runner.' : 'Upgrade the app.',
+      `the plan was made with planner version ${request.planner}, but this runner has version ${PLANNER}`,
+      request.planner > PLANNER ? 'Upgrade the runner.' : 'Upgrade the app.',
     )
 
-  const mirror = with_.mirror(order.repository)
+  const mirror = context.mirror(request.repository)
   const tip = await mirror.fetch()
-  if (!(await mirror.isAncestor(order.commit, tip)))
-    throw refused(
+  if (!(await mirror.isAncestor(request.commit, tip)))
+    throw rejected(
       'runner.not-merged',
-      `commit ${order.commit.slice(0, 12)} is not on ${offer.branch}`,
+      `commit ${request.commit.slice(0, 12)} is not on ${offer.branch}`,
       'Merge it first.',
     )
-  const newest = appliedCommit(keys, order.repository, order.cluster)
-  if (newest !== undefined && newest !== order.commit && !(await mirror.isAncestor(newest, order.commit)))
-    throw refused(
+  const newest = appliedCommit(keys, request.repository, request.cluster)
+  if (newest !== undefined && newest !== request.commit && !(await mirror.isAncestor(newest, request.commit)))
+    throw rejected(
       'runner.older-commit',
-      `commit ${order.commit.slice(0, 12)} is not a descendant of the last applied commit, ${newest.slice(0, 12)}`,
-      `If you mean to roll back, or the branch was rewritten, remove ${keys.path(appliedFile(order.repository, order.cluster))} on the runner.`,
+      `commit ${request.commit.slice(0, 12)} is not a descendant of the last applied commit, ${newest.slice(0, 12)}`,
+      `If you mean to roll back, or the branch was rewritten, remove ${keys.path(appliedFile(request.repository, request.cluster))} on the runner.`,
     )
 
-  const file = clusterFile(order.cluster)
-  const text = await mirror.readFile(order.commit, file)
+  const file = clusterFile(request.cluster)
+  const text = await mirror.readFile(request.commit, file)
   if (text === undefined)
-    throw refused(
+    throw rejected(
       'runner.no-spec',
-      `${file} is not in commit ${order.commit.slice(0, 12)}`,
+      `${file} is not in commit ${request.commit.slice(0, 12)}`,
       'Merge a commit that has it.',
     )
   // A job that was already started here may finish, as it would if the file changed during the run.
-  if (newest !== order.commit && (await mirror.readFile(tip, file)) !== text)
-    throw refused(
+  if (newest !== request.commit && (await mirror.readFile(tip, file)) !== text)
+    throw rejected(
       'runner.changed-since',
-      `${file} was changed on ${offer.branch} after commit ${order.commit.slice(0, 12)}`,
+      `${file} was changed on ${offer.branch} after commit ${request.commit.slice(0, 12)}`,
       'No action needed: the latest commit is planned automatically.',
     )
   const { spec: parsed, problems } = parseClusterSpec(text, file, { repository: repositoryOf(offer) })
   if (parsed === undefined || problems.length > 0)
-    throw refused(
+    throw rejected(
       'runner.spec',
       problems.map((problem) => `${problem.file}:${problem.line}: ${problem.what}`).join('; '),
       'Fix the spec in a new pull request.',
     )
   const facts =
-    order.factsHash === undefined
-      ? noFacts(order.cluster)
-      : archive.byHash(order.repository, order.cluster, order.factsHash)
+    request.factsHash === undefined
+      ? noFacts(request.cluster)
+      : archive.byHash(request.repository, request.cluster, request.factsHash)
   if (facts === undefined)
-    throw refused(
+    throw rejected(
       'runner.facts-unknown',
       'the plan was made with facts that this runner did not upload',
       'Comment `/slipway plan`, then `/slipway apply`.',
@@ -141,33 +141,35 @@ export async function acceptJob(
   const drawn = blueprint(spec)
   const planned = planCluster(spec, drawn, facts)
   if (planned.plan === undefined || planned.problems.length > 0)
-    throw refused(
+    throw rejected(
       'runner.plan',
       planned.problems.map((problem) => problem.what).join('; '),
       planned.problems[0]?.remedy ?? 'Fix the spec in a new pull request.',
     )
-  if (planned.plan.digest !== order.planDigest)
-    throw refused(
+  if (planned.plan.digest !== request.planDigest)
+    throw rejected(
       'runner.digest',
-      `the runner computed plan ${planned.plan.digest.slice(0, 12)} for commit ${order.commit.slice(0, 12)}, but the app requested ${order.planDigest.slice(0, 12)}`,
+      `the runner computed plan ${planned.plan.digest.slice(0, 12)} for commit ${request.commit.slice(0, 12)}, but the app requested ${request.planDigest.slice(0, 12)}`,
       'Check that the app and the runner are the same version, then comment `/slipway plan`.',
     )
   // Prefer the plan's violations, which are more specific.
-  const refusals = policyProblems(planned.plan, facts, offer.fullName, config)
+  const violations = policyProblems(planned.plan, facts, offer.fullName, config)
   const denied =
-    refusals.length > 0 ? refusals : [...siteProblems(spec, offer.fullName, config), ...backupProblems(spec, config)]
+    violations.length > 0
+      ? violations
+      : [...siteProblems(spec, offer.fullName, config), ...backupProblems(spec, config)]
   if (denied.length > 0)
     throw denied.length === 1
       ? denied[0]!
-      : refused('runner.denied', denied.map((problem) => problem.what).join('; '), denied[0]!.remedy ?? '')
-  return { order, fence, spec, blueprint: drawn, facts, plan: planned.plan }
+      : rejected('runner.denied', denied.map((problem) => problem.what).join('; '), denied[0]!.remedy ?? '')
+  return { request, fence, spec, blueprint: drawn, facts, plan: planned.plan }
 }
 
 /** Records a commit as applied, so that applying an older one needs manual action on the runner. */
 export function recordAppliedCommit(job: AcceptedJob, keys: Keystore): void {
-  keys.write(appliedFile(job.order.repository, job.order.cluster), `${job.order.commit}\n`)
+  keys.write(appliedFile(job.request.repository, job.request.cluster), `${job.request.commit}\n`)
 }
 
-function refused(code: string, what: string, remedy: string): Problem {
+function rejected(code: string, what: string, remedy: string): Problem {
   return new Problem({ code, what, remedy, retry: 'later' })
 }

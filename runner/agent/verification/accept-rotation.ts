@@ -11,13 +11,13 @@ import type { GitMirror } from '../git-mirror.ts'
 import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 
 /** Kinds of steps that do what a rotation does: who may do those may do it. */
-const SAME_AS = ['register-deploy-key', 'point-engine'] as const
+const EQUIVALENT_STEPS = ['register-deploy-key', 'point-engine'] as const
 
 /** Verifies a rotation's signature and returns its request. @throws Problem `runner.job-signature` */
 export async function verifyRotationRequest(signed: SignedRotation, appKey: string): Promise<RotationTaskRequest> {
   if (await verifySignature(appKey, rotationText(signed.fence, signed.order), signed.signature))
     return RotationTaskRequest.parse(JSON.parse(signed.order))
-  throw refused(
+  throw rejected(
     'runner.job-signature',
     'the rotation is not signed by the app that this runner was enrolled with',
     "Check which server responds at the app's URL.",
@@ -30,19 +30,19 @@ export async function verifyRotationRequest(signed: SignedRotation, appKey: stri
  * @throws Problem that says why the rotation was rejected and where to allow it.
  */
 export async function acceptRotation(
-  order: RotationTaskRequest,
+  request: RotationTaskRequest,
   { identity, config, keys, mirror: mirrorOf, now }: Omit<Acceptance, 'archive'>,
 ): Promise<ClusterSpec> {
-  const { repository, cluster } = order
-  if (Date.parse(order.expiresAt) <= now)
-    throw refused(
+  const { repository, cluster } = request
+  if (Date.parse(request.expiresAt) <= now)
+    throw rejected(
       'runner.job-expired',
-      `the rotation request expired at ${order.expiresAt}`,
+      `the rotation request expired at ${request.expiresAt}`,
       'The app will send it again.',
     )
   const offer = identity.repositories.find((known) => known.repository === repository)
   if (offer === undefined)
-    throw refused(
+    throw rejected(
       'runner.denied',
       `this runner was not enrolled for repository ${repository}`,
       'Enrol it with a token for that repository.',
@@ -52,24 +52,24 @@ export async function acceptRotation(
   const file = clusterFile(cluster)
   const text = commit === undefined ? undefined : await mirrorOf(repository).readFile(commit, file)
   if (text === undefined)
-    throw refused('rotation.never-applied', `this runner has never applied ${cluster}`, 'Apply the cluster first.')
+    throw rejected('rotation.never-applied', `this runner has never applied ${cluster}`, 'Apply the cluster first.')
   const { spec, problems } = parseClusterSpec(text, file, { repository: repositoryOf(offer) })
   if (spec === undefined || problems.length > 0)
-    throw refused(
+    throw rejected(
       'runner.spec',
       problems.map((problem) => `${problem.file}:${problem.line}: ${problem.what}`).join('; '),
       'Fix the spec in a new pull request.',
     )
   const [first] = siteProblems(spec, offer.fullName, config)
   if (first !== undefined) throw first
-  return order.act === 'mint' ? withKeyTypeOf(await tipSpec(mirrorOf(repository), offer, file), spec) : spec
+  return request.act === 'mint' ? withKeyTypeOf(await tipSpec(mirrorOf(repository), offer, file), spec) : spec
 }
 
 /** @throws Problem `runner.denied` where `runner.yaml` does not allow what a rotation does */
 export function assertStepsAllowed({ allow, file }: RunnerConfig): void {
-  const denied = SAME_AS.filter((kind) => allow.steps !== 'all' && !allow.steps.includes(kind))
+  const denied = EQUIVALENT_STEPS.filter((kind) => allow.steps !== 'all' && !allow.steps.includes(kind))
   if (denied.length > 0)
-    throw refused(
+    throw rejected(
       'runner.denied',
       `replacing a deploy key does what steps of kind ${denied.join(' and ')} do, and they are not in \`allow.steps\``,
       `Allow them in ${file}.`,
@@ -94,6 +94,6 @@ function withKeyTypeOf(tip: ClusterSpec | undefined, applied: ClusterSpec): Clus
   return { ...applied, gitops: { ...gitops, ...(keyType === undefined ? {} : { keyType }) } }
 }
 
-function refused(code: string, what: string, remedy: string): Problem {
+function rejected(code: string, what: string, remedy: string): Problem {
   return new Problem({ code, what, remedy, retry: 'later' })
 }

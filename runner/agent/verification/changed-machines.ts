@@ -2,10 +2,10 @@ import type { Plan } from '../../../src/core/model/plan.ts'
 import type { ProblemFields } from '../../../src/core/model/problem.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
 
-const SHOWN_NEXT = 'Comment `/slipway apply` to see the updated plan, which then waits for your approval.'
+const REVIEW_AGAIN = 'Comment `/slipway apply` to see the updated plan, which then waits for your approval.'
 
 /** The most remedies in one message. The rest appear once these are done. */
-const WAYS_ON = 3
+const MAX_REMEDIES = 3
 
 /**
  * Reports why a reviewed plan must not run on the machines in their current state: it would be more disruptive than
@@ -23,11 +23,11 @@ export function changedMachines(
       ? fresh.problems.map(({ what }) => what)
       : [...(second === undefined ? [] : [second]), ...addedRisk(reviewed, fresh.plan)]
   if (risks.length === 0) return undefined
-  const ways = fresh.plan === undefined ? [...new Set(fresh.problems.flatMap(({ remedy }) => remedy ?? []))] : []
+  const remedies = fresh.plan === undefined ? [...new Set(fresh.problems.flatMap(({ remedy }) => remedy ?? []))] : []
   return {
     code: 'runner.impact-rose',
     what: `the machines have changed since this was planned: ${risks.join('; ')}`,
-    remedy: ways.length === 0 ? SHOWN_NEXT : ways.slice(0, WAYS_ON).join(' '),
+    remedy: remedies.length === 0 ? REVIEW_AGAIN : remedies.slice(0, MAX_REMEDIES).join(' '),
     retry: 'later',
   }
 }

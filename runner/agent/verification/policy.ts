@@ -20,14 +20,14 @@ export function policyProblems(
   repository: string | undefined,
   config: RunnerConfig,
 ): readonly Problem[] {
-  const refusals = [...clusterRefusals(plan.cluster, repository, config)]
+  const violations = [...clusterViolations(plan.cluster, repository, config)]
   const { allow } = config
   for (const planned of plan.steps)
-    refusals.push(...stepRefusals(planned, facts, config).map((why) => `${planned.id}: ${why}`))
+    violations.push(...stepViolations(planned, facts, config).map((why) => `${planned.id}: ${why}`))
   const destroyed = plan.steps.filter(({ step }) => DESTROYS.includes(step.kind)).length
   if (destroyed > allow.destroys)
-    refusals.push(`it destroys ${destroyed} machines, \`allow.destroys\` is ${allow.destroys}`)
-  return refusals.map((why) => denied(`this runner's policy denies the plan: ${why}`, config))
+    violations.push(`it destroys ${destroyed} machines, \`allow.destroys\` is ${allow.destroys}`)
+  return violations.map((why) => denied(`this runner's policy denies the plan: ${why}`, config))
 }
 
 /**
@@ -42,18 +42,18 @@ export function siteProblems(
   const hosts = machines
     .filter(({ address }) => !allowedHost(address, config.allow.hosts))
     .map((machine) => `${machine.name}: ${machine.address} is not in \`allow.hosts\``)
-  return [...clusterRefusals(name, repository, config), ...hosts].map((why) =>
+  return [...clusterViolations(name, repository, config), ...hosts].map((why) =>
     denied(`this runner's policy denies access to ${name}: ${why}`, config),
   )
 }
 
-function clusterRefusals(cluster: string, repository: string | undefined, config: RunnerConfig): readonly string[] {
-  const refusals: string[] = []
+function clusterViolations(cluster: string, repository: string | undefined, config: RunnerConfig): readonly string[] {
+  const violations: string[] = []
   if (repository !== undefined && !config.repositories.includes(repository))
-    refusals.push(`repository "${repository}" is not in \`repositories\``)
+    violations.push(`repository "${repository}" is not in \`repositories\``)
   if (!config.clusters.includes('*') && !config.clusters.includes(cluster))
-    refusals.push(`cluster "${cluster}" is not in \`clusters\``)
-  return refusals
+    violations.push(`cluster "${cluster}" is not in \`clusters\``)
+  return violations
 }
 
 function denied(what: string, { file }: RunnerConfig): Problem {
@@ -66,27 +66,28 @@ function denied(what: string, { file }: RunnerConfig): Problem {
   })
 }
 
-function stepRefusals(
+function stepViolations(
   { step, impact }: PlannedStep,
   facts: Facts,
   { allow, connections }: RunnerConfig,
 ): readonly string[] {
-  const refusals: string[] = []
+  const violations: string[] = []
   if (allow.steps !== 'all' && !allow.steps.includes(step.kind))
-    refusals.push(`steps of kind ${step.kind} are not in \`allow.steps\``)
+    violations.push(`steps of kind ${step.kind} are not in \`allow.steps\``)
   if (IMPACTS.indexOf(impact) > IMPACTS.indexOf(allow.impact) && !DESTROYS.includes(step.kind))
-    refusals.push(`its impact is ${impact}, \`allow.impact\` is ${allow.impact}`)
+    violations.push(`its impact is ${impact}, \`allow.impact\` is ${allow.impact}`)
   if ('connection' in step) {
     const kind = providers.find(({ actions }) => step.kind in actions)?.name ?? 'tailnet'
     const known = Object.hasOwn(connections, step.connection) ? connections[step.connection] : undefined
-    if (known?.kind !== kind) refusals.push(`there is no connection "${step.connection}" of kind ${kind}`)
+    if (known?.kind !== kind) violations.push(`there is no connection "${step.connection}" of kind ${kind}`)
   }
-  for (const provider of providers) refusals.push(...provider.allowListViolations(step, facts, allow))
+  for (const provider of providers) violations.push(...provider.allowListViolations(step, facts, allow))
   if (step.kind === 'create-vm' && !allowedHost(step.address.split('/')[0] ?? '', allow.hosts))
-    refusals.push(`${step.address} is not in \`allow.hosts\``)
+    violations.push(`${step.address} is not in \`allow.hosts\``)
   const address = addressOf(step)
-  if (address !== undefined && !allowedHost(address, allow.hosts)) refusals.push(`${address} is not in \`allow.hosts\``)
-  return [...new Set(refusals)]
+  if (address !== undefined && !allowedHost(address, allow.hosts))
+    violations.push(`${address} is not in \`allow.hosts\``)
+  return [...new Set(violations)]
 }
 
 function addressOf(step: Step): string | undefined {

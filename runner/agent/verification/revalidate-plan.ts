@@ -18,19 +18,19 @@ import { stillNeeded } from './still-needed.ts'
  */
 export function revalidatePlan(
   { plan, spec, blueprint, facts }: Pick<AcceptedJob, 'plan' | 'spec' | 'blueprint' | 'facts'>,
-  seen: Facts,
+  observed: Facts,
   config: RunnerConfig,
 ): { readonly plan: Plan; readonly notes: readonly string[] } | { readonly refusal: Problem } {
-  if (resolveVersions(spec, seen) !== spec) return { refusal: versionsChanged(spec.name) }
-  const fresh = planCluster(spec, blueprint, seen)
-  const second = fresh.plan === undefined ? undefined : secondCluster(plan, fresh.plan, seen)
+  if (resolveVersions(spec, observed) !== spec) return { refusal: versionsChanged(spec.name) }
+  const fresh = planCluster(spec, blueprint, observed)
+  const second = fresh.plan === undefined ? undefined : secondCluster(plan, fresh.plan, observed)
   const moved = changedMachines(plan, fresh, second)
-  const answersAgain = facts.apiSilent === true && seen.kubernetes !== undefined
-  if (answersAgain && (moved !== undefined || asksForMore(plan, fresh.plan)))
-    return { refusal: plannedSilent(spec.name) }
+  const reachableAgain = facts.apiSilent === true && observed.kubernetes !== undefined
+  if (reachableAgain && (moved !== undefined || hasNewSteps(plan, fresh.plan)))
+    return { refusal: plannedWhileUnreachable(spec.name) }
   if (moved !== undefined) return { refusal: new Problem(moved) }
   if (fresh.plan === undefined) return { plan, notes: [] }
-  const [denied] = policyProblems(fresh.plan, seen, undefined, config)
+  const [denied] = policyProblems(fresh.plan, observed, undefined, config)
   if (denied !== undefined) return { refusal: denied }
   return { plan: stillNeeded(plan, fresh.plan), notes: fresh.plan.notes ?? [] }
 }
@@ -38,12 +38,12 @@ export function revalidatePlan(
 /**
  * While the API was unreachable, the plan omitted nodes of unknown version, or prepared hosts only if not yet joined.
  */
-function asksForMore(planned: Plan, now: Plan | undefined): boolean {
+function hasNewSteps(planned: Plan, now: Plan | undefined): boolean {
   const known = new Set(planned.steps.map(({ step }) => canonical(step)))
   return now?.steps.some(({ step }) => !known.has(canonical(step))) === true
 }
 
-function plannedSilent(cluster: string): Problem {
+function plannedWhileUnreachable(cluster: string): Problem {
   return new Problem({
     code: PLANNED_WHILE_UNREACHABLE,
     what: `the API of ${cluster} was unreachable when this was planned; it is back, and more steps are needed`,

@@ -12,12 +12,12 @@ const JOINS: ReadonlySet<StepKind> = new Set(['join-node', 'join-k3s'])
  * @param now - The plan from `seen`.
  * @returns a one-line explanation, or `undefined` if the plan is safe.
  */
-export function secondCluster(reviewed: Plan, now: Plan, seen: Facts): string | undefined {
+export function secondCluster(reviewed: Plan, now: Plan, observed: Facts): string | undefined {
   const init = reviewed.steps.find(({ step }) => INITS.has(step.kind))
-  if (init?.machine === undefined || seen.kubernetes === undefined) return undefined
+  if (init?.machine === undefined || observed.kubernetes === undefined) return undefined
   const { machine } = init
-  const nodes = Object.keys(seen.kubernetes.nodes)
+  const nodes = Object.keys(observed.kubernetes.nodes)
   const joins = now.steps.some((planned) => JOINS.has(planned.step.kind) && planned.machine === machine)
   if (nodes.length === 0 || (nodes.includes(machine) && !joins)) return undefined
-  return `the plan would initialise a new cluster on ${machine}, but ${seen.cluster} is already running with ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}`
+  return `the plan would initialise a new cluster on ${machine}, but ${observed.cluster} is already running with ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}`
 }

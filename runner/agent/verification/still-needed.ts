@@ -9,10 +9,10 @@ const REMOVALS: ReadonlySet<StepKind> = new Set(['drain-node', 'remove-node', 'd
  * back. All other steps detect by themselves that they are done.
  */
 export function stillNeeded(reviewed: Plan, now: Plan): Plan {
-  const wanted = new Set(now.steps.map(({ id }) => id))
+  const needed = new Set(now.steps.map(({ id }) => id))
   const gone = new Map(
     reviewed.steps
-      .filter(({ id, step }) => REMOVALS.has(step.kind) && !wanted.has(id))
+      .filter(({ id, step }) => REMOVALS.has(step.kind) && !needed.has(id))
       .map(({ id, after }) => [id, after]),
   )
   if (gone.size === 0) return reviewed

@@ -16,13 +16,13 @@ export function limitedPlan(plan: Plan, machines: readonly string[]): Plan {
       remedy: `Its machines are ${plan.machines.map(({ machine }) => machine).join(', ')}.`,
       retry: 'never',
     })
-  const wanted = new Set<StepId>()
+  const included = new Set<StepId>()
   // A step's dependencies always precede it, so one backward pass finds them all.
   for (const { id, machine, after } of plan.steps.toReversed()) {
-    if (!wanted.has(id) && (machine === undefined || !machines.includes(machine))) continue
-    for (const needed of [id, ...after]) wanted.add(needed)
+    if (!included.has(id) && (machine === undefined || !machines.includes(machine))) continue
+    for (const needed of [id, ...after]) included.add(needed)
   }
-  const steps = plan.steps.filter(({ id }) => wanted.has(id))
+  const steps = plan.steps.filter(({ id }) => included.has(id))
   const touched = new Set(steps.map(({ machine }) => machine))
   const left = new Set(plan.machines.map(({ machine }) => machine).filter((name) => !touched.has(name)))
   return finalizePlan({

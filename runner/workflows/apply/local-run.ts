@@ -8,7 +8,7 @@ import { actions } from '../../executor/actions.ts'
 import { watchEmergencyStop } from '../../state/emergency-stop.ts'
 import { factsArchive } from '../../state/facts-archive.ts'
 import type { Keystore } from '../../state/keystore.ts'
-import { keepRun } from '../../state/run-log.ts'
+import { startRunLog } from '../../state/run-log.ts'
 import { journalOf } from '../lan-access.ts'
 import { executePlan, type ExecutionResult } from './execute-plan.ts'
 
@@ -42,7 +42,7 @@ export async function runLocally(input: {
   using stop = watchEmergencyStop(keys)
   stop.signal.throwIfAborted()
   const now = (): string => new Date(systemClock.now()).toISOString()
-  const append = keepRun(keys, {
+  const append = startRunLog(keys, {
     job,
     cluster: plan.cluster,
     plan: plan.digest,
@@ -68,7 +68,7 @@ export async function runLocally(input: {
     optional: new Set(lan.spec.machines.filter((machine) => machine.optional).map(({ name }) => name)),
     async refreshFacts() {
       const facts = await input.gather()
-      factsArchive(keys).keep(lan.repository, facts)
+      factsArchive(keys).save(lan.repository, facts)
       return facts
     },
     notes: input.notes,

@@ -24,10 +24,10 @@ export function restorePlan(plan: Plan): RestorePlan {
       what: `the plan for ${plan.cluster} creates no control plane to restore the backup on`,
       retry: 'never',
     })
-  const wanted = new Set<StepId>()
+  const included = new Set<StepId>()
   for (const { id, after } of plan.steps.toReversed())
-    if (wanted.has(id) || id === planned.id) for (const needed of [id, ...after]) wanted.add(needed)
-  const steps = plan.steps.filter(({ id }) => wanted.has(id))
+    if (included.has(id) || id === planned.id) for (const needed of [id, ...after]) included.add(needed)
+  const steps = plan.steps.filter(({ id }) => included.has(id))
   return {
     preparation: partOf(
       plan,

@@ -15,14 +15,14 @@ import {
   type RotationEvent,
 } from '../../../src/core/rotation/deploy-key.ts'
 import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
-import { type AtForge, awaitDeployKey, awaitRemoval } from '../manual-deploy-key.ts'
+import { type ManualKeyContext, awaitDeployKey, awaitRemoval } from '../manual-deploy-key.ts'
 import { deployKeyEvent, VERIFY_WITHIN_MS } from '../../../src/core/rotation/deploy-key-event.ts'
 
-export interface LocalRotation extends AtForge {
+export interface LocalRotation extends ManualKeyContext {
   readonly lan: Lan
   readonly keys: Keystore
   /** Called on every state change. */
-  readonly reached: (rotation: Rotation) => void
+  readonly onStateChange: (rotation: Rotation) => void
 }
 
 /**
@@ -31,17 +31,17 @@ export interface LocalRotation extends AtForge {
  * @returns The finished rotation.
  * @throws Problem if the rotation cannot continue. The cluster still has a working key.
  */
-export async function rotateFromHere(hands: LocalRotation): Promise<Rotation> {
-  const { keys, lan, signal } = hands
+export async function rotateDeployKeyLocally(context: LocalRotation): Promise<Rotation> {
+  const { keys, lan, signal } = context
   const file = `${clusterDirectory(lan.repository, lan.spec.name)}/rotation.json`
   let rotation: Rotation = readStateDocument(keys, file, Rotation) ?? (await begin(lan))
-  let told: Rotation['state'] | undefined
+  let reported: Rotation['state'] | undefined
   while (!isFinished(rotation)) {
     signal.throwIfAborted()
     keys.write(file, `${JSON.stringify(rotation)}\n`)
-    if (rotation.state !== told) hands.reached(rotation)
-    told = rotation.state
-    const event = await nextEvent(rotation, hands)
+    if (rotation.state !== reported) context.onStateChange(rotation)
+    reported = rotation.state
+    const event = await nextEvent(rotation, context)
     if (event !== undefined) rotation = advanceRotation(rotation, event)
   }
   keys.remove(file)
@@ -58,17 +58,17 @@ async function begin(lan: Lan): Promise<Rotation> {
 }
 
 /** Performs the next action. Returns `undefined` if the cluster has not fetched with the new key yet. */
-async function nextEvent(rotation: Rotation, hands: LocalRotation): Promise<RotationEvent | undefined> {
-  const { lan, signal } = hands
+async function nextEvent(rotation: Rotation, context: LocalRotation): Promise<RotationEvent | undefined> {
+  const { lan, signal } = context
   const { id, cluster, old } = rotation
   if (rotation.state === 'minted') {
     const key = await recorded(cluster, rotation.publicKey, now(lan))
-    await awaitDeployKey(hands, key, 'next')
+    await awaitDeployKey(context, key, 'next')
     return { kind: 'registered', key }
   }
   const move = nextAction(rotation)
   if (move.by !== 'runner') {
-    for (const { fingerprint } of old) await awaitRemoval(hands, fingerprint)
+    for (const { fingerprint } of old) await awaitRemoval(context, fingerprint)
     return { kind: 'old-removed', at: now(lan) }
   }
   const result = await rotateDeployKey(

@@ -34,39 +34,39 @@ export type IdentityRotated = {
  * checkout. A call after the merge waits for the engine to apply them, then drops the old identity.
  * @throws Problem if the rotation cannot continue. The cluster can still decrypt every file.
  */
-export async function rotateIdentityFromHere(hands: LocalIdentityRotation): Promise<IdentityRotated> {
-  const { lan, mirror, signal } = hands
+export async function rotateIdentityLocally(context: LocalIdentityRotation): Promise<IdentityRotated> {
+  const { lan, mirror, signal } = context
   const added = await rotateIdentity({ act: 'add-identity', mirror, signal }, lan)
   if (added.kind !== 'identity-added') throw new TypeError(`expected identity-added, got ${added.kind}`)
   const { old, fresh } = added
   const task = { old, fresh, mirror, signal }
-  const sealed = await rotateIdentity({ act: 'seal-anew', ...task }, lan)
-  if (sealed.kind === 'sealed') {
-    for (const [path, text] of Object.entries(sealed.files)) {
-      const before = (await mirror.readFile(sealed.commit, path)) ?? ''
-      takeIn(join(hands.root, path), { path, before, text, old, fresh }, hands.writeFile)
+  const encrypted = await rotateIdentity({ act: 'seal-anew', ...task }, lan)
+  if (encrypted.kind === 'sealed') {
+    for (const [path, text] of Object.entries(encrypted.files)) {
+      const before = (await mirror.readFile(encrypted.commit, path)) ?? ''
+      replaceInCheckout(join(context.root, path), { path, before, text, old, fresh }, context.writeFile)
     }
-    return { state: 'sealed', fresh, files: Object.keys(sealed.files) }
+    return { state: 'sealed', fresh, files: Object.keys(encrypted.files) }
   }
   const commit = await mirror.fetch()
   const until = lan.clock.now() + VERIFY_WITHIN_MS
   for (;;) {
     signal.throwIfAborted()
-    const look = await rotateIdentity({ act: 'await-applied', commit, ...task }, lan)
-    if (look.kind === 'applied') break
+    const check = await rotateIdentity({ act: 'await-applied', commit, ...task }, lan)
+    if (check.kind === 'applied') break
     // A file has been encrypted to the old identity in the meantime.
-    if (look.kind === 'stale') return rotateIdentityFromHere(hands)
+    if (check.kind === 'stale') return rotateIdentityLocally(context)
     if (lan.clock.now() > until)
       throw new Problem({
         code: 'rotation.not-applied',
-        what: `the engine of ${lan.spec.name} has not applied and decrypted the re-encrypted files${look.kind === 'waiting' && look.message !== undefined ? `: ${look.message}` : ''}`,
+        what: `the engine of ${lan.spec.name} has not applied and decrypted the re-encrypted files${check.kind === 'waiting' && check.message !== undefined ? `: ${check.message}` : ''}`,
         remedy:
           'The cluster has both identities. Check that its GitOps engine is running, then run the same command again.',
         retry: 'later',
       })
   }
   const dropped = await rotateIdentity({ act: 'drop-identity', ...task }, lan)
-  return dropped.kind === 'stale' ? rotateIdentityFromHere(hands) : { state: 'done', fresh }
+  return dropped.kind === 'stale' ? rotateIdentityLocally(context) : { state: 'done', fresh }
 }
 
 /** A mirror of the cluster's repository that fetches with the cluster's own deploy key. */
@@ -80,7 +80,7 @@ export function clusterMirror({ repository, spec }: Lan, keys: Keystore): GitMir
 }
 
 /** Replaces a file in the checkout, unless an earlier call already did. @throws Problem `rotation.changed-here` */
-function takeIn(
+function replaceInCheckout(
   file: string,
   change: {
     readonly path: string

@@ -29,8 +29,8 @@ const GENERATED_BYTES = 32
 /** A pod annotation that triggers exactly one restart per rotation. */
 const RESTARTED_FOR = 'slipway.dev/credential-rotation'
 /** How long one action polls. The app then requests it again, and can run jobs in between. */
-const LOOK_FOR_MS = 20_000
-const LOOK_AGAIN_MS = 1_000
+const POLL_TIMEOUT_MS = 20_000
+const POLL_INTERVAL_MS = 1_000
 
 /** One action of a credential rotation. */
 export interface CredentialTask {
@@ -51,44 +51,46 @@ export interface CredentialTask {
 export async function rotateCredential(task: CredentialTask, lan: Lan): Promise<RotationResult> {
   const declared = credentialsOf(lan.spec, task.component)
   if (declared.length === 0)
-    throw refused(`${task.component} declares no credential in ${lan.spec.name}`, 'Name a component that does.')
-  const asked = declared.flatMap(({ keys }) => keys.filter(({ from }) => from === 'asked').map(({ name }) => name))
-  if (asked.length > 0)
-    throw refused(
-      `${asked.join(', ')} of ${task.component} is supplied by the user and cannot be generated`,
+    throw cannotRotate(`${task.component} declares no credential in ${lan.spec.name}`, 'Name a component that does.')
+  const userSupplied = declared.flatMap(({ keys }) =>
+    keys.filter(({ from }) => from === 'asked').map(({ name }) => name),
+  )
+  if (userSupplied.length > 0)
+    throw cannotRotate(
+      `${userSupplied.join(', ')} of ${task.component} is supplied by the user and cannot be generated`,
       `Change it in ${declared[0]?.file ?? ''} with slipway secrets set.`,
     )
   if (declared.some(needsManualRotation))
-    throw refused(
+    throw cannotRotate(
       `Slipway does not know which workloads use the credential of ${task.component}`,
       `Change it in ${declared[0]?.file ?? ''} with slipway secrets set, then restart the workloads that use it.`,
     )
-  return task.act === 'seal-credential' ? sealNew(task, declared, lan) : restartReaders(task, declared, lan)
+  return task.act === 'seal-credential' ? encryptNewValues(task, declared, lan) : restartReaders(task, declared, lan)
 }
 
 type Declared = ReturnType<typeof credentialsOf>
 
-async function sealNew({ mirror }: CredentialTask, declared: Declared, lan: Lan): Promise<RotationResult> {
+async function encryptNewValues({ mirror }: CredentialTask, declared: Declared, lan: Lan): Promise<RotationResult> {
   const commit = await mirror.fetch()
   const config = await mirror.readFile(commit, CONFIG)
   if (config === undefined)
-    throw refused(`there is no ${CONFIG} on the default branch`, 'Start with slipway secrets init.')
+    throw cannotRotate(`there is no ${CONFIG} on the default branch`, 'Start with slipway secrets init.')
   const rules = parseCreationRules(config, CONFIG)
   const files: Record<string, string> = {}
   for (const credential of declared) {
     const { file, keys } = credential
     const present = await mirror.readFile(commit, file)
     if (present === undefined)
-      throw refused(`${file} is not in the repository`, `Create it first: slipway secrets new ${lan.spec.name}`)
+      throw cannotRotate(`${file} is not in the repository`, `Create it first: slipway secrets new ${lan.spec.name}`)
     const rule = ruleFor(rules, CONFIG, file)
-    if (rule === undefined) throw refused(`no rule in ${CONFIG} matches ${file}`, 'Add a creation rule for it.')
+    if (rule === undefined) throw cannotRotate(`no rule in ${CONFIG} matches ${file}`, 'Add a creation rule for it.')
     const values = Object.fromEntries(
       keys.map((key) => [
         key.name,
         key.from === 'fixed' ? key.value : randomBytes(GENERATED_BYTES).toString('base64url'),
       ]),
     )
-    const sealed = await encryptFile(await withValues(present, credential, values, lan), {
+    const encrypted = await encryptFile(await withValues(present, credential, values, lan), {
       file,
       format: 'yaml',
       now: new Date(lan.clock.now()),
@@ -99,27 +101,27 @@ async function sealNew({ mirror }: CredentialTask, declared: Declared, lan: Lan)
       macOnlyEncrypted: rule.macOnlyEncrypted,
       selection: rule.selection ?? secretSelection(lan.spec),
     })
-    files[file] = new TextDecoder().decode(sealed)
+    files[file] = new TextDecoder().decode(encrypted)
   }
   return { kind: 'sealed', commit, files }
 }
 
 /** The plaintext of an encrypted file with some values replaced. All other content is preserved. */
 async function withValues(
-  sealed: string,
+  encrypted: string,
   { file, secret }: Declared[number],
   values: Readonly<Record<string, string>>,
   lan: Lan,
 ): Promise<Uint8Array> {
   const options = { file, format: 'yaml', identities: await identitiesOf(lan) } as const
-  const found = secretIn(await decryptFile(sealed, options), secret)
+  const found = secretIn(await decryptFile(encrypted, options), secret)
   if (found === undefined)
-    throw refused(
+    throw cannotRotate(
       `${file} does not contain Secret ${secret}`,
       `Move the file aside and create it again: slipway secrets new ${lan.spec.name}`,
     )
   const { content } = await changeTree(
-    sealed,
+    encrypted,
     (documents) =>
       documents.map((document, at) => {
         if (at !== found.document) return document
@@ -142,30 +144,36 @@ async function identitiesOf(lan: Lan): Promise<readonly Identity[]> {
 
 async function restartReaders(task: CredentialTask, declared: Declared, lan: Lan): Promise<RotationResult> {
   const { mirror, commit = '', signal } = task
-  const until = lan.clock.now() + LOOK_FOR_MS
+  const until = lan.clock.now() + POLL_TIMEOUT_MS
   for (;;) {
-    const look = await checkApplied(commit, mirror, lan)
+    const check = await checkApplied(commit, mirror, lan)
     // The file may have changed since the merge, so compare with the commit that the engine has applied.
-    const missing = look.applied === undefined ? look.missing : await notThere(look.applied, declared, mirror, lan)
+    const missing =
+      check.applied === undefined ? check.missing : await secretMismatch(check.applied, declared, mirror, lan)
     const waiting = missing ?? (await restart(task, declared, lan))
     if (waiting === undefined) return { kind: 'restarted' }
     if (lan.clock.now() > until) return { kind: 'waiting', ...(waiting === '' ? {} : { message: waiting }) }
-    await lan.clock.sleep(LOOK_AGAIN_MS, signal)
+    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
   }
 }
 
 /** Compares the cluster's Secrets with the files of a commit, in memory. Returns `undefined` if they match. */
-async function notThere(commit: string, declared: Declared, mirror: GitMirror, lan: Lan): Promise<string | undefined> {
+async function secretMismatch(
+  commit: string,
+  declared: Declared,
+  mirror: GitMirror,
+  lan: Lan,
+): Promise<string | undefined> {
   const identities = await identitiesOf(lan)
   const kube = await lan.kube()
   for (const { file, namespace, secret } of declared) {
-    const sealed = await mirror.readFile(commit, file)
-    if (sealed === undefined) return `${file} is not in the applied commit`
-    const wanted = secretIn(await decryptFile(sealed, { file, format: 'yaml', identities }), secret)
-    if (wanted === undefined) return `${file} does not contain Secret ${secret} in the applied commit`
+    const encrypted = await mirror.readFile(commit, file)
+    if (encrypted === undefined) return `${file} is not in the applied commit`
+    const desired = secretIn(await decryptFile(encrypted, { file, format: 'yaml', identities }), secret)
+    if (desired === undefined) return `${file} does not contain Secret ${secret} in the applied commit`
     const live = await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name: secret })
     const data = isRecord(live?.['data']) ? live['data'] : {}
-    const same = Object.entries(wanted.stringData).every(
+    const same = Object.entries(desired.stringData).every(
       ([name, value]) => data[name] === Buffer.from(String(value)).toString('base64'),
     )
     if (!same) return ''
@@ -182,9 +190,9 @@ interface FoundSecret {
 }
 
 /** Finds a Secret in a decrypted file: a manifest, or a template from which an operator creates it. */
-function secretIn(clear: Uint8Array, secret: string): FoundSecret | undefined {
+function secretIn(plaintext: Uint8Array, secret: string): FoundSecret | undefined {
   const record = (value: unknown): Readonly<Record<string, unknown>> => (isRecord(value) ? value : {})
-  for (const [document, parsed] of yamlDocuments(new TextDecoder().decode(clear)).entries()) {
+  for (const [document, parsed] of yamlDocuments(new TextDecoder().decode(plaintext)).entries()) {
     const manifest = record(parsed.toJS())
     const templates = record(manifest['spec'])['secretTemplates']
     const at = Array.isArray(templates) ? templates.findIndex((each) => record(each)['name'] === secret) : undefined
@@ -214,7 +222,7 @@ async function restart({ id }: CredentialTask, declared: Declared, lan: Lan): Pr
       const now = present
         ? live
         : await kube.patch(ref, { spec: { template: { metadata: { annotations: { [RESTARTED_FOR]: id } } } } })
-      if (!isBack(now)) return ''
+      if (!isRolledOut(now)) return ''
     }
   }
   return undefined
@@ -235,19 +243,19 @@ function annotationsOf(workload: KubeObject): Readonly<Record<string, unknown>> 
 }
 
 /** True if every replica is updated and available. */
-function isBack(workload: KubeObject): boolean {
+function isRolledOut(workload: KubeObject): boolean {
   const { generation } = workload.metadata as { readonly generation?: number }
   const spec = isRecord(workload['spec']) ? workload['spec'] : {}
-  const wanted = typeof spec['replicas'] === 'number' ? spec['replicas'] : 1
+  const desired = typeof spec['replicas'] === 'number' ? spec['replicas'] : 1
   const status = statusOf(workload)
   return (
     Number(status['observedGeneration'] ?? 0) >= (generation ?? 1) &&
-    Number(status['updatedReplicas'] ?? 0) >= wanted &&
-    Number(status['availableReplicas'] ?? 0) >= wanted &&
-    Number(status['replicas'] ?? 0) === wanted
+    Number(status['updatedReplicas'] ?? 0) >= desired &&
+    Number(status['availableReplicas'] ?? 0) >= desired &&
+    Number(status['replicas'] ?? 0) === desired
   )
 }
 
-function refused(what: string, remedy: string): Problem {
+function cannotRotate(what: string, remedy: string): Problem {
   return new Problem({ code: 'rotation.credential', what, remedy, retry: 'later' })
 }

@@ -9,10 +9,10 @@ import { writeRecord } from '../../cluster/gitops/record.ts'
 import type { Lan } from '../../clients/lan.ts'
 
 /** How long one action polls for a fetch. The app then requests it again, and can run jobs in between. */
-const LOOK_FOR_MS = 20_000
-const LOOK_AGAIN_MS = 1_000
+const POLL_TIMEOUT_MS = 20_000
+const POLL_INTERVAL_MS = 1_000
 /** An engine picks up a fetch request within seconds. After this long, the request was lost and is repeated. */
-const ASK_AGAIN_MS = 300_000
+const REPEAT_REQUEST_MS = 300_000
 
 /** The result of a successful action. */
 export type DeployKeyResult = Extract<
@@ -48,7 +48,7 @@ export async function rotateDeployKey(task: RotationTask, lan: Lan): Promise<Dep
     case 'verify':
       return verify(await expected(task), task.stamp ?? '', task.signal, lan)
     case 'forget':
-      await mustBeInUse(await expected(task), lan)
+      await assertKeyInUse(await expected(task), lan)
       lan.keys.forgetOldDeployKey()
       return { kind: 'forgotten' }
     default:
@@ -64,11 +64,11 @@ async function expected({ act, fingerprint }: RotationTask): Promise<string> {
 /** Delivers the new key in a single update of the cluster's Secret, then tells the engine to fetch. */
 async function deliver(fingerprint: string, signal: AbortSignal, lan: Lan): Promise<DeployKeyResult> {
   const pending = await lan.keys.pendingDeployKey()
-  const letIn = pending !== undefined && (await sshFingerprint(pending.publicKey)) === fingerprint
-  if (letIn) await awaitAccess(lan, 'next', { progress: () => undefined, signal })
+  const accepted = pending !== undefined && (await sshFingerprint(pending.publicKey)) === fingerprint
+  if (accepted) await awaitAccess(lan, 'next', { progress: () => undefined, signal })
   // Also completes a switch that was interrupted at its last step.
-  if (letIn || pending === undefined) await lan.keys.switchDeployKey()
-  await mustBeInUse(fingerprint, lan)
+  if (accepted || pending === undefined) await lan.keys.switchDeployKey()
+  await assertKeyInUse(fingerprint, lan)
   lan.keys.recordRegisteredKey(fingerprint)
   const kube = await lan.kube()
   await applyEngineCredentials(lan, kube, { sops: lan.spec.gitops.secrets.sops, signal })
@@ -79,10 +79,10 @@ async function deliver(fingerprint: string, signal: AbortSignal, lan: Lan): Prom
 }
 
 async function verify(fingerprint: string, stamp: string, signal: AbortSignal, lan: Lan): Promise<DeployKeyResult> {
-  await mustBeInUse(fingerprint, lan)
+  await assertKeyInUse(fingerprint, lan)
   const kube = await lan.kube()
-  const until = lan.clock.now() + LOOK_FOR_MS
-  if (lan.clock.now() > Date.parse(stamp) + ASK_AGAIN_MS)
+  const until = lan.clock.now() + POLL_TIMEOUT_MS
+  if (lan.clock.now() > Date.parse(stamp) + REPEAT_REQUEST_MS)
     await sendFetchRequests(lan.engine.requestFetch(lan.spec, stamp), lan, kube, signal)
   for (;;) {
     const objects = await Promise.all(lan.engine.watched(lan.spec).map((ref) => kube.get(ref)))
@@ -93,11 +93,11 @@ async function verify(fingerprint: string, stamp: string, signal: AbortSignal, l
     if (fetch.state === 'fetched') return { kind: 'fetched' }
     if (lan.clock.now() > until)
       return { kind: 'waiting', ...(fetch.state === 'failed' ? { message: fetch.message } : {}) }
-    await lan.clock.sleep(LOOK_AGAIN_MS, signal)
+    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
   }
 }
 
-async function mustBeInUse(fingerprint: string, lan: Lan): Promise<void> {
+async function assertKeyInUse(fingerprint: string, lan: Lan): Promise<void> {
   const present = await sshFingerprint((await lan.keys.deployKey()).publicKey)
   if (present === fingerprint) return
   throw new Problem({

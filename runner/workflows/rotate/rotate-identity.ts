@@ -8,8 +8,8 @@ import { type GitMirror, MAX_FILE_BYTES } from '../../agent/git-mirror.ts'
 import type { Lan } from '../../clients/lan.ts'
 
 /** How long one action polls for an applied commit. The app then requests it again, and can run jobs in between. */
-const LOOK_FOR_MS = 20_000
-const LOOK_AGAIN_MS = 1_000
+const POLL_TIMEOUT_MS = 20_000
+const POLL_INTERVAL_MS = 1_000
 
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
 
@@ -44,13 +44,13 @@ export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<Rota
   switch (task.act) {
     case 'add-identity': {
       const { id: rotation, mirror } = task
-      const isSealed = (recipient: string): Promise<boolean> => isSealedAtTip(mirror, recipient)
-      const fresh = await lan.keys.nextAgeKey(rotation === undefined ? undefined : { rotation, isSealed })
+      const isInUse = (recipient: string): Promise<boolean> => isUsedAtTip(mirror, recipient)
+      const fresh = await lan.keys.nextAgeKey(rotation === undefined ? undefined : { rotation, isInUse })
       await applyEngineCredentials(lan, await lan.kube(), { sops: true, signal: task.signal })
       return { kind: 'identity-added', old: (await lan.keys.ageKey()).recipient, fresh: fresh.recipient }
     }
     case 'seal-anew':
-      return sealAnew(task, lan)
+      return reencryptRepository(task, lan)
     case 'await-applied':
       return awaitApplied(task, lan)
     case 'drop-identity': {
@@ -59,12 +59,12 @@ export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<Rota
       // After an interrupted switch or a lost report, the new identity is the only one left.
       if (own.at(-1) !== fresh) throw otherIdentity(lan, fresh)
       // Check again: the last check may be days old if the app, the forge or this runner was offline.
-      if (own.length > 1 && (await isSealedAtTip(task.mirror, old))) return { kind: 'stale' }
+      if (own.length > 1 && (await isUsedAtTip(task.mirror, old))) return { kind: 'stale' }
       await lan.keys.switchAgeKey()
       await applyEngineCredentials(lan, await lan.kube(), {
         sops: true,
         signal: task.signal,
-        keeps: async (recipient) => recipient !== old && (await isSealedAtTip(task.mirror, recipient)),
+        keeps: async (recipient) => recipient !== old && (await isUsedAtTip(task.mirror, recipient)),
       })
       return { kind: 'forgotten' }
     }
@@ -74,7 +74,7 @@ export async function rotateIdentity(task: IdentityTask, lan: Lan): Promise<Rota
 }
 
 /** Re-encrypts the files at the tip with new data keys, replacing the old recipient with the new one. */
-async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
+async function reencryptRepository(task: IdentityTask, lan: Lan): Promise<RotationResult> {
   const { mirror } = task
   const pair = pairOf(task)
   // Accept only recipients generated here. Otherwise the caller could have the secrets encrypted to its own key.
@@ -86,8 +86,8 @@ async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
   const files: Record<string, string> = {}
   let characters = 0
   for (const path of await mirror.filesWith(commit, pair.old)) {
-    const text = await readNamed(mirror, commit, path)
-    const changed = CONFIG.test(path) ? text.replaceAll(pair.old, pair.fresh) : await sealedAnew(path, text)
+    const text = await readRequired(mirror, commit, path)
+    const changed = CONFIG.test(path) ? text.replaceAll(pair.old, pair.fresh) : await reencrypt(path, text)
     if (changed === undefined) continue
     files[path] = changed
     characters += changed.length
@@ -101,9 +101,9 @@ async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
   }
   return Object.keys(files).length === 0 ? { kind: 'nothing-sealed' } : { kind: 'sealed', commit, files }
 
-  async function sealedAnew(path: string, text: string): Promise<string | undefined> {
+  async function reencrypt(path: string, text: string): Promise<string | undefined> {
     const options = { file: path, format: formatOf(path) }
-    if (!sealedTo(path, text, pair.old)) return undefined
+    if (!isEncryptedTo(path, text, pair.old)) return undefined
     const groups = inspectFile(text, options).keyGroups
     if (groups.slice(1).some(({ age }) => age.some(({ recipient }) => recipient === pair.old)))
       throw new Problem({
@@ -119,7 +119,7 @@ async function sealAnew(task: IdentityTask, lan: Lan): Promise<RotationResult> {
 }
 
 /** Reads a file that mentions a recipient. An unreadable file might be encrypted to it, so it stops the rotation. */
-async function readNamed(mirror: GitMirror, commit: string, path: string): Promise<string> {
+async function readRequired(mirror: GitMirror, commit: string, path: string): Promise<string> {
   const text = await mirror.readFile(commit, path)
   if (text === undefined) throw unreadable(path, `it is longer than ${MAX_FILE_BYTES / 1024} KiB`)
   return text
@@ -129,7 +129,7 @@ async function readNamed(mirror: GitMirror, commit: string, path: string): Promi
  * True if a file is encrypted to this recipient, rather than merely mentioning it.
  * @throws Problem `rotation.unreadable-file` if its SOPS metadata cannot be parsed.
  */
-function sealedTo(path: string, text: string, recipient: string): boolean {
+function isEncryptedTo(path: string, text: string, recipient: string): boolean {
   if (!text.includes(AGE_ARMOR)) return false
   try {
     const { keyGroups } = inspectFile(text, { file: path, format: formatOf(path) })
@@ -158,22 +158,22 @@ function unreadable(path: string, why: string, cause?: Problem): Problem {
 async function awaitApplied(task: IdentityTask, lan: Lan): Promise<RotationResult> {
   const { mirror, commit = '', signal } = task
   const { old } = pairOf(task)
-  if (await isSealedAtTip(mirror, old)) return { kind: 'stale' }
-  const until = lan.clock.now() + LOOK_FOR_MS
+  if (await isUsedAtTip(mirror, old)) return { kind: 'stale' }
+  const until = lan.clock.now() + POLL_TIMEOUT_MS
   for (;;) {
-    const look = await checkApplied(commit, mirror, lan)
-    if (look.applied !== undefined) return { kind: 'applied' }
-    if (lan.clock.now() > until) return { kind: 'waiting', ...(look.missing === '' ? {} : { message: look.missing }) }
-    await lan.clock.sleep(LOOK_AGAIN_MS, signal)
+    const check = await checkApplied(commit, mirror, lan)
+    if (check.applied !== undefined) return { kind: 'applied' }
+    if (lan.clock.now() > until) return { kind: 'waiting', ...(check.missing === '' ? {} : { message: check.missing }) }
+    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
   }
 }
 
 /** True if any file or creation rule at the tip of the default branch uses the recipient. */
-async function isSealedAtTip(mirror: GitMirror, recipient: string): Promise<boolean> {
+async function isUsedAtTip(mirror: GitMirror, recipient: string): Promise<boolean> {
   const tip = await mirror.fetch()
   for (const path of await mirror.filesWith(tip, recipient)) {
-    const text = await readNamed(mirror, tip, path)
-    if (CONFIG.test(path) || sealedTo(path, text, recipient)) return true
+    const text = await readRequired(mirror, tip, path)
+    if (CONFIG.test(path) || isEncryptedTo(path, text, recipient)) return true
   }
   return false
 }
@@ -193,20 +193,20 @@ export async function checkApplied(commit: string, mirror: GitMirror, lan: Lan):
   if (status.state === 'failed') return { missing: status.message ?? 'the engine has failed' }
   if (status.state !== 'ready' || status.commit === undefined) return { missing: '' }
   const applied = status.commit
-  if (!(await isIn(applied, commit, mirror))) return { missing: '' }
+  if (!(await containsCommit(applied, commit, mirror))) return { missing: '' }
   for (const { apiVersion, kind, read } of lan.engine.decryptors)
     for (const object of await kube.list(apiVersion, kind)) {
       const found = read(object, lan.spec)
       if (found === undefined) continue
       if (found.message !== undefined) return { missing: `${kind} ${object.metadata.name}: ${found.message}` }
       if (!found.decrypted) return { missing: '' }
-      if (found.commit !== undefined && !(await isIn(found.commit, commit, mirror))) return { missing: '' }
+      if (found.commit !== undefined && !(await containsCommit(found.commit, commit, mirror))) return { missing: '' }
     }
   return { applied }
 }
 
 /** True if the engine's commit contains `commit`. If the mirror lacks it, it is newer than the last fetch. */
-function isIn(later: string, commit: string, mirror: GitMirror): Promise<boolean> {
+function containsCommit(later: string, commit: string, mirror: GitMirror): Promise<boolean> {
   return mirror.isAncestor(commit, later).catch(async () => {
     await mirror.fetch()
     return mirror.isAncestor(commit, later)

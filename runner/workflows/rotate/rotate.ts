@@ -15,10 +15,10 @@ export interface RotationContext {
 }
 
 /** Performs one action of any kind of rotation. @throws Problem if the rotation cannot continue. */
-export function rotate(order: RotationTaskRequest, hands: RotationContext, lan: Lan): Promise<RotationResult> {
-  const { id, act, fingerprint, stamp, old, fresh, commit, component = '' } = order
-  const { mirror, signal } = hands
-  if (isIdentityAct(act))
+export function rotate(request: RotationTaskRequest, context: RotationContext, lan: Lan): Promise<RotationResult> {
+  const { id, act, fingerprint, stamp, old, fresh, commit, component = '' } = request
+  const { mirror, signal } = context
+  if (isIdentityAction(act))
     return rotateIdentity(
       {
         act,
@@ -31,7 +31,7 @@ export function rotate(order: RotationTaskRequest, hands: RotationContext, lan: 
       },
       lan,
     )
-  if (isCredentialAct(act))
+  if (isCredentialAction(act))
     return rotateCredential({ act, id, component, ...(commit === undefined ? {} : { commit }), mirror, signal }, lan)
   return rotateDeployKey(
     {
@@ -45,10 +45,10 @@ export function rotate(order: RotationTaskRequest, hands: RotationContext, lan: 
   )
 }
 
-function isIdentityAct(act: RotationTaskRequest['act']): act is IdentityAction {
+function isIdentityAction(act: RotationTaskRequest['act']): act is IdentityAction {
   return IDENTITY_ACTIONS.some((known) => known === act)
 }
 
-function isCredentialAct(act: RotationTaskRequest['act']): act is CredentialAction {
+function isCredentialAction(act: RotationTaskRequest['act']): act is CredentialAction {
   return CREDENTIAL_ACTIONS.some((known) => known === act)
 }

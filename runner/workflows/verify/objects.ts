@@ -7,7 +7,7 @@ export const NAMESPACE = 'slipway-verify'
 export const RESPONSE_TEXT = 'answer'
 const PORT = 8080
 /** K3s' servicelb binds a Service's port on the nodes, where Traefik already uses 80 and 443. */
-export const OUTSIDE_PORT = 18_080
+export const LOAD_BALANCER_PORT = 18_080
 /** Larger than any packet, so that the response reveals MTU problems. */
 const LARGE_KIB = 256
 
@@ -53,7 +53,7 @@ export function servers(outside: boolean): readonly KubeObject[] {
       },
     },
     service(RESPONSE_TEXT, 'ClusterIP', 80),
-    ...(outside ? [service('outside', 'LoadBalancer', OUTSIDE_PORT)] : []),
+    ...(outside ? [service('outside', 'LoadBalancer', LOAD_BALANCER_PORT)] : []),
   ]
 }
 
@@ -87,7 +87,7 @@ export function clientPod(
         {
           name: 'ask',
           image: BUSYBOX,
-          command: ['sh', '-c', ASK],
+          command: ['sh', '-c', PROBE],
           env: [
             { name: 'TARGETS', value: [...targets].map(([name, address]) => `${name}=${address}`).join(' ') },
             { name: 'SERVICE', value: `${RESPONSE_TEXT}.${NAMESPACE}.svc.${network.dnsDomain}` },
@@ -109,7 +109,7 @@ export function clientPod(
  * A new Service takes a few seconds to reach every node's proxy, so each request is retried for half a minute. The
  * results go to the termination log, which Kubernetes keeps after the container exits.
  */
-const ASK = `tries=10
+const PROBE = `tries=10
 until_well() { n=0; while ! "$@"; do n=$((n + 1)); [ $n -lt $tries ] || return 1; sleep 3; done; }
 small() { [ "$(timeout 3 wget -qO- "http://$2:${PORT}/" 2>/dev/null)" = "$1" ]; }
 large() { [ "$(timeout 5 wget -qO- "http://$2:${PORT}/large" 2>/dev/null | wc -c)" = ${LARGE_KIB * 1024} ]; }

@@ -7,19 +7,19 @@ import { loadBalancerProvider } from '../../../src/core/spec/exposure.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { RESPONSE_TEXT, clientPod, NAMESPACE, OUTSIDE_PORT, servers, volume } from './objects.ts'
+import { RESPONSE_TEXT, clientPod, NAMESPACE, LOAD_BALANCER_PORT, servers, volume } from './objects.ts'
 
 const POD = { apiVersion: 'v1', kind: 'Pod', namespace: NAMESPACE } as const
 const GPU = 'nvidia.com/gpu'
-const LOOK_AGAIN_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 /** Enough to pull one small image over a home connection. */
 const STARTED_WITHIN_MS = 3 * 60_000
 /** Enough for ten unreachable nodes. */
-const ASKED_WITHIN_MS = 6 * 60_000
+const PROBED_WITHIN_MS = 6 * 60_000
 const VOLUME_WITHIN_MS = 2 * 60_000
 const ADDRESS_WITHIN_MS = 60_000
 const GONE_WITHIN_MS = 2 * 60_000
-const PAGE_MS = 5_000
+const HTTP_TIMEOUT_MS = 5_000
 
 export interface Verification {
   readonly lan: Lan
@@ -34,8 +34,8 @@ export interface Verification {
  * Tests pod-to-pod traffic, DNS, volumes and LoadBalancer addresses. All test objects are in their own namespace, which
  * is deleted at the end. One left by an interrupted run is deleted first.
  */
-export async function verifyCluster(given: Verification): Promise<void> {
-  const { lan, found, progress } = given
+export async function verifyCluster(context: Verification): Promise<void> {
+  const { lan, found, progress } = context
   const kube = await lan.kube()
   const nodes = await kube.list('v1', 'Node')
   for (const finding of [
@@ -44,29 +44,30 @@ export async function verifyCluster(given: Verification): Promise<void> {
     ...(await secretFindings(kube, lan.spec)),
   ])
     found(finding)
-  await clear(kube, given)
-  const giver = loadBalancerProvider(lan.spec)
+  await deleteLeftovers(kube, context)
+  const loadBalancer = loadBalancerProvider(lan.spec)
   try {
     progress('starting a test pod on every node')
-    await kube.apply(servers(giver !== undefined), { signal: given.signal })
-    const addresses = await started(kube, given)
-    if (addresses !== undefined) for (const finding of await asked(kube, given, addresses)) found(finding)
-    found(await volumeFinding(kube, given))
-    found(await outsideFinding(kube, given, giver))
+    await kube.apply(servers(loadBalancer !== undefined), { signal: context.signal })
+    const addresses = await awaitServers(kube, context)
+    if (addresses !== undefined)
+      for (const finding of await connectivityFindings(kube, context, addresses)) found(finding)
+    found(await volumeFinding(kube, context))
+    found(await loadBalancerFinding(kube, context, loadBalancer))
   } finally {
     await kube.delete({ apiVersion: 'v1', kind: 'Namespace', name: NAMESPACE })
   }
 }
 
 function nodesFinding(nodes: readonly KubeObject[]): Finding {
-  const away = nodes
+  const notReady = nodes
     .filter((node) => conditionOf(node, 'Ready')?.status !== 'True')
     .map(({ metadata }) => metadata.name)
-  if (away.length === 0) return { about: 'nodes', state: 'fine', what: `all ${nodes.length} are Ready` }
+  if (notReady.length === 0) return { about: 'nodes', state: 'fine', what: `all ${nodes.length} are Ready` }
   return {
     about: 'nodes',
     state: 'problem',
-    what: `not Ready: ${away.join(', ')}`,
+    what: `not Ready: ${notReady.join(', ')}`,
     remedy: 'Check that the machine is running, and see `journalctl -u kubelet` on it.',
   }
 }
@@ -75,27 +76,32 @@ function nodesFinding(nodes: readonly KubeObject[]): Finding {
 function gpuFindings(spec: ClusterSpec, nodes: readonly KubeObject[]): readonly Finding[] {
   const machines = spec.machines.filter(({ gpus }) => gpus !== undefined)
   if (machines.length === 0) return []
-  const seen = machines.map((machine) => {
+  const observed = machines.map((machine) => {
     const node = nodes.find(({ metadata }) => metadata.name === machine.name)
     const allocatable = node === undefined ? {} : statusOf(node)['allocatable']
     const offered = isRecord(allocatable) ? Number(allocatable[GPU] ?? 0) : 0
-    const wanted = allocatableGpus(machine, spec.components['gpu-operator']?.timeSlicing)
-    return { name: machine.name, offered, wanted, well: offered > 0 && (wanted === undefined || offered === wanted) }
+    const desired = allocatableGpus(machine, spec.components['gpu-operator']?.timeSlicing)
+    return {
+      name: machine.name,
+      offered,
+      wanted: desired,
+      well: offered > 0 && (desired === undefined || offered === desired),
+    }
   })
-  const wrong = seen.filter(({ well }) => !well)
-  if (wrong.length === 0)
+  const failed = observed.filter(({ well: ok }) => !ok)
+  if (failed.length === 0)
     return [
       {
         about: 'GPUs',
         state: 'fine',
-        what: `allocatable: ${seen.map((one) => `${one.offered} on ${one.name}`).join(', ')}`,
+        what: `allocatable: ${observed.map((one) => `${one.offered} on ${one.name}`).join(', ')}`,
       },
     ]
   return [
     {
       about: 'GPUs',
       state: 'problem',
-      what: `allocatable: ${wrong.map((one) => `${one.offered}${one.wanted === undefined ? '' : ` of ${one.wanted}`} on ${one.name}`).join(', ')}`,
+      what: `allocatable: ${failed.map((one) => `${one.offered}${one.wanted === undefined ? '' : ` of ${one.wanted}`} on ${one.name}`).join(', ')}`,
       remedy:
         'See `kubectl -n gpu-operator get pods -o wide`. The driver is installed first, which takes up to 20 minutes on a new node.',
     },
@@ -104,12 +110,12 @@ function gpuFindings(spec: ClusterSpec, nodes: readonly KubeObject[]): readonly 
 
 /** Checks the Secrets that components need, which come from encrypted files in the repository. */
 async function secretFindings(kube: KubeApi, spec: ClusterSpec): Promise<readonly Finding[]> {
-  const wanted = componentsOf(spec).flatMap(({ namespace, credentials = [] }) =>
+  const desired = componentsOf(spec).flatMap(({ namespace, credentials = [] }) =>
     credentials.map(({ secret }) => ({ namespace, name: secret })),
   )
-  if (wanted.length === 0) return []
+  if (desired.length === 0) return []
   const missing: string[] = []
-  for (const { namespace, name } of wanted)
+  for (const { namespace, name } of desired)
     if ((await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name })) === undefined)
       missing.push(`${namespace}/${name}`)
   const about = 'secrets'
@@ -124,18 +130,18 @@ async function secretFindings(kube: KubeApi, spec: ClusterSpec): Promise<readonl
   ]
 }
 
-async function clear(kube: KubeApi, given: Verification): Promise<void> {
+async function deleteLeftovers(kube: KubeApi, context: Verification): Promise<void> {
   const ref = { apiVersion: 'v1', kind: 'Namespace', name: NAMESPACE }
   if ((await kube.get(ref)) === undefined) return
-  given.progress('deleting the test objects of an earlier run')
+  context.progress('deleting the test objects of an earlier run')
   await kube.delete(ref)
-  await until(given, GONE_WITHIN_MS, async () => ((await kube.get(ref)) === undefined ? true : undefined))
+  await until(context, GONE_WITHIN_MS, async () => ((await kube.get(ref)) === undefined ? true : undefined))
 }
 
 /** Waits for the servers on all Ready nodes and returns their addresses, or `undefined` if they do not start. */
-async function started(kube: KubeApi, given: Verification): Promise<ReadonlyMap<string, string> | undefined> {
+async function awaitServers(kube: KubeApi, context: Verification): Promise<ReadonlyMap<string, string> | undefined> {
   let pods: readonly KubeObject[] = []
-  const ready = await until(given, STARTED_WITHIN_MS, async () => {
+  const ready = await until(context, STARTED_WITHIN_MS, async () => {
     const nodes = (await kube.list('v1', 'Node'))
       .filter((node) => conditionOf(node, 'Ready')?.status === 'True')
       .map(({ metadata }) => metadata.name)
@@ -146,40 +152,42 @@ async function started(kube: KubeApi, given: Verification): Promise<ReadonlyMap<
   })
   if (ready !== undefined) return ready
   const waiting = pods.filter((pod) => conditionOf(pod, 'Ready')?.status !== 'True')
-  given.found({
+  context.found({
     about: 'pods',
     state: 'problem',
-    what: `the test pod does not start on ${waiting.map((pod) => `${nodeOf(pod)} (${whyNot(pod)})`).join(', ') || 'any node'}`,
+    what: `the test pod does not start on ${waiting.map((pod) => `${nodeOf(pod)} (${failureReason(pod)})`).join(', ') || 'any node'}`,
     remedy: `Run \`kubectl describe pod -n ${NAMESPACE}\` during the test. Look for image pull errors or a network that is not ready.`,
   })
   return undefined
 }
 
-async function asked(
+async function connectivityFindings(
   kube: KubeApi,
-  given: Verification,
+  context: Verification,
   addresses: ReadonlyMap<string, string>,
 ): Promise<readonly Finding[]> {
-  given.progress('testing connections between all nodes')
+  context.progress('testing connections between all nodes')
   const names = [...addresses.keys()].toSorted()
   await kube.apply(
-    names.map((name, at) => clientPod(given.lan.spec, name, at, addresses)),
-    { signal: given.signal },
+    names.map((name, at) => clientPod(context.lan.spec, name, at, addresses)),
+    { signal: context.signal },
   )
-  const said = new Map<string, string>()
-  await until(given, ASKED_WITHIN_MS, async () => {
+  const output = new Map<string, string>()
+  await until(context, PROBED_WITHIN_MS, async () => {
     for (const [at, name] of names.entries()) {
-      if (said.has(name)) continue
+      if (output.has(name)) continue
       const pod = await kube.get({ ...POD, name: `ask-${at}` })
-      if (pod !== undefined && isOver(pod)) said.set(name, lastWords(pod))
+      if (pod !== undefined && hasTerminated(pod)) output.set(name, terminationMessage(pod))
     }
-    return said.size === names.length ? true : undefined
+    return output.size === names.length ? true : undefined
   })
   const of = (kind: string): readonly string[] =>
     names.flatMap((from) =>
-      [...(said.get(from) ?? '').matchAll(new RegExp(`^${kind}=(.*)$`, 'gm'))].map(([, to = '']) => `${from} → ${to}`),
+      [...(output.get(from) ?? '').matchAll(new RegExp(`^${kind}=(.*)$`, 'gm'))].map(
+        ([, to = '']) => `${from} → ${to}`,
+      ),
     )
-  const mute = names.filter((name) => said.get(name)?.includes('end=yes') !== true)
+  const unfinished = names.filter((name) => output.get(name)?.includes('end=yes') !== true)
   const findings = [
     finding('pods', of('silent'), {
       fine:
@@ -195,7 +203,7 @@ async function asked(
       remedy:
         'A link between these machines has a smaller MTU than the pod network assumes. With Cilium or Calico, set `network.cni.mtu`.',
     }),
-    ...(given.lan.spec.components.cephfs === undefined
+    ...(context.lan.spec.components.cephfs === undefined
       ? []
       : [
           finding('Ceph', of('monitor'), {
@@ -211,62 +219,62 @@ async function asked(
       remedy: 'Check the CoreDNS pods, and kube-proxy or Cilium on these nodes.',
     }),
   ]
-  if (mute.length === 0) return findings
+  if (unfinished.length === 0) return findings
   // With results missing, the absence of failures proves nothing, so report only the failures.
-  const silence: Finding = {
+  const noResult: Finding = {
     about: 'pods',
     state: 'problem',
-    what: `no result from the test pods on ${mute.join(', ')}`,
+    what: `no result from the test pods on ${unfinished.join(', ')}`,
     remedy: `Run \`kubectl describe pod -n ${NAMESPACE}\` during the test.`,
   }
-  return [silence, ...findings.filter(({ state }) => state === 'problem')]
+  return [noResult, ...findings.filter(({ state }) => state === 'problem')]
 }
 
 function finding(
   about: string,
-  wrong: readonly string[],
+  failed: readonly string[],
   words: { readonly fine: string; readonly problem: string; readonly remedy: string },
 ): Finding {
-  if (wrong.length === 0) return { about, state: 'fine', what: words.fine }
-  const shown = wrong.slice(0, 10).join(', ')
-  const more = wrong.length > 10 ? ` and ${wrong.length - 10} more` : ''
+  if (failed.length === 0) return { about, state: 'fine', what: words.fine }
+  const shown = failed.slice(0, 10).join(', ')
+  const more = failed.length > 10 ? ` and ${failed.length - 10} more` : ''
   return { about, state: 'problem', what: `${words.problem}: ${shown}${more}`, remedy: words.remedy }
 }
 
 const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class'
 
-async function volumeFinding(kube: KubeApi, given: Verification): Promise<Finding> {
+async function volumeFinding(kube: KubeApi, context: Verification): Promise<Finding> {
   const about = 'volumes'
   const [first] = (await kube.list('storage.k8s.io/v1', 'StorageClass')).filter(
     ({ metadata }) => metadata.annotations?.[DEFAULT_CLASS] === 'true',
   )
   if (first === undefined) return { about, state: 'not-looked-at', what: 'there is no default storage class' }
-  given.progress(`testing a volume of class ${first.metadata.name}`)
-  await kube.apply(volume(), { signal: given.signal })
+  context.progress(`testing a volume of class ${first.metadata.name}`)
+  await kube.apply(volume(), { signal: context.signal })
   let pod: KubeObject | undefined
-  await until(given, VOLUME_WITHIN_MS, async () => {
+  await until(context, VOLUME_WITHIN_MS, async () => {
     pod = await kube.get({ ...POD, name: 'volume' })
-    return pod !== undefined && isOver(pod) ? true : undefined
+    return pod !== undefined && hasTerminated(pod) ? true : undefined
   })
   if (pod !== undefined && statusOf(pod)['phase'] === 'Succeeded')
     return { about, state: 'fine', what: `class ${first.metadata.name} provisions writable volumes` }
   return {
     about,
     state: 'problem',
-    what: `class ${first.metadata.name} did not provision a writable volume: ${pod === undefined ? 'no pod' : whyNot(pod)}`,
+    what: `class ${first.metadata.name} did not provision a writable volume: ${pod === undefined ? 'no pod' : failureReason(pod)}`,
     remedy: `Run \`kubectl describe pvc -n ${NAMESPACE}\` during the test.`,
   }
 }
 
-async function outsideFinding(
+async function loadBalancerFinding(
   kube: KubeApi,
-  given: Verification,
-  giver: ReturnType<typeof loadBalancerProvider>,
+  context: Verification,
+  loadBalancer: ReturnType<typeof loadBalancerProvider>,
 ): Promise<Finding> {
   const about = 'addresses for the LAN'
-  if (giver === undefined) return { about, state: 'not-looked-at', what: 'the spec configures no load balancer' }
-  given.progress('testing a LoadBalancer Service')
-  const address = await until(given, ADDRESS_WITHIN_MS, async () => {
+  if (loadBalancer === undefined) return { about, state: 'not-looked-at', what: 'the spec configures no load balancer' }
+  context.progress('testing a LoadBalancer Service')
+  const address = await until(context, ADDRESS_WITHIN_MS, async () => {
     const service = await kube.get({ apiVersion: 'v1', kind: 'Service', namespace: NAMESPACE, name: 'outside' })
     const balancer = service === undefined ? {} : statusOf(service)['loadBalancer']
     const [entry] = isRecord(balancer) && Array.isArray(balancer['ingress']) ? (balancer['ingress'] as unknown[]) : []
@@ -276,27 +284,28 @@ async function outsideFinding(
     return {
       about,
       state: 'problem',
-      what: `${GIVERS[giver]} assigned no address to a Service within a minute`,
+      what: `${LOAD_BALANCERS[loadBalancer]} assigned no address to a Service within a minute`,
       remedy:
-        giver === 'servicelb'
+        loadBalancer === 'servicelb'
           ? 'Check the svclb-outside pods in kube-system during the test.'
           : 'Check that its pods are running and that its pool has a free address.',
     }
-  const answered = await until(given, ADDRESS_WITHIN_MS, async () => (await page(address)) || undefined)
+  const answered = await until(context, ADDRESS_WITHIN_MS, async () => (await respondsToHttp(address)) || undefined)
   if (answered === true) return { about, state: 'fine', what: `${address} is reachable from this machine` }
   return {
     about,
     state: 'problem',
-    what: `${GIVERS[giver]} assigned ${address} to a Service, but it is unreachable`,
+    what: `${LOAD_BALANCERS[loadBalancer]} assigned ${address} to a Service, but it is unreachable`,
     remedy: 'Check that this machine is on the same network, and that no other device uses that address.',
   }
 }
 
-const GIVERS = { metallb: 'MetalLB', cilium: 'Cilium', servicelb: "K3s' servicelb" } as const
+const LOAD_BALANCERS = { metallb: 'MetalLB', cilium: 'Cilium', servicelb: "K3s' servicelb" } as const
 
-async function page(address: string): Promise<boolean> {
+async function respondsToHttp(address: string): Promise<boolean> {
   try {
-    return (await fetch(`http://${address}:${OUTSIDE_PORT}/`, { signal: AbortSignal.timeout(PAGE_MS) })).ok
+    return (await fetch(`http://${address}:${LOAD_BALANCER_PORT}/`, { signal: AbortSignal.timeout(HTTP_TIMEOUT_MS) }))
+      .ok
   } catch {
     return false
   }
@@ -306,13 +315,13 @@ async function page(address: string): Promise<boolean> {
 async function until<T>(
   { lan: { clock }, signal }: Verification,
   withinMs: number,
-  look: () => Promise<T | undefined>,
+  check: () => Promise<T | undefined>,
 ): Promise<T | undefined> {
   const end = clock.now() + withinMs
   for (;;) {
-    const result = await look()
+    const result = await check()
     if (result !== undefined || clock.now() > end) return result
-    await clock.sleep(LOOK_AGAIN_MS, signal)
+    await clock.sleep(POLL_INTERVAL_MS, signal)
   }
 }
 
@@ -320,7 +329,7 @@ function nodeOf(pod: KubeObject): string {
   return isRecord(pod['spec']) ? text(pod['spec']['nodeName']) : ''
 }
 
-function isOver(pod: KubeObject): boolean {
+function hasTerminated(pod: KubeObject): boolean {
   return ['Succeeded', 'Failed'].includes(text(statusOf(pod)['phase']))
 }
 
@@ -332,9 +341,9 @@ function containerOf(pod: KubeObject): Readonly<Record<string, unknown>> {
   return Object.values(state).find(isRecord) ?? {}
 }
 
-const lastWords = (pod: KubeObject): string => text(containerOf(pod)['message'])
+const terminationMessage = (pod: KubeObject): string => text(containerOf(pod)['message'])
 
-function whyNot(pod: KubeObject): string {
+function failureReason(pod: KubeObject): string {
   const { reason, message } = containerOf(pod)
   const scheduled = conditionOf(pod, 'PodScheduled')
   const why = scheduled?.status === 'False' ? scheduled.message : text(message) || text(reason)

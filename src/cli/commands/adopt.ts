@@ -6,7 +6,7 @@ import type { CommandSpec } from '../command.ts'
 import { confirm } from '../output/confirm.ts'
 import type { Terminal } from '../output/terminal.ts'
 import { openWorkspace, readCluster } from '../workspace/clusters.ts'
-import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../workspace/runner-file.ts'
 
 export const adopt: CommandSpec<{ readonly yes?: boolean }> = {
   arguments: '<cluster>',
@@ -20,21 +20,21 @@ export const adopt: CommandSpec<{ readonly yes?: boolean }> = {
     0: 'all reachable machines belong to this cluster',
     1: 'a machine belongs to another cluster, or the prompt was declined',
   },
-  async run({ options, names, globals, terminal, say, json }) {
+  async run({ options, args, globals, terminal, print, json }) {
     const workspace = await openWorkspace(globals, terminal)
-    const spec = await readCluster(workspace, names[0] ?? '')
-    const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
+    const spec = await readCluster(workspace, args[0] ?? '')
+    const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const here = repositoryPath(spec.repository.sshUrl)
     const { machines, outcome } = await adoptCluster(config, spec, {
       inspected(claims) {
-        for (const claim of claims) say(`${SIGNS[claim.state]} ${claim.machine}: ${describeClaim(claim, here)}\n`)
+        for (const claim of claims) print(`${SIGNS[claim.state]} ${claim.machine}: ${describeClaim(claim, here)}\n`)
       },
       confirm: async (former) => options.yes === true || confirmAdoption(terminal, former, here),
       signal: terminal.interrupted,
     })
-    if (outcome === 'declined') say('Nothing was changed.\n')
+    if (outcome === 'declined') print('Nothing was changed.\n')
     if (outcome === 'adopted')
-      say(`\n✔ Adopted ${count(machines.filter(({ state }) => state === 'lost').length, 'machine')} into ${here}.\n`)
+      print(`\n✔ Adopted ${count(machines.filter(({ state }) => state === 'lost').length, 'machine')} into ${here}.\n`)
     json({ machines, adopted: outcome === 'adopted' })
     return outcome === 'declined' || machines.some(({ state }) => state === 'other') ? 1 : 0
   },

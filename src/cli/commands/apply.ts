@@ -10,10 +10,16 @@ import { assertCanPrompt, confirm } from '../output/confirm.ts'
 import type { Progress } from '../output/progress.ts'
 import { runView } from '../output/run-view.ts'
 import { INTERRUPTED } from '../output/terminal.ts'
-import { openWorkspace, readBuildable, takenFromOthers, type Workspace, workspaceAt } from '../workspace/clusters.ts'
+import {
+  openWorkspace,
+  readBuildable,
+  newMachineCollisions,
+  type Workspace,
+  workspaceAt,
+} from '../workspace/clusters.ts'
 import { deployKeyPage } from '../workspace/deploy-key-page.ts'
-import { followNotes, needHostKeys } from '../workspace/followed-address.ts'
-import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { sourceWarningText, assertHostKeysKnown } from '../workspace/followed-address.ts'
+import { requireRunnerConfig } from '../workspace/runner-file.ts'
 
 interface ApplyOptions {
   readonly yes?: boolean
@@ -42,30 +48,30 @@ export const apply: CommandSpec<ApplyOptions> = {
     130: 'interrupted',
   },
   async run(call) {
-    const { options, names, globals, terminal, say, json } = call
+    const { options, args, globals, terminal, print, json } = call
     const workspace = await openWorkspace(globals, terminal)
     const { copy } = workspace
-    const [cluster] = await readBuildable(workspace, names)
+    const [cluster] = await readBuildable(workspace, args)
     const spec = cluster?.spec
     if (cluster === undefined || spec === undefined) {
-      say(terminalProblems(cluster?.problems ?? []))
+      print(terminalProblems(cluster?.problems ?? []))
       json({ problems: cluster?.problems ?? [] })
       return 1
     }
     // Ownership markers name the repository.
     if (copy.repository === undefined) throw noOrigin(copy.root, copy)
-    needHostKeys(spec)
-    call.note(followNotes(copy, [spec]))
+    assertHostKeysKnown(spec)
+    call.printError(sourceWarningText(copy, [spec]))
     const page = deployKeyPage(copy.origin)
     let view: Progress | undefined
     const result = await applyCluster(
       {
-        config: await needRunnerConfig(copy.root, globals, terminal),
+        config: await requireRunnerConfig(copy.root, globals, terminal),
         spec,
         dryRun: options.dryRun === true,
         limit: options.limit,
         deployKeyPage: page,
-        collisions: (facts) => takenFromOthers(workspace, cluster, facts),
+        collisions: (facts) => newMachineCollisions(workspace, cluster, facts),
         // Reading `interrupted` takes over Ctrl-C, so defer it until the run needs it.
         get signal() {
           return terminal.interrupted
@@ -73,22 +79,22 @@ export const apply: CommandSpec<ApplyOptions> = {
       },
       {
         planned(plan) {
-          say(terminalPlan(plan, { steps: options.steps === true }))
+          print(terminalPlan(plan, { steps: options.steps === true }))
           json({ kind: 'plan', plan })
         },
         allowed: (resolved) => warnOfStaleBundle(workspace, resolved, call),
         confirm: async (plan) => options.yes === true || confirmPlan(plan, call),
         started(plan) {
-          say('\n')
+          print('\n')
           view = runView(plan, call)
           return view
         },
         deployKeyNeeded: (title, publicKey) => json({ kind: 'deploy-key', title, publicKey, page }),
         deployKeyObsolete(fingerprint) {
           json({ kind: 'deploy-key-removal', fingerprint, page })
-          view?.tell(`Remove the deploy key ${fingerprint} at ${page}: no cluster needs it any more.`)
+          view?.print(`Remove the deploy key ${fingerprint} at ${page}: no cluster needs it any more.`)
         },
-        show: (text) => view?.tell(text),
+        show: (text) => view?.print(text),
       },
     )
     return report(spec.name, result, call)
@@ -97,9 +103,9 @@ export const apply: CommandSpec<ApplyOptions> = {
 
 /** Prints the result. @returns the exit status */
 function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>): number {
-  const { options, terminal, slipway, say, json } = call
+  const { options, terminal, invocation, print, json } = call
   if ('problems' in result) {
-    say(`${result.outcome === 'denied' ? '\n' : ''}${terminalProblems(result.problems)}`)
+    print(`${result.outcome === 'denied' ? '\n' : ''}${terminalProblems(result.problems)}`)
     json({ problems: result.problems })
     return 1
   }
@@ -110,23 +116,25 @@ function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>):
     case 'planned':
       return 2
     case 'declined':
-      say('Nothing was changed.\n')
+      print('Nothing was changed.\n')
       return 1
     case 'succeeded':
-      say(options.limit === undefined ? `\n✔ ${cluster} matches its spec.\n\n` : '\n✔ The selected steps are done.\n\n')
-      say(clusterState(result.facts))
-      say(
+      print(
+        options.limit === undefined ? `\n✔ ${cluster} matches its spec.\n\n` : '\n✔ The selected steps are done.\n\n',
+      )
+      print(clusterState(result.facts))
+      print(
         options.limit === undefined
-          ? `\nNext: ${slipway} kubeconfig ${cluster} -o ${cluster}.kubeconfig\n`
-          : `\nNext: ${slipway} apply ${cluster}, for the rest\n`,
+          ? `\nNext: ${invocation} kubeconfig ${cluster} -o ${cluster}.kubeconfig\n`
+          : `\nNext: ${invocation} apply ${cluster}, for the rest\n`,
       )
       return 0
     case 'cancelled':
-      say(`\n✖ Stopped between two steps. To resume, run: ${slipway} apply ${cluster}\n`)
+      print(`\n✖ Stopped between two steps. To resume, run: ${invocation} apply ${cluster}\n`)
       return INTERRUPTED
     case 'stopped':
-      say(`\n✖ Stopped. Completed steps are kept. To resume, run: ${slipway} apply ${cluster}\n`)
-      say(`Next: follow the remedy (→) above, or read the full log: ${slipway} logs ${result.job}\n`)
+      print(`\n✖ Stopped. Completed steps are kept. To resume, run: ${invocation} apply ${cluster}\n`)
+      print(`Next: follow the remedy (→) above, or read the full log: ${invocation} logs ${result.job}\n`)
       return terminal.interrupted.aborted ? INTERRUPTED : 1
     default:
       return result satisfies never
@@ -134,13 +142,13 @@ function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>):
 }
 
 /** The GitOps engine reads the remote's default branch, so files that are not pushed never reach the cluster. */
-async function warnOfStaleBundle({ copy }: Workspace, spec: ClusterSpec, { note }: Call<unknown>): Promise<void> {
+async function warnOfStaleBundle({ copy }: Workspace, spec: ClusterSpec, { printError }: Call<unknown>): Promise<void> {
   const desired = blueprint(spec).bundle
   const upstream = await workspaceAt(copy, `refs/remotes/origin/${copy.branch}`).catch(() => undefined)
   const pushed = await upstream?.read([...desired.keys()])
   const missing = [...desired].filter(([path, text]) => pushed?.get(path) !== text)
   if (missing.length === 0) return
-  note(
+  printError(
     `! ${missing.length} of the files for the GitOps engine are not on ${copy.branch} of the remote, as of the last fetch.\n  → Run slipway render, then commit and push. Otherwise the last step times out waiting for them.\n`,
   )
 }

@@ -5,9 +5,9 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { openWorkspace, readBuildable } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import type { Finding } from '../../core/model/finding.ts'
-import { findingText, looking } from '../doctor/finding.ts'
+import { findingText, runCheck } from '../doctor/finding.ts'
 import { githubAppFindings } from '../doctor/github-app.ts'
-import { programFindings } from '../doctor/programs.ts'
+import { binaryFindings } from '../doctor/programs.ts'
 import { remoteFindings } from '../doctor/remote.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 
@@ -22,15 +22,15 @@ export const doctor: CommandSpec<unknown> = {
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
   exits: { 0: 'no problems found', 1: 'problems found' },
-  async run({ names, globals, terminal, say, json }) {
+  async run({ args, globals, terminal, print, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const findings: Finding[] = []
     const show = (found: readonly Finding[]): void => {
       findings.push(...found)
-      for (const finding of found) say(findingText(finding))
+      for (const finding of found) print(findingText(finding))
     }
     let config: RunnerConfig | undefined
-    const settings = await looking('runner.yaml', async () => {
+    const settings = await runCheck('runner.yaml', async () => {
       config = await findRunnerConfig(workspace.copy.root, globals, terminal)
       return [
         config === undefined
@@ -39,8 +39,8 @@ export const doctor: CommandSpec<unknown> = {
       ]
     })
     const specs: ClusterSpec[] = []
-    const clusters = await looking('clusters', async () => {
-      const read = await readBuildable(workspace, names)
+    const clusters = await runCheck('clusters', async () => {
+      const read = await readBuildable(workspace, args)
       specs.push(...read.flatMap(({ spec }) => spec ?? []))
       return read.map(({ cluster, problems }) =>
         problems.length === 0
@@ -53,20 +53,20 @@ export const doctor: CommandSpec<unknown> = {
             },
       )
     })
-    const remote = await looking('remote', async () => remoteFindings(workspace.copy, specs))
+    const remote = await runCheck('remote', async () => remoteFindings(workspace.copy, specs))
     const helm = config?.tools.helm
     // Helm is not needed on this machine if a runner elsewhere applies the plans.
     const needed = config !== undefined && specs.some(hasCharts)
-    show(await programFindings({ needed, ...(helm === undefined ? {} : { path: helm }) }))
+    show(await binaryFindings({ needed, ...(helm === undefined ? {} : { path: helm }) }))
     show(settings)
     show(clusters)
     show(remote)
-    show(await looking('GitHub App', () => githubAppFindings(terminal.environment)))
-    if (config?.app !== undefined) show(await looking('app', () => appFindings(config?.app ?? '')))
-    if (config !== undefined) for (const spec of specs) await lookAround(spec, config, show)
+    show(await runCheck('GitHub App', () => githubAppFindings(terminal.environment)))
+    if (config?.app !== undefined) show(await runCheck('app', () => appFindings(config?.app ?? '')))
+    if (config !== undefined) for (const spec of specs) await checkProviders(spec, config, show)
     json({ findings })
     const bad = findings.filter(({ state }) => state === 'problem').length
-    say(bad === 0 ? '\n✔ No problems found.\n' : `\n✖ ${count(bad, 'problem')} found.\n`)
+    print(bad === 0 ? '\n✔ No problems found.\n' : `\n✖ ${count(bad, 'problem')} found.\n`)
     return bad === 0 ? 0 : 1
   },
 }
@@ -96,16 +96,16 @@ async function appFindings(app: string): Promise<readonly Finding[]> {
   ]
 }
 
-async function lookAround(
+async function checkProviders(
   spec: ClusterSpec,
   config: RunnerConfig,
   show: (found: readonly Finding[]) => void,
 ): Promise<void> {
   const { providers, withLan } = await import('../../../runner/index.ts')
   // The state directory may belong to another user.
-  const state = await looking('state', async () => {
+  const state = await runCheck('state', async () => {
     await withLan(config, spec, { fence: 0 }, async (lan) => {
-      for (const provider of providers) show(await looking(provider.name, () => provider.doctor(spec, lan, config)))
+      for (const provider of providers) show(await runCheck(provider.name, () => provider.doctor(spec, lan, config)))
     })
     return []
   })

@@ -31,7 +31,7 @@ import { parseClusterSpec } from '../../blueprint/spec.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
 import { newAgeKey } from '../../secrets/age.ts'
 import { parseConfigFile, findRule } from '../../secrets/sops/index.ts'
-import { type ClusterAt, clustersIn, NO_ORIGIN, openWorkspace, readClusters } from '../workspace/clusters.ts'
+import { type ParsedCluster, clustersIn, NO_ORIGIN, openWorkspace, readClusters } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { knownHostKey } from '../workspace/known-host-key.ts'
 import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
@@ -82,10 +82,10 @@ export const init: CommandSpec<InitOptions> = {
     'Writes `clusters/NAME/cluster.yaml`, a starter `clusters/NAME/apps/`, `slipway.policy.yaml`, `.sops.yaml`, `runner.example.yaml` and the editor schemas in `schema/`, and extends `.gitignore`. Existing files are never overwritten. An additional cluster gets unused VM ids and addresses, its own rule in `.sops.yaml` and the same backup recipients as the others; anything that you must add by hand is reported. Host keys of existing hosts come from your `known_hosts`, or from the file given with `--known-hosts`.',
   output: "{ cluster: string, files: { path: string, outcome: 'written' | 'extended' | 'kept' }[] }",
   exits: { 0: 'success', 1: 'error; nothing was written' },
-  async run({ options, names, globals, terminal, slipway, say, json }) {
+  async run({ options, args, globals, terminal, invocation, print, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const { copy } = workspace
-    const name = names[0] ?? STARTER.name
+    const name = args[0] ?? STARTER.name
     const present = await clustersIn(workspace)
     const neighbours = present.filter((one) => one !== name)
     const others = neighbours.length === 0 ? [] : await readClusters(workspace, neighbours)
@@ -93,7 +93,7 @@ export const init: CommandSpec<InitOptions> = {
       name,
       options,
       others.flatMap(({ spec }) => spec ?? []),
-      globals.knownHosts && resolve(terminal.folder, globals.knownHosts),
+      globals.knownHosts && resolve(terminal.cwd, globals.knownHosts),
     )
     const target = (path: string): string => writablePath(copy.root, path)
     const sopsBefore = existsSync(target('.sops.yaml')) ? readFileSync(target('.sops.yaml'), 'utf8') : undefined
@@ -104,7 +104,7 @@ export const init: CommandSpec<InitOptions> = {
     const { spec } = parsed
     const problems = [...parsed.problems, ...collisions([{ cluster: name, file, text, ...parsed }], others)]
     if (spec === undefined || problems.length > 0) {
-      say(terminalProblems(problems))
+      print(terminalProblems(problems))
       json({ problems })
       return 1
     }
@@ -129,20 +129,20 @@ export const init: CommandSpec<InitOptions> = {
     for (const [path, content] of schemaFiles()) put(path, content)
 
     for (const { path, outcome } of files)
-      say(`  ${SIGNS[outcome]} ${path}${outcome === 'kept' ? ' (unchanged)' : ''}\n`)
+      print(`  ${SIGNS[outcome]} ${path}${outcome === 'kept' ? ' (unchanged)' : ''}\n`)
     if (files.some(({ path, outcome }) => path === RECOVERY_FILE && outcome === 'written'))
-      say(
+      print(
         `\n! ${RECOVERY_FILE} decrypts all secrets and backups of this repository. Move it to a safe place off this machine.\n`,
       )
-    if (!present.includes(name)) for (const text of leftOut()) say(`\n! ${text}\n`)
-    if (!copy.underGit) say('\nThis directory is not a Git repository yet. Run: git init\n')
+    if (!present.includes(name)) for (const text of leftOut()) print(`\n! ${text}\n`)
+    if (!copy.underGit) print('\nThis directory is not a Git repository yet. Run: git init\n')
     else if (copy.repository === undefined) {
       const change = copy.unsupportedOrigin === undefined ? 'add' : 'set-url'
-      say(
+      print(
         `\nThe repository has no GitHub or GitLab remote yet. Run: git remote ${change} origin git@github.com:OWNER/NAME.git\n`,
       )
     }
-    say(`\nNext: edit ${file}, then run ${slipway} validate\n`)
+    print(`\nNext: edit ${file}, then run ${invocation} validate\n`)
     json({ cluster: name, files })
     return 0
 
@@ -155,7 +155,7 @@ export const init: CommandSpec<InitOptions> = {
         ...(unread.length === 0
           ? []
           : [
-              `Cannot parse the spec of ${unread.join(', ')}, so VM ids and addresses may collide. Run ${slipway} validate`,
+              `Cannot parse the spec of ${unread.join(', ')}, so VM ids and addresses may collide. Run ${invocation} validate`,
             ]),
         ...(recovery === undefined
           ? [`${name} has no backups, because no recipient is known. Add: backup: { etcd: { recipients: [age1…] } }`]
@@ -193,9 +193,12 @@ function starterOf(
 ): Starter {
   const engine = given.engine ?? STARTER.engine
   if (engine !== 'flux' && engine !== 'argocd' && engine !== 'fleet')
-    throw wrong(`"${engine}" is not a supported GitOps engine`, 'Use flux, argocd or fleet.')
+    throw invalidOption(`"${engine}" is not a supported GitOps engine`, 'Use flux, argocd or fleet.')
   if (!/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name))
-    throw wrong(`"${name}" is not a valid cluster name`, 'Use lower-case letters, digits and hyphens, at most 63.')
+    throw invalidOption(
+      `"${name}" is not a valid cluster name`,
+      'Use lower-case letters, digits and hyphens, at most 63.',
+    )
   if (given.host !== undefined) {
     const answers = hostAnswersOf({ name, engine }, given, knownHosts)
     return {
@@ -205,7 +208,10 @@ function starterOf(
     }
   }
   if (given.distribution !== undefined)
-    throw wrong('--distribution requires --host', 'Pass existing hosts with --host, or edit the spec afterwards.')
+    throw invalidOption(
+      '--distribution requires --host',
+      'Pass existing hosts with --host, or edit the spec afterwards.',
+    )
   const answers = answersOf({ name, engine }, given, others)
   return {
     cluster: (recovery) => starterCluster({ ...answers, ...(recovery && { recovery }) }),
@@ -219,11 +225,11 @@ type Named = Pick<StarterAnswers, 'name' | 'engine'>
 function hostAnswersOf(named: Named, given: InitOptions, knownHosts: string | undefined): HostAnswers {
   const distribution = given.distribution ?? 'kubeadm'
   if (distribution !== 'kubeadm' && distribution !== 'k3s')
-    throw wrong(`"${distribution}" is not a supported distribution`, 'Use kubeadm or k3s.')
+    throw invalidOption(`"${distribution}" is not a supported distribution`, 'Use kubeadm or k3s.')
   const hosts = (given.host ?? []).map((text): StarterHost => {
     const [, user, address = ''] = /^(?:([a-z_][a-z0-9_-]*)@)?([\d.]+)$/.exec(text) ?? []
     if (parseAddress(address) === undefined)
-      throw wrong(`"${text}" is not a valid host address`, 'Use the form 192.168.1.20 or ada@192.168.1.20.')
+      throw invalidOption(`"${text}" is not a valid host address`, 'Use the form 192.168.1.20 or ada@192.168.1.20.')
     return { address, ...(user === undefined ? {} : { user }), hostKey: knownHostKey(address, knownHosts) }
   })
   return { ...named, distribution, hosts }
@@ -232,19 +238,22 @@ function hostAnswersOf(named: Named, given: InitOptions, knownHosts: string | un
 function answersOf({ name, engine }: Named, given: InitOptions, others: readonly ClusterSpec[]): StarterAnswers {
   const word = (text: string | undefined, fallback: string): string => {
     if (text !== undefined && !/^[A-Za-z0-9][\w.-]{0,62}$/.test(text))
-      throw wrong(`"${text}" is not a valid name`, 'Use letters, digits, dots, hyphens and underscores.')
+      throw invalidOption(`"${text}" is not a valid name`, 'Use letters, digits, dots, hyphens and underscores.')
     return text ?? fallback
   }
   const firstAddress = given.firstAddress ?? freeAddress(others)
   const first = parseInterface(firstAddress)
   if (first === undefined)
-    throw wrong(`"${firstAddress}" is not an address with a prefix length`, `Use the form ${STARTER.firstAddress}.`)
+    throw invalidOption(
+      `"${firstAddress}" is not an address with a prefix length`,
+      `Use the form ${STARTER.firstAddress}.`,
+    )
   const gateway = given.gateway ?? formatAddress(subnetOf(first.address, first.prefix).base + 1)
   if (parseAddress(gateway) === undefined)
-    throw wrong(`"${gateway}" is not a valid address`, `Use the form ${STARTER.gateway}.`)
+    throw invalidOption(`"${gateway}" is not a valid address`, `Use the form ${STARTER.gateway}.`)
   const id = Number(given.firstId ?? freeId(others))
   if (!Number.isInteger(id) || id < 100 || id > 999_999_997)
-    throw wrong(`"${given.firstId}" is not a valid VM id`, 'Proxmox accepts 100 to 999999999.')
+    throw invalidOption(`"${given.firstId}" is not a valid VM id`, 'Proxmox accepts 100 to 999999999.')
   return {
     name,
     connection: word(given.connection, STARTER.connection),
@@ -258,7 +267,7 @@ function answersOf({ name, engine }: Named, given: InitOptions, others: readonly
   }
 }
 
-function wrong(what: string, remedy: string): Problem {
+function invalidOption(what: string, remedy: string): Problem {
   return new Problem({ code: 'cli.option', what, remedy, retry: 'never' })
 }
 
@@ -303,16 +312,19 @@ function firstFree(from: number, taken: readonly NumberRange[]): number {
  */
 async function recoveryOf(
   given: string | undefined,
-  others: readonly ClusterAt[],
+  others: readonly ParsedCluster[],
   present: boolean,
 ): Promise<{ readonly recipients: readonly string[]; readonly identity?: string } | undefined> {
   if (given !== undefined) {
     if (/^age1[02-9ac-hj-np-z]{58}$/.test(given)) return { recipients: [given] }
     // Do not echo the value: it may be the private key, passed by mistake.
-    throw wrong('the value of --recovery is not an age recipient', 'Pass the public key, which begins with age1.')
+    throw invalidOption(
+      'the value of --recovery is not an age recipient',
+      'Pass the public key, which begins with age1.',
+    )
   }
-  const kept = others.flatMap(({ spec }) => spec?.backup?.etcd ?? [])[0]
-  if (kept !== undefined) return { recipients: kept.recipients }
+  const stored = others.flatMap(({ spec }) => spec?.backup?.etcd ?? [])[0]
+  if (stored !== undefined) return { recipients: stored.recipients }
   if (present) return undefined
   const pair = await newAgeKey()
   return { recipients: [pair.recipient], identity: `# public key: ${pair.recipient}\n${pair.identity}\n` }
@@ -349,11 +361,11 @@ function writeNew(path: string, content: string, mode: number): boolean {
 }
 
 /** Creates the file, or appends the lines that it lacks, without their comments. */
-function extend(path: string, wanted: string): 'written' | 'extended' | 'kept' {
-  if (writeNew(path, wanted, 0o644)) return 'written'
+function extend(path: string, desired: string): 'written' | 'extended' | 'kept' {
+  if (writeNew(path, desired, 0o644)) return 'written'
   const present = readFileSync(path, 'utf8')
   const lines = new Set(present.split(/\r?\n/).map((line) => line.trim()))
-  const missing = wanted.split('\n').filter((line) => line !== '' && !line.startsWith('#') && !lines.has(line))
+  const missing = desired.split('\n').filter((line) => line !== '' && !line.startsWith('#') && !lines.has(line))
   if (missing.length === 0) return 'kept'
   appendFileSync(path, `${present === '' || present.endsWith('\n') ? '' : '\n'}# slipway\n${missing.join('\n')}\n`)
   return 'extended'

@@ -10,9 +10,9 @@ import {
 } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { findRepositoryRoot, openWorkingCopy } from '../../forge/local/working-copy.ts'
-import { workFolder } from '../workspace/clusters.ts'
+import { resolveWorkingDirectory } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
-import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../workspace/runner-file.ts'
 
 export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?: boolean }> = {
   arguments: '<cluster>',
@@ -25,25 +25,25 @@ export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?
     'Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. The kubeconfig grants full access to the cluster.',
   output: '{ cluster: string, file?: string, kubeconfig?: string }',
   exits: { 0: 'success', 1: 'error' },
-  async run({ options, names, globals, terminal, say, note, json }) {
-    const cluster = names[0] ?? ''
-    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
-    const text = await keptKubeconfig(await needRunnerConfig(root, globals, terminal), cluster, root)
+  async run({ options, args, globals, terminal, print, printError, json }) {
+    const cluster = args[0] ?? ''
+    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const text = await storedKubeconfig(await requireRunnerConfig(root, globals, terminal), cluster, root)
     if (options.output === undefined) {
-      say(text)
+      print(text)
       json({ cluster, kubeconfig: text })
       return 0
     }
-    const file = resolve(terminal.folder, options.output)
+    const file = resolve(terminal.cwd, options.output)
     writePrivate(file, text, options.force === true)
-    note(`✔ ${file}\n\nNext: kubectl --kubeconfig ${file} get nodes\n`)
+    printError(`✔ ${file}\n\nNext: kubectl --kubeconfig ${file} get nodes\n`)
     json({ cluster, file })
     return 0
   },
 }
 
 /** Finds the stored kubeconfig. If several repositories have a cluster of this name, the one at `root` is used. */
-async function keptKubeconfig(config: RunnerConfig, cluster: string, root: string): Promise<string> {
+async function storedKubeconfig(config: RunnerConfig, cluster: string, root: string): Promise<string> {
   const keys = fileKeystore(config.state)
   const found = new Map<string, string>()
   // The name becomes part of a path, and an invalid name cannot have a kubeconfig.
@@ -63,7 +63,7 @@ async function keptKubeconfig(config: RunnerConfig, cluster: string, root: strin
   throw new Problem({
     code: 'kube.ambiguous',
     what: `several repositories on this runner have a cluster named "${cluster}"`,
-    remedy: `Run this in a clone of the repository that you mean, or look in ${keys.folder}/clusters.`,
+    remedy: `Run this in a clone of the repository that you mean, or look in ${keys.directory}/clusters.`,
     retry: 'never',
   })
 }

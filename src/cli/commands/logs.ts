@@ -15,9 +15,9 @@ import { visible } from '../../core/report/escape.ts'
 import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import type { Store } from '../../ports/store.ts'
 import { openDatabase } from '../session/app-database.ts'
-import { workFolder } from '../workspace/clusters.ts'
+import { resolveWorkingDirectory } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
-import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { table } from '../output/table.ts'
 
 interface LogsOptions {
@@ -41,7 +41,7 @@ export const logs: CommandSpec<LogsOptions> = {
     '{ runs: { job: string, cluster?: string, startedAt?: string, steps?: number }[] } with `--list`; else { job: string, events?: RunEvent[], journal?: JournalEntry[], log?: string }',
   exits: { 0: 'success', 1: 'the run was not found' },
   async run(call) {
-    const { options, names, globals, terminal } = call
+    const { options, args, globals, terminal } = call
     if (options.database !== undefined) {
       const store = openDatabase(options.database, terminal)
       try {
@@ -50,9 +50,9 @@ export const logs: CommandSpec<LogsOptions> = {
         store.close()
       }
     }
-    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
-    const keys = fileKeystore((await needRunnerConfig(root, globals, terminal)).state)
-    return options.list === true ? list(keys, call) : show(keys, names[0] ?? (await runsOf(keys))[0]?.job, call)
+    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const keys = fileKeystore((await requireRunnerConfig(root, globals, terminal)).state)
+    return options.list === true ? list(keys, call) : show(keys, args[0] ?? (await runsOf(keys))[0]?.job, call)
   },
 }
 
@@ -67,26 +67,26 @@ interface Run {
 
 /** The newest runs, newest first. */
 async function runsOf(keys: Keystore): Promise<readonly Run[]> {
-  const kept = jobsOf(keys)
+  const stored = jobsOf(keys)
     .flatMap((job) => readRun(keys, job) ?? [])
     .map(({ job, cluster, startedAt, steps, events }): Run => {
       const last = events.at(-1)
       return { job, cluster, startedAt, steps, ended: last?.kind === 'finished' ? last.outcome : 'unfinished' }
     })
   const journal = Map.groupBy(await journalEntries(keys), ({ job }) => job)
-  for (const { job } of kept) journal.delete(job)
+  for (const { job } of stored) journal.delete(job)
   const others = [...journal].map(([job, entries]): Run => {
     const steps = new Set(entries.map(({ step }) => step)).size
     return { job, startedAt: entries[0]?.at ?? '', steps, ended: 'see journal' }
   })
-  return [...kept, ...others].sort((a, b) => (a.startedAt < b.startedAt ? 1 : -1)).slice(0, LISTED_RUNS)
+  return [...stored, ...others].sort((a, b) => (a.startedAt < b.startedAt ? 1 : -1)).slice(0, LISTED_RUNS)
 }
 
-async function list(keys: Keystore, { say, json }: Call<LogsOptions>): Promise<number> {
+async function list(keys: Keystore, { print, json }: Call<LogsOptions>): Promise<number> {
   const runs = await runsOf(keys)
-  if (runs.length === 0) say('No runs on this machine yet.\n')
+  if (runs.length === 0) print('No runs on this machine yet.\n')
   else
-    say(
+    print(
       table([
         ['run', 'cluster', 'steps', 'result'],
         ...runs.map(({ job, cluster = '', steps, ended }) => [job, cluster, String(steps), ended]),
@@ -96,20 +96,20 @@ async function list(keys: Keystore, { say, json }: Call<LogsOptions>): Promise<n
   return 0
 }
 
-async function show(keys: Keystore, job: string | undefined, { say, json }: Call<LogsOptions>): Promise<number> {
+async function show(keys: Keystore, job: string | undefined, { print, json }: Call<LogsOptions>): Promise<number> {
   const run = job === undefined ? undefined : readRun(keys, job)
   if (run !== undefined) {
-    say(`${run.job}: ${run.steps} steps on ${run.cluster}, plan ${run.plan.slice(0, 8)}\n`)
+    print(`${run.job}: ${run.steps} steps on ${run.cluster}, plan ${run.plan.slice(0, 8)}\n`)
     for (const event of run.events) {
       const line = eventLine(event)
-      if (line !== undefined) say(`${event.at} ${visible(line)}\n`)
+      if (line !== undefined) print(`${event.at} ${visible(line)}\n`)
     }
     json({ job: run.job, events: run.events })
     return 0
   }
   const journal = job === undefined ? [] : await journalEntries(keys, job)
-  if (job === undefined || journal.length === 0) throw nothingKept(job)
-  for (const { at, step, kind } of journal) say(`${at} ${visible(step)}: ${KINDS[kind]}\n`)
+  if (job === undefined || journal.length === 0) throw runNotFound(job)
+  for (const { at, step, kind } of journal) print(`${at} ${visible(step)}: ${KINDS[kind]}\n`)
   json({ job, journal })
   return 0
 }
@@ -121,8 +121,8 @@ async function journalEntries(keys: Keystore, job?: string): Promise<readonly Jo
   return journalOf(keys).entries(job)
 }
 
-async function fromApp(store: Store, { names, say, json }: Call<LogsOptions>): Promise<number> {
-  const [job] = names
+async function fromApp(store: Store, { args, print, json }: Call<LogsOptions>): Promise<number> {
+  const [job] = args
   if (job === undefined)
     throw new Problem({
       code: 'cli.argument',
@@ -131,14 +131,14 @@ async function fromApp(store: Store, { names, say, json }: Call<LogsOptions>): P
       retry: 'never',
     })
   const parts = await listAll<LogDocument>(store, documentKeys.logs(job))
-  if (parts.length === 0) throw nothingKept(job)
+  if (parts.length === 0) throw runNotFound(job)
   const log = parts.map(({ value }) => value.text).join('')
-  say(visible(log))
+  print(visible(log))
   json({ job, log })
   return 0
 }
 
-function nothingKept(job: string | undefined): Problem {
+function runNotFound(job: string | undefined): Problem {
   return new Problem({
     code: 'cli.no-run',
     what: job === undefined ? 'no runs found' : `run "${job}" not found`,

@@ -4,11 +4,17 @@ import type { Facts } from '../../core/model/facts.ts'
 import type { Plan } from '../../core/model/plan.ts'
 import type { FileProblem, ProblemFields } from '../../core/model/problem.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
-import { openWorkspace, readBuildable, takenFromOthers, type ClusterAt, type Workspace } from '../workspace/clusters.ts'
+import {
+  openWorkspace,
+  readBuildable,
+  newMachineCollisions,
+  type ParsedCluster,
+  type Workspace,
+} from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { asProblem } from '../output/failure.ts'
 import { type FactsSource, factsSource, readFacts } from '../workspace/facts-source.ts'
-import { followNotes, incomparable } from '../workspace/followed-address.ts'
+import { sourceWarningText, missingHostKeysProblem } from '../workspace/followed-address.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 
 interface Planned {
@@ -33,24 +39,24 @@ export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boole
   output:
     "{ clusters: { cluster: string, problems: Problem[], facts: { from: 'live' | 'none' | 'file', document?: Facts }, plan?: Plan, denied: Problem[] }[] }",
   exits: { 0: 'no changes', 1: 'error; there is no plan', 2: 'there are changes' },
-  async run({ options, names, globals, terminal, slipway, say, note, json }) {
+  async run({ options, args, globals, terminal, invocation, print, printError, json }) {
     const workspace = await openWorkspace(globals, terminal, options.at)
-    const clusters = await readBuildable(workspace, names)
+    const clusters = await readBuildable(workspace, args)
     const config = options.facts === 'none' ? undefined : await findRunnerConfig(workspace.copy.root, globals, terminal)
     const source = factsSource(options.facts, config, terminal)
-    if (source.from === 'none' && source.because !== undefined) note(`· ${source.because}\n\n`)
+    if (source.from === 'none' && source.because !== undefined) printError(`· ${source.because}\n\n`)
     const specs = clusters.flatMap(({ spec }) => spec ?? [])
-    note(followNotes(workspace.copy, specs))
+    printError(sourceWarningText(workspace.copy, specs))
     const planned: Planned[] = []
     for (const cluster of clusters) planned.push(await planOne(workspace, cluster, source, config))
     for (const { plan: found, problems, denied } of planned) {
-      if (found === undefined) say(terminalProblems(problems))
-      else say(terminalPlan(found, { steps: options.steps === true }))
+      if (found === undefined) print(terminalProblems(problems))
+      else print(terminalPlan(found, { steps: options.steps === true }))
       if (denied.length > 0) {
-        say('\nrunner.yaml would deny this plan:\n')
-        for (const { what } of denied) say(`  ✖ ${what}\n`)
+        print('\nrunner.yaml would deny this plan:\n')
+        for (const { what } of denied) print(`  ✖ ${what}\n`)
       }
-      say('\n')
+      print('\n')
     }
     const status = planned.some(({ plan: found }) => found === undefined)
       ? 1
@@ -60,10 +66,10 @@ export const plan: CommandSpec<{ readonly facts?: string; readonly steps?: boole
     if (status === 2) {
       const changed = planned.filter(({ plan: found }) => (found?.steps.length ?? 0) > 0)
       const allowed = changed.find(({ denied }) => denied.length === 0)
-      say(
+      print(
         allowed === undefined
-          ? `Next: allow this in runner.yaml, or change the spec, then run ${slipway} plan\n`
-          : `Next: ${nextAfterPlan(config !== undefined, `${slipway} apply ${allowed.cluster}`)}\n`,
+          ? `Next: allow this in runner.yaml, or change the spec, then run ${invocation} plan\n`
+          : `Next: ${nextAfterPlan(config !== undefined, `${invocation} apply ${allowed.cluster}`)}\n`,
       )
     }
     json({
@@ -84,7 +90,7 @@ function nextAfterPlan(reachable: boolean, apply: string): string {
 
 async function planOne(
   workspace: Workspace,
-  at: ClusterAt,
+  at: ParsedCluster,
   source: FactsSource,
   config: RunnerConfig | undefined,
 ): Promise<Planned> {
@@ -92,9 +98,9 @@ async function planOne(
   if (spec === undefined) return { cluster, problems, denied: [] }
   try {
     const facts = await readFacts(source, spec)
-    const unknown = incomparable(spec, facts)
+    const unknown = missingHostKeysProblem(spec, facts)
     if (unknown !== undefined) throw unknown
-    const taken = source.from === 'none' ? [] : await takenFromOthers(workspace, at, facts)
+    const taken = source.from === 'none' ? [] : await newMachineCollisions(workspace, at, facts)
     if (taken.length > 0) return { cluster, facts, problems: taken, denied: [] }
     const made = planWithFacts(spec, facts)
     const denied =

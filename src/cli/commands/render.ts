@@ -19,7 +19,7 @@ import { noOrigin } from '../../forge/local/index.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
 import { openWorkspace, readClusters, type Workspace } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
-import { followNotes } from '../workspace/followed-address.ts'
+import { sourceWarningText } from '../workspace/followed-address.ts'
 
 interface Rendered {
   readonly cluster: string
@@ -28,7 +28,7 @@ interface Rendered {
   /** The user's apps directory, if it is empty and gets no starter files. */
   readonly emptyApps?: string
   /** A warning about component credentials that are missing from the repository. */
-  readonly unsealed?: string
+  readonly credentialWarning?: string
 }
 
 export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: boolean }> = {
@@ -43,33 +43,33 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
   output:
     "{ clusters: { cluster: string, changes: { path: string, change: 'added' | 'changed' | 'removed' }[], files?: Record<string, string> }[], written: boolean }",
   exits: { 0: 'the files are up to date or were written', 1: 'error', 2: 'with `--check`: files differ' },
-  async run({ options, names, globals, terminal, say, note, json }) {
+  async run({ options, args, globals, terminal, print, printError, json }) {
     const workspace = await openWorkspace(globals, terminal)
-    const clusters = await readClusters(workspace, names)
+    const clusters = await readClusters(workspace, args)
     const problems = clusters.flatMap((cluster) => cluster.problems)
     if (problems.length > 0) {
-      say(terminalProblems(problems))
+      print(terminalProblems(problems))
       json({ problems })
       return 1
     }
     if (workspace.copy.repository === undefined) throw noOrigin(workspace.copy.root, workspace.copy)
     const specs = clusters.flatMap(({ spec }) => spec ?? [])
-    note(followNotes(workspace.copy, specs))
+    printError(sourceWarningText(workspace.copy, specs))
     const rendered = await Promise.all(specs.map((spec) => renderCluster(workspace, spec)))
     const written = options.check !== true && options.stdout !== true
     if (written) for (const one of rendered) write(workspace.copy.root, one)
     const changes = rendered.flatMap((one) => one.changes)
     if (options.stdout === true)
-      for (const { files } of rendered) for (const [path, text] of files) say(`---\n# ${path}\n${text}`)
+      for (const { files } of rendered) for (const [path, text] of files) print(`---\n# ${path}\n${text}`)
     else {
-      for (const { path, change } of changes) say(`  ${SIGNS[change]} ${path}\n`)
-      say(summary(changes.length, written))
-      for (const { emptyApps, unsealed } of rendered) {
-        if (emptyApps !== undefined) say(`! ${emptyAppsWarning(emptyApps)}.\n`)
-        if (unsealed !== undefined) say(`! ${unsealed}.\n`)
+      for (const { path, change } of changes) print(`  ${SIGNS[change]} ${path}\n`)
+      print(summary(changes.length, written))
+      for (const { emptyApps, credentialWarning } of rendered) {
+        if (emptyApps !== undefined) print(`! ${emptyAppsWarning(emptyApps)}.\n`)
+        if (credentialWarning !== undefined) print(`! ${credentialWarning}.\n`)
       }
       if (written && changes.length > 0)
-        say('Next: commit and push them; the GitOps engine reads the default branch.\n')
+        print('Next: commit and push them; the GitOps engine reads the default branch.\n')
     }
     json({
       clusters: rendered.map(({ cluster, files, changes: found }) => ({
@@ -97,7 +97,7 @@ async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<R
   const own = await workspace.paths(apps)
   const there = { apps: own.length > 0, bundle: present.size > 0 }
   const implied = blueprint(withBundleVersions(spec, present))
-  const unsealed = missingCredentialWarnings(spec, implied.components, own)
+  const credentialWarning = missingCredentialWarnings(spec, implied.components, own)
   const files = bundle({
     ...Object.fromEntries(implied.bundle),
     ...(isSeeded(there) ? Object.fromEntries(appsSeed(spec)) : {}),
@@ -107,7 +107,7 @@ async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<R
     files,
     changes: bundleChanges(present, files),
     ...(there.apps || isSeeded(there) ? {} : { emptyApps: apps }),
-    ...(unsealed === undefined ? {} : { unsealed }),
+    ...(credentialWarning === undefined ? {} : { credentialWarning }),
   }
 }
 

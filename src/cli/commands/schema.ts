@@ -4,7 +4,7 @@ import { Problem } from '../../core/model/problem.ts'
 import { isSchemaOfOurs } from '../../core/spec/json-schema.ts'
 import { schemaFiles } from '../../blueprint/schemas.ts'
 import { findRepositoryRoot, writablePath } from '../../forge/local/working-copy.ts'
-import { workFolder } from '../workspace/clusters.ts'
+import { resolveWorkingDirectory } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const schema: CommandSpec<unknown> = {
@@ -12,8 +12,8 @@ export const schema: CommandSpec<unknown> = {
     'Writes `schema/cluster.schema.json` and `schema/policy.schema.json`, which `slipway init` also creates. Run it after upgrading Slipway. Editors that use yaml-language-server find a schema through the first line of a file: `# yaml-language-server: $schema=../../schema/cluster.schema.json`. Slipway itself never reads these files.',
   output: '{ files: { path: string, changed: boolean }[] }',
   exits: { 0: 'the schemas are up to date', 1: 'error; nothing was written' },
-  async run({ globals, terminal, say, json }) {
-    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
+  async run({ globals, terminal, print, json }) {
+    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
     const files = [...schemaFiles()].map(([path, text]) => {
       const target = writablePath(root, path)
       const before = existsSync(target) ? readFileSync(target, 'utf8') : undefined
@@ -30,9 +30,9 @@ export const schema: CommandSpec<unknown> = {
     for (const { path, target, text } of files.filter(({ changed }) => changed)) {
       mkdirSync(dirname(target), { recursive: true })
       writeFileSync(target, text)
-      say(`  ~ ${path}\n`)
+      print(`  ~ ${path}\n`)
     }
-    say('✔ The schemas are up to date.\n')
+    print('✔ The schemas are up to date.\n')
     json({ files: files.map(({ path, changed }) => ({ path, changed })) })
     return 0
   },

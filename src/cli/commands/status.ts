@@ -11,12 +11,12 @@ import { clusterStatus, type ClusterStatus } from '../../app/state/status.ts'
 import { planWithFacts } from '../../blueprint/versions.ts'
 import { clusterState } from '../output/cluster-state.ts'
 import { openDatabase } from '../session/app-database.ts'
-import { openWorkspace, readClusters, type ClusterAt } from '../workspace/clusters.ts'
+import { openWorkspace, readClusters, type ParsedCluster } from '../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../command.ts'
 import { readFacts } from '../workspace/facts-source.ts'
-import { incomparable } from '../workspace/followed-address.ts'
+import { missingHostKeysProblem } from '../workspace/followed-address.ts'
 import type { RunnerConfig } from '../../../runner/index.ts'
-import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { table } from '../output/table.ts'
 
 interface StatusOptions {
@@ -32,16 +32,16 @@ export const status: CommandSpec<StatusOptions> = {
     '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with `--database` { clusters: { repo, cluster, orphaned, commit?, pull?, job?: Job, silentSince?: string, facts? }[] }',
   exits: { 0: 'all clusters were inspected', 1: 'error' },
   async run(call) {
-    const { options, names, globals, terminal, say, json } = call
+    const { options, args, globals, terminal, print, json } = call
     if (options.database !== undefined) return fromApp(call)
     const workspace = await openWorkspace(globals, terminal)
-    const clusters = await readClusters(workspace, names)
-    const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
-    const seen: Seen[] = []
-    for (const cluster of clusters) seen.push(await look(cluster, config))
-    for (const one of seen) say(`${statusText(one)}\n`)
+    const clusters = await readClusters(workspace, args)
+    const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
+    const observed: Inspection[] = []
+    for (const cluster of clusters) observed.push(await inspect(cluster, config))
+    for (const one of observed) print(`${statusText(one)}\n`)
     json({
-      clusters: seen.map(({ cluster, facts, plan, backup, problems }) => ({
+      clusters: observed.map(({ cluster, facts, plan, backup, problems }) => ({
         cluster,
         problems,
         ...(facts === undefined ? {} : { facts }),
@@ -49,11 +49,11 @@ export const status: CommandSpec<StatusOptions> = {
         ...(backup === undefined ? {} : { backup }),
       })),
     })
-    return seen.some(({ problems }) => problems.length > 0) ? 1 : 0
+    return observed.some(({ problems }) => problems.length > 0) ? 1 : 0
   },
 }
 
-interface Seen {
+interface Inspection {
   readonly cluster: string
   readonly facts?: Facts
   readonly plan?: Plan
@@ -61,28 +61,29 @@ interface Seen {
   readonly problems: readonly ProblemFields[]
 }
 
-async function look({ cluster, spec, problems }: ClusterAt, config: RunnerConfig): Promise<Seen> {
+async function inspect({ cluster, spec, problems }: ParsedCluster, config: RunnerConfig): Promise<Inspection> {
   if (spec === undefined) return { cluster, problems }
   const facts = await readFacts({ from: 'live', config }, spec)
-  const unknown = incomparable(spec, facts)
+  const unknown = missingHostKeysProblem(spec, facts)
   const planned = unknown === undefined ? planWithFacts(spec, facts) : { problems: [unknown.toJSON()] }
   const failure =
     facts.gitops === undefined ? undefined : engineProblem(facts.gitops.engine, facts.gitops.status, cluster)
   const backup = backupState(spec, facts)
-  const kept = backup === undefined ? {} : { backup }
-  const unseen = spec.machines.filter(({ name }) => !Object.hasOwn(facts.machines, name)).map(({ name }) => name)
+  const backupInfo = backup === undefined ? {} : { backup }
+  const unobserved = spec.machines.filter(({ name }) => !Object.hasOwn(facts.machines, name)).map(({ name }) => name)
   // If no machine was observed, the plan says nothing about the cluster's state.
-  if (unseen.length === spec.machines.length) return { cluster, facts, ...kept, problems: [notSeen(unseen)] }
+  if (unobserved.length === spec.machines.length)
+    return { cluster, facts, ...backupInfo, problems: [unknownState(unobserved)] }
   return {
     cluster,
     facts,
-    ...kept,
+    ...backupInfo,
     ...planned,
     problems: [...planned.problems, ...(failure === undefined ? [] : [failure])],
   }
 }
 
-function notSeen(machines: readonly string[]): ProblemFields {
+function unknownState(machines: readonly string[]): ProblemFields {
   return {
     code: 'status.not-seen',
     what: `the provider did not respond, so the state is unknown for ${machines.slice(0, 5).join(', ')}${machines.length > 5 ? ' and others' : ''}`,
@@ -91,14 +92,14 @@ function notSeen(machines: readonly string[]): ProblemFields {
   }
 }
 
-function statusText({ cluster, facts, plan, backup, problems }: Seen): string {
-  const kept = backup === undefined ? '' : backupLine(backup, cluster)
-  const state = `${facts === undefined ? '' : clusterState(facts)}${kept}`
+function statusText({ cluster, facts, plan, backup, problems }: Inspection): string {
+  const backupInfo = backup === undefined ? '' : backupLine(backup, cluster)
+  const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}`
   const notes = (plan?.notes ?? []).map((note) => `! ${visible(note)}\n`).join('')
-  const said = `${state}${notes}${problems.length === 0 ? '' : terminalProblems(problems)}`
-  if (problems.length > 0 && plan === undefined) return said
-  if (plan === undefined || plan.steps.length === 0) return `${said}✔ matches the spec, no changes\n`
-  return `${said}! ${headline(plan)}: ${plan.steps.length} steps\n  → slipway plan ${cluster}\n`
+  const output = `${state}${notes}${problems.length === 0 ? '' : terminalProblems(problems)}`
+  if (problems.length > 0 && plan === undefined) return output
+  if (plan === undefined || plan.steps.length === 0) return `${output}✔ matches the spec, no changes\n`
+  return `${output}! ${headline(plan)}: ${plan.steps.length} steps\n  → slipway plan ${cluster}\n`
 }
 
 function backupLine(state: BackupState, cluster: string): string {
@@ -107,13 +108,13 @@ function backupLine(state: BackupState, cluster: string): string {
   return `! ${describeBackup(state)}\n  → check that the runner is running, or take a backup now: slipway backup now ${cluster}\n`
 }
 
-async function fromApp({ options, names, terminal, say, json }: Call<StatusOptions>): Promise<number> {
+async function fromApp({ options, args, terminal, print, json }: Call<StatusOptions>): Promise<number> {
   const store = openDatabase(options.database, terminal)
   try {
     const all = await clusterStatus({ store })
-    const clusters = names.length === 0 ? all : all.filter(({ cluster }) => names.includes(cluster))
-    if (clusters.length === 0) say("No matching clusters in the app's database.\n")
-    else say(table([['cluster', 'repository', 'commit', 'last run', 'last inspected'], ...clusters.map(appRow)]))
+    const clusters = args.length === 0 ? all : all.filter(({ cluster }) => args.includes(cluster))
+    if (clusters.length === 0) print("No matching clusters in the app's database.\n")
+    else print(table([['cluster', 'repository', 'commit', 'last run', 'last inspected'], ...clusters.map(appRow)]))
     json({ clusters })
     return 0
   } finally {
@@ -128,12 +129,12 @@ function appRow({ cluster, repo, commit, job, silentSince, facts, orphaned }: Cl
     commit?.slice(0, 7) ?? '',
     job === undefined
       ? 'none'
-      : `${jobWords(job)}${silentSince === undefined ? '' : `, no report from ${job.state === 'running' ? job.runner : 'the runner'} since ${silentSince}`}, ${job.order.id}`,
+      : `${describeJob(job)}${silentSince === undefined ? '' : `, no report from ${job.state === 'running' ? job.runner : 'the runner'} since ${silentSince}`}, ${job.order.id}`,
     facts === undefined ? 'never' : `${facts.takenAt} by ${facts.runner}`,
   ]
 }
 
-function jobWords(job: Job): string {
+function describeJob(job: Job): string {
   switch (job.state) {
     case 'waiting':
       return `waiting: ${job.why.what}`

@@ -14,19 +14,19 @@ export const validate: CommandSpec<{ readonly at?: string }> = {
   output:
     '{ clusters: { cluster: string, file: string, problems: FileProblem[] }[], policy: { file: string, problems: FileProblem[] } }',
   exits: { 0: 'no problems found', 1: 'problems found' },
-  async run({ options, names, globals, terminal, slipway, say, json }) {
+  async run({ options, args, globals, terminal, invocation, print, json }) {
     const workspace = await openWorkspace(globals, terminal, options.at)
-    const clusters = await readBuildable(workspace, names)
+    const clusters = await readBuildable(workspace, args)
     const all = await clustersIn(workspace)
     const policy = parsePolicy((await workspace.read([POLICY_FILE])).get(POLICY_FILE), POLICY_FILE, all)
     const problems = [...clusters.flatMap((cluster) => cluster.problems), ...policy.problems]
-    if (problems.length > 0) say(terminalProblems(problems))
+    if (problems.length > 0) print(terminalProblems(problems))
     else {
       for (const { cluster, spec } of clusters)
-        say(
+        print(
           `✔ ${cluster}: ${count(spec?.machines.length ?? 0, 'machine')}, Kubernetes ${spec?.kubernetes.version}, no problems\n`,
         )
-      say(`\nNext: ${slipway} plan\n`)
+      print(`\nNext: ${invocation} plan\n`)
     }
     json({
       clusters: clusters.map(({ cluster, file, problems: found }) => ({ cluster, file, problems: found })),

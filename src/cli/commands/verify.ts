@@ -1,8 +1,8 @@
 import type { Finding } from '../../core/model/finding.ts'
 import { openWorkspace, readCluster } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
-import { findingText, looking } from '../doctor/finding.ts'
-import { needRunnerConfig } from '../workspace/runner-file.ts'
+import { findingText, runCheck } from '../doctor/finding.ts'
+import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { INTERRUPTED } from '../output/terminal.ts'
 import { assertClusterExists, verifyCluster, withExistingCluster } from '../../../runner/index.ts'
 
@@ -14,19 +14,19 @@ export const verify: CommandSpec<unknown> = {
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
   exits: { 0: 'all checks that ran passed', 1: 'a check failed', 130: 'interrupted' },
-  async run({ names, globals, terminal, say, note, json }) {
+  async run({ args, globals, terminal, print, printError, json }) {
     const workspace = await openWorkspace(globals, terminal)
-    const spec = await readCluster(workspace, names[0] ?? '')
-    const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
+    const spec = await readCluster(workspace, args[0] ?? '')
+    const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const findings: Finding[] = []
     const found = (finding: Finding): void => {
       findings.push(finding)
-      say(findingText(finding))
+      print(findingText(finding))
     }
     assertClusterExists(config, spec)
-    const failed = await looking(`cluster ${spec.name}`, () =>
+    const failed = await runCheck(`cluster ${spec.name}`, () =>
       withExistingCluster(config, spec, async (lan) => {
-        const progress = (text: string): void => note(`· ${text}\n`)
+        const progress = (text: string): void => printError(`· ${text}\n`)
         await verifyCluster({ lan, found, progress, signal: terminal.interrupted })
         return []
       }),
@@ -35,7 +35,7 @@ export const verify: CommandSpec<unknown> = {
     for (const finding of failed) found(finding)
     json({ findings })
     const bad = findings.filter(({ state }) => state === 'problem').length
-    say(bad === 0 ? '\n✔ No checks failed.\n' : `\n✖ ${bad} ${bad === 1 ? 'check' : 'checks'} failed.\n`)
+    print(bad === 0 ? '\n✔ No checks failed.\n' : `\n✖ ${bad} ${bad === 1 ? 'check' : 'checks'} failed.\n`)
     return bad === 0 ? 0 : 1
   },
 }

@@ -5,9 +5,9 @@ import { slipwayVersion } from '../version.ts'
 export const version: CommandSpec<unknown> = {
   output: '{ slipway: string, planner: number, node: string }',
   exits: { 0: 'always' },
-  async run({ say, json }) {
+  async run({ print, json }) {
     const found = { slipway: slipwayVersion(), planner: PLANNER, node: process.version }
-    say(`slipway ${found.slipway}, planner ${found.planner}, Node ${found.node}\n`)
+    print(`slipway ${found.slipway}, planner ${found.planner}, Node ${found.node}\n`)
     json(found)
     return 0
   },

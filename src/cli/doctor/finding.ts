@@ -4,9 +4,9 @@ import { visible } from '../../core/report/escape.ts'
 import { asProblem, withoutSecrets } from '../output/failure.ts'
 
 /** Runs a check. Anything that it throws becomes a finding. */
-export async function looking(about: string, look: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
+export async function runCheck(about: string, check: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
   try {
-    return await look()
+    return await check()
   } catch (error) {
     const problems =
       error instanceof FileProblems

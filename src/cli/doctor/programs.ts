@@ -3,29 +3,29 @@ import type { Finding } from '../../core/model/finding.ts'
 
 const VERSION_TIMEOUT_MS = 10_000
 /** The first Node release that runs TypeScript directly and includes SQLite. */
-const NEEDED_NODE = 24
+const REQUIRED_NODE = 24
 
 /** Checks the binaries that Slipway runs on this machine. Helm is needed only to render charts. */
-export async function programFindings(helm: {
+export async function binaryFindings(helm: {
   readonly needed: boolean
   readonly path?: string
 }): Promise<readonly Finding[]> {
   const node = Number(process.versions.node.split('.')[0])
   const findings: Finding[] = [
-    node >= NEEDED_NODE
+    node >= REQUIRED_NODE
       ? { about: 'node', state: 'fine', what: `Node ${process.versions.node}` }
       : {
           about: 'node',
           state: 'problem',
           what: `Node ${process.versions.node} is too old`,
-          remedy: `Install Node ${NEEDED_NODE} or newer.`,
+          remedy: `Install Node ${REQUIRED_NODE} or newer.`,
         },
-    await program('git', 'git', ['--version'], 'Install git.'),
-    await program('ssh', 'ssh', ['-V'], 'Install the OpenSSH client, which Git uses to fetch repositories.'),
+    await checkBinary('git', 'git', ['--version'], 'Install git.'),
+    await checkBinary('ssh', 'ssh', ['-V'], 'Install the OpenSSH client, which Git uses to fetch repositories.'),
   ]
   if (helm.path !== undefined)
     findings.push(
-      await program(
+      await checkBinary(
         'helm',
         helm.path,
         ['version', '--short'],
@@ -42,11 +42,11 @@ export async function programFindings(helm: {
   return findings
 }
 
-function program(about: string, path: string, args: readonly string[], remedy: string): Promise<Finding> {
+function checkBinary(about: string, path: string, args: readonly string[], remedy: string): Promise<Finding> {
   return new Promise((resolve) => {
     execFile(path, args, { timeout: VERSION_TIMEOUT_MS, killSignal: 'SIGKILL' }, (error, stdout, stderr) => {
-      const said = `${stdout}${stderr}`.trim().split('\n')[0] ?? ''
-      if (error === null) resolve({ about, state: 'fine', what: said })
+      const output = `${stdout}${stderr}`.trim().split('\n')[0] ?? ''
+      if (error === null) resolve({ about, state: 'fine', what: output })
       else resolve({ about, state: 'problem', what: `cannot run ${path}`, remedy })
     })
   })

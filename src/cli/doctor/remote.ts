@@ -1,7 +1,7 @@
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
 import type { WorkingCopy } from '../../forge/local/working-copy.ts'
-import { followWarnings, unknownHostKeys } from '../workspace/followed-address.ts'
+import { sourceWarnings, unknownHostKeys } from '../workspace/followed-address.ts'
 import type { Finding } from '../../core/model/finding.ts'
 
 /**
@@ -10,7 +10,7 @@ import type { Finding } from '../../core/model/finding.ts'
  */
 export function remoteFindings(copy: WorkingCopy, specs: readonly ClusterSpec[]): readonly Finding[] {
   if (copy.repository === undefined) throw noOrigin(copy.root, copy)
-  const warnings = [...followWarnings(copy, specs), ...hostKeyWarnings(specs)]
+  const warnings = [...sourceWarnings(copy, specs), ...hostKeyWarnings(specs)]
   if (warnings.length > 0) return warnings.map((warning) => ({ about: 'remote', state: 'warning', ...warning }))
   return [{ about: 'remote', state: 'fine', what: copy.repository.sshUrl }]
 }

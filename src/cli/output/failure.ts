@@ -1,6 +1,6 @@
 import { FileProblems, Problem, type ProblemFields } from '../../core/model/problem.ts'
 import { visible } from '../../core/report/escape.ts'
-import type { GivenGlobals } from '../call.ts'
+import type { ParsedGlobals } from '../call.ts'
 import { coloured } from './color.ts'
 import type { Terminal } from './terminal.ts'
 import { redact } from '../../secrets/redact.ts'
@@ -16,7 +16,7 @@ export function problemText(problem: ProblemFields): string {
 }
 
 /** Remedies for errors that the app retries automatically but a command does not. */
-const ONCE: Readonly<Record<string, string>> = {
+const CLI_REMEDIES: Readonly<Record<string, string>> = {
   'forge.unavailable': 'Check that this machine can reach it, then run this again.',
   'forge.rate-limited': 'Run this again in a few minutes.',
 }
@@ -25,10 +25,10 @@ const ONCE: Readonly<Record<string, string>> = {
 export function asProblem(error: unknown): ProblemFields {
   if (error instanceof Problem) {
     const fields = error.toJSON()
-    const remedy = ONCE[fields.code] ?? fields.remedy
+    const remedy = CLI_REMEDIES[fields.code] ?? fields.remedy
     return withoutSecrets({ ...fields, what: `${fields.what}${reasonOf(error)}`, ...(remedy && { remedy }) })
   }
-  const refused = refusedBySystem(error)
+  const refused = fileSystemProblem(error)
   if (refused !== undefined) return withoutSecrets(refused)
   return {
     code: 'cli.unexpected',
@@ -39,7 +39,7 @@ export function asProblem(error: unknown): ProblemFields {
 }
 
 /** Missing files, permissions and disk space are for the user to fix, and are not bugs. */
-function refusedBySystem(error: unknown): ProblemFields | undefined {
+function fileSystemProblem(error: unknown): ProblemFields | undefined {
   if (!(error instanceof Error) || !('code' in error)) return undefined
   const path = 'path' in error ? String(error.path) : undefined
   const about = (what: string, remedy: string): ProblemFields => ({ code: 'cli.file', what, remedy, retry: 'never' })
@@ -101,7 +101,7 @@ export function stackText(error: unknown): string {
 const MAX_CAUSES = 5
 
 /** Reports the error that ended a command, as text or JSON. @returns the exit status */
-export function reportFailure(error: unknown, { json, debug, color }: GivenGlobals, terminal: Terminal): number {
+export function reportFailure(error: unknown, { json, debug, color }: ParsedGlobals, terminal: Terminal): number {
   const problems = error instanceof FileProblems ? error.problems.map(withoutSecrets) : [asProblem(error)]
   if (json === true) terminal.out(`${JSON.stringify({ problems })}\n`)
   else {

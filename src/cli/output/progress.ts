@@ -13,13 +13,13 @@ const MAX_COLUMNS = 110
 export interface Progress {
   event(event: RunEvent): void
   /** Prints a message above the live lines. */
-  tell(text: string): void
+  print(text: string): void
   /** Clears the live lines. Finished lines stay. */
   end(): void
 }
 
 /** Without a terminal, a step that runs this long is reported, and again at the same interval. */
-const TELL_AFTER_MS = 60_000
+const REPORT_AFTER_MS = 60_000
 
 /** The output target. If it is not interactive, only finished and long-running steps are printed. */
 export interface Screen {
@@ -46,13 +46,13 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
   const line = (sign: string, place: string, id: StepId, words: string, time: string): string => {
     const { target } = stepLabels(id)
     const machine = steps.get(id)?.machine
-    const said = visible(machine === undefined && target !== plan.cluster ? `${target} ${words}` : words).replaceAll(
+    const output = visible(machine === undefined && target !== plan.cluster ? `${target} ${words}` : words).replaceAll(
       '\n',
       ' ',
     )
     const left = `${sign} ${place.padStart(2 * digits + 1)}  ${(machine ?? 'cluster').padEnd(nameWidth)}  `
     const room = Math.max(10, width - left.length - time.length - 2)
-    return `${left}${shorten(said, room).padEnd(room)}  ${time}`.trimEnd()
+    return `${left}${shorten(output, room).padEnd(room)}  ${time}`.trimEnd()
   }
   /** Lines for the steps that have been running for at least `ms`. */
   const live = (ms = 0): readonly string[] =>
@@ -72,14 +72,16 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
     drawn = lines.length
     screen.write(`${up}${[...finished, ...lines].map((text) => `${text}\n`).join('')}`)
   }
-  const tellLong = (): void => {
-    for (const text of live(TELL_AFTER_MS)) screen.write(`${text}\n`)
+  const reportLongRunning = (): void => {
+    for (const text of live(REPORT_AFTER_MS)) screen.write(`${text}\n`)
   }
-  const timer = screen.interactive ? setInterval(() => draw([]), REDRAW_MS) : setInterval(tellLong, TELL_AFTER_MS)
+  const timer = screen.interactive
+    ? setInterval(() => draw([]), REDRAW_MS)
+    : setInterval(reportLongRunning, REPORT_AFTER_MS)
   timer.unref()
 
   return {
-    tell: (text) => draw([text.replace(/\n$/, '')]),
+    print: (text) => draw([text.replace(/\n$/, '')]),
     event(event) {
       switch (event.kind) {
         case 'step-started':

@@ -3,11 +3,11 @@ import type { Call } from '../command.ts'
 import { type Progress, progress } from './progress.ts'
 
 /** Displays a run as progress lines or, with `--json`, as one document per event. */
-export function runView(plan: Plan, { terminal, globals, say, json }: Call<unknown>): Progress {
+export function runView(plan: Plan, { terminal, globals, print, json }: Call<unknown>): Progress {
   const lines = progress(plan, {
     interactive: terminal.interactive && !globals.json,
     columns: terminal.columns,
-    write: say,
+    write: print,
     now: () => Date.now(),
   })
   return {

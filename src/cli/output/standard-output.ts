@@ -14,7 +14,7 @@ export class StandardOutput {
     try {
       while (!this.#streamed && rest.length > 0) rest = rest.subarray(writeSync(STANDARD_OUTPUT, rest))
     } catch {
-      if (!this.#streamed) process.stdout.on('error', unlessGone)
+      if (!this.#streamed) process.stdout.on('error', ignoreBrokenPipe)
       this.#streamed = true
     }
     if (rest.length > 0) process.stdout.write(rest)
@@ -22,6 +22,6 @@ export class StandardOutput {
 }
 
 /** Ignores EPIPE, so that a run continues after a reader such as `head` has exited. */
-function unlessGone(error: NodeJS.ErrnoException): void {
+function ignoreBrokenPipe(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EPIPE') throw error
 }

@@ -22,7 +22,7 @@ export interface Terminal {
   readonly interactive: boolean
   readonly colour: boolean
   readonly columns: number
-  readonly folder: string
+  readonly cwd: string
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Everything on standard input, at most 64 KiB. */
   input(): Promise<string>
@@ -73,7 +73,7 @@ export function processTerminal(): Terminal {
     get columns() {
       return process.stdout.columns ?? 120
     },
-    folder: process.cwd(),
+    cwd: process.cwd(),
     environment: env,
     async input() {
       let text = ''

@@ -17,7 +17,7 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { ageRecipient } from '../../secrets/age.ts'
 import { encryptFile } from '../../secrets/sops/encrypted-file.ts'
 import { openWorkspace, readClusters } from '../workspace/clusters.ts'
-import { typed } from '../call.ts'
+import { shellQuote } from '../call.ts'
 import type { Call } from '../command.ts'
 import type { NewFlags } from '../commands/secrets/new.ts'
 import { commaList, encryptionSettings } from './recipients.ts'
@@ -29,9 +29,9 @@ const GENERATED_BYTES = 32
 
 /** Creates the Secrets that a cluster's components are missing, or the one Secret that the user names. */
 export async function newSecret(call: Call<NewFlags>): Promise<number> {
-  const { names, globals, terminal, slipway, say, json, options } = call
+  const { args, globals, terminal, invocation, print, json, options } = call
   const workspace = await openWorkspace(globals, terminal)
-  const [cluster] = await readClusters(workspace, names.slice(0, 1))
+  const [cluster] = await readClusters(workspace, args.slice(0, 1))
   const { spec, problems } = cluster ?? { problems: [] }
   if (spec === undefined) {
     const [first] = problems
@@ -41,7 +41,7 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   const root = workspace.copy.root
   const requested = requestedCredentials(spec, call, (path) => existsSync(join(root, path)))
   const given = terminal.interactive ? undefined : await pipedValues(requested, terminal)
-  const keys = new Keys(terminal.environment, options.sopsConfig && resolve(terminal.folder, options.sopsConfig))
+  const keys = new Keys(terminal.environment, options.sopsConfig && resolve(terminal.cwd, options.sopsConfig))
   // Encrypt all files before writing any, so that a failure writes nothing.
   const encrypted = new Map<string, Uint8Array>()
   const recipients = new Set<string>()
@@ -72,21 +72,23 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   for (const [file, content] of encrypted) {
     mkdirSync(dirname(join(root, file)), { recursive: true })
     writeFileAtomic(join(root, file), content)
-    say(`+ ${file}\n`)
+    print(`+ ${file}\n`)
   }
   if (listed !== undefined) {
     writeFileAtomic(join(root, list), listed)
-    say(`~ ${list}\n`)
+    print(`~ ${list}\n`)
   }
   if (encrypted.size === 0)
-    say(`No component of ${spec.name} is missing a credential. To create your own Secret, pass a name and --ask KEY.\n`)
-  else if (await hasOnlyPersonalKeys(recipients, spec, keys)) {
-    const apps = typed(relative(workingDirectory(call), join(root, spec.gitops.apps)) || '.')
-    say(
-      `\n! ${spec.name} cannot decrypt this yet: .sops.yaml lists only personal and backup keys. The cluster's recipient is printed at the end of its run, so build a new cluster without this Secret first.\n` +
-        `\nNext: add that recipient to .sops.yaml, run ${slipway} secrets updatekeys ${apps}, then commit, open a pull request and merge it\n`,
+    print(
+      `No component of ${spec.name} is missing a credential. To create your own Secret, pass a name and --ask KEY.\n`,
     )
-  } else say('\nNext: commit them, open a pull request and merge it\n')
+  else if (await hasOnlyPersonalKeys(recipients, spec, keys)) {
+    const apps = shellQuote(relative(workingDirectory(call), join(root, spec.gitops.apps)) || '.')
+    print(
+      `\n! ${spec.name} cannot decrypt this yet: .sops.yaml lists only personal and backup keys. The cluster's recipient is printed at the end of its run, so build a new cluster without this Secret first.\n` +
+        `\nNext: add that recipient to .sops.yaml, run ${invocation} secrets updatekeys ${apps}, then commit, open a pull request and merge it\n`,
+    )
+  } else print('\nNext: commit them, open a pull request and merge it\n')
   json({ files: [...encrypted.keys()] })
   return 0
 }
@@ -104,10 +106,10 @@ async function hasOnlyPersonalKeys(
 
 function requestedCredentials(
   spec: ClusterSpec,
-  { names, options }: Call<NewFlags>,
+  { args, options }: Call<NewFlags>,
   exists: (path: string) => boolean,
 ): readonly PlacedCredential[] {
-  const [, secret] = names
+  const [, secret] = args
   if (secret === undefined) {
     if (options.ask !== undefined || options.generate !== undefined)
       throw optionError('--ask and --generate require a Secret name', 'Pass the name after the cluster name.')
@@ -183,7 +185,7 @@ async function pipedValues(
 }
 
 /** Adds files to a kustomization's resources, preserving its comments. Returns undefined if all are already listed. */
-function withResources(path: string, names: readonly string[]): Uint8Array | undefined {
+function withResources(path: string, args: readonly string[]): Uint8Array | undefined {
   const document = parseDocument(readFileSync(path, 'utf8'))
   const { contents, errors } = document
   const present = document.get('resources') ?? undefined
@@ -197,7 +199,7 @@ function withResources(path: string, names: readonly string[]): Uint8Array | und
       retry: 'never',
     })
   const there: readonly unknown[] = present?.toJSON() ?? []
-  const missing = names.filter((name) => !there.includes(name))
+  const missing = args.filter((name) => !there.includes(name))
   if (missing.length === 0) return undefined
   if (present === undefined) document.set('resources', document.createNode(missing))
   else for (const name of missing) present.add(name)

@@ -104,20 +104,20 @@ export async function processFiles<Flags extends FileFlags>(
   work: Work,
   presence: 'must be there' | 'may be new' = 'must be there',
 ): Promise<number> {
-  const { options, names, globals, terminal, note } = call
+  const { options, args, globals, terminal, printError } = call
   const folder = workingDirectory(call)
   removeAbandoned(terminal.environment)
   const config = options.sopsConfig === undefined ? undefined : resolve(folder, options.sopsConfig)
   const keys = new Keys(terminal.environment, config)
   const inPlace = mode === 'replace' || options.inPlace === true
-  if (names.length > 1 && options.output !== undefined)
+  if (args.length > 1 && options.output !== undefined)
     throw optionError('--output accepts only one input file', 'Use --in-place, or pass a single file.')
   if (inPlace && options.output !== undefined)
     throw optionError('--in-place and --output are mutually exclusive', 'Keep one of them.')
   const problems: ProblemFields[] = []
   const done: { file: string; outcome: string; text?: string }[] = []
   let printed = 0
-  for (const shown of names) {
+  for (const shown of args) {
     try {
       await retryOnConflict(async () => {
         const file = await open(call, folder, shown, keys, presence === 'may be new')
@@ -125,7 +125,7 @@ export async function processFiles<Flags extends FileFlags>(
           throw await withRecoveryHint(error, file, call)
         })
         const text = put(file, result)
-        for (const more of result.notes ?? []) note(more)
+        for (const more of result.notes ?? []) printError(more)
         done.push({ file: shown, outcome: result.outcome, ...(text === undefined ? {} : { text }) })
       })
     } catch (error) {
@@ -133,7 +133,7 @@ export async function processFiles<Flags extends FileFlags>(
       const problem = asProblem(error)
       if (problem.code === 'cli.unexpected') throw error
       problems.push(problem)
-      if (!globals.json) note(problemText(problem))
+      if (!globals.json) printError(problemText(problem))
     }
   }
   call.json({ files: done, problems })
@@ -142,7 +142,7 @@ export async function processFiles<Flags extends FileFlags>(
 
   function put(file: InputFile, { message, content, changed, secret, written }: FileResult): string | undefined {
     if (content === undefined) {
-      if (message !== '') call.say(`  ${file.shown}: ${message}\n`)
+      if (message !== '') call.print(`  ${file.shown}: ${message}\n`)
       return undefined
     }
     const target = options.output === undefined ? undefined : resolve(folder, options.output)
@@ -150,7 +150,7 @@ export async function processFiles<Flags extends FileFlags>(
       const mode = secret === true ? 0o600 : 0o644
       if (target !== undefined) writeFileAtomic(target, content, mode)
       else if (changed && written !== true) writeFileAtomic(file.path ?? '', content, mode, file.content)
-      call.say(`${changed ? '✔' : '·'} ${file.shown}: ${message}\n`)
+      call.print(`${changed ? '✔' : '·'} ${file.shown}: ${message}\n`)
       return undefined
     }
     if (globals.json) return Buffer.from(content).toString(file.outputFormat === 'binary' ? 'base64' : 'utf8')
@@ -189,7 +189,7 @@ async function withRecoveryHint(error: unknown, file: InputFile, call: Call<unkn
   const recipients = keyGroups.length === 1 ? keyGroups.flatMap(({ age }) => age.map((key) => key.recipient)) : []
   const command = await recoveryCommand(call, recipients)
   if (command === undefined) return error
-  const remedy = `The recovery key can decrypt it. Add yourself to .sops.yaml (${call.slipway} secrets init shows how), then run: ${command}`
+  const remedy = `The recovery key can decrypt it. Add yourself to .sops.yaml (${call.invocation} secrets init shows how), then run: ${command}`
   return new Problem({ ...error.toJSON(), remedy }, { cause: error })
 }
 
@@ -229,7 +229,7 @@ function contentOf(
 }
 
 export function workingDirectory({ globals, terminal }: Pick<Call<unknown>, 'globals' | 'terminal'>): string {
-  return globals.C === undefined ? terminal.folder : resolve(terminal.folder, globals.C)
+  return globals.C === undefined ? terminal.cwd : resolve(terminal.cwd, globals.C)
 }
 
 function indentFromConfig(keys: Keys, name: string | undefined, format: SopsFormat): number | undefined {
@@ -261,7 +261,7 @@ export function optionError(what: string, remedy: string): Problem {
 const MAX_FILES = 20_000
 
 /** Expands each directory to the encrypted files below it, sorted by name. */
-export function expandDirectories(folder: string, names: readonly string[]): readonly string[] {
+export function expandDirectories(folder: string, args: readonly string[]): readonly string[] {
   const found: string[] = []
   const visit = (shown: string): void => {
     for (const item of readdirSync(resolve(folder, shown), { withFileTypes: true }).sort((a, b) =>
@@ -274,7 +274,7 @@ export function expandDirectories(folder: string, names: readonly string[]): rea
         throw optionError(`found more than ${MAX_FILES} encrypted files`, 'Pass a subdirectory.')
     }
   }
-  for (const name of names)
+  for (const name of args)
     if (statSync(resolve(folder, name), { throwIfNoEntry: false })?.isDirectory() === true) visit(name)
     else found.push(name)
   return found

@@ -3,7 +3,7 @@ import { join, relative } from 'node:path'
 import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import { ageRecipient } from '../../secrets/age.ts'
 import { parseIdentities } from '../../secrets/sops/recipient.ts'
-import { typed } from '../call.ts'
+import { shellQuote } from '../call.ts'
 import type { Call } from '../command.ts'
 import { workingDirectory } from './process-files.ts'
 
@@ -16,7 +16,7 @@ export const RECOVERY_FILE = '.slipway/recovery.agekey'
  * @returns undefined if the key is absent or matches none of the recipients.
  */
 export async function recoveryCommand(
-  call: Pick<Call<unknown>, 'globals' | 'terminal' | 'slipway'>,
+  call: Pick<Call<unknown>, 'globals' | 'terminal' | 'invocation'>,
   recipients: readonly string[],
 ): Promise<string | undefined> {
   const folder = workingDirectory(call)
@@ -24,8 +24,8 @@ export async function recoveryCommand(
   const file = join(root, RECOVERY_FILE)
   if (!(await recipientsIn(file)).some((one) => recipients.includes(one))) return undefined
   // The variable's path is relative to the shell's directory, while arguments are relative to -C.
-  const key = relative(call.terminal.folder, file)
-  return `SOPS_AGE_KEY_FILE=${typed(key)} ${call.slipway} secrets updatekeys -y ${typed(relative(folder, root) || '.')}`
+  const key = relative(call.terminal.cwd, file)
+  return `SOPS_AGE_KEY_FILE=${shellQuote(key)} ${call.invocation} secrets updatekeys -y ${shellQuote(relative(folder, root) || '.')}`
 }
 
 async function recipientsIn(file: string): Promise<readonly string[]> {

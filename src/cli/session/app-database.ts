@@ -10,7 +10,7 @@ import type { Terminal } from '../output/terminal.ts'
 export const DATABASE_OPTION = ['--database <file>', "Path to the app's database (default: SLIPWAY_DATABASE)"] as const
 
 /** True if a command should use the app's database rather than the local state of `slipway apply`. */
-export function isAppNamed(given: string | undefined, terminal: Terminal): boolean {
+export function hasAppDatabase(given: string | undefined, terminal: Terminal): boolean {
   return (given ?? terminal.environment['SLIPWAY_DATABASE'] ?? '') !== ''
 }
 
@@ -20,7 +20,7 @@ export function isAppNamed(given: string | undefined, terminal: Terminal): boole
  */
 export function openDatabase(given: string | undefined, terminal: Terminal): SqliteStore {
   const name = given ?? terminal.environment['SLIPWAY_DATABASE']
-  const file = name === undefined || name === '' ? undefined : resolve(terminal.folder, name)
+  const file = name === undefined || name === '' ? undefined : resolve(terminal.cwd, name)
   if (file !== undefined && existsSync(file)) {
     const store = sqliteStore(file)
     const log = { error: (message: string) => terminal.err(`warning: ${visible(message)}\n`) }

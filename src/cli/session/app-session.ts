@@ -17,7 +17,7 @@ export async function withApp<T>(
   const { openApp } = await import('../../entry/node.ts')
   const config = readConfig({
     ...terminal.environment,
-    ...(database === undefined ? {} : { SLIPWAY_DATABASE: resolve(terminal.folder, database) }),
+    ...(database === undefined ? {} : { SLIPWAY_DATABASE: resolve(terminal.cwd, database) }),
   })
   const built = await openApp(config, jsonLog(terminal.err, secretsOf(config)))
   try {

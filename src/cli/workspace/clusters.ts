@@ -24,7 +24,7 @@ export interface Workspace {
 }
 
 /** A parsed cluster file. */
-export interface ClusterAt extends ClusterText {
+export interface ParsedCluster extends ClusterText {
   readonly problems: readonly FileProblem[]
 }
 
@@ -33,8 +33,8 @@ export const NO_ORIGIN: Repository = { sshUrl: 'ssh://git@origin.invalid/not/yet
 
 /** @param at - A commit, branch or tag to read instead of the working tree. */
 export async function openWorkspace(globals: Globals, terminal: Terminal, at?: string): Promise<Workspace> {
-  const knownHosts = globals.knownHosts === undefined ? undefined : resolve(terminal.folder, globals.knownHosts)
-  const copy = await openWorkingCopy(workFolder(globals, terminal), knownHosts)
+  const knownHosts = globals.knownHosts === undefined ? undefined : resolve(terminal.cwd, globals.knownHosts)
+  const copy = await openWorkingCopy(resolveWorkingDirectory(globals, terminal), knownHosts)
   if (at === undefined)
     return {
       copy,
@@ -70,13 +70,13 @@ export async function workspaceAt(copy: WorkingCopy, at: string): Promise<Worksp
 }
 
 /** The command's working directory. @throws Problem `cli.no-folder` */
-export function workFolder(globals: Globals, terminal: Terminal): string {
-  if (globals.C === undefined) return terminal.folder
-  const folder = resolve(terminal.folder, globals.C)
-  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() === true) return folder
+export function resolveWorkingDirectory(globals: Globals, terminal: Terminal): string {
+  if (globals.C === undefined) return terminal.cwd
+  const directory = resolve(terminal.cwd, globals.C)
+  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true) return directory
   throw new Problem({
     code: 'cli.no-folder',
-    what: `directory ${folder} does not exist`,
+    what: `directory ${directory} does not exist`,
     remedy: 'Fix the path passed to -C.',
     retry: 'never',
   })
@@ -92,27 +92,27 @@ export async function clustersIn(workspace: Workspace): Promise<readonly string[
  * Reads the named clusters, or all clusters sorted by name.
  * @throws Problem `cli.no-cluster` if there are none or a named one does not exist.
  */
-export async function readClusters(workspace: Workspace, names: readonly string[]): Promise<readonly ClusterAt[]> {
+export async function readClusters(workspace: Workspace, names: readonly string[]): Promise<readonly ParsedCluster[]> {
   const present = await clustersIn(workspace)
-  const wanted = names.length === 0 ? present : [...new Set(names.map(bareName))]
-  const missing = wanted.filter((name) => !present.includes(name))
+  const requested = names.length === 0 ? present : [...new Set(names.map(bareName))]
+  const missing = requested.filter((name) => !present.includes(name))
   const { root } = workspace.copy
   const path = missing.find((name) => name.includes('/'))
-  if (wanted.length === 0 || missing.length > 0)
+  if (requested.length === 0 || missing.length > 0)
     throw new Problem({
       code: 'cli.no-cluster',
       what:
         path !== undefined
           ? `${path} is not a cluster in ${root}: a cluster is named after its file, clusters/NAME/cluster.yaml`
-          : wanted.length === 0
+          : requested.length === 0
             ? `no clusters/NAME/cluster.yaml found in ${root}; clusters must be at the repository root`
             : `${missing.map(clusterFile).join(' and ')} not found in ${root}`,
       remedy: present.length === 0 ? 'Create one with: slipway init' : `Available clusters: ${present.join(', ')}.`,
       retry: 'never',
     })
-  const files = await workspace.read(wanted.map(clusterFile))
+  const files = await workspace.read(requested.map(clusterFile))
   const repository = workspace.copy.repository ?? NO_ORIGIN
-  return wanted.map((cluster) => {
+  return requested.map((cluster) => {
     const file = clusterFile(cluster)
     const text = files.get(file)
     if (text === undefined) {
@@ -128,15 +128,15 @@ export async function readClusters(workspace: Workspace, names: readonly string[
  * it cannot be built.
  * @throws Problem `cli.no-cluster`
  */
-export async function readBuildable(workspace: Workspace, names: readonly string[]): Promise<readonly ClusterAt[]> {
-  const wanted = await readClusters(workspace, names)
-  const others = (await clustersIn(workspace)).filter((name) => !wanted.some(({ cluster }) => cluster === name))
-  const all = [...wanted, ...(others.length === 0 ? [] : await readClusters(workspace, others))]
+export async function readBuildable(workspace: Workspace, names: readonly string[]): Promise<readonly ParsedCluster[]> {
+  const requested = await readClusters(workspace, names)
+  const others = (await clustersIn(workspace)).filter((name) => !requested.some(({ cluster }) => cluster === name))
+  const all = [...requested, ...(others.length === 0 ? [] : await readClusters(workspace, others))]
   // Check both orders, because a cluster that is being destroyed reports no collisions. Git history, which tells which
   // file is older, is read only if there is a collision.
   const collide = [all, all.toReversed()].some((order) => collisions(order).length > 0)
   const shared = collide ? collisions(await byAge(workspace, all)) : []
-  return wanted.map((one) => {
+  return requested.map((one) => {
     const found = shared.filter(({ file }) => file === one.file)
     if (found.length === 0) return one
     const { spec: _, ...rest } = one
@@ -145,9 +145,9 @@ export async function readBuildable(workspace: Workspace, names: readonly string
 }
 
 /** Collisions of a cluster's not yet existing machines with other clusters, regardless of which file is older. */
-export async function takenFromOthers(
+export async function newMachineCollisions(
   workspace: Workspace,
-  cluster: ClusterAt,
+  cluster: ParsedCluster,
   facts: Facts,
 ): Promise<readonly FileProblem[]> {
   const others = (await clustersIn(workspace)).filter((name) => name !== cluster.cluster)
@@ -158,11 +158,11 @@ export async function takenFromOthers(
 /** Sorts clusters by when their files were added, uncommitted ones last. The older one wins a collision. */
 async function byAge(
   { copy, commit = 'HEAD' }: Workspace,
-  clusters: readonly ClusterAt[],
-): Promise<readonly ClusterAt[]> {
+  clusters: readonly ParsedCluster[],
+): Promise<readonly ParsedCluster[]> {
   const added = ['--reverse', '--diff-filter=A', '--no-renames', '--name-only', '--format=']
   const files = (await gitLine(copy.root, 'log', ...added, commit, '--', 'clusters/*/cluster.yaml'))?.split('\n') ?? []
-  const age = ({ file }: ClusterAt): number => (files.includes(file) ? files.lastIndexOf(file) : files.length)
+  const age = ({ file }: ParsedCluster): number => (files.includes(file) ? files.lastIndexOf(file) : files.length)
   return clusters.toSorted((a, b) => age(a) - age(b) || (a.cluster < b.cluster ? -1 : 1))
 }
 

@@ -17,16 +17,16 @@ export type FactsSource =
 /** The largest facts document. One for 1,000 machines takes about 1 MB. */
 const MAX_BYTES = 8 * 1024 * 1024
 
-/** @param wanted - `live`, `none` or a file. Defaults to `live` if there is a `runner.yaml`. */
+/** @param requested - `live`, `none` or a file. Defaults to `live` if there is a `runner.yaml`. */
 export function factsSource(
-  wanted: string | undefined,
+  requested: string | undefined,
   config: RunnerConfig | undefined,
   terminal: Terminal,
 ): FactsSource {
-  if (wanted === 'none') return { from: 'none' }
-  if (wanted !== undefined && wanted !== 'live') return { from: 'file', file: resolve(terminal.folder, wanted) }
+  if (requested === 'none') return { from: 'none' }
+  if (requested !== undefined && requested !== 'live') return { from: 'file', file: resolve(terminal.cwd, requested) }
   if (config !== undefined) return { from: 'live', config }
-  if (wanted === undefined)
+  if (requested === undefined)
     return {
       from: 'none',
       because: 'no runner.yaml found, so no machines were inspected; this plan assumes a new cluster',

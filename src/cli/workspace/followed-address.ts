@@ -13,13 +13,13 @@ interface Warning {
 }
 
 /** Warns if a GitOps engine might follow the wrong repository or branch. These are not errors: each may be intended. */
-export function followWarnings(copy: WorkingCopy, specs: readonly ClusterSpec[]): readonly Warning[] {
+export function sourceWarnings(copy: WorkingCopy, specs: readonly ClusterSpec[]): readonly Warning[] {
   return specs.flatMap((spec) => [...aliasWarning(spec), ...branchWarning(copy, spec)])
 }
 
-/** Formats {@link followWarnings} for the terminal. */
-export function followNotes(copy: WorkingCopy, specs: readonly ClusterSpec[]): string {
-  return followWarnings(copy, specs)
+/** Formats {@link sourceWarnings} for the terminal. */
+export function sourceWarningText(copy: WorkingCopy, specs: readonly ClusterSpec[]): string {
+  return sourceWarnings(copy, specs)
     .map(({ what, remedy }) => `! ${what}\n  → ${remedy}\n`)
     .join('')
 }
@@ -61,13 +61,13 @@ export function unknownHostKeys({ gitops: { repository } }: ClusterSpec): Proble
 }
 
 /** Call before giving an engine its credentials. @throws Problem `git.known-hosts` */
-export function needHostKeys(spec: ClusterSpec): void {
+export function assertHostKeysKnown(spec: ClusterSpec): void {
   const unknown = unknownHostKeys(spec)
   if (unknown !== undefined) throw unknown
 }
 
 /** Without the host keys, an engine that is already configured would wrongly appear to differ from the spec. */
-export function incomparable(spec: ClusterSpec, facts: Facts): Problem | undefined {
+export function missingHostKeysProblem(spec: ClusterSpec, facts: Facts): Problem | undefined {
   const hasOrigin = spec.gitops.repository.sshUrl !== NO_ORIGIN.sshUrl
   return hasOrigin && facts.gitops?.pointedDigest !== undefined ? unknownHostKeys(spec) : undefined
 }

@@ -22,8 +22,8 @@ export function knownHostKey(address: string, file: string | undefined): string 
     const [hosts = '', kind = '', key = ''] = line.split(' ')
     return hosts.startsWith('#') || hosts.startsWith('@') ? [] : [{ kind, key }]
   })
-  for (const wanted of KINDS) {
-    const found = keys.find(({ kind }) => kind === wanted)
+  for (const requested of KINDS) {
+    const found = keys.find(({ kind }) => kind === requested)
     if (found !== undefined) return `${found.kind} ${found.key}`
   }
   throw new Problem({

@@ -18,10 +18,10 @@ export async function findRunnerConfig(
   globals: Globals,
   terminal: Terminal,
 ): Promise<RunnerConfig | undefined> {
-  if (globals.config !== undefined) return loadConfig(resolve(terminal.folder, globals.config))
+  if (globals.config !== undefined) return loadConfig(resolve(terminal.cwd, globals.config))
   const usual = join(root, RUNNER_FILE)
   if (!existsSync(usual)) return undefined
-  await needOwnFile(root)
+  await assertUntracked(root)
   return loadConfig(usual)
 }
 
@@ -35,7 +35,7 @@ async function loadConfig(file: string): Promise<RunnerConfig> {
  * `runner.yaml` decides where tokens are sent and which binaries run. It is trusted only if untracked, because
  * otherwise checking out a branch for review could replace it.
  */
-async function needOwnFile(root: string): Promise<void> {
+async function assertUntracked(root: string): Promise<void> {
   // Case-insensitive file systems treat Runner.yaml as the same file.
   if ((await gitLine(root, 'ls-files', '--', `:(icase)${RUNNER_FILE}`)) === undefined) return
   throw new Problem({
@@ -49,7 +49,7 @@ async function needOwnFile(root: string): Promise<void> {
 }
 
 /** @throws Problem `runner.no-config`, `runner.config-in-git` */
-export async function needRunnerConfig(root: string, globals: Globals, terminal: Terminal): Promise<RunnerConfig> {
+export async function requireRunnerConfig(root: string, globals: Globals, terminal: Terminal): Promise<RunnerConfig> {
   const config = await findRunnerConfig(root, globals, terminal)
   if (config !== undefined) return config
   throw new Problem({

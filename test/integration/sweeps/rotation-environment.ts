@@ -172,8 +172,8 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
       plain.read(name) === text ? undefined : breaker.around('keystore', () => plain.write(name, text)),
     remove: (name) =>
       plain.read(name) === undefined ? undefined : breaker.around('keystore', () => plain.remove(name)),
-    readOrMake: async (name, make) =>
-      plain.read(name) ?? (await breaker.around('keystore', () => plain.readOrMake(name, make))),
+    readOrCreate: async (name, make) =>
+      plain.read(name) ?? (await breaker.around('keystore', () => plain.readOrCreate(name, make))),
   }
   const repo = (await app.forges.get(kind)!.repositories()).find(({ fullName }) => fullName === REPOSITORY)!
   const { token } = await createToken(app, [repo])

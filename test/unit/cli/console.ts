@@ -41,7 +41,7 @@ export async function slipway(folder: string, argv: readonly string[], options: 
     interactive: answers !== undefined,
     colour: false,
     columns: 100,
-    folder,
+    cwd: folder,
     environment: options.environment ?? {},
     input: async () => options.input ?? '',
     inputBytes: async () => Buffer.from(options.input ?? ''),

@@ -9,7 +9,7 @@ import { IDENTITY_FILE } from '../../../runner/state/identity.ts'
 import { journalOf } from '../../../runner/workflows/lan-access.ts'
 import { coloured } from '../../../src/cli/output/color.ts'
 import { asProblem, problemText, stackText } from '../../../src/cli/output/failure.ts'
-import { jobsOf, keepRun, readRun } from '../../../runner/state/run-log.ts'
+import { storedRunIds, startRunLog, readRun } from '../../../runner/state/run-log.ts'
 import { limitedPlan } from '../../../runner/workflows/apply/limited-plan.ts'
 import { runLocally } from '../../../runner/workflows/apply/local-run.ts'
 import { progress } from '../../../src/cli/output/progress.ts'
@@ -120,7 +120,7 @@ describe('progress', () => {
     }
     const view = progress(plan, { interactive: true, columns: 80, write, now: () => Date.parse(at) })
     view.event({ kind: 'step-started', step: 'create-vm/w-1', seq: 1, at })
-    view.tell('two\nlines\n')
+    view.print('two\nlines\n')
     view.end()
     // Only the live line is ever drawn over: one line up each time, never into the text.
     expect(text.split('\u001B[1A\u001B[J').map((part) => part.split('\n').length - 1)).toEqual([1, 3, 0])
@@ -201,7 +201,7 @@ test('a run does not begin where somebody has stopped the runner', async () => {
       code: 'runner.emergency-stop',
       what: `the file ${join(folder, 'stop')} is there`,
     })
-    expect(jobsOf(keys)).toEqual([])
+    expect(storedRunIds(keys)).toEqual([])
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
@@ -232,7 +232,7 @@ describe('kept runs', () => {
     const none = await slipway(folder, ['logs'])
     expect(none.err).toContain('cli.no-run')
     const local = '20260101T000000Z-home'
-    keepRun(keys, {
+    startRunLog(keys, {
       job: local,
       cluster: 'home',
       plan: 'ab'.repeat(32),
@@ -260,11 +260,11 @@ describe('kept runs', () => {
       const keys = fileKeystore(folder)
       for (let n = 0; n < 55; n += 1) {
         const job = `20260101T0000${String(n).padStart(2, '0')}Z-home`
-        const keep = keepRun(keys, { job, cluster: 'home', plan: 'ab'.repeat(32), steps: 3, startedAt: 'noon' })
+        const keep = startRunLog(keys, { job, cluster: 'home', plan: 'ab'.repeat(32), steps: 3, startedAt: 'noon' })
         keep({ seq: 1, at: '2026-01-01T00:00:00.000Z', kind: 'started', runner: 'here', steps: 3 })
       }
-      expect(jobsOf(keys)).toHaveLength(50)
-      const [newest] = jobsOf(keys)
+      expect(storedRunIds(keys)).toHaveLength(50)
+      const [newest] = storedRunIds(keys)
       expect(newest).toBe('20260101T000054Z-home')
       execFileSync('sh', ['-c', `printf '{"seq":2,"at' >> ${join(folder, 'runs', `${newest}.jsonl`)}`])
       expect(readRun(keys, newest!)?.events).toHaveLength(1)

@@ -86,8 +86,8 @@ describe("the runner's state directory", () => {
   test.each(['{"clu', '{}'])('reports the facts file %j instead of taking it for missing', (damaged) => {
     const keys = fileKeystore(newDirectory())
     const archive = factsArchive(keys)
-    keys.write(`facts/${archive.keep('77', noFacts('home'))}.json`, damaged)
-    archive.keep('77', noFacts('lab'))
+    keys.write(`facts/${archive.save('77', noFacts('home'))}.json`, damaged)
+    archive.save('77', noFacts('lab'))
     expect(() => archive.last('77', 'home')).toThrow(problem('runner.invalid-state'))
     expect(archive.last('77', 'lab')).toEqual(noFacts('lab'))
   })

@@ -10,7 +10,7 @@ test('facts are given back for the cluster of which they were kept, and for no o
   const folder = mkdtempSync(join(tmpdir(), 'slipway-facts-'))
   try {
     const archive = factsArchive(fileKeystore(folder))
-    const hash = archive.keep('77', noFacts('home'))
+    const hash = archive.save('77', noFacts('home'))
     expect(archive.byHash('77', 'home', hash)).toEqual(noFacts('home'))
     expect(archive.byHash('77', 'lab', hash)).toBeUndefined()
     expect(archive.byHash('78', 'home', hash)).toBeUndefined()
@@ -28,7 +28,7 @@ test('a damaged index keeps nobody from asking for work, and the next look makes
     for (const damaged of ['', '{"77/home":["a', '[]', '{"77/home":1}']) {
       keys.write('facts/index.json', damaged)
       expect(archive.newest()).toEqual({})
-      const hash = archive.keep('77', noFacts('home'))
+      const hash = archive.save('77', noFacts('home'))
       expect(archive.newest()).toEqual({ '77/home': hash })
     }
   } finally {

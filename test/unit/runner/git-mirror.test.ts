@@ -179,7 +179,7 @@ describe('the keystore', () => {
   test('gives everybody who asks at once the same secret', async () => {
     let made = 0
     const texts = await Promise.all(
-      Array.from({ length: 8 }, () => keys.readOrMake('a/secret', async () => `made ${++made}`)),
+      Array.from({ length: 8 }, () => keys.readOrCreate('a/secret', async () => `made ${++made}`)),
     )
     expect(new Set(texts).size).toBe(1)
     expect(keys.read('a/secret')).toBe(texts[0])

@@ -34,7 +34,7 @@ test('a file is written to its end, however little one call takes', async () => 
   const keys = fileKeystore(folder)
   keys.write('kubeconfig', LONG)
   expect(keys.read('kubeconfig')).toBe(LONG)
-  expect(await keys.readOrMake('other', async () => LONG)).toBe(LONG)
+  expect(await keys.readOrCreate('other', async () => LONG)).toBe(LONG)
 })
 
 test('on a full disk the file from before stays, and nothing is left beside it', async () => {
@@ -42,7 +42,7 @@ test('on a full disk the file from before stays, and nothing is left beside it',
   keys.write('kubeconfig', 'before')
   free = 6_000
   expect(() => keys.write('kubeconfig', LONG)).toThrow('ENOSPC')
-  await expect(keys.readOrMake('other', async () => LONG)).rejects.toThrow('ENOSPC')
+  await expect(keys.readOrCreate('other', async () => LONG)).rejects.toThrow('ENOSPC')
   expect(keys.read('kubeconfig')).toBe('before')
   expect(readdirSync(folder)).toEqual(['format', 'kubeconfig'])
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { AppClient } from '../../../runner/agent/app-client.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
-import { type RunnerParts, runnerLoop } from '../../../runner/agent/loop.ts'
+import { type RunnerDependencies, runnerLoop } from '../../../runner/agent/loop.ts'
 import { canonical } from '../../../src/core/canonical.ts'
 import { PLANNER } from '../../../src/core/model/plan.ts'
 import {
@@ -67,7 +67,7 @@ test('a rotation is looked at before facts are gathered, for which its order wou
     },
     log,
     version: '0.1.0',
-  } as unknown as RunnerParts<never>
+  } as unknown as RunnerDependencies<never>
   await runnerLoop(parts, stop.signal)
   expect(reports).toMatchObject([{ id: 'r1', result: { kind: 'trouble', problem: { code: 'runner.denied' } } }])
   expect(warned).toEqual([expect.stringContaining('rotation for home'), 'gathering facts of home'])
@@ -102,7 +102,7 @@ test('what nobody foresaw in a rotation is told to the app, which would ask for 
     clock: { now: () => now, sleep: async () => stop.abort() },
     log: { info: () => undefined, warn: () => undefined, error: () => undefined },
     version: '0.1.0',
-  } as unknown as RunnerParts<never>
+  } as unknown as RunnerDependencies<never>
   await runnerLoop(parts, stop.signal)
   expect(reports).toMatchObject([{ id: 'r1', result: { kind: 'trouble', problem: { code: 'runner.unexpected' } } }])
 })
@@ -152,7 +152,7 @@ test('a job that the app was too long away for is left running, and not said to 
     },
     log: { info: () => undefined, warn: () => undefined, error: () => undefined },
     version: '0.1.0',
-  } as unknown as RunnerParts<never>
+  } as unknown as RunnerDependencies<never>
   await runnerLoop(parts, stop.signal)
   expect([polls, told]).toEqual([2, []])
 })

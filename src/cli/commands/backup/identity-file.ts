@@ -25,8 +25,8 @@ export async function readIdentityFile(file: string | undefined, terminal: Termi
   })
 }
 
-function fileText(file: string, { folder }: Terminal): string {
-  const path = resolve(folder, file)
+function fileText(file: string, { cwd }: Terminal): string {
+  const path = resolve(cwd, file)
   try {
     if (statSync(path).size <= MAX_BYTES) return readFileSync(path, 'utf8')
     throw new RangeError('the file is larger than 64 KiB')

@@ -8,7 +8,7 @@ import {
 } from '../../../../runner/index.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
-import { needRunnerConfig } from '../../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 
 export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
   arguments: '<cluster>',
@@ -17,22 +17,22 @@ export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
     'Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. The runner also takes backups on the schedule in `backup.etcd.schedule`. The file is encrypted to `backup.etcd.recipients`. If `backup.etcd.s3` is set, it is also copied to that bucket; a failed copy is reported and retried with the next backup.',
   output: '{ cluster: string, file: string, backup: BackupRecord }',
   exits: { 0: 'the backup was taken and verified', 1: 'error' },
-  async run({ names, globals, terminal, say, json }) {
+  async run({ args, globals, terminal, print, json }) {
     const workspace = await openWorkspace(globals, terminal)
-    const spec = await readCluster(workspace, names[0] ?? '')
-    const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
+    const spec = await readCluster(workspace, args[0] ?? '')
+    const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const [refused] = recipientProblems(spec, config)
     if (refused !== undefined) throw refused
     return withExistingCluster(config, spec, async (lan) => {
       const record = await backupCluster(lan, 'by hand', terminal.interrupted)
       const file = lan.backups.path(record)
-      say(
+      print(
         `✔ ${file}\n  ${mebibytes(record.snapshotBytes)} at revision ${record.revision}, encrypted to ${record.recipients.length === 1 ? 'one recipient' : `${record.recipients.length} recipients`}\n\nNext: copy the backup to another machine, in case this one is lost.\n`,
       )
       json({ cluster: spec.name, file, backup: record })
-      const tell = (text: string): void => say(`! ${text}\n`)
-      const copied = await tryCopyBackups(lan, tell, terminal.interrupted, LONG_COPY_TIMEOUT_MS)
-      for (const one of copied) say(`✔ ${one.file} copied to ${spec.backup?.etcd.s3?.bucket ?? ''}\n`)
+      const report = (text: string): void => print(`! ${text}\n`)
+      const copied = await tryCopyBackups(lan, report, terminal.interrupted, LONG_COPY_TIMEOUT_MS)
+      for (const one of copied) print(`✔ ${one.file} copied to ${spec.backup?.etcd.s3?.bucket ?? ''}\n`)
       return 0
     })
   },

@@ -11,7 +11,7 @@ import { runView } from '../../output/run-view.ts'
 import { INTERRUPTED } from '../../output/terminal.ts'
 import { SopsConfigs } from '../../secrets/sops-config.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
-import { needRunnerConfig } from '../../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import { readIdentityFile } from './identity-file.ts'
 
 interface RestoreOptions {
@@ -40,10 +40,10 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
     130: 'interrupted',
   },
   async run(call) {
-    const { options, names, globals, terminal, say, json } = call
+    const { options, args, globals, terminal, print, json } = call
     const workspace = await openWorkspace(globals, terminal)
-    const spec = await readCluster(workspace, names[0] ?? '')
-    const config = await needRunnerConfig(workspace.copy.root, globals, terminal)
+    const spec = await readCluster(workspace, args[0] ?? '')
+    const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const identities = await readIdentityFile(options.identity, terminal)
     if (options.from === undefined)
       throw new Problem({
@@ -56,7 +56,7 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
       {
         config,
         spec,
-        file: resolve(terminal.folder, options.from),
+        file: resolve(terminal.cwd, options.from),
         identities,
         over: options.over,
         // Reading `interrupted` takes over Ctrl-C, so defer it until the run needs it.
@@ -67,32 +67,32 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
       {
         confirm: (proposal) => confirmRestore(spec.name, proposal, call),
         started: (preparation) => runView(preparation, call),
-        progress: (text) => say(`◐ ${text}\n`),
+        progress: (text) => print(`◐ ${text}\n`),
       },
     )
     if (result.outcome === 'rejected') {
-      say(terminalProblems(result.problems))
+      print(terminalProblems(result.problems))
       json({ problems: result.problems })
       return 1
     }
     const { machine, takenAt, keys, unreachableControlPlanes } = result.proposal
     if (result.outcome === 'not-prepared') {
-      say(`\n✖ ${machine} is not ready. Run the same command to resume.\n`)
+      print(`\n✖ ${machine} is not ready. Run the same command to resume.\n`)
       return terminal.interrupted.aborted ? INTERRUPTED : 1
     }
     json({ outcome: result.outcome, cluster: spec.name, takenAt, keys, unseenPlanes: unreachableControlPlanes })
     if (result.outcome !== 'restored') {
-      say('No machine was changed.\n')
+      print('No machine was changed.\n')
       return 1
     }
-    say(`\n✔ Restored ${spec.name} as of ${takenAt}.\n\n${clusterState(result.facts)}`)
+    print(`\n✔ Restored ${spec.name} as of ${takenAt}.\n\n${clusterState(result.facts)}`)
     const missing = recipientMissingFromRule(workspace.copy.root, spec, result.recipients)
     if (missing !== undefined)
-      say(
+      print(
         `! .sops.yaml does not list ${missing}, the restored recipient of ${spec.name}, so the cluster cannot decrypt files encrypted with its rule\n  → Put it in place of the cluster's later recipient, then re-encrypt with your own key or the recovery key: slipway secrets updatekeys .\n`,
       )
-    for (const name of keys.kept) say(`! ${name} already exists and was kept; the backup has a different one\n`)
-    say(
+    for (const name of keys.kept) print(`! ${name} already exists and was kept; the backup has a different one\n`)
+    print(
       result.enrolled
         ? '\nNext: slipway runner start, then comment /slipway apply on the last applied pull request\n'
         : `\nNext: slipway apply ${spec.name}, which also brings back the other machines\n`,
@@ -107,11 +107,11 @@ async function confirmRestore(
   call: Call<RestoreOptions>,
 ): Promise<boolean> {
   const { machine, takenAt, preparation, unreachableControlPlanes, wipeCommand } = proposal
-  const { options, terminal, say } = call
-  if (preparation.steps.length > 0) say(terminalPlan(preparation, { steps: true }))
-  say(`\n${machine} will become the control plane of ${cluster}, with its state as of ${takenAt}.\n`)
+  const { options, terminal, print } = call
+  if (preparation.steps.length > 0) print(terminalPlan(preparation, { steps: true }))
+  print(`\n${machine} will become the control plane of ${cluster}, with its state as of ${takenAt}.\n`)
   if (unreachableControlPlanes.length > 0)
-    say(
+    print(
       `\n! These control planes are unreachable: ${unreachableControlPlanes.join(', ')}. One that is only powered off still holds the old cluster. Keep it off the network until you have run this on it as root: ${wipeCommand}\n`,
     )
   if (options.yes === true) return true

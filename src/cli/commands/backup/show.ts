@@ -12,16 +12,16 @@ export const backupShow: CommandSpec<{ readonly identity?: string }> = {
     'A backup is a tar archive encrypted with age. To list it without Slipway, run `age -d -i KEY FILE | tar t`.',
   output: '{ manifest: BackupManifest, files: string[] }',
   exits: { 0: 'the backup is intact', 1: 'the backup cannot be decrypted or was modified' },
-  async run({ options, names, terminal, say, json }) {
+  async run({ options, args, terminal, print, json }) {
     const identities = await readIdentityFile(options.identity, terminal)
-    const file = resolve(terminal.folder, names[0] ?? '')
+    const file = resolve(terminal.cwd, args[0] ?? '')
     const { manifest, files } = await openBackup(fileStream(file), identities, async (contents, snapshot) => {
       for await (const _part of snapshot);
       return { manifest: contents.manifest, files: Object.keys(contents.manifest.files) }
     })
     const { cluster, takenAt, reason, node, address, kubernetesVersion, repositoryUrl, datastore, snapshot } = manifest
     const keys = snapshot.keys === undefined ? '' : `, ${snapshot.keys} keys`
-    say(
+    print(
       [
         `${cluster}, ${takenAt}, ${reason}`,
         `  from        ${node} (${address}), Kubernetes ${kubernetesVersion}`,

@@ -2,7 +2,7 @@ import { revokeDeployKey } from '../../../app/rotation/revoke-deploy-key.ts'
 import { keyInUse } from '../../../app/rotation/deploy-key.ts'
 import { shortFingerprint, revocationImpact } from '../../../core/rotation/deploy-key.ts'
 import { Problem } from '../../../core/model/problem.ts'
-import { DATABASE_OPTION, isAppNamed } from '../../session/app-database.ts'
+import { DATABASE_OPTION, hasAppDatabase } from '../../session/app-database.ts'
 import { clusterInApp, withApp } from '../../session/app-session.ts'
 import type { CommandSpec } from '../../command.ts'
 
@@ -18,9 +18,9 @@ export const keysRevoke: CommandSpec<{ readonly database?: string; readonly conf
     1: 'error; the key may still work',
     2: 'nothing was done; `--confirm` is required',
   },
-  async run({ options, names, terminal, say, json }) {
-    const [cluster = ''] = names
-    if (!isAppNamed(options.database, terminal))
+  async run({ options, args, terminal, print, json }) {
+    const [cluster = ''] = args
+    if (!hasAppDatabase(options.database, terminal))
       throw new Problem({
         code: 'rotation.needs-app',
         what: 'revoking a key requires the app, but no app database is configured',
@@ -33,10 +33,10 @@ export const keysRevoke: CommandSpec<{ readonly database?: string; readonly conf
       const code = shortFingerprint(fingerprint)
       const breaks = revocationImpact(cluster)
       if (options.confirm !== code) {
-        say(`Revoking ${fingerprint} of ${cluster} now has these effects:\n`)
-        for (const line of breaks) say(`  - ${line}\n`)
-        if (options.confirm !== undefined) say(`✖ ${options.confirm} does not match the key in use.\n`)
-        say(`Next: slipway keys revoke ${cluster} --confirm ${code}\n`)
+        print(`Revoking ${fingerprint} of ${cluster} now has these effects:\n`)
+        for (const line of breaks) print(`  - ${line}\n`)
+        if (options.confirm !== undefined) print(`✖ ${options.confirm} does not match the key in use.\n`)
+        print(`Next: slipway keys revoke ${cluster} --confirm ${code}\n`)
         json({ cluster, breaks, code, revoked: false })
         return 2
       }
@@ -44,13 +44,13 @@ export const keysRevoke: CommandSpec<{ readonly database?: string; readonly conf
       const revoked = await revokeDeployKey(app, repo, cluster, fingerprint, cause)
       if (!revoked.gone) {
         const { problem } = revoked
-        say(`✖ ${fingerprint} still works: ${problem?.what ?? 'the app has not processed the revocation yet'}\n`)
-        if (problem?.remedy !== undefined) say(`  → ${problem.remedy}\n`)
-        say('The app will retry.\nNext: slipway keys status\n')
+        print(`✖ ${fingerprint} still works: ${problem?.what ?? 'the app has not processed the revocation yet'}\n`)
+        if (problem?.remedy !== undefined) print(`  → ${problem.remedy}\n`)
+        print('The app will retry.\nNext: slipway keys status\n')
         json({ cluster, breaks, code, revoked: false, ...(problem === undefined ? {} : { problem }) })
         return 1
       }
-      say(`✔ Revoked ${fingerprint}; ${cluster} will get a new key.\nNext: slipway keys status\n`)
+      print(`✔ Revoked ${fingerprint}; ${cluster} will get a new key.\nNext: slipway keys status\n`)
       json({ cluster, breaks, code, revoked: true })
       return 0
     })

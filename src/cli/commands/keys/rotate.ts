@@ -12,13 +12,13 @@ import { requestIdentityRotation } from '../../../app/rotation/age-key.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import type { Rotation } from '../../../core/rotation/deploy-key.ts'
 import type { ClusterSpec } from '../../../core/spec/cluster-spec.ts'
-import { DATABASE_OPTION, isAppNamed } from '../../session/app-database.ts'
+import { DATABASE_OPTION, hasAppDatabase } from '../../session/app-database.ts'
 import { clusterInApp, withApp } from '../../session/app-session.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { Call, CommandSpec } from '../../command.ts'
 import { findRunnerConfig } from '../../workspace/runner-file.ts'
 import { INTERRUPTED } from '../../output/terminal.ts'
-import { needHostKeys } from '../../workspace/followed-address.ts'
+import { assertHostKeysKnown } from '../../workspace/followed-address.ts'
 import { deployKeyPage } from '../../workspace/deploy-key-page.ts'
 import { writeFileAtomic } from '../../secrets/file-io.ts'
 
@@ -50,10 +50,10 @@ export const keysRotate: CommandSpec<RotateOptions> = {
     130: 'interrupted; run the same command to resume',
   },
   async run(call) {
-    const { options, names, terminal, say, json } = call
-    const [cluster = ''] = names
+    const { options, args, terminal, print, json } = call
+    const [cluster = ''] = args
     const { secrets, credential } = options
-    if (!isAppNamed(options.database, terminal)) return rotateHere(cluster, call)
+    if (!hasAppDatabase(options.database, terminal)) return rotateWithoutApp(cluster, call)
     const asked = await withApp(options.database, terminal, async (app) => {
       const repo = await clusterInApp(app, cluster)
       const cause = { kind: 'person', login: "the app's host" } as const
@@ -61,12 +61,12 @@ export const keysRotate: CommandSpec<RotateOptions> = {
       return (secrets ? requestIdentityRotation : requestRotation)(app, repo, cluster, cause)
     })
     const what = credential !== undefined ? `credential for ${credential}` : secrets ? 'age identity' : 'deploy key'
-    say(
+    print(
       asked === 'started'
         ? `✔ Started rotating the ${what} of ${cluster}.\n`
         : `✔ The ${what} of ${cluster} is already being rotated.\n`,
     )
-    say('Next: slipway keys status\n')
+    print('Next: slipway keys status\n')
     json({ cluster, asked })
     return 0
   },
@@ -83,7 +83,7 @@ const STATES: Readonly<Record<Rotation['state'], string>> = {
 }
 
 /** Rotates without the app, for a cluster that `slipway apply` created from this machine. */
-async function rotateHere(cluster: string, { options, globals, terminal, say, json }: Call<RotateOptions>) {
+async function rotateWithoutApp(cluster: string, { options, globals, terminal, print, json }: Call<RotateOptions>) {
   if (options.credential !== undefined)
     throw new Problem({
       code: 'rotation.needs-app',
@@ -93,15 +93,15 @@ async function rotateHere(cluster: string, { options, globals, terminal, say, js
       retry: 'never',
     })
   const workspace = await openWorkspace(globals, terminal).catch((error: unknown) => {
-    throw error instanceof Problem ? nothingNamed(error) : error
+    throw error instanceof Problem ? noAppOrCheckout(error) : error
   })
   const config = await findRunnerConfig(workspace.copy.root, globals, terminal)
-  if (config === undefined) throw nothingNamed()
+  if (config === undefined) throw noAppOrCheckout()
   assertStepsAllowed(config)
   const spec = await readCluster(workspace, cluster)
   const signal = terminal.interrupted
   return withLocalRotation(config, spec, async (lan, keys) => {
-    needHostKeys(spec)
+    assertHostKeysKnown(spec)
     try {
       if (options.secrets === true) {
         const rotated = await rotateIdentityFromHere({
@@ -111,26 +111,26 @@ async function rotateHere(cluster: string, { options, globals, terminal, say, js
           writeFile: writeFileAtomic,
           signal,
         })
-        say(identityText(spec, rotated))
+        print(identityText(spec, rotated))
         json({ cluster: spec.name, ...rotated })
         return rotated.state === 'done' ? 0 : 2
       }
-      const tell = (rotation: Rotation): void => {
-        say(`${spec.name}: ${STATES[rotation.state]}\n`)
+      const report = (rotation: Rotation): void => {
+        print(`${spec.name}: ${STATES[rotation.state]}\n`)
         json({ kind: 'rotation', rotation })
       }
       const page = deployKeyPage(workspace.copy.origin)
-      tell(await rotateFromHere({ lan, keys, page, show: say, signal, reached: tell }))
+      report(await rotateFromHere({ lan, keys, page, show: print, signal, onStateChange: report }))
       return 0
     } catch (error) {
       if (!signal.aborted) throw error
-      say('\n✖ Stopped. Run the same command to resume.\n')
+      print('\n✖ Stopped. Run the same command to resume.\n')
       return INTERRUPTED
     }
   })
 }
 
-function nothingNamed(cause?: Problem): Problem {
+function noAppOrCheckout(cause?: Problem): Problem {
   return new Problem(
     {
       code: 'rotation.nothing-named',

@@ -16,21 +16,21 @@ export const keysStatus: CommandSpec<{ readonly database?: string }> = {
   output:
     '{ clusters: { repo, cluster: string, keys: { cluster, what, key, since?, due?, note?, state }[], rotation?: Rotation, identityRotation?: IdentityRotation, credentialRotations: CredentialRotation[] }[], runners: { cluster, what, key, since?, note? }[], own: { what, key, since?, due?, note? }[] }',
   exits: { 0: 'nothing is due within two weeks', 1: 'error', 2: 'a key is overdue or due within two weeks' },
-  async run({ options, names, terminal, say, json }) {
+  async run({ options, args, terminal, print, json }) {
     const store = openDatabase(options.database, terminal)
     try {
       const all = await keyStatus({ store })
-      const clusters = names.length === 0 ? all : all.filter(({ cluster }) => names.includes(cluster))
+      const clusters = args.length === 0 ? all : all.filter(({ cluster }) => args.includes(cluster))
       const own = await appTokenRows({ store })
       const runners = await runnerKeyRows({ store })
-      const rows = [...clusters.flatMap(({ keys }) => keys), ...(names.length === 0 ? [...runners, ...own] : [])]
+      const rows = [...clusters.flatMap(({ keys }) => keys), ...(args.length === 0 ? [...runners, ...own] : [])]
       const now = Date.parse(await store.now())
-      if (rows.length === 0) say('No keys found.\n')
-      else say(table([['cluster', 'type', 'key', 'state', 'age'], ...rows.map((row) => cells(row, now))]))
+      if (rows.length === 0) print('No keys found.\n')
+      else print(table([['cluster', 'type', 'key', 'state', 'age'], ...rows.map((row) => cells(row, now))]))
       for (const { cluster, rotation, identityRotation, credentialRotations } of clusters) {
-        say(goingOn(cluster, 'deploy key', rotation))
-        say(goingOn(cluster, 'age identity', identityRotation))
-        for (const one of credentialRotations) say(goingOn(cluster, `credential for ${one.component}`, one))
+        print(rotationStatus(cluster, 'deploy key', rotation))
+        print(rotationStatus(cluster, 'age identity', identityRotation))
+        for (const one of credentialRotations) print(rotationStatus(cluster, `credential for ${one.component}`, one))
       }
       json({ clusters, runners, own })
       return rows.some(({ due }) => due !== undefined && Date.parse(due) - now < DUE_SOON_MS) ? 2 : 0
@@ -44,13 +44,13 @@ function cells(row: KeyRow, now: number): readonly string[] {
   return [row.cluster, row.what, row.key, row.state, describeKeyAge(row, now)]
 }
 
-function goingOn(
+function rotationStatus(
   cluster: string,
   what: string,
   rotation: Pick<Rotation | IdentityRotation | CredentialRotation, 'state' | 'trouble'> | undefined,
 ): string {
   if (rotation === undefined || rotation.state === 'done') return ''
   const { problem } = rotation.trouble ?? {}
-  const trouble = problem === undefined ? '' : `  ✖ ${problem.what}\n  → ${problem.remedy ?? 'The app will retry.'}\n`
-  return `${cluster}: rotating the ${what} (state: ${rotation.state})\n${trouble}`
+  const failure = problem === undefined ? '' : `  ✖ ${problem.what}\n  → ${problem.remedy ?? 'The app will retry.'}\n`
+  return `${cluster}: rotating the ${what} (state: ${rotation.state})\n${failure}`
 }

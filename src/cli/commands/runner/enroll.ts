@@ -4,9 +4,9 @@ import { resolve } from 'node:path'
 import { enroll, fileKeystore, siteKey } from '../../../../runner/index.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
-import { workFolder } from '../../workspace/clusters.ts'
+import { resolveWorkingDirectory } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
-import { needRunnerConfig } from '../../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import type { Terminal } from '../../output/terminal.ts'
 
 /** Holds the token where a file or a pipe is impractical. */
@@ -28,9 +28,9 @@ export const runnerEnroll: CommandSpec<EnrollOptions> = {
     "Generates the runner's signing key and read-only Git key, sends their public keys to the app, and pins the app's public key. The token cannot be passed on the command line, where other users could see it.",
   output: '{ runner: string, app: string, repositories: string[], publicKey: string }',
   exits: { 0: 'the runner is enrolled', 1: 'error' },
-  async run({ options, globals, terminal, slipway, say, json }) {
-    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
-    const config = await needRunnerConfig(root, globals, terminal)
+  async run({ options, globals, terminal, invocation, print, json }) {
+    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const config = await requireRunnerConfig(root, globals, terminal)
     const app = options.app ?? config.app
     if (app === undefined)
       throw new Problem({
@@ -45,12 +45,12 @@ export const runnerEnroll: CommandSpec<EnrollOptions> = {
     const identity = await enroll({ app: app.replace(/\/+$/, ''), token, name, config, keys })
     const { publicKey } = await siteKey(keys)
     const repositories = identity.repositories.map(({ fullName }) => fullName)
-    say(`✔ ${identity.name} is enrolled for:\n`)
-    for (const { branch, sshUrl } of identity.repositories) say(`  ${branch} of ${sshUrl}\n`)
-    say(
+    print(`✔ ${identity.name} is enrolled for:\n`)
+    for (const { branch, sshUrl } of identity.repositories) print(`  ${branch} of ${sshUrl}\n`)
+    print(
       `\nThe runner logs in to machines with this key. Add it to authorized_keys on existing hosts:\n  ${publicKey}\n`,
     )
-    say(`\nNext: ${slipway} runner start\n`)
+    print(`\nNext: ${invocation} runner start\n`)
     json({ runner: identity.name, app: identity.app, repositories, publicKey })
     return 0
   },
@@ -75,7 +75,7 @@ async function tokenText(file: string | undefined, terminal: Terminal): Promise<
     return given !== undefined && given !== '' ? given : terminal.input()
   }
   try {
-    return readFileSync(resolve(terminal.folder, file), 'utf8')
+    return readFileSync(resolve(terminal.cwd, file), 'utf8')
   } catch (cause) {
     throw new Problem({ code: 'cli.token', what: `cannot read the token from ${file}`, retry: 'never' }, { cause })
   }

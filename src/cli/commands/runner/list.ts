@@ -8,13 +8,13 @@ export const runnerList: CommandSpec<{ readonly database?: string }> = {
   output:
     '{ runners: { id: string, repositories: { forge: string, id: string }[], enrolledAt: string, lastSeen?: string, version?: string, revoked?: string }[] }',
   exits: { 0: 'success', 1: 'error' },
-  async run({ options, terminal, say, json }) {
+  async run({ options, terminal, print, json }) {
     const store = openDatabase(options.database, terminal)
     try {
       const runners = await runnerStatus({ store })
-      if (runners.length === 0) say('No runner has enrolled yet: slipway token create\n')
+      if (runners.length === 0) print('No runner has enrolled yet: slipway token create\n')
       else
-        say(
+        print(
           table([
             ['runner', 'repositories', 'last seen', 'version', ''],
             ...runners.map(({ id, repositories, lastSeen, version, revoked }) => [

@@ -11,8 +11,8 @@ export const runnerRevoke: CommandSpec<{ readonly database?: string }> = {
   details: "The runner's read-only deploy key is not deleted. Remove it on GitHub or GitLab.",
   output: '{ runner: string, revoked: boolean }',
   exits: { 0: 'the runner is revoked', 1: 'error' },
-  async run({ options, names, terminal, say, json }) {
-    const runner = names[0] ?? ''
+  async run({ options, args, terminal, print, json }) {
+    const runner = args[0] ?? ''
     const store = openDatabase(options.database, terminal)
     try {
       const known = (await runnerStatus({ store })).map(({ id }) => id)
@@ -24,8 +24,8 @@ export const runnerRevoke: CommandSpec<{ readonly database?: string }> = {
           retry: 'never',
         })
       const revoked = await revokeRunner({ store }, runner)
-      say(revoked ? `✔ Revoked ${runner}.\n` : `✔ ${runner} was already revoked.\n`)
-      say(`Next: remove the deploy key "slipway runner ${runner}" on GitHub or GitLab.\n`)
+      print(revoked ? `✔ Revoked ${runner}.\n` : `✔ ${runner} was already revoked.\n`)
+      print(`Next: remove the deploy key "slipway runner ${runner}" on GitHub or GitLab.\n`)
       json({ runner, revoked })
       return 0
     } finally {

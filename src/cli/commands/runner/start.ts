@@ -1,7 +1,7 @@
 import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
-import { workFolder } from '../../workspace/clusters.ts'
+import { resolveWorkingDirectory } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
-import { needRunnerConfig } from '../../workspace/runner-file.ts'
+import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import { serviceLog } from '../../output/service-log.ts'
 import { startRunner } from '../../../../runner/index.ts'
 
@@ -11,8 +11,8 @@ export const runnerStart: CommandSpec<unknown> = {
   output: 'the log, one JSON document per line (also the default without a terminal)',
   exits: { 0: 'stopped by a signal', 1: 'not enrolled, already running, or runner.yaml is invalid' },
   async run({ globals, terminal }) {
-    const { root } = await findRepositoryRoot(workFolder(globals, terminal))
-    const config = await needRunnerConfig(root, globals, terminal)
+    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const config = await requireRunnerConfig(root, globals, terminal)
     await startRunner(config.file, serviceLog(terminal, globals.json), terminal.interrupted)
     return 0
   },

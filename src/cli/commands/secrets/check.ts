@@ -45,17 +45,17 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
     "A file must be encrypted if a creation rule with a specific `path_regex` matches it, or if it is in `clusters/NAME/secrets/`; README.md, kustomization.yaml and Git's own files are exempt. A Kubernetes Secret with values must be encrypted in any file. Every encrypted file is compared with its rule in `.sops.yaml`, and gets a warning if it belongs to a cluster that has SOPS decryption turned off. If an available identity can decrypt a file, its MAC is verified too.",
   output: '{ files: number, opened: number, problems: FileProblem[] }',
   exits: { 0: 'no problems found', 1: 'problems found' },
-  async run({ options, names, terminal, globals, say, json, note }) {
+  async run({ options, args, terminal, globals, print, json, printError }) {
     const folder = workingDirectory({ globals, terminal })
     if (options.installHook === true) {
       const path = await installHook(folder)
-      say(`✔ ${path}: runs slipway secrets check --staged before every commit\n`)
+      print(`✔ ${path}: runs slipway secrets check --staged before every commit\n`)
       json({ hook: path })
       return 0
     }
     const all = options.staged === true ? await stagedFiles(folder) : await filesOnDisk(folder)
     // A file that was staged and then deleted from disk would still be committed.
-    const absent = names.filter(
+    const absent = args.filter(
       (name) => !existsSync(resolve(folder, name)) && !all.paths.some(below(all.root, folder, [name])),
     )
     const placed = (name: string): string => relative(all.root, resolve(folder, name))
@@ -69,14 +69,14 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
         remedy: 'Fix the path, or omit it to check the whole repository.',
         retry: 'never',
       })
-    const files = { ...all, paths: all.paths.filter(below(all.root, folder, names)) }
+    const files = { ...all, paths: all.paths.filter(below(all.root, folder, args)) }
     const identities = options.ci === true ? [] : readIdentities(terminal.environment)
     const { checked, opened, problems, warnings } = await checkFiles(files, identities, folder)
     for (const { file, what, remedy = '' } of warnings)
-      note(`! ${file}: ${what}\n  → ${remedy} Ignore this if another tool decrypts it in the cluster.\n`)
+      printError(`! ${file}: ${what}\n  → ${remedy} Ignore this if another tool decrypts it in the cluster.\n`)
     for (const problem of problems) {
       if (options.ci === true && !globals.json) terminal.out(workflowCommand(problem))
-      else if (!globals.json) note(problemText({ ...problem, where: `${problem.file}:${problem.line}` }))
+      else if (!globals.json) printError(problemText({ ...problem, where: `${problem.file}:${problem.line}` }))
     }
     if (options.codeQuality !== undefined)
       writeFileAtomic(resolve(folder, options.codeQuality), Buffer.from(codeQuality(problems)))
@@ -87,9 +87,9 @@ export const secretsCheck: CommandSpec<CheckFlags> = {
           ? 'integrity not verified without an identity'
           : `integrity of ${opened} verified`
     if (problems.length === 0)
-      say(`✔ ${checked} ${checked === 1 ? 'file is' : 'files are'} correctly encrypted, ${integrity}\n`)
+      print(`✔ ${checked} ${checked === 1 ? 'file is' : 'files are'} correctly encrypted, ${integrity}\n`)
     else
-      note(
+      printError(
         `✖ ${problems.length} ${problems.length === 1 ? 'problem' : 'problems'}; ${checked} ${checked === 1 ? 'file' : 'files'} checked\n`,
       )
     json({ files: checked, opened, problems })
@@ -195,8 +195,8 @@ async function decryptionProblem(
 }
 
 /** Returns a filter for repository paths that are among the given files or inside the given directories. */
-function below(root: string, folder: string, names: readonly string[]): (path: string) => boolean {
-  const requested = names.map((name) => resolve(folder, name))
+function below(root: string, folder: string, args: readonly string[]): (path: string) => boolean {
+  const requested = args.map((name) => resolve(folder, name))
   return (path) => {
     const absolute = resolve(root, path)
     return requested.length === 0 || requested.some((one) => absolute === one || absolute.startsWith(one + sep))

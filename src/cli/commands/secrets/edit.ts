@@ -32,7 +32,7 @@ export const secretsEdit: CommandSpec<EditFlags> = {
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
   exits: { ...SOPS_EXITS, 200: 'the file was not changed' },
   run: (call) => {
-    const name = call.names[0] ?? ''
+    const name = call.args[0] ?? ''
     const isNew = !existsSync(resolve(workingDirectory(call), name))
     return isNew ? createEncrypted(call, name) : editEncrypted(call)
   },
@@ -56,7 +56,7 @@ function editEncrypted(call: EditCall): Promise<number> {
 /** Creates a new file and encrypts it according to its creation rule. */
 async function createEncrypted(call: EditCall, name: string): Promise<number> {
   return processFiles(
-    { ...call, names: [name] },
+    { ...call, args: [name] },
     'replace',
     async (file, keys) => {
       const settings = encryptionSettings(call.options, call.terminal.environment, file, keys)
@@ -88,7 +88,7 @@ const MAX_ATTEMPTS = 20
  * @param encrypt - Receives the plaintext and the current content of the encrypted file.
  */
 async function editUntilSaved(
-  { options, terminal, note }: EditCall,
+  { options, terminal, printError }: EditCall,
   { path, shown, format, content }: InputFile,
   plaintext: Uint8Array,
   encrypt: (text: Uint8Array, present: Uint8Array) => Promise<Uint8Array | undefined>,
@@ -107,7 +107,7 @@ async function editUntilSaved(
         if (!(error instanceof Problem) || !terminal.interactive || tries === MAX_ATTEMPTS) throw error
         // The user is told about the conflict below, so the next save may overwrite the new content.
         if (error.code === 'secrets.changed' && path !== undefined) present = readFileLimited(path, shown)
-        note(problemText(error))
+        printError(problemText(error))
         // If the user declines, disable the automatic retry, which would restart the edit with different text.
         if (/^n/i.test((await terminal.ask('Edit it again? [Y/n] ')).trim()))
           throw new Problem({ ...error.toJSON(), retry: 'never' }, { cause: error })

@@ -28,7 +28,7 @@ export const secretsInit: CommandSpec<InitFlags> = {
     '{ identityFile: string, made: boolean, recipient: string, config: string, written: boolean, named: boolean }',
   exits: { 0: 'success', 1: 'an error occurred' },
   async run(call) {
-    const { options, terminal, globals, say, note, json } = call
+    const { options, terminal, globals, print, printError, json } = call
     const { environment } = terminal
     const named = environment['SOPS_AGE_KEY_FILE'] ?? ''
     const file = named === '' ? identityFile(environment) : named
@@ -44,11 +44,11 @@ export const secretsInit: CommandSpec<InitFlags> = {
     const { recipient, made } = await ensureIdentity(file, options.postQuantum === true)
     if (isExposed(file)) {
       chmodSync(file, 0o600)
-      note(
+      printError(
         `! ${file} was readable by other users. Its mode is now 0600. If others use this machine, generate a new identity.\n`,
       )
     }
-    say(`${made ? '+' : '·'} ${file}${made ? '' : ' (unchanged)'}\n  your recipient: ${recipient}\n`)
+    print(`${made ? '+' : '·'} ${file}${made ? '' : ' (unchanged)'}\n  your recipient: ${recipient}\n`)
 
     const copy = await findRepositoryRoot(workingDirectory({ globals, terminal }))
     const path = join(copy.root, '.sops.yaml')
@@ -65,14 +65,15 @@ export const secretsInit: CommandSpec<InitFlags> = {
     const recipients = config.rules?.flatMap((rule) => rule.keyGroups.flat()) ?? []
     const isRecipient = (one: string): boolean => recipients.includes(one)
     const isNamed = isRecipient(recipient)
-    say(`${present ? '·' : '+'} ${path}${present ? ' (unchanged)' : ''}\n`)
+    print(`${present ? '·' : '+'} ${path}${present ? ' (unchanged)' : ''}\n`)
     if (copy.underGit) ignoreIdentities(join(copy.root, '.gitignore'))
-    if (!isNamed) say(joinInstructions(addInstructions(text, recipient, who), await recoveryCommand(call, recipients)))
+    if (!isNamed)
+      print(joinInstructions(addInstructions(text, recipient, who), await recoveryCommand(call, recipients)))
     if (recovery !== undefined && !isRecipient(recovery))
-      say(recoveryInstructions(addInstructions(text, recovery, 'recovery')))
-    if (made) say(backupReminder(file))
+      print(recoveryInstructions(addInstructions(text, recovery, 'recovery')))
+    if (made) print(backupReminder(file))
     if (!present && recovery === undefined)
-      say(
+      print(
         '\n! Only you can decrypt the files in this repository. Add a recovery recipient and store its identity offline.\n',
       )
     json({ identityFile: file, made, recipient, config: path, written: !present, named: isNamed })

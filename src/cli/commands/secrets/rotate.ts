@@ -31,7 +31,7 @@ export const secretsRotate: CommandSpec<RotateFlags> = {
   exits: SOPS_EXITS,
   run: (call) =>
     processFiles(
-      { ...call, names: expandDirectories(workingDirectory(call), call.names) },
+      { ...call, args: expandDirectories(workingDirectory(call), call.args) },
       'print',
       async (file, keys) => ({
         outcome: 'has a new data key',

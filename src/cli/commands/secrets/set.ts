@@ -29,10 +29,10 @@ export const secretsSet: CommandSpec<SetFlags> = {
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   async run(call) {
-    const [file = '', pathText = ''] = call.names
+    const [file = '', pathText = ''] = call.args
     const path = parseKeyPath(pathText, { file })
     const value = await valueOf(call)
-    return processFiles({ ...call, names: [file] }, 'replace', async (encrypted, keys) => {
+    return processFiles({ ...call, args: [file] }, 'replace', async (encrypted, keys) => {
       const where = { file }
       const { changed, content } = await changeTree(
         encrypted.content,

@@ -21,10 +21,10 @@ export const secretsUnset: CommandSpec<UnsetFlags> = {
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   async run(call) {
-    const [file = '', pathText = ''] = call.names
+    const [file = '', pathText = ''] = call.args
     const where = { file }
     const path = parseKeyPath(pathText, where)
-    return processFiles({ ...call, names: [file] }, 'replace', async (encrypted, keys) => {
+    return processFiles({ ...call, args: [file] }, 'replace', async (encrypted, keys) => {
       const { changed, content } = await changeTree(
         encrypted.content,
         ([first, ...rest]) => {

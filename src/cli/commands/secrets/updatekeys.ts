@@ -22,7 +22,7 @@ export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }>
   async run(call) {
     const { options, terminal } = call
     return processFiles(
-      { ...call, names: expandDirectories(workingDirectory(call), call.names) },
+      { ...call, args: expandDirectories(workingDirectory(call), call.args) },
       'replace',
       async (file, keys) => {
         const rule = keys.configs.rule(file.name)

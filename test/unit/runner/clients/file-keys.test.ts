@@ -60,7 +60,7 @@ test('the identity before the last switch is kept beside, wherever a switch was 
 })
 
 test('an identity that another rotation left is the next one only where something is sealed to it', async () => {
-  const asks = (rotation: string, sealed = false) => open().nextAgeKey({ rotation, isSealed: async () => sealed })
+  const asks = (rotation: string, sealed = false) => open().nextAgeKey({ rotation, isInUse: async () => sealed })
   const first = await asks('r1')
   expect(await asks('r1')).toEqual(first)
   expect(await asks('r2', true)).toEqual(first)

@@ -220,7 +220,7 @@ test('an API that does not answer is told from a cluster that was never made', a
 test('a machine that the file has no more is known from one look to the next', async () => {
   await using site = await vmSite()
   const nuc = { host: { reachable: true, kubeadm: 'this-cluster' as const } }
-  factsArchive(site.keys).keep('local', { ...noFacts('home'), machines: { nuc } })
+  factsArchive(site.keys).save('local', { ...noFacts('home'), machines: { nuc } })
   site.lan.keys.recordKubeconfig('of a cluster that is there')
   const kube = async () => {
     throw new Problem({ code: 'kube.unreachable', what: 'nobody answers', retry: 'now' })

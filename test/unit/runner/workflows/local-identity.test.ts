@@ -7,7 +7,7 @@ import { fileKeystore } from '../../../../runner/state/keystore.ts'
 import { fileLanKeys } from '../../../../runner/state/file-keys.ts'
 import type { Lan } from '../../../../runner/clients/lan.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
-import { rotateIdentityFromHere } from '../../../../runner/workflows/rotate/local-identity.ts'
+import { rotateIdentityLocally } from '../../../../runner/workflows/rotate/local-identity.ts'
 import { decryptFile, encryptFile, parseIdentities } from '../../../../src/secrets/sops/index.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
 
@@ -73,7 +73,7 @@ async function site() {
     branch,
     root,
     delivered,
-    rotate: () => rotateIdentityFromHere({ lan, mirror, root, writeFile: writeFileSync, signal }),
+    rotate: () => rotateIdentityLocally({ lan, mirror, root, writeFile: writeFileSync, signal }),
   }
 }
 
