@@ -66,7 +66,7 @@ test('a credential that was changed and sealed anew since the merge still ends i
     engine: {
       watched: () => [],
       readStatus: () => ({ state: 'ready', commit: LATER }),
-      openers: [],
+      decryptors: [],
     },
     kube: async () => ({
       list: async () => [],

@@ -177,7 +177,7 @@ describe('sealing the repository anew', () => {
     const engine = {
       watched: () => [{ kind: 'GitRepository' }],
       readStatus: () => ({ state: 'ready', commit: COMMIT }),
-      openers: [{ apiVersion: 'v1', kind: 'Kustomization', read: () => ({ opened: true, commit: newer }) }],
+      decryptors: [{ apiVersion: 'v1', kind: 'Kustomization', read: () => ({ decrypted: true, commit: newer }) }],
     }
     const lan = { spec: sampleSpec('flux'), keys, clock: systemClock, engine, kube: async () => kube } as unknown as Lan
     const task = { act: 'await-applied', old, fresh, commit: COMMIT, mirror: behind, signal } as const
