@@ -131,7 +131,7 @@ export async function startEnvironment(
       start('runner', ['runner', 'start', '--config', runnerYaml], {
         command,
         env: { SLIPWAY_HOME: folder },
-        until: /asks .* for work/,
+        until: /is polling .* for jobs/,
       })
 
     const lanControl = lanChild.ready['control'] ?? ''

@@ -241,7 +241,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
     ]
     await slipway('runner', 'enroll', ...enrolment)
     const launch = (): Promise<Child> =>
-      start('runner', ['runner', 'start', '--config', runnerYaml], { SLIPWAY_HOME: folder }, /asks .* for work/)
+      start('runner', ['runner', 'start', '--config', runnerYaml], { SLIPWAY_HOME: folder }, /is polling .* for jobs/)
 
     const config = readRunnerConfig(runnerYaml)
     const keys = fileKeystore(config.state)

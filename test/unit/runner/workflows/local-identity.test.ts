@@ -63,7 +63,7 @@ async function site() {
       ],
       watched: () => [],
       readStatus: () => ({ state: 'ready', commit: 'a'.repeat(40) }),
-      openers: [],
+      decryptors: [],
     },
     kube: async () => kube,
   } as unknown as Lan

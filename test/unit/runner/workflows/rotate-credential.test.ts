@@ -90,7 +90,7 @@ test('a credential that was changed and sealed anew since the merge still ends i
   expect(await restart()).toEqual({ kind: 'restarted' })
   expect(restarts).toBe(1)
   files.delete(LATER)
-  expect(await restart()).toEqual({ kind: 'waiting', message: `${file} is not in the commit that is applied` })
+  expect(await restart()).toEqual({ kind: 'waiting', message: `${file} is not in the applied commit` })
 })
 
 test.each([
@@ -189,8 +189,12 @@ stringData:
 })
 
 test.each([
-  ['postgresql', { postgresql: { storage: { size: '1Gi' }, secret: 'postgresql' } }, 'nobody here knows what reads'],
-  ['monitoring', { monitoring: {} }, 'nobody here knows what reads'],
+  [
+    'postgresql',
+    { postgresql: { storage: { size: '1Gi' }, secret: 'postgresql' } },
+    'does not know which workloads use',
+  ],
+  ['monitoring', { monitoring: {} }, 'does not know which workloads use'],
   ['tailscale-operator', { 'tailscale-operator': {} }, 'client_id, client_secret'],
 ] as const)('a credential of %s is replaced by a person', async (component, wanted, what) => {
   const lan = { spec: { ...sampleSpec('flux'), components: componentSettings.parse(wanted) } } as unknown as Lan
