@@ -138,7 +138,7 @@ describe.each(kinds)('the $name store', ({ open }) => {
   test('rejects invalid keys, timestamps and JSON, and oversized documents', async () => {
     await expect(one.put('with space', 1, undefined)).rejects.toThrow('is not a key')
     await expect(one.get('')).rejects.toThrow('is not a key')
-    await expect(one.put('k', 1, undefined, { expiresAt: 'tomorrow' })).rejects.toThrow('is not an instant')
+    await expect(one.put('k', 1, undefined, { expiresAt: 'tomorrow' })).rejects.toThrow('is not a timestamp')
     await expect(one.put('k', undefined, undefined)).rejects.toThrow('is not JSON')
     await expect(one.put('k', 'x'.repeat(2_000_000), undefined)).rejects.toThrow('store.document-too-large')
   })

@@ -125,7 +125,7 @@ function hasSameDesiredState(before: ClusterDocument | undefined, now: ClusterDo
 }
 
 async function syncCluster(app: App, atTip: ClusterAtTip): Promise<boolean> {
-  const { info, head, tree, specBlob, firstSync: firstSync } = atTip
+  const { info, head, tree, specBlob, firstSync } = atTip
   const before = atTip.rewritten ? await moveToTip(app, atTip) : atTip.before
   const repo: RepoRef = { forge: info.forge, id: info.id }
   const { cluster } = tree

@@ -38,7 +38,7 @@ export function planComment(input: {
   const clusters = input.clusters.map((entry) => {
     const { cluster } = entry
     if (entry.kind === 'removed') return { cluster, problems: [], removed: true, next: { kind: 'merge' } as const }
-    const { derived, bundleChanges, durations: durations, mergedWith } = entry
+    const { derived, bundleChanges, durations, mergedWith } = entry
     const { plan, facts, spec, bundle: rendered } = derived
     return {
       cluster,

@@ -526,7 +526,7 @@ describe('a command', () => {
     const commentId = h.forge.say(number, 'ada', '/slipway apply')
     await h.hint({ kind: 'comment-added', number, commentId })
     expect(await jobOf(h)).toBeUndefined()
-    expect(h.forge.comments.get(`${number}/run`)).toContain('Merge this pull')
+    expect(h.forge.comments.get(`${number}/run`)).toContain('Merge this pull request')
   })
 
   test('runs once, however often it is delivered', async () => {
