@@ -2,8 +2,6 @@ import { readKubeconfig } from '../clients/kubeconfig.ts'
 import type { Lan } from '../clients/lan.ts'
 import { shellScript } from '../host/shell-script.ts'
 
-export const AUTHORITY = shellScript('facts/scripts/trusted-ca.sh')
-
 export const LOOK_FOR_OWNER = shellScript('facts/scripts/inspect-owner.sh')
 
 /**

@@ -2,23 +2,18 @@ import * as z from 'zod'
 import { CA_EXPIRY_WARNING_DAYS, daysUntil } from '../../src/core/certificates.ts'
 import type { HostFacts } from '../../src/core/model/facts.ts'
 import { assertFormat, FORMAT_PROBLEMS } from '../../src/core/model/format-version.ts'
-import { KUBE_VIP_MANIFEST } from '../../src/core/distributions/kubeadm/kube-vip.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { isInTailnet, joinedTailnet } from '../../src/core/distributions/k3s/tailnet.ts'
 import { HOST_FORMAT_FILE } from '../host/fence.ts'
-import { ARCHITECTURE } from '../host/architecture.ts'
-import { MOUNTED_DISKS } from '../host/disks-script.ts'
-import { LOOK_FOR_UPDATES } from '../host/updates-script.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { FOREIGN_K3S } from '../host/foreign-k3s.ts'
-import { TAILNET_STATE } from '../host/tailnet-state.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import type { Lan } from '../clients/lan.ts'
-import { AUTHORITY, trustsAnotherCa } from './cluster-ca.ts'
-import { earliestCaExpiry, CERTIFICATES, earliestCertificateExpiry } from './certificates.ts'
+import { trustsAnotherCa } from './cluster-ca.ts'
+import { earliestCaExpiry, earliestCertificateExpiry } from './certificates.ts'
+import { shellScript } from '../host/shell-script.ts'
 
 /** A login and a few files; a laptop that is asleep does not answer later either. */
 const LOOK_TIMEOUT_MS = 30_000
@@ -27,48 +22,8 @@ const UPDATES_TIMEOUT_MS = 120_000
 /** Updates that are named of one machine. */
 const MAX_UPDATES = 100
 
-/** What a host says about itself; changes nothing. Expects TAILNET, the interface of the one that it is in, or nothing. */
-const LOOK = `
-export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-. /etc/os-release
-echo "os=$ID"
-echo "version=\${VERSION_ID:-}"
-${ARCHITECTURE}
-echo "arch=$arch"
-# The shell reads them itself: every plan looks at every host, and what a look costs are the processes that it starts.
-noted() { noted=; if [ -r "/var/lib/slipway/$1" ]; then read -r noted < "/var/lib/slipway/$1"; fi; }
-if [ -e ${HOST_FORMAT_FILE} ]; then noted format; echo "format=$noted"; fi
-noted prepared
-echo "prepared=$noted"
-noted upgrading
-echo "upgrading=$noted"
-# What a restore began is ended by a restore, and never by a join.
-if [ -e /var/lib/slipway/making ] && [ ! -e /var/lib/slipway/joined ] && [ ! -e /var/lib/slipway/restoring ]; then
-  echo "joining=yes"
-fi
-noted cluster
-owner=$noted
-echo "mark=$owner"
-for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/admin.conf /etc/kubernetes/manifests/kube-apiserver.yaml; do
-  [ -e "$file" ] && echo "kubeadm=yes"
-done
-${FOREIGN_K3S}
-if foreign_k3s 2>/dev/null; then echo "kubeadm=yes"; fi
-if [ -n "$owner" ] && { [ -e /etc/rancher/k3s/k3s.yaml ] || [ -e /var/lib/rancher/k3s/agent/client-kubelet.crt ]; }; then echo "kubeadm=yes"; fi
-if [ -e /var/lib/rancher/k3s/server/db/etcd ]; then echo datastore=etcd; elif [ -e /var/lib/rancher/k3s/server/db/state.db ]; then echo datastore=sqlite; fi
-if [ -d /var/lib/rancher/k3s/server/db ] && [ -r /etc/rancher/k3s/config.yaml ]; then
-  while read -r name value; do if [ "$name" = secrets-encryption: ]; then echo "encrypted=$value"; fi; done < /etc/rancher/k3s/config.yaml
-fi
-if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e /etc/rancher/k3s/agent-token ]; then echo shared-token=yes; fi
-if [ -e ${KUBE_VIP_MANIFEST} ]; then echo "vip=$(sha256sum < ${KUBE_VIP_MANIFEST})"; fi
-${TAILNET_STATE}
-if [ -n "$TAILNET" ]; then tailnet_state "$TAILNET"; fi
-${MOUNTED_DISKS}
-mounted_disks
-${AUTHORITY}
-${CERTIFICATES}
-exit 0
-`
+const LOOK = shellScript('facts/scripts/host-facts.sh')
+const LIST_UPDATES = shellScript('host/scripts/list-updates.sh')
 
 const UNSEEN: HostFacts = { reachable: false, kubeadm: 'none' }
 
@@ -157,7 +112,7 @@ async function updateFacts(
   if (which === undefined) return {}
   const now = String(Math.round(lan.clock.now() / 1_000))
   const { stdout } = await lan.remote
-    .run(target, LOOK_FOR_UPDATES, { WHICH: which, NOW: now }, { timeoutMs: UPDATES_TIMEOUT_MS })
+    .run(target, LIST_UPDATES, { WHICH: which, NOW: now }, { timeoutMs: UPDATES_TIMEOUT_MS })
     .catch((error: unknown) => {
       if (error instanceof Problem) return { stdout: '' }
       throw error

@@ -5,6 +5,8 @@ import type { Action, ActionContext } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
 import type { RemoteResult } from '../clients/remote.ts'
 import { awaitedProvider } from '../providers/index.ts'
+import { EXIT } from './exit-status.ts'
+import { shellScript } from './shell-script.ts'
 
 /** Five minutes for a boot, more for large machines; cloud-init takes its time after that. */
 const TIMEOUT_MS = 15 * 60_000
@@ -15,27 +17,7 @@ const CORRECTED = 'What you correct in the file reaches its VM when that is swit
 const SILENT: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.lost'])
 const REFUSED: ReadonlySet<string> = new Set(['ssh.login', 'ssh.no-sudo'])
 
-/**
- * Exit 0: done; 3: still going on; 4: failed, with the reason; a host without cloud-init is as good as done. While it has
- * written that it began and not that it ended, or that it ended without errors, it is not asked: each answer costs a
- * small machine half a second.
- * @see cloudinit/cmd/status.py
- */
-const LOOK = `
-if [ -e /run/cloud-init/result.json ]; then
-  case "$(< /run/cloud-init/result.json)" in *'"errors": []'*) exit 0 ;; esac
-elif [ -e /run/cloud-init/status.json ]; then exit 3; fi
-command -v cloud-init >/dev/null 2>&1 || exit 0
-said=$(cloud-init status 2>&1)
-code=$?
-case "$said" in
-  *running*|*"not started"*|*"not run"*) exit 3 ;;
-  *disabled*) exit 0 ;;
-esac
-if [ "$code" = 0 ] || [ "$code" = 2 ]; then exit 0; fi
-cloud-init status --long >&2
-exit 4
-`
+const LOOK = shellScript('host/scripts/cloud-init-status.sh')
 
 const MAC_ADDRESSES = 'cat /sys/class/net/*/address'
 
@@ -55,7 +37,7 @@ export const awaitHost: Action<'await-host', Lan> = {
       const result = await look(step, LOOK, lan, context)
       if (!(result instanceof Problem)) {
         if (result.exit === 0) return
-        if (result.exit === 4) throw cloudInitProblem(target, result)
+        if (result.exit === EXIT.CLOUD_INIT_FAILED) throw cloudInitProblem(target, result)
       }
       if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS) {
         if (result instanceof Problem && REFUSED.has(result.code)) throw result

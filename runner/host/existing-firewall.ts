@@ -3,9 +3,6 @@ import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { overlap, parseSubnet, rangeOf } from '../../src/core/spec/ipv4.ts'
 import type { FirewallRule } from '../../src/core/model/steps/host.ts'
 import { vitalRules } from '../../templates/machines/kubeadm/firewall.ts'
-import { shellScript } from './shell-script.ts'
-
-export const OWNERS_FIREWALL = shellScript('host/scripts/existing-firewall.sh')
 
 /** The problem with a firewall behind which no cluster comes up, by what {@link OWNERS_FIREWALL} said of it. */
 export function blockingFirewallProblem(said: string, spec: ClusterSpec, name: string): Problem | undefined {

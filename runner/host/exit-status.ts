@@ -10,6 +10,11 @@ export const EXIT = {
   /** The host belongs to another cluster. */
   NOT_OWNED: 91,
 
+  /** cloud-init has not finished. */
+  CLOUD_INIT_RUNNING: 3,
+  /** cloud-init failed. The reason is on stderr. */
+  CLOUD_INIT_FAILED: 4,
+
   /** The host's clock is too far from the runner's for certificates to be valid. */
   CLOCK_WRONG: 92,
   /** No version of a package matches the recipe. */

@@ -3,7 +3,10 @@ import type { Step } from '../../src/core/model/step.ts'
 import type { Action } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
 import { scriptProblem } from './script-problem.ts'
-import { MOUNT, NO_DISK, OCCUPIED } from './disks-script.ts'
+import { EXIT } from './exit-status.ts'
+import { shellScript } from './shell-script.ts'
+
+const MOUNT = shellScript('host/scripts/mount-disks.sh')
 
 /** Formatting and growing write little, on terabytes too. */
 const TIMEOUT_MS = 10 * 60_000
@@ -34,7 +37,7 @@ export const mountDisks: Action<'mount-disks', Lan> = {
       signal: context.signal,
     })
     const said = `${machine}: ${result.stderr.trim().replace(/^error: /, '')}`
-    if (result.exit === OCCUPIED)
+    if (result.exit === EXIT.DISK_OCCUPIED)
       throw new Problem({
         code: 'host.disk-occupied',
         what: said,
@@ -43,7 +46,7 @@ export const mountDisks: Action<'mount-disks', Lan> = {
           'Nothing that was there is lost or hidden. Move the files, or empty the disk yourself if nobody needs what is on it (`wipefs --all DISK && dd if=/dev/zero of=DISK bs=4096 count=1`), then comment `/slipway apply`.',
         retry: 'later',
       })
-    if (result.exit === NO_DISK)
+    if (result.exit === EXIT.NO_DISK)
       throw new Problem({
         code: 'host.no-disk',
         what: said,

@@ -9,11 +9,12 @@ import { scriptProblem } from './script-problem.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import { isJoined } from './is-joined.ts'
 import { repositoryLines } from './repository-lines.ts'
-import { CHECKSUM_MISMATCH } from './downloads-script.ts'
 import { blockingFirewallProblem } from './existing-firewall.ts'
-import { KEY_EXPIRED, NO_VERSION, REMOVES_OTHERS } from './packages-script.ts'
-import { CLOCK_WRONG, NO_MEMORY_CGROUP, PREPARATION, RESERVED_ALL } from './preparation-script.ts'
+import { EXIT } from './exit-status.ts'
+import { shellScript } from './shell-script.ts'
 import { signingKeyExpired } from './signing-key.ts'
+
+const PREPARATION = shellScript('host/scripts/prepare-host.sh')
 
 /** Packages of some two hundred megabytes over a home connection, behind a lock that may be held for minutes. */
 const TIMEOUT_MS = 25 * 60_000
@@ -28,8 +29,8 @@ export const prepareHost: Action<'prepare-host', Lan> = {
       timeoutMs: CHECK_TIMEOUT_MS,
       signal: context.signal,
     })
-    if (result.exit === RESERVED_ALL) throw reservedAll(step, result)
-    if (result.exit === NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
+    if (result.exit === EXIT.RESERVED_ALL) throw reservedAll(step, result)
+    if (result.exit === EXIT.NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
     if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
       throw scriptProblem(step.target.machine, `looking at ${step.target.machine}`, result, HINT)
     const shut = blockingFirewallProblem(result.stdout, lan.spec, step.target.machine)
@@ -61,7 +62,7 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
     timeoutMs: TIMEOUT_MS,
     signal: context.signal,
   })
-  if (result.exit === CLOCK_WRONG)
+  if (result.exit === EXIT.CLOCK_WRONG)
     throw new Problem({
       code: 'host.clock',
       what: `${step.target.machine}: ${result.stderr.trim()}`,
@@ -69,7 +70,7 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       remedy: "Set its clock (chronyc makestep) or the runner's: certificates would not be valid.",
       retry: 'later',
     })
-  if (result.exit === NO_VERSION)
+  if (result.exit === EXIT.NO_VERSION)
     throw new Problem({
       code: 'host.no-version',
       what: `${step.target.machine}: ${result.stderr.trim()}`,
@@ -77,7 +78,7 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       remedy: 'Name a version that the repository or its mirror has.',
       retry: 'later',
     })
-  if (result.exit === REMOVES_OTHERS)
+  if (result.exit === EXIT.REMOVES_OTHERS)
     throw new Problem({
       code: 'host.removes-others',
       what: `${step.target.machine}: ${result.stderr.trim().replace(/^error: /, '')}`,
@@ -86,7 +87,7 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
         "Nothing was installed. Remove it by hand if nobody needs it, or take another machine. Docker's own `docker-ce` can take the place of `docker.io`: it shares containerd.io, and keeps your containers.",
       retry: 'later',
     })
-  if (result.exit === CHECKSUM_MISMATCH)
+  if (result.exit === EXIT.CHECKSUM_MISMATCH)
     throw new Problem({
       code: 'host.wrong-sum',
       what: `${step.target.machine}: ${result.stderr.trim()}`,
@@ -94,9 +95,9 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       remedy: 'Nothing of it was installed. See what the mirror has; it must be the release as its publisher made it.',
       retry: 'later',
     })
-  if (result.exit === RESERVED_ALL) throw reservedAll(step, result)
-  if (result.exit === NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
-  if (result.exit === KEY_EXPIRED) throw signingKeyExpired(step.target.machine, result)
+  if (result.exit === EXIT.RESERVED_ALL) throw reservedAll(step, result)
+  if (result.exit === EXIT.NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
+  if (result.exit === EXIT.KEY_EXPIRED) throw signingKeyExpired(step.target.machine, result)
   if (result.exit === 0) return
   const hint = SERVER_SILENT.test(result.stderr) ? SILENT_HINT : HINT
   throw scriptProblem(step.target.machine, `preparing ${step.target.machine}`, result, hint)

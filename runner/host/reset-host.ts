@@ -1,20 +1,17 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
-import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
+import { markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import { virtualIp } from './node-network.ts'
 import { scriptProblem } from './script-problem.ts'
+import { shellScript } from './shell-script.ts'
 
 /** kubeadm asks etcd to let go of a control plane for up to two minutes, and goes on without an answer. */
 const TIMEOUT_MS = 10 * 60_000
 const LOOK_TIMEOUT_MS = 60_000
 
-/** Whether anything of ours is there, and whose it is. Changes nothing. */
-const LOOK = `
-[ -e /var/lib/slipway ] && echo ours=yes || echo ours=no
-${LOOK_FOR_OWNER}
-`
+const LOOK = shellScript('host/scripts/inspect-reset.sh')
 
 export const resetHost: Action<'reset-host', Lan> = {
   timeoutMs: TIMEOUT_MS,

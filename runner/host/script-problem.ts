@@ -3,7 +3,8 @@ import { Problem } from '../../src/core/model/problem.ts'
 import { WIRE_LIMITS } from '../../src/core/model/wire.ts'
 import { redactStart } from '../../src/secrets/redact.ts'
 import type { RemoteResult } from '../clients/remote.ts'
-import { FENCED, HOST_FORMAT_FILE, NOT_OWNED, UNKNOWN_FORMAT } from './fence.ts'
+import { EXIT } from './exit-status.ts'
+import { HOST_FORMAT_FILE } from './fence.ts'
 
 /** Lines of output that a problem quotes. */
 const QUOTED_LINES = 6
@@ -20,19 +21,19 @@ export function scriptProblem(
   result: RemoteResult,
   hint: { readonly code: string; readonly remedy: string; readonly retry?: Problem['retry'] },
 ): Problem {
-  if (result.exit === UNKNOWN_FORMAT) {
+  if (result.exit === EXIT.UNKNOWN_FORMAT) {
     const marker = result.stderr.trim().split('\n').at(-1) ?? ''
     const problem = formatProblem('host', marker, `${machine}:${HOST_FORMAT_FILE}`)
     if (problem !== undefined) return problem
   }
-  if (result.exit === FENCED)
+  if (result.exit === EXIT.FENCED)
     return new Problem({
       code: 'host.fenced',
       what: `${machine}: another run has taken over this machine`,
       remedy: 'Nothing to do here: the newer run goes on.',
       retry: 'never',
     })
-  if (result.exit === NOT_OWNED)
+  if (result.exit === EXIT.NOT_OWNED)
     return new Problem({
       code: 'host.another-cluster',
       what: `${machine} belongs to another cluster: ${redactStart(result.stderr.trim(), WIRE_LIMITS.text)}`,

@@ -7,7 +7,12 @@ import { isJoined } from './is-joined.ts'
 import { awaitKubelet } from '../cluster/kubelet-alive.ts'
 import { REBOOTED_WITHIN_MS, rebootGate } from '../cluster/reboot-gate.ts'
 import { scriptProblem } from './script-problem.ts'
-import { RESTART, RESTARTED, UPDATE } from './updates-script.ts'
+import { shellScript } from './shell-script.ts'
+
+const UPDATE = shellScript('host/scripts/update-packages.sh')
+/** /run is a tmpfs, so the file is gone after the reboot. */
+const RESTART = 'touch /run/slipway-restart && systemctl reboot'
+const RESTARTED = '[ ! -e /run/slipway-restart ]'
 
 /** Some hundred packages on a slow disk, with what they build for the new kernel. */
 const INSTALL_TIMEOUT_MS = 30 * 60_000

@@ -4,7 +4,6 @@ import type { Step } from '../../../src/core/model/step.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
-import { GUARD } from '../../host/fence.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { REBOOTED_WITHIN_MS, rebootGate } from '../../cluster/reboot-gate.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
@@ -12,6 +11,7 @@ import { bootDisk, coresOf, memoryMiB } from './disk.ts'
 import { missingVm, ownedVm, existingVm, vmPath } from './owned-vm.ts'
 import { powerOn, shutDown } from './power.ts'
 import { proxmoxApi } from './connect.ts'
+import { shellScript } from '../../host/shell-script.ts'
 
 /** A clean shutdown of a node with many Pods, and a start; then etcd has to be whole again. */
 const TIMEOUT_MS = 10 * 60_000 + REBOOTED_WITHIN_MS
@@ -20,12 +20,7 @@ const SHUTDOWN_S = 180
 /** A file system of terabytes takes its time. */
 const GROW_TIMEOUT_MS = 5 * 60_000
 
-/** What a boot does for a disk that has grown. A system without cloud-init is its owner's to grow. */
-const GROW = `
-${GUARD}
-command -v cloud-init >/dev/null 2>&1 || exit 0
-for module in growpart resizefs; do cloud-init single --name "$module" --frequency always || exit 1; done
-`
+const GROW = shellScript('providers/proxmox/scripts/grow-root.sh')
 
 export const resizeVm: Action<'resize-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,

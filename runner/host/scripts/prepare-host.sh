@@ -1,26 +1,19 @@
-import { GUARD, NOT_OWNED } from './fence.ts'
-import { FOREIGN_K3S } from './foreign-k3s.ts'
-import { DOWNLOADS } from './downloads-script.ts'
-import { OWNERS_FIREWALL } from './existing-firewall.ts'
-import { HELPERS, PACKAGES, REPOSITORIES } from './packages-script.ts'
+# Prepares a host for Kubernetes. With MODE=check, prints `needed …` for the first difference. With MODE=apply, prints
+# `changed …` for each fix. Everything is compared before it is changed, so a second run changes nothing. The last line of
+# output is `settled`; without it the script did not finish, whatever its exit status.
+#
+# Parameters: MODE, FENCE, MARK, NOW, DIGEST, HOST_NAME, FIREWALL (nftables rules or empty), RESERVED (`millicores MiB` or
+# empty), and these lists with one entry per line:
+#   MODULES       name
+#   SYSCTLS       key value
+#   REPOSITORIES  name key-url line…
+#   PACKAGES      name version|- hold|-
+#   DOWNLOADS     mode path url sums unit,unit|-
+#   FILES         mode path unit,unit|- content (escaped for `printf %b`)
+#   UNITS         unit enabled|masked
+# shellcheck disable=SC2153 # Uppercase variables are parameters.
+# shellcheck disable=SC2086 # Lists of units and paths are split into words.
 
-/** Exit status when the host's clock is too far from the runner's for certificates to be valid. */
-export const CLOCK_WRONG = 92
-/** Exit status when a machine has not more than what is to be kept from pods. */
-export const RESERVED_ALL = 94
-/** Exit status when the kernel's memory cgroup is disabled. */
-export const NO_MEMORY_CGROUP = 97
-
-/**
- * Host preparation in one script, told by MODE: `check` only says the first thing that differs, `needed …`; `apply` makes
- * it so and says `changed …` for each. Everything is compared before it is touched, so a second pass changes nothing. The
- * last line is `settled`: without it the script has not run to its end, whatever its exit status says.
- *
- * Lists arrive as lines in shell variables: REPOSITORIES `name key-url line…`, PACKAGES `name version|- hold|-`, MODULES,
- * DOWNLOADS `mode path url sums unit,unit|-`, SYSCTLS `key value`, FILES `mode path unit,unit|- content` as `printf %b`
- * reads it, UNITS `unit enabled|masked`; FIREWALL is a file's content or empty, RESERVED `millicores MiB` or empty.
- */
-export const PREPARATION = `
 set -u
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=a LC_ALL=C
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -29,36 +22,36 @@ owner=
 if [ -r /var/lib/slipway/cluster ]; then read -r owner < /var/lib/slipway/cluster; fi
 if [ -z "$owner" ]; then
   for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/admin.conf /etc/kubernetes/manifests/kube-apiserver.yaml; do
-    if [ -e "$file" ]; then echo "kubeadm has been run here before ($file) by somebody else" >&2; exit ${NOT_OWNED}; fi
+    if [ -e "$file" ]; then echo "kubeadm has been run here before ($file) by somebody else" >&2; exit "$EXIT_NOT_OWNED"; fi
   done
 fi
-${FOREIGN_K3S}
-if foreign_k3s; then exit ${NOT_OWNED}; fi
-# Neither K3s nor a kubelet starts without it, and Raspberry Pi OS disables it.
+source ./foreign-k3s.sh
+if foreign_k3s; then exit "$EXIT_NOT_OWNED"; fi
+# Neither K3s nor the kubelet starts without the memory cgroup, and Raspberry Pi OS disables it.
 if [ -r /sys/fs/cgroup/cgroup.controllers ]; then
   read -r controllers < /sys/fs/cgroup/cgroup.controllers
-  case " $controllers " in *" memory "*) ;; *) exit ${NO_MEMORY_CGROUP} ;; esac
+  case " $controllers " in *" memory "*) ;; *) exit "$EXIT_NO_MEMORY_CGROUP" ;; esac
 elif grep -qs '^memory[[:space:]].*[[:space:]]0$' /proc/cgroups; then
-  exit ${NO_MEMORY_CGROUP}
+  exit "$EXIT_NO_MEMORY_CGROUP"
 fi
 if [ "$MODE" = apply ]; then
-${GUARD}
+  source ./guard.sh
   now=$(date -u +%s)
-  apart=$((now - NOW))
-  if [ "$apart" -gt 300 ] || [ "$apart" -lt -300 ]; then echo "the clock is $apart seconds off" >&2; exit ${CLOCK_WRONG}; fi
+  skew=$((now - NOW))
+  if [ "$skew" -gt 300 ] || [ "$skew" -lt -300 ]; then echo "the clock is $skew seconds off" >&2; exit "$EXIT_CLOCK_WRONG"; fi
 fi
 
-${HELPERS}
+source ./helpers.sh
 
 if [ "$MODE" = check ]; then
-${OWNERS_FIREWALL}
+  source ./existing-firewall.sh
 fi
 
-# The kubelet would not start.
+# The kubelet does not start if the reservations leave nothing for pods.
 if [ -n "$RESERVED" ]; then
-  memory=$(($(sed -n 's/^MemTotal: *\\([0-9]*\\) kB$/\\1/p' /proc/meminfo) / 1024))
-  if [ "\${RESERVED% *}" -ge $(($(nproc) * 1000)) ]; then fail "it has $(nproc) cores, which is not more than what is kept from pods" ${RESERVED_ALL}; fi
-  if [ "\${RESERVED#* }" -ge "$memory" ]; then fail "it has $memory MiB of memory, which is not more than what is kept from pods" ${RESERVED_ALL}; fi
+  memory=$(($(sed -n 's/^MemTotal: *\([0-9]*\) kB$/\1/p' /proc/meminfo) / 1024))
+  if [ "${RESERVED% *}" -ge $(($(nproc) * 1000)) ]; then fail "it has $(nproc) cores, which is not more than what is kept from pods" "$EXIT_RESERVED_ALL"; fi
+  if [ "${RESERVED#* }" -ge "$memory" ]; then fail "it has $memory MiB of memory, which is not more than what is kept from pods" "$EXIT_RESERVED_ALL"; fi
 fi
 
 first /proc/sys/kernel/hostname
@@ -66,28 +59,28 @@ if [ "$first" != "$HOST_NAME" ]; then
   need "host name $HOST_NAME"
   hostnamectl set-hostname "$HOST_NAME" || fail "setting the host name"
 fi
-# Without it every sudo asks the name servers for the machine's own name, and waits where they are silent.
+# Without this entry, every sudo call looks the host name up in DNS and hangs if DNS is down.
 named=
 if [ -r /etc/hosts ]; then
   while read -r address names || [ -n "$address" ]; do
-    case " \${names//$'\\t'/ } " in *" $HOST_NAME "*) named=yes ;; esac
+    case " ${names//$'\t'/ } " in *" $HOST_NAME "*) named=yes ;; esac
   done < /etc/hosts
 fi
 if [ -z "$named" ]; then
   need "own name in /etc/hosts"
-  # Its last line may lack an end.
+  # The file may lack a trailing newline.
   text="127.0.1.1 $HOST_NAME"
   if [ -n "$(tail -c 1 /etc/hosts 2>/dev/null)" ]; then text=$nl$text; fi
-  printf '%s\\n' "$text" >> /etc/hosts || fail "writing /etc/hosts"
+  printf '%s\n' "$text" >> /etc/hosts || fail "writing /etc/hosts"
 fi
 
-# One question costs as much for one as for all.
-services= states= running= activities=
+# One systemctl call for all units costs about as much as a call for one.
+services='' states='' running='' activities=''
 while read -r unit state; do
   [ -n "$unit" ] || continue
   services="$services $unit"
   states="$states$state$nl"
-  # The kubelet starts anew every few seconds until kubeadm has given it a configuration.
+  # The kubelet restarts every few seconds until kubeadm has configured it.
   case "$unit $state" in kubelet.service* | *masked) ;; *) running="$running $unit" activities="$activities"active$nl ;; esac
 done <<LIST
 $UNITS
@@ -95,10 +88,10 @@ LIST
 enablement() { [ -z "$services" ] || [ "$(systemctl is-enabled $services 2>/dev/null)$nl" = "$states" ]; }
 activity() { [ -z "$running" ] || [ "$(systemctl is-active $running 2>/dev/null)$nl" = "$activities" ]; }
 
-# Units that take the package lock at their own time go first.
+# Mask units first, because some of them take the dpkg lock on their own schedule.
 unmasked=
-enabled_as_wanted=
-if enablement; then enabled_as_wanted=yes; else
+units_match=
+if enablement; then units_match=yes; else
   while read -r unit state; do
     [ "$state" = masked ] || continue
     [ "$(systemctl is-enabled "$unit" 2>/dev/null)" = masked ] && continue
@@ -108,7 +101,7 @@ if enablement; then enabled_as_wanted=yes; else
 $UNITS
 LIST
 fi
-# All at once: with each change systemd reads every unit anew.
+# One call, because systemd reloads every unit after each change.
 if [ -n "$unmasked" ]; then
   systemctl mask --now $unmasked >/dev/null 2>&1 || true
   systemctl reset-failed $unmasked >/dev/null 2>&1 || true
@@ -128,12 +121,12 @@ if [ -r /etc/fstab ]; then
 fi
 if [ -n "$swap" ]; then
   need "no swap in fstab"
-  sed -i -E 's/^([^#].*[[:space:]]swap[[:space:]].*)$/# \\1/' /etc/fstab
+  sed -i -E 's/^([^#].*[[:space:]]swap[[:space:]].*)$/# \1/' /etc/fstab
 fi
 
 paths="/etc/modules-load.d/slipway.conf /etc/sysctl.d/90-slipway.conf"
 if [ -n "$FIREWALL" ]; then paths="$paths /etc/slipway/firewall.nft /etc/systemd/system/slipway-firewall.service"; fi
-while read -r name key line; do paths="$paths\${name:+ /etc/apt/sources.list.d/slipway-$name.list}"; done <<LIST
+while read -r name key line; do paths="$paths${name:+ /etc/apt/sources.list.d/slipway-$name.list}"; done <<LIST
 $REPOSITORIES
 LIST
 while read -r mode path others; do paths="$paths $path"; done <<LIST
@@ -147,7 +140,7 @@ if put 0644 /etc/modules-load.d/slipway.conf; then
   for module in $MODULES; do modprobe "$module" || fail "the kernel has no module $module; install linux-modules-extra or another kernel"; done
 fi
 text=
-while read -r key value; do text="$text\${key:+$key = $value$nl}"; done <<LIST
+while read -r key value; do text="$text${key:+$key = $value$nl}"; done <<LIST
 $SYSCTLS
 LIST
 if put 0644 /etc/sysctl.d/90-slipway.conf; then
@@ -156,9 +149,9 @@ if put 0644 /etc/sysctl.d/90-slipway.conf; then
 fi
 while read -r key value; do
   [ -n "$key" ] || continue
-  first "/proc/sys/\${key//.//}"
+  first "/proc/sys/${key//.//}"
   [ "$first" = "$value" ] && continue
-  # A name that is written in another way.
+  # The key may not map directly to a path in /proc/sys.
   [ "$(sysctl -n "$key" 2>/dev/null)" = "$value" ] && continue
   need "kernel parameter $key"
   sysctl -q -w "$key=$value" >/dev/null || fail "setting $key"
@@ -166,24 +159,25 @@ done <<LIST
 $SYSCTLS
 LIST
 
-${REPOSITORIES}
-${PACKAGES}
-${DOWNLOADS}
+source ./repositories.sh
+source ./packages.sh
+source ./downloads.sh
 
-# keep PATH: what somebody else has in the place of a file of ours stays beside it until the machine is given back.
+# keep PATH: saves the user's version of a file that Slipway replaces. restore-system.sh puts it back.
 earlier=
 if [ -r /var/lib/slipway/files ]; then IFS= read -rd '' earlier < /var/lib/slipway/files || true; fi
 keep() {
   if [ "$MODE" = check ] || [ ! -f "$1" ] || [ -e "$1.before-slipway" ]; then return 0; fi
   case "$nl$earlier" in *"$nl$1 "*) return 0 ;; esac
-  # A run that was cut off has written ours, and not yet that it did.
+  # An interrupted run wrote Slipway's version but did not record it.
   if ! IFS= read -rd '' found < "$1" && [ "$found" = "$text" ]; then return 0; fi
   if [ "$1" = /etc/containerd/config.toml ]; then
-    # Docker's images and containers are in these folders too, which may be on a disk of their own.
-    folders=$(sed -n -e '/^[[:space:]]*\\[/q' -e '/^[[:space:]]*\\(root\\|state\\)[[:space:]]*=/p' "$1")
-    if [ -n "$folders" ]; then
+    # Docker keeps its images and containers in these directories too, and they may be on a separate disk.
+    directories=$(sed -n -e '/^[[:space:]]*\[/q' -e '/^[[:space:]]*\(root\|state\)[[:space:]]*=/p' "$1")
+    if [ -n "$directories" ]; then
       imported=/etc/containerd/conf.d/slipway-folders.toml
-      mkdir -p /etc/containerd/conf.d && printf 'version = 2\\n%s\\n' "$folders" > "$imported" || fail "writing $imported"
+      # shellcheck disable=SC2015 # Fails if either command fails.
+      mkdir -p /etc/containerd/conf.d && printf 'version = 2\n%s\n' "$directories" > "$imported" || fail "writing $imported"
     fi
   fi
   cp -p "$1" "$1.before-slipway" || fail "keeping $1"
@@ -198,19 +192,19 @@ while read -r mode path units content; do
   printf -v text %b "$content"
   keep "$path"
   if put "$mode" "$path"; then
-    [ "$units" = - ] || printf '%s\\n' "$units" | tr ',' '\\n' >> "$pending"
+    [ "$units" = - ] || printf '%s\n' "$units" | tr ',' '\n' >> "$pending"
   fi
 done <<LIST
 $FILES
 LIST
-# What an earlier recipe left and this one has not any more.
+# Remove the files that an earlier recipe wrote and this one does not have.
 if [ -e /var/lib/slipway/files ]; then
   while read -r path units; do
     [ -e "$path" ] || continue
     case "$ours" in *" $path "*) continue ;; esac
     need "no $path"
     if [ -e "$path.before-slipway" ]; then mv "$path.before-slipway" "$path"; else rm -f "$path"; fi || fail "removing $path"
-    [ "$units" = - ] || printf '%s\\n' "$units" | tr ',' '\\n' >> "$pending"
+    [ "$units" = - ] || printf '%s\n' "$units" | tr ',' '\n' >> "$pending"
   done < /var/lib/slipway/files
 fi
 if [ "$MODE" = apply ]; then
@@ -218,12 +212,13 @@ if [ "$MODE" = apply ]; then
   cmp -s "$staged" /var/lib/slipway/files || { cp "$staged" /var/lib/slipway/files.new && mv /var/lib/slipway/files.new /var/lib/slipway/files; } || fail "writing /var/lib/slipway/files"
 fi
 if [ -s "$pending" ]; then
-  need "restart of $(sort -u "$pending" | tr '\\n' ' ')"
+  need "restart of $(sort -u "$pending" | tr '\n' ' ')"
   systemctl daemon-reload
+  # shellcheck disable=SC2013 # Unit names contain no spaces.
   for unit in $(sort -u "$pending"); do
-    # K3s starts when it is given a cluster.
+    # K3s first starts when it joins a cluster.
     case "$unit" in k3s.service | k3s-agent.service) [ -e /var/lib/slipway/joined ] || continue ;; esac
-    # And the kubelet when kubeadm has made a configuration for it.
+    # The kubelet first starts when kubeadm has configured it.
     case "$unit" in kubelet.service) [ -e /var/lib/kubelet/config.yaml ] || continue ;; esac
     systemctl restart "$unit" || fail "restarting $unit: see journalctl -u $unit"
   done
@@ -239,7 +234,7 @@ if [ -n "$FIREWALL" ]; then
   if put 0644 /etc/slipway/firewall.nft || { ! nft list table inet slipway >/dev/null 2>&1 && need "firewall rules"; }; then
     nft -f /etc/slipway/firewall.nft || fail "loading the firewall rules"
   fi
-  printf -v text '[Unit]\\nDescription=Firewall rules of Slipway\\nAfter=nftables.service\\n\\n[Service]\\nType=oneshot\\nRemainAfterExit=yes\\nExecStart=/usr/sbin/nft -f /etc/slipway/firewall.nft\\n\\n[Install]\\nWantedBy=multi-user.target\\n'
+  printf -v text '[Unit]\nDescription=Firewall rules of Slipway\nAfter=nftables.service\n\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/sbin/nft -f /etc/slipway/firewall.nft\n\n[Install]\nWantedBy=multi-user.target\n'
   if put 0644 /etc/systemd/system/slipway-firewall.service; then
     systemctl daemon-reload
     systemctl enable slipway-firewall.service >/dev/null 2>&1 || fail "enabling the firewall at boot"
@@ -252,9 +247,9 @@ elif [ -e /etc/slipway/firewall.nft ]; then
   systemctl daemon-reload
 fi
 
-# What was found above is still so when nothing has been changed.
-if [ "$MODE" = apply ]; then enabled_as_wanted=; if enablement; then enabled_as_wanted=yes; fi; fi
-{ [ -n "$enabled_as_wanted" ] && activity; } ||
+# In check mode nothing has changed, so the earlier result still holds.
+if [ "$MODE" = apply ]; then units_match=; if enablement; then units_match=yes; fi; fi
+{ [ -n "$units_match" ] && activity; } ||
 while read -r unit state; do
   [ "$state" = enabled ] || continue
   if [ "$(systemctl is-enabled "$unit" 2>/dev/null)" != enabled ]; then
@@ -273,7 +268,7 @@ LIST
 first /var/lib/slipway/prepared
 if [ "$first" != "$DIGEST" ]; then
   need "record"
-  printf '%s\\n' "$DIGEST" > /var/lib/slipway/prepared.new && mv /var/lib/slipway/prepared.new /var/lib/slipway/prepared || fail "writing /var/lib/slipway/prepared"
+  # shellcheck disable=SC2015 # Fails if either command fails.
+  printf '%s\n' "$DIGEST" > /var/lib/slipway/prepared.new && mv /var/lib/slipway/prepared.new /var/lib/slipway/prepared || fail "writing /var/lib/slipway/prepared"
 fi
 echo "settled $MODE"
-`

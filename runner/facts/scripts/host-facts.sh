@@ -1,0 +1,41 @@
+# Prints the facts of a host as `key=value` lines. Read-only. Parameters: TAILNET (the Tailscale interface, or empty).
+
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+. /etc/os-release
+echo "os=$ID"
+echo "version=${VERSION_ID:-}"
+source ../../host/scripts/architecture.sh
+echo "arch=$arch"
+# Uses shell builtins: every plan inspects every host, and starting processes dominates the cost.
+read_state() { state_value=; if [ -r "/var/lib/slipway/$1" ]; then read -r state_value < "/var/lib/slipway/$1"; fi; }
+if [ -e /var/lib/slipway/format ]; then read_state format; echo "format=$state_value"; fi
+read_state prepared
+echo "prepared=$state_value"
+read_state upgrading
+echo "upgrading=$state_value"
+# An interrupted restore must be finished by another restore, never by a join.
+if [ -e /var/lib/slipway/making ] && [ ! -e /var/lib/slipway/joined ] && [ ! -e /var/lib/slipway/restoring ]; then
+  echo "joining=yes"
+fi
+read_state cluster
+owner=$state_value
+echo "mark=$owner"
+for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/admin.conf /etc/kubernetes/manifests/kube-apiserver.yaml; do
+  [ -e "$file" ] && echo "kubeadm=yes"
+done
+source ../../host/scripts/foreign-k3s.sh
+if foreign_k3s 2>/dev/null; then echo "kubeadm=yes"; fi
+if [ -n "$owner" ] && { [ -e /etc/rancher/k3s/k3s.yaml ] || [ -e /var/lib/rancher/k3s/agent/client-kubelet.crt ]; }; then echo "kubeadm=yes"; fi
+if [ -e /var/lib/rancher/k3s/server/db/etcd ]; then echo datastore=etcd; elif [ -e /var/lib/rancher/k3s/server/db/state.db ]; then echo datastore=sqlite; fi
+if [ -d /var/lib/rancher/k3s/server/db ] && [ -r /etc/rancher/k3s/config.yaml ]; then
+  while read -r name value; do if [ "$name" = secrets-encryption: ]; then echo "encrypted=$value"; fi; done < /etc/rancher/k3s/config.yaml
+fi
+if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e /etc/rancher/k3s/agent-token ]; then echo shared-token=yes; fi
+if [ -e /etc/kubernetes/manifests/kube-vip.yaml ]; then echo "vip=$(sha256sum < /etc/kubernetes/manifests/kube-vip.yaml)"; fi
+source ../../host/scripts/tailnet-state.sh
+if [ -n "$TAILNET" ]; then tailnet_state "$TAILNET"; fi
+source ../../host/scripts/mounted-disks.sh
+mounted_disks
+source ./trusted-ca.sh
+source ./certificates.sh
+exit 0
