@@ -1,7 +1,4 @@
 import { X509Certificate } from 'node:crypto'
-import { shellScript } from '../host/shell-script.ts'
-
-export const CERTIFICATES = shellScript('facts/scripts/certificates.sh')
 
 /** Day on which the first of them expires, `2027-11-21`. What cannot be read as a certificate is passed over. */
 export function earliestCertificateExpiry(stdout: string, kubeconfig?: string): string | undefined {

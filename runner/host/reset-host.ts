@@ -3,7 +3,7 @@ import type { Action } from '../executor/action.ts'
 import { markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
 import { distributionOf } from '../distributions/registry.ts'
-import { virtualIp } from './node-network.ts'
+import { virtualIp } from './virtual-ip.ts'
 import { scriptProblem } from './script-problem.ts'
 import { shellScript } from './shell-script.ts'
 

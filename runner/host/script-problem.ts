@@ -4,7 +4,7 @@ import { WIRE_LIMITS } from '../../src/core/model/wire.ts'
 import { redactStart } from '../../src/secrets/redact.ts'
 import type { RemoteResult } from '../clients/remote.ts'
 import { EXIT } from './exit-status.ts'
-import { HOST_FORMAT_FILE } from './fence.ts'
+import { HOST_FORMAT_FILE } from './state-format.ts'
 
 /** Lines of output that a problem quotes. */
 const QUOTED_LINES = 6

@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { assertVipFree } from '../../host/free-vip.ts'
+import { assertVipFree } from '../../host/virtual-ip.ts'
 import { assertNoExistingCluster } from '../../cluster/existing-cluster.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { fileList, kubeadmFile } from './files.ts'

@@ -2,7 +2,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../clients/lan.ts'
-import { KEY_EXPIRED, NO_VERSION } from '../../host/packages-script.ts'
+import { EXIT } from '../../host/exit-status.ts'
 import { signingKeyExpired } from '../../host/signing-key.ts'
 import { repositoryLines } from '../../host/repository-lines.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
@@ -64,8 +64,8 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
         remedy: `Check \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\` to resume the upgrade.`,
         retry: 'later',
       })
-    if (result.exit === KEY_EXPIRED) throw signingKeyExpired(machine, result)
-    if (result.exit === NO_VERSION)
+    if (result.exit === EXIT.KEY_EXPIRED) throw signingKeyExpired(machine, result)
+    if (result.exit === EXIT.NO_VERSION)
       throw new Problem({
         code: 'host.no-version',
         what: `${machine}: ${result.stderr.trim()}`,

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { describe, expect, test } from 'vitest'
-import { GUARD, HOST_FORMAT_FILE } from '../../../runner/host/fence.ts'
+import { shellScript } from '../../../runner/host/shell-script.ts'
+import { HOST_FORMAT_FILE } from '../../../runner/host/state-format.ts'
 import { scriptProblem } from '../../../runner/host/script-problem.ts'
 import { fileBackups, invalidRecords } from '../../../runner/backup/backup-directory.ts'
 import { factsArchive } from '../../../runner/state/facts-archive.ts'
@@ -113,7 +114,7 @@ test('a host gets its marker from the first change, and is left alone once the m
   const change = (fence: number) =>
     lan.remote.run(
       target,
-      GUARD,
+      shellScript('host/scripts/guard.sh'),
       { FENCE: String(fence), MARK: ownerMark(lan.spec, machine.name) },
       { timeoutMs: 60_000 },
     )

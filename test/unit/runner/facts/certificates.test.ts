@@ -3,7 +3,8 @@ import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { CERTIFICATES, earliestCertificateExpiry } from '../../../../runner/facts/certificates.ts'
+import { shellScript } from '../../../../runner/host/shell-script.ts'
+import { earliestCertificateExpiry } from '../../../../runner/facts/certificates.ts'
 import { scriptText } from '../../../../runner/clients/shell.ts'
 import { createCa, issue } from '../../../../sim/kube/pki.ts'
 
@@ -17,7 +18,7 @@ function printed(text: string): string {
   for (const name of ['pki', 'manifests']) mkdirSync(join(folder.path, name))
   writeFileSync(join(folder.path, 'manifests/kube-apiserver.yaml'), '')
   writeFileSync(join(folder.path, 'pki/apiserver.crt'), text)
-  const input = scriptText(CERTIFICATES.replaceAll('/etc/kubernetes', '.'), {})
+  const input = scriptText(shellScript('facts/scripts/certificates.sh').replaceAll('/etc/kubernetes', '.'), {})
   return execFileSync('bash', ['-s'], { input, cwd: folder.path, encoding: 'utf8' })
 }
 

@@ -1,4 +1,5 @@
 import { Problem } from '../../src/core/model/problem.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { Lan } from '../clients/lan.ts'
 
 /**
@@ -15,4 +16,9 @@ export async function assertVipFree({ spec: { endpoint }, remote }: Lan): Promis
     remedy: `Set \`spec.endpoint.address\` to a free address. If an earlier cluster left ${endpoint.host} on one of the machines, reboot that machine.`,
     retry: 'later',
   })
+}
+
+/** The address that kube-vip may have added to a host, or an empty string. */
+export function virtualIp({ endpoint }: ClusterSpec): string {
+  return endpoint.keptBy === 'kube-vip' ? endpoint.host : ''
 }
