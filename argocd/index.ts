@@ -4,9 +4,9 @@ import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { sopsOperatorIdentity, sopsOperatorDecryptor } from '../src/core/sops-operator.ts'
 import { NAMESPACE, project, REFRESH, ROOT, rootApplication } from './objects.ts'
 import { renderArgocd } from './render.ts'
-import { readArgocdFetch, readArgocdOpened, readArgocdStatus } from './status.ts'
+import { readArgocdFetch, readArgocdDecryption, readArgocdStatus } from './status.ts'
 
-/** Argo CD: upstream's own manifests in the namespace `argocd`. */
+/** Argo CD, from the upstream manifests, in the namespace `argocd`. */
 export const argocd: GitopsEngine = {
   name: 'argocd',
   keepsFailure: () => true,
@@ -33,13 +33,14 @@ export const argocd: GitopsEngine = {
   readStatus: readArgocdStatus,
   readFetch: readArgocdFetch,
   decryptors: [
-    { apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', read: readArgocdOpened },
+    { apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', read: readArgocdDecryption },
     sopsOperatorDecryptor,
   ],
-  // A hard refresh: an ordinary one may be answered from the repository server's cache. The value is the controller's.
-  requestFetch: (spec) => watched(spec).map(refreshed),
-  // Each Application looks at the repository by itself, every two to three minutes.
-  requestComponentFetches: (components) => watchedComponents(components).map(refreshed),
+  // A normal refresh may be served from the repo server's cache, so request a hard one. Argo CD defines the
+  // annotation's values, so it cannot carry the stamp.
+  requestFetch: (spec) => watched(spec).map(hardRefresh),
+  // Each Application polls the repository independently, every two to three minutes.
+  requestComponentFetches: (components) => watchedComponents(components).map(hardRefresh),
 }
 
 function watchedComponents(components: readonly Component[]): readonly WatchedObject[] {
@@ -48,7 +49,7 @@ function watchedComponents(components: readonly Component[]): readonly WatchedOb
     .map(({ name }) => ({ apiVersion: 'argoproj.io/v1alpha1', kind: 'Application', namespace: NAMESPACE, name }))
 }
 
-const refreshed = (target: WatchedObject): FetchRequest => ({
+const hardRefresh = (target: WatchedObject): FetchRequest => ({
   target,
   patch: { metadata: { annotations: { [REFRESH]: 'hard' } } },
   pendingAnnotation: REFRESH,
@@ -71,7 +72,7 @@ function credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[]
     {
       apiVersion: 'v1',
       kind: 'ConfigMap',
-      // Argo CD reads no ConfigMap of its own without this label.
+      // Argo CD ignores its ConfigMaps unless they have the `part-of` label.
       metadata: {
         name: 'argocd-ssh-known-hosts-cm',
         namespace: NAMESPACE,

@@ -1,21 +1,24 @@
-import { createsOnlyNamespaces, marks } from '../src/core/bundle-folder.ts'
+import { createsOnlyNamespaces, marks } from '../src/core/bundle-directory.ts'
 import type { ChartSource, Component, KubeObject } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 
 export const NAMESPACE = 'argocd'
 export const PROJECT = 'slipway'
-/** The application that follows the bundle and so makes all others. */
+/** The Application that syncs the bundle and thereby creates all others. */
 export const ROOT = 'slipway'
-/** Annotation that asks for a comparison with a fresh look at the repository; the controller takes it off. */
+/** Annotation that requests a refresh from the repository. The controller removes it. */
 export const REFRESH = 'argocd.argoproj.io/refresh'
-/** Names of the Applications that one waits for: Argo CD itself knows only waves, and starts each without a look at the one before. */
+/**
+ * Lists an Application's dependencies. Argo CD only has sync waves, and starts each without checking the previous one's
+ * health.
+ */
 export const WAITS_FOR = 'slipway.dev/waits-for'
-/** With it an Application takes along what it has applied, as parts of Flux and Fleet do; without it all of that stays. */
+/** Makes deleting an Application delete its resources, as Flux and Fleet do. Without it they are orphaned. */
 const CASCADE = 'resources-finalizer.argocd.argoproj.io'
 const IN_CLUSTER = 'https://kubernetes.default.svc'
 
-/** One project for what Slipway renders, so that other projects of the same Argo CD keep their own rules. */
+/** A dedicated project, so that other projects in the same Argo CD keep their own rules. */
 export function project(spec: ClusterSpec): KubeObject {
   return {
     apiVersion: 'argoproj.io/v1alpha1',
@@ -30,7 +33,7 @@ export function project(spec: ClusterSpec): KubeObject {
   }
 }
 
-/** The application of applications: what Argo CD follows first. */
+/** The root of the app-of-apps pattern. */
 export function rootApplication(spec: ClusterSpec): KubeObject {
   return {
     apiVersion: 'argoproj.io/v1alpha1',
@@ -40,14 +43,14 @@ export function rootApplication(spec: ClusterSpec): KubeObject {
       project: PROJECT,
       source: gitSource(spec, gitopsDirectory(spec)),
       destination: { server: IN_CLUSTER, namespace: NAMESPACE },
-      syncPolicy: syncPolicy({ prune: true, retry: UNTIL_IT_WORKS }),
+      syncPolicy: syncPolicy({ prune: true, retry: RETRY_FOREVER }),
     },
   }
 }
 
-/** A component as an Application of its own, in the wave after what it waits for. */
+/** A component's Application, in a sync wave after its dependencies. */
 export function application(spec: ClusterSpec, component: Component, wave: number): KubeObject {
-  // The user's own folder is no component that a spec could take away.
+  // A spec change never removes the user's manifests, so their Application does not cascade.
   const cascades = component.owner === 'engine' && component.source.from !== 'path' && !component.stateful
   return {
     apiVersion: 'argoproj.io/v1alpha1',
@@ -66,10 +69,10 @@ export function application(spec: ClusterSpec, component: Component, wave: numbe
       project: PROJECT,
       source: sourceOf(spec, component),
       destination: { server: IN_CLUSTER, namespace: component.namespace },
-      ...(createsOnlyNamespaces(component) ? { ignoreDifferences: [NAMESPACE_OF_OTHERS] } : {}),
+      ...(createsOnlyNamespaces(component) ? { ignoreDifferences: [IGNORE_NAMESPACE_METADATA] } : {}),
       syncPolicy: syncPolicy({
         prune: !component.stateful,
-        retry: component.source.from === 'chart' ? CHART_RETRY : UNTIL_IT_WORKS,
+        retry: component.source.from === 'chart' ? CHART_RETRY : RETRY_FOREVER,
         options: createsOnlyNamespaces(component) ? ['ApplyOutOfSyncOnly=true'] : [],
       }),
     },
@@ -93,7 +96,7 @@ function sourceOf(spec: ClusterSpec, component: Component): Readonly<Record<stri
 
 function chartSource(component: Component, source: ChartSource): Readonly<Record<string, unknown>> {
   return {
-    // Argo CD writes OCI registries without their scheme.
+    // Argo CD expects OCI registries without the scheme.
     repoURL: source.repository.replace(/^oci:\/\//, ''),
     chart: source.chart,
     targetRevision: source.version,
@@ -105,18 +108,21 @@ function gitSource(spec: ClusterSpec, path: string): Readonly<Record<string, unk
   return { repoURL: spec.gitops.repository.sshUrl, targetRevision: spec.gitops.repository.branch, path }
 }
 
-/** A namespace that is there is in sync, and so is not applied: another Application may own it and its labels. */
-const NAMESPACE_OF_OTHERS = { kind: 'Namespace', jsonPointers: ['/metadata/annotations', '/metadata/labels'] }
+/**
+ * An existing namespace counts as in sync and is not applied, because another Application may own it and its labels.
+ */
+const IGNORE_NAMESPACE_METADATA = { kind: 'Namespace', jsonPointers: ['/metadata/annotations', '/metadata/labels'] }
 
 interface Retry {
   readonly limit: number
   readonly backoff: { readonly duration: string; readonly factor: number; readonly maxDuration: string }
 }
 
-/** What a component waits for may take an hour to come; a minute later at most, it is tried again. */
-const UNTIL_IT_WORKS: Retry = { limit: -1, backoff: { duration: '10s', factor: 2, maxDuration: '1m' } }
+/** A dependency can take an hour to become ready, so retry without limit and at least once a minute. */
+const RETRY_FOREVER: Retry = { limit: -1, backoff: { duration: '10s', factor: 2, maxDuration: '1m' } }
 /**
- * All tries of a sync are made with the version and the values that it began with: mended ones count only after the last.
+ * Every retry of a sync uses the chart version and values that it started with, so a fix only applies after the last
+ * retry.
  * @see argoproj/argo-cd, controller/sync.go (newSyncOperationResult)
  */
 const CHART_RETRY: Retry = { limit: 10, backoff: { duration: '10s', factor: 2, maxDuration: '3m' } }
@@ -130,9 +136,9 @@ interface SyncPolicy {
 function syncPolicy({ prune, retry, options = [] }: SyncPolicy): Readonly<Record<string, unknown>> {
   return {
     automated: { prune, selfHeal: true },
-    // Large definitions do not fit into the annotation of client-side apply; kinds may be defined by an earlier wave.
+    // Large CRDs exceed the annotation limit of client-side apply. An earlier wave may define a resource's CRD.
     syncOptions: ['CreateNamespace=true', 'ServerSideApply=true', 'SkipDryRunOnMissingResource=true', ...options],
-    // Each retry takes the newest commit: without it a mended manifest waits until the broken one was tried ten times.
+    // Retry with the newest commit. Otherwise a fixed manifest waits until the broken one has used up its retries.
     retry: { ...retry, refresh: true },
   }
 }

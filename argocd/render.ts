@@ -1,12 +1,12 @@
 import { bundle, type Bundle } from '../src/core/model/bundle.ts'
-import { GENERATED, kustomizeDirectory, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
+import { GENERATED, kustomizeDirectory, RUNNER_OWNED } from '../src/core/bundle-directory.ts'
 import type { Component } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
 import { manifest, yamlDocument } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { application, project, rootApplication } from './objects.ts'
 
-/** The bundle as Argo CD reads it: one Application per component, listed by `kustomization.yaml`. */
+/** Renders the bundle for Argo CD: one Application per component, listed in `kustomization.yaml`. */
 export function renderArgocd(spec: ClusterSpec, components: readonly Component[]): Bundle {
   const root = gitopsDirectory(spec)
   const waves = wavesOf(components)
@@ -37,7 +37,7 @@ export function renderArgocd(spec: ClusterSpec, components: readonly Component[]
   return bundle(files)
 }
 
-/** A wave higher than everything that a component waits for. Components come after what they wait for. */
+/** Puts each component in a later wave than its dependencies. The list must be in dependency order. */
 function wavesOf(components: readonly Component[]): ReadonlyMap<string, number> {
   const waves = new Map<string, number>()
   for (const component of components)

@@ -6,61 +6,61 @@ import { SOPS_OPERATOR_KIND } from '../src/core/sops-operator.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { REFRESH, WAITS_FOR } from './objects.ts'
 
-/** Conditions by which the application controller says that something is wrong. */
+/** The application controller's error conditions. */
 const ERRORS = ['ComparisonError', 'InvalidSpecError', 'SyncError', 'UnknownError'] as const
 
 const COMMIT = /^[0-9a-f]{40}$/
 
 /**
- * Reads Applications as the application controller writes them. The root is in order once it has applied the others,
- * whatever becomes of them. One fails and is tried again for as long as something that it waits for is not healthy.
+ * Derives the sync status from Applications. The root is ready once it has applied the others, regardless of their
+ * health. A component's failure is ignored while one of its dependencies is unhealthy, because it is retried.
  */
 export function readArgocdStatus(objects: readonly KubeObject[], components: readonly KubeObject[] = []): EngineStatus {
   const root = objects.find((object) => object.kind === 'Application')
   if (root === undefined) return { state: 'unknown' }
-  const own = statusOfApplication(root)
-  if (own.state === 'failed') return own
-  const unhealthy = new Set(components.filter((each) => !isHealthy(each)).map(({ metadata }) => metadata.name))
-  const waits = ({ metadata }: KubeObject): boolean =>
+  const rootStatus = statusOfApplication(root)
+  if (rootStatus.state === 'failed') return rootStatus
+  const unhealthy = new Set(components.filter((item) => !isHealthy(item)).map(({ metadata }) => metadata.name))
+  const isBlocked = ({ metadata }: KubeObject): boolean =>
     text(metadata.annotations?.[WAITS_FOR])
       .split(',')
       .some((name) => unhealthy.has(name))
   const failed = components
-    .filter((component) => !waits(component))
+    .filter((component) => !isBlocked(component))
     .map((component) => ({ name: component.metadata.name, ...statusOfApplication(component) }))
     .find(({ state }) => state === 'failed')
-  if (failed === undefined) return own
-  const seen = own.commit === undefined ? {} : { commit: own.commit }
-  return { state: 'failed', ...seen, message: shortMessage(`Application ${failed.name}: ${failed.message ?? ''}`) }
+  if (failed === undefined) return rootStatus
+  const atCommit = rootStatus.commit === undefined ? {} : { commit: rootStatus.commit }
+  return { state: 'failed', ...atCommit, message: shortMessage(`Application ${failed.name}: ${failed.message ?? ''}`) }
 }
 
 const isHealthy = (application: KubeObject): boolean => record(statusOf(application)['health'])['status'] === 'Healthy'
 
-/** A sync that keeps failing stays `Running` while it retries: its message tells. */
+/** A failing sync stays `Running` while it retries, so only its message shows the failure. */
 function statusOfApplication(application: KubeObject): EngineStatus {
   const status = statusOf(application)
   const sync = record(status['sync'])
   const revision = text(sync['revision'])
   const last = record(status['operationState'])
-  // After a revert nothing is left to sync, and the sync that failed at the commit before it stays the last one.
-  const isPast =
+  // After a revert there is nothing to sync, so the failed sync of the earlier commit remains the last operation.
+  const isStale =
     text(sync['status']) === 'Synced' &&
     text(last['phase']) !== 'Running' &&
     record(last['syncResult'])['revision'] !== revision
-  const operation = isPast ? {} : last
-  const seen = COMMIT.test(revision) ? { commit: revision } : {}
+  const operation = isStale ? {} : last
+  const atCommit = COMMIT.test(revision) ? { commit: revision } : {}
   const error = errorOf(application)
-  if (error !== undefined) return { state: 'failed', ...seen, message: error }
+  if (error !== undefined) return { state: 'failed', ...atCommit, message: error }
   const message = text(operation['message'])
   const failing =
     ['Failed', 'Error'].includes(text(operation['phase'])) ||
     (text(operation['phase']) === 'Running' && /failed|error/i.test(message))
   const health = record(status['health'])
   if (!failing && text(health['status']) === 'Degraded')
-    return { state: 'failed', ...seen, message: shortMessage(`Degraded: ${text(health['message'])}`) }
-  if (failing) return { state: 'failed', ...seen, message: shortMessage(message) }
-  if (text(sync['status']) === 'Synced' && text(health['status']) === 'Healthy') return { state: 'ready', ...seen }
-  return { state: 'progressing', ...seen, ...messageField(text(health['message']) || message) }
+    return { state: 'failed', ...atCommit, message: shortMessage(`Degraded: ${text(health['message'])}`) }
+  if (failing) return { state: 'failed', ...atCommit, message: shortMessage(message) }
+  if (text(sync['status']) === 'Synced' && text(health['status']) === 'Healthy') return { state: 'ready', ...atCommit }
+  return { state: 'progressing', ...atCommit, ...messageField(text(health['message']) || message) }
 }
 
 function errorOf(application: KubeObject): string | undefined {
@@ -72,28 +72,29 @@ function errorOf(application: KubeObject): string | undefined {
 }
 
 /**
- * Each Application comes to a commit by itself, and until then the cluster has the sealed files of the one before. A file that
- * differs for good, because something else writes to it too, counts as brought when the sync of that commit has succeeded.
+ * Each Application reaches a commit independently, and until then the cluster has the previous encrypted files. A file
+ * that is permanently out of sync, because something else modifies it, counts as delivered once the commit's sync has
+ * succeeded.
  */
-export function readArgocdOpened(application: KubeObject, { gitops }: ClusterSpec): DecryptionStatus | undefined {
+export function readArgocdDecryption(application: KubeObject, { gitops }: ClusterSpec): DecryptionStatus | undefined {
   const status = statusOf(application)
   const resources: readonly unknown[] = Array.isArray(status['resources']) ? status['resources'] : []
-  const sealed = resources.map(record).filter(({ kind }) => kind === SOPS_OPERATOR_KIND.kind)
+  const sopsSecrets = resources.map(record).filter(({ kind }) => kind === SOPS_OPERATOR_KIND.kind)
   const { repoURL, targetRevision = 'HEAD' } = record(record(application['spec'])['source'])
   const { sshUrl, branch } = gitops.repository
-  if (sealed.length === 0 || repoURL !== sshUrl || ![branch, 'HEAD'].includes(text(targetRevision))) return undefined
+  if (sopsSecrets.length === 0 || repoURL !== sshUrl || ![branch, 'HEAD'].includes(text(targetRevision))) return undefined
   const message = errorOf(application)
   if (message !== undefined) return { decrypted: false, message }
   const commit = text(record(status['sync'])['revision'])
   if (!COMMIT.test(commit)) return { decrypted: false }
   const operation = record(status['operationState'])
   const isSynced = operation['phase'] === 'Succeeded' && record(operation['syncResult'])['revision'] === commit
-  return { decrypted: isSynced || sealed.every((each) => each['status'] === 'Synced'), commit }
+  return { decrypted: isSynced || sopsSecrets.every((item) => item['status'] === 'Synced'), commit }
 }
 
 /**
- * The controller takes the annotation off together with what a comparison found that had seen it at its beginning; one
- * that was under way before leaves it.
+ * The controller removes the annotation when it stores the result of a comparison that started after the request. A
+ * comparison that was already running leaves it in place.
  */
 export function readArgocdFetch(objects: readonly KubeObject[]): EngineFetch {
   const application = objects.find((object) => object.kind === 'Application')

@@ -17,7 +17,7 @@ import { keepsFleetFailure, readFleetFetch, readFleetStatus } from './status.ts'
 
 const CHARTS = 'https://rancher.github.io/fleet-helm-charts/'
 
-/** Rancher Fleet without Rancher, on the cluster that it serves. Never beside Rancher, which brings its own. */
+/** Standalone Fleet, managing the cluster that it runs on. It cannot coexist with Rancher, which installs its own. */
 export const fleet: GitopsEngine = {
   name: 'fleet',
   keepsFailure: keepsFleetFailure,
@@ -38,7 +38,7 @@ export const fleet: GitopsEngine = {
   readStatus: readFleetStatus,
   readFetch: readFleetFetch,
   decryptors: [sopsOperatorDecryptor],
-  // Bundles are made anew by what the GitRepo's fetch starts.
+  // The GitRepo's fetch starts a job that recreates the bundles.
   requestComponentFetches: () => [],
   requestFetch: (spec, stamp) =>
     watched(spec).map((target) => ({
@@ -62,7 +62,7 @@ function chart(name: string, spec: ClusterSpec, waitsFor: readonly string[]): Co
 
 function credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[] {
   return [
-    // Fleet makes it too, but only some time after its controllers are up.
+    // Fleet also creates this namespace, but only some time after its controllers start.
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } },
     {
       apiVersion: 'v1',
@@ -71,7 +71,7 @@ function credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[]
       type: 'kubernetes.io/ssh-auth',
       stringData: {
         'ssh-privatekey': keys.deployKey.privateKey,
-        // Replaces Fleet's own list as a whole, so it must hold every line that is needed.
+        // This replaces Fleet's built-in known hosts, so it must be complete.
         known_hosts: spec.gitops.repository.knownHosts.map((line) => `${line}\n`).join(''),
       },
     },

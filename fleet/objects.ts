@@ -5,24 +5,24 @@ import { gitopsDirectory } from '../src/core/layout.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { durationSeconds } from '../src/core/spec/notation.ts'
 
-/** Namespace of Fleet's own controllers, and the one whose GitRepos go to the cluster itself. */
+/** The namespace of Fleet's controllers, and the one whose GitRepos deploy to the local cluster. */
 export const SYSTEM_NAMESPACE = 'cattle-fleet-system'
 export const NAMESPACE = 'fleet-local'
 /**
- * Where the cluster has what it is to deploy: named after the one cluster of that namespace, `local`.
+ * The namespace of the local cluster's BundleDeployments. Its name derives from the cluster `fleet-local/local`.
  * @see rancher/fleet, internal/cmd/controller/agentmanagement/controllers/cluster/controller.go
  */
 export const DEPLOYMENTS_NAMESPACE = 'cluster-fleet-local-local-1a3d67d0a899'
 export const GIT_REPO = 'slipway'
 export const KEY_SECRET = 'slipway-git'
 
-/** On the GitRepo: when the server had been polled last as the last request was made. */
+/** GitRepo annotation: the time of the last poll before the latest fetch request. */
 export const POLLED_BEFORE = 'slipway.dev/polled-before'
 
 /**
- * Fleet asks the server for a newer commit only when it polls it, and does that at once where the interval has changed: so each
- * request has an interval of its own, longer by less than a second. A changed GitRepo gets a new job as well, after one that
- * failed too. Not `forceSyncGeneration`: that polls nothing, and every bundle is deployed anew.
+ * Fleet only sees new commits when it polls, and it polls immediately when the interval changes. Each request therefore
+ * sets a unique interval, less than a second longer. A changed GitRepo also gets a new job, even after a failed one.
+ * `forceSyncGeneration` is unsuitable: it does not poll, and it redeploys every bundle.
  * @see rancher/fleet, internal/cmd/controller/gitops/reconciler/gitjob_controller.go (managePollingJob, shouldCreateJob)
  */
 export function fetchNow({ gitops }: ClusterSpec, stamp: string, live: KubeObject | undefined): MergePatch {
@@ -33,23 +33,23 @@ export function fetchNow({ gitops }: ClusterSpec, stamp: string, live: KubeObjec
   }
 }
 
-/** Fleet's own bundle of one component: its name has to be stable, because others wait for it by name. */
+/** The name of a component's Fleet bundle. It must be stable, because `dependsOn` refers to it. */
 export const fleetBundleName = (component: Component): string => `slipway-${component.name}`
 
-/** Where the folder and the `fleet.yaml` of a component are. */
-export function placeOf(spec: ClusterSpec, component: Component): { readonly base: string; readonly options: string } {
+/** The paths of a component's directory and its `fleet.yaml`. */
+export function bundlePaths(spec: ClusterSpec, component: Component): { readonly base: string; readonly options: string } {
   const root = gitopsDirectory(spec)
-  const folder = `${root}/${component.owner === 'runner' ? 'runner' : 'components'}/${component.name}`
-  if (component.source.from !== 'path') return { base: folder, options: 'fleet.yaml' }
-  // The user's folder stays free of Fleet's file; `options` is relative to `base`.
+  const directory = `${root}/${component.owner === 'runner' ? 'runner' : 'components'}/${component.name}`
+  if (component.source.from !== 'path') return { base: directory, options: 'fleet.yaml' }
+  // Keep `fleet.yaml` out of the user's directory. `options` is relative to `base`.
   const up = component.source.path
     .split('/')
     .map(() => '..')
     .join('/')
-  return { base: component.source.path, options: `${up}/${folder}/fleet.yaml` }
+  return { base: component.source.path, options: `${up}/${directory}/fleet.yaml` }
 }
 
-/** The repository with one entry for each component that Fleet owns. */
+/** The GitRepo, with one bundle per engine-owned component. */
 export function gitRepo(spec: ClusterSpec, components: readonly Component[]): KubeObject {
   const { repository, interval } = spec.gitops
   return {
@@ -64,7 +64,7 @@ export function gitRepo(spec: ClusterSpec, components: readonly Component[]): Ku
       pollingInterval: interval,
       bundles: components
         .filter((component) => component.owner === 'engine')
-        .map((component) => placeOf(spec, component)),
+        .map((component) => bundlePaths(spec, component)),
       correctDrift: { enabled: true },
     },
   }

@@ -1,12 +1,12 @@
-import { createsOnlyNamespaces } from '../src/core/bundle-folder.ts'
+import { createsOnlyNamespaces } from '../src/core/bundle-directory.ts'
 import type { Component, KubeObject } from '../src/core/model/component.ts'
 import type { EngineKeys, GitopsEngine, WatchedObject } from '../src/core/model/gitops-engine.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { AGE_SECRET, gitRepository, NAMESPACE, REQUESTED, rootKustomization, SYNC } from './objects.ts'
 import { renderFlux } from './render.ts'
-import { readFluxFetch, readFluxOpened, readFluxStatus } from './status.ts'
+import { readFluxFetch, readFluxDecryption, readFluxStatus } from './status.ts'
 
-/** Flux: the classic install, which is Apache-2.0 as a whole. */
+/** Flux, from the standard install manifest, which is entirely Apache-2.0. */
 export const flux: GitopsEngine = {
   name: 'flux',
   keepsFailure: () => false,
@@ -19,7 +19,7 @@ export const flux: GitopsEngine = {
     components
       .filter((component) => component.owner === 'engine' && !createsOnlyNamespaces(component))
       .flatMap(({ name, source }) => [
-        // Says itself what is wrong, where the Kustomization around it only waits.
+        // The HelmRelease reports the actual error. Its Kustomization only reports that it is waiting.
         ...(source.from === 'chart'
           ? [{ apiVersion: 'helm.toolkit.fluxcd.io/v2', kind: 'HelmRelease', namespace: NAMESPACE, name }]
           : []),
@@ -27,8 +27,8 @@ export const flux: GitopsEngine = {
       ]),
   readStatus: readFluxStatus,
   readFetch: readFluxFetch,
-  decryptors: [{ apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization', read: readFluxOpened }],
-  // Kustomizations are woken by their source.
+  decryptors: [{ apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization', read: readFluxDecryption }],
+  // Kustomizations reconcile when their source changes.
   requestComponentFetches: () => [],
   requestFetch: (spec, stamp) =>
     watched(spec).map((target) => ({

@@ -1,16 +1,16 @@
-import { marks } from '../src/core/bundle-folder.ts'
+import { marks } from '../src/core/bundle-directory.ts'
 import type { ChartSource, Component, KubeObject } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 
 export const NAMESPACE = 'flux-system'
-/** The names that `flux bootstrap` uses for the repository, its sync and its key: tools and people look for them. */
+/** The name that `flux bootstrap` gives the GitRepository, Kustomization and Secret. Tools and users expect it. */
 export const SYNC = 'flux-system'
 export const AGE_SECRET = 'sops-age'
 /** Annotation that asks a controller to reconcile now. */
 export const REQUESTED = 'reconcile.fluxcd.io/requestedAt'
 
-/** The repository, fetched with the deploy key. */
+/** The Git source, fetched with the deploy key. */
 export function gitRepository(spec: ClusterSpec): KubeObject {
   const { repository, interval } = spec.gitops
   return {
@@ -27,7 +27,7 @@ export function gitRepository(spec: ClusterSpec): KubeObject {
   }
 }
 
-/** What Flux follows first: the bundle's own folder. */
+/** The root Kustomization, which syncs the bundle's directory. */
 export function rootKustomization(spec: ClusterSpec): KubeObject {
   return {
     apiVersion: 'kustomize.toolkit.fluxcd.io/v1',
@@ -45,10 +45,10 @@ export function rootKustomization(spec: ClusterSpec): KubeObject {
 }
 
 /**
- * A folder of the repository as a component. Decryption is not inherited: each Kustomization names it itself, but for what the
- * bundle describes. Nothing there is sealed, and whoever replaces an identity would wait for it.
+ * A Kustomization for one component's directory. Decryption is not inherited, and is enabled only for the user's
+ * manifests. Generated directories hold nothing encrypted, and an age key rotation would have to wait for them.
  */
-export function folderKustomization(
+export function componentKustomization(
   spec: ClusterSpec,
   component: Component,
   path: string,
@@ -72,8 +72,8 @@ export function folderKustomization(
   }
 }
 
-/** Otherwise Flux gives a release up after some attempts, and a slow connection is enough for those. */
-const TRY_AGAIN = { name: 'RetryOnFailure', retryInterval: '1m' }
+/** By default Flux gives up on a release after a few attempts, which a slow connection can use up. */
+const RETRY_ON_FAILURE = { name: 'RetryOnFailure', retryInterval: '1m' }
 
 export function helmRepository(component: Component, source: ChartSource): KubeObject {
   return {
@@ -105,15 +105,15 @@ export function helmRelease(component: Component, source: ChartSource): KubeObje
           sourceRef: { kind: 'HelmRepository', name: component.name },
         },
       },
-      install: { createNamespace: true, crds: 'CreateReplace', strategy: TRY_AGAIN },
-      upgrade: { crds: 'CreateReplace', strategy: TRY_AGAIN },
+      install: { createNamespace: true, crds: 'CreateReplace', strategy: RETRY_ON_FAILURE },
+      upgrade: { crds: 'CreateReplace', strategy: RETRY_ON_FAILURE },
       driftDetection: { mode: 'enabled' },
       values: source.values,
     },
   }
 }
 
-/** What the runner installed is there before the engine starts, so only components of the engine are waited for. */
+/** Runner-owned components exist before the engine starts, so only engine-owned ones are dependencies. */
 function dependsOn(component: Component, engineNames: ReadonlySet<string>): Readonly<Record<string, unknown>> {
   const names = component.waitsFor.filter((name) => engineNames.has(name))
   return names.length === 0 ? {} : { dependsOn: names.map((name) => ({ name })) }

@@ -1,15 +1,15 @@
 import { bundle, type Bundle } from '../src/core/model/bundle.ts'
-import { GENERATED, kustomizeDirectory, createsOnlyNamespaces, RUNNER_OWNED } from '../src/core/bundle-folder.ts'
+import { GENERATED, kustomizeDirectory, createsOnlyNamespaces, RUNNER_OWNED } from '../src/core/bundle-directory.ts'
 import type { ChartSource, Component, KubeObject } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
 import { manifest, yamlDocument } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
-import { folderKustomization, gitRepository, helmRelease, helmRepository, rootKustomization } from './objects.ts'
+import { componentKustomization, gitRepository, helmRelease, helmRepository, rootKustomization } from './objects.ts'
 
 /**
- * The bundle as Flux reads it: `kustomization.yaml` lists what Flux applies, `runner/` shows what the runner installed,
- * `objects/` holds what each component consists of. Every component is a Kustomization, charts too: only its own kind can
- * wait for one.
+ * Renders the bundle for Flux. `kustomization.yaml` lists what Flux applies, `objects/` holds each component's
+ * manifests, and `runner/` shows what the runner installed. Charts are wrapped in a Kustomization too, because
+ * `dependsOn` only works between objects of the same kind.
  */
 export function renderFlux(spec: ClusterSpec, components: readonly Component[]): Bundle {
   const root = gitopsDirectory(spec)
@@ -32,20 +32,20 @@ export function renderFlux(spec: ClusterSpec, components: readonly Component[]):
         )
       continue
     }
-    const folder = `${root}/objects/${component.name}`
-    Object.assign(files, kustomizeDirectory(component, folder))
+    const directory = `${root}/objects/${component.name}`
+    Object.assign(files, kustomizeDirectory(component, directory))
     if (createsOnlyNamespaces(component)) {
-      // Applied before all Kustomizations, without the half minute after which one looks again at what it depends on.
+      // The root applies namespaces directly. This avoids the 30 seconds between checks of a `dependsOn`.
       applied.push(`objects/${component.name}`)
       continue
     }
     if (component.source.from === 'chart') {
-      files[`${folder}/release.yaml`] = manifest(release(component, component.source))
-      files[`${folder}/kustomization.yaml`] = kustomization(['release.yaml'])
+      files[`${directory}/release.yaml`] = manifest(release(component, component.source))
+      files[`${directory}/kustomization.yaml`] = kustomization(['release.yaml'])
     }
-    const path = component.source.from === 'path' ? component.source.path : folder
+    const path = component.source.from === 'path' ? component.source.path : directory
     files[`${root}/components/${component.name}.yaml`] = manifest(
-      [folderKustomization(spec, component, path, engineNames)],
+      [componentKustomization(spec, component, path, engineNames)],
       GENERATED,
     )
     applied.push(`components/${component.name}.yaml`)

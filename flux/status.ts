@@ -5,45 +5,45 @@ import type { EngineStatus } from '../src/core/model/facts.ts'
 import { NAMESPACE, REQUESTED, SYNC } from './objects.ts'
 
 /**
- * Reads GitRepository and Kustomizations as source- and kustomize-controller write them. A source that cannot be
- * fetched outweighs what was applied before: nothing newer can arrive. The root Kustomization is ready once it has
- * applied the others, whatever becomes of them.
+ * Derives the sync status from the GitRepository and Kustomizations. A fetch failure overrides an earlier successful
+ * apply, because no newer commit can arrive. The root Kustomization is ready once it has applied the others, regardless
+ * of their health.
  */
 export function readFluxStatus(objects: readonly KubeObject[], components: readonly KubeObject[] = []): EngineStatus {
   const watched = objects.filter((object) => ['GitRepository', 'Kustomization', 'HelmRelease'].includes(object.kind))
   if (watched.length === 0) return { state: 'unknown' }
   const commit = appliedCommit(objects)
-  const seen = commit === undefined ? {} : { commit }
+  const atCommit = commit === undefined ? {} : { commit }
   const failed = [...watched, ...components]
     .map((object) => ({ object, ready: conditionOf(object, 'Ready') }))
-    .find(({ ready }) => ready?.status === 'False' && !waiting(ready.reason))
+    .find(({ ready }) => ready?.status === 'False' && !isInProgress(ready.reason))
   if (failed?.ready !== undefined)
     return {
       state: 'failed',
-      ...seen,
+      ...atCommit,
       message: shortMessage(
         `${failed.object.kind} ${failed.object.metadata.name}: ${failed.ready.reason}: ${failed.ready.message}`,
       ),
     }
-  const unsettled = watched.find((object) => !isSettled(object))
-  return unsettled === undefined
-    ? { state: 'ready', ...seen }
-    : { state: 'progressing', ...seen, message: standing(unsettled) }
+  const pending = watched.find((object) => !isReconciled(object))
+  return pending === undefined
+    ? { state: 'ready', ...atCommit }
+    : { state: 'progressing', ...atCommit, message: describeProgress(pending) }
 }
 
-/** How far something has got that is not in order yet, in its controller's words. */
-function standing(object: KubeObject): string {
+/** Describes an object that is not ready, using its controller's message. */
+function describeProgress(object: KubeObject): string {
   const ready = conditionOf(object, 'Ready')
-  const said = ready === undefined ? 'its controller has not said anything yet' : `${ready.reason}: ${ready.message}`
-  return shortMessage(`${object.kind} ${object.metadata.name}: ${said}`)
+  const detail = ready === undefined ? 'no status reported yet' : `${ready.reason}: ${ready.message}`
+  return shortMessage(`${object.kind} ${object.metadata.name}: ${detail}`)
 }
 
-/** Reasons that mean "not yet" although the condition says False. */
-function waiting(reason: string): boolean {
+/** Reasons for which `Ready=False` means "still in progress". */
+function isInProgress(reason: string): boolean {
   return ['DependencyNotReady', 'Progressing', 'ProgressingWithRetry', 'ArtifactFailed'].includes(reason)
 }
 
-function isSettled(object: KubeObject): boolean {
+function isReconciled(object: KubeObject): boolean {
   const generation = (object.metadata as { readonly generation?: number }).generation
   const observed = statusOf(object)['observedGeneration']
   return conditionOf(object, 'Ready')?.status === 'True' && (generation === undefined || observed === generation)
@@ -58,10 +58,10 @@ function commitOf(kustomization: KubeObject | undefined): string | undefined {
 }
 
 /**
- * A Kustomization that decrypts has opened everything of the revision that it applied. One that is suspended, or follows
- * another repository, comes to no commit of ours.
+ * A Kustomization with decryption has decrypted every file of the revision that it applied. Suspended ones and those
+ * with another source are ignored, because they never reach this repository's commits.
  */
-export function readFluxOpened(kustomization: KubeObject): DecryptionStatus | undefined {
+export function readFluxDecryption(kustomization: KubeObject): DecryptionStatus | undefined {
   const { spec, metadata } = kustomization
   if (!isRecord(spec) || spec['decryption'] === undefined || spec['suspend'] === true) return undefined
   const source = isRecord(spec['sourceRef']) ? spec['sourceRef'] : {}
@@ -70,24 +70,24 @@ export function readFluxOpened(kustomization: KubeObject): DecryptionStatus | un
   const commit = commitOf(kustomization)
   const ready = conditionOf(kustomization, 'Ready')
   return {
-    decrypted: isSettled(kustomization),
+    decrypted: isReconciled(kustomization),
     ...(commit === undefined ? {} : { commit }),
     ...(ready?.status === 'False' ? { message: shortMessage(`${ready.reason}: ${ready.message}`) } : {}),
   }
 }
 
 /**
- * source-controller asks the server for its references in every reconciliation, and writes the request that it saw at
- * the beginning of one when it ends. A request that stands in the place of ours came after it, whoever made it: once it
- * is handled, that fetch is the newer one. Its text is the asker's own, and no time to compare with.
+ * source-controller contacts the Git server in every reconciliation. When one ends, it records the request that it saw
+ * at the start. If another client's request replaced ours, it is newer, so its fetch counts too. The annotation value
+ * is opaque and cannot be compared as a time.
  */
 export function readFluxFetch(objects: readonly KubeObject[], stamp: string): EngineFetch {
   const source = objects.find((object) => object.kind === 'GitRepository')
   if (source === undefined) return { state: 'waiting' }
   const handled = statusOf(source)['lastHandledReconcileAt']
-  const asked = source.metadata.annotations?.[REQUESTED]
-  if (handled === undefined || (handled !== stamp && handled !== asked)) return { state: 'waiting' }
-  if (isSettled(source)) return { state: 'fetched' }
+  const requested = source.metadata.annotations?.[REQUESTED]
+  if (handled === undefined || (handled !== stamp && handled !== requested)) return { state: 'waiting' }
+  if (isReconciled(source)) return { state: 'fetched' }
   const ready = conditionOf(source, 'Ready')
   return ready?.status === 'False'
     ? { state: 'failed', message: shortMessage(`${ready.reason}: ${ready.message}`) }

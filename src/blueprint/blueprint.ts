@@ -6,23 +6,23 @@ import { componentsOf } from '../../templates/components/index.ts'
 import { machinesOf } from '../../templates/machines/index.ts'
 import { engineOf } from './engines.ts'
 
-/** As long as somebody has the spec: who reads a file again gets the same one. */
-const drawn = new WeakMap<ClusterSpec, Blueprint>()
+/** Cached by spec identity. The parser returns the same object for the same text. */
+const cache = new WeakMap<ClusterSpec, Blueprint>()
 
 /**
- * Works out everything that a spec implies. Equal specs give equal blueprints, wherever they are made: the app shows
- * one, the runner makes it again from the commit and compares.
- * @throws Problem `spec.not-yet-supported` for what no template can do yet; a parsed spec without problems has none.
+ * Derives components, host recipes and the bundle from a spec. The result is deterministic: the app shows it, and the
+ * runner derives it again from the commit and compares.
+ * @throws Problem `spec.not-yet-supported` if no template implements a setting. The parser rejects such specs first.
  */
 export function blueprint(spec: ClusterSpec): Blueprint {
-  const known = drawn.get(spec)
-  if (known !== undefined) return known
-  const made = draw(spec)
-  drawn.set(spec, made)
-  return made
+  const cached = cache.get(spec)
+  if (cached !== undefined) return cached
+  const result = build(spec)
+  cache.set(spec, result)
+  return result
 }
 
-function draw(spec: ClusterSpec): Blueprint {
+function build(spec: ClusterSpec): Blueprint {
   const engine = engineOf(spec.gitops.engine)
   const components = componentsOf(spec)
   let bundle: Bundle | undefined

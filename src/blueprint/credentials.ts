@@ -3,28 +3,28 @@ import type { Component } from '../core/model/component.ts'
 import { type PlacedCredential, encryptedSecretFile } from '../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 
-/** Credentials that a component of a cluster declares, each with the sealed file where it stands. */
+/** The credentials that a component declares, each with the path of its encrypted file. */
 export function credentialsOf(
   spec: ClusterSpec,
   component: string,
 ): readonly (PlacedCredential & { readonly file: string; readonly component: Component })[] {
   return componentsOf(spec)
     .filter(({ name }) => name === component)
-    .flatMap((one) =>
-      (one.credentials ?? []).map((credential) => ({
+    .flatMap((owner) =>
+      (owner.credentials ?? []).map((credential) => ({
         ...credential,
-        namespace: one.namespace,
-        file: encryptedSecretFile(spec, { ...credential, namespace: one.namespace }),
-        component: one,
+        namespace: owner.namespace,
+        file: encryptedSecretFile(spec, { ...credential, namespace: owner.namespace }),
+        component: owner,
       })),
     )
 }
 
-/** Whether only a person can replace it: one that was asked for, or that is read by pods of which nothing is known here. */
+/** True if Slipway cannot rotate the credential: the user supplied it, or the pods that read it are unknown. */
 export function needsManualRotation({
   keys,
   component: { source },
 }: ReturnType<typeof credentialsOf>[number]): boolean {
-  const knowsReaders = source.from === 'objects' && source.objects.some(({ kind }) => kind === 'Deployment')
-  return !knowsReaders || keys.some(({ from }) => from === 'asked')
+  const hasKnownConsumers = source.from === 'objects' && source.objects.some(({ kind }) => kind === 'Deployment')
+  return !hasKnownConsumers || keys.some(({ from }) => from === 'asked')
 }

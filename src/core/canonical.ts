@@ -1,12 +1,12 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 
-/** Plain data: what JSON can say. `undefined` members are left out, as JSON does. */
+/** A JSON value. Properties that are `undefined` are omitted. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json | undefined }
 
 /**
- * The one text of a value: members sorted by code unit, no white space. Equal values give equal bytes on any
- * machine, locale and time zone. Numbers must be finite (JavaScript's shortest form is the same everywhere).
+ * Canonical JSON: keys sorted by code unit, no whitespace. Equal values give equal bytes on any machine, locale and
+ * time zone. Numbers must be finite, and JavaScript formats those the same everywhere.
  */
 export function canonical(value: unknown): string {
   if (typeof value === 'string') return quoted(value)
@@ -19,17 +19,17 @@ export function canonical(value: unknown): string {
   if (typeof value === 'object') {
     const members = value as Readonly<Record<string, unknown>>
     let text = ''
-    // Without a function of its own, sort() goes by code units.
+    // The default sort compares code units.
     for (const key of Object.keys(members).sort()) {
       const member = members[key]
       if (member !== undefined) text += `${text === '' ? '' : ','}${quoted(key)}:${canonical(member)}`
     }
     return `{${text}}`
   }
-  throw new TypeError(`canonical: ${typeof value} is not data`)
+  throw new TypeError(`canonical: ${typeof value} is not a JSON value`)
 }
 
-/** What JSON says without a backslash. */
+/** Strings that need no escaping in JSON. */
 const PLAIN = /^[ !#-[\]-~]*$/
 
 const quoted = (text: string): string => (PLAIN.test(text) ? `"${text}"` : JSON.stringify(text))

@@ -1,4 +1,4 @@
-/** Highest and lowest value of each of the five fields, and the names that two of them have. */
+/** The range of each of the five fields, and the names of months and weekdays. */
 const FIELDS = [
   { low: 0, high: 59 },
   { low: 0, high: 23 },
@@ -8,23 +8,23 @@ const FIELDS = [
 ] as const
 const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000
-/** A 29th of February can be eight years away, around a century that has none. */
+/** February 29 can be eight years apart, around a century that is not a leap year. */
 const MAX_DAYS = 8 * 366 + 1
 
 /**
- * The newest time of a schedule that is not after `now`.
+ * The most recent scheduled time at or before `now`.
  * @param schedule - Five cron fields in UTC, such as `30 2 * * MON`; lists, ranges, steps, names of months and days.
  * @param now - Epoch milliseconds.
- * @returns Epoch milliseconds, `undefined` for a schedule that cannot be read or whose time never comes.
+ * @returns Epoch milliseconds, or `undefined` if the schedule is invalid or never matches.
  * @remarks croner does not fit: it rejects `5/30` and steps larger than the field, and it matches either day field
  *   even when one starts with a star, which would change what existing schedules mean.
- * @see crontab(5): with both day fields restricted, one of them is enough.
+ * @see crontab(5): if both day fields are restricted, either may match.
  */
 export function lastTime(schedule: string, now: number): number | undefined {
   const words = schedule.trim().split(/\s+/)
   const [minutes, hours, days, months, weekdays] = FIELDS.map((field, at) => values(words[at] ?? '', field))
   if (words.length !== FIELDS.length || !minutes || !hours || !days || !months || !weekdays) return undefined
-  const fits = (date: Date): boolean => {
+  const matchesDay = (date: Date): boolean => {
     const onDay = days.has(date.getUTCDate())
     const onWeekday = weekdays.has(date.getUTCDay()) || (date.getUTCDay() === 0 && weekdays.has(7))
     const either = words[2]?.startsWith('*') === false && words[4]?.startsWith('*') === false
@@ -34,7 +34,7 @@ export function lastTime(schedule: string, now: number): number | undefined {
   const midnight = Math.floor(now / DAY_MS) * DAY_MS
   for (let day = 0; day < MAX_DAYS; day++) {
     const start = midnight - day * DAY_MS
-    if (!fits(new Date(start))) continue
+    if (!matchesDay(new Date(start))) continue
     const before = times.filter((time) => start + time <= now)
     if (before.length > 0) return start + Math.max(...before)
   }
@@ -51,7 +51,7 @@ export function withSundayAsZero(schedule: string): string {
   return schedule.replace(/\S+(?=\s*$)/, (weekdays) => weekdays.split(',').map(rewrite).join(','))
 }
 
-/** `1,5-9/2` as numbers; `undefined` when it is no such field. */
+/** Expands a field such as `1,5-9/2`. Returns `undefined` if it is invalid. */
 function values(
   text: string,
   { low, high, names }: { readonly low: number; readonly high: number; readonly names?: readonly string[] },
@@ -63,12 +63,12 @@ function values(
     return /^\d{1,2}$/.test(word) ? Number(word) : Number.NaN
   }
   for (const part of text.split(',')) {
-    const [range = '', step, more] = part.split('/')
+    const [range = '', step, extraStep] = part.split('/')
     const every = step === undefined ? 1 : /^\d{1,2}$/.test(step) ? Number(step) : Number.NaN
-    const [first, last, further] = range.split('-')
+    const [first, last, extraBound] = range.split('-')
     const from = range === '*' ? low : number(first ?? '')
     const to = range === '*' ? high : last === undefined ? (step === undefined ? from : high) : number(last)
-    if (more !== undefined || further !== undefined) return undefined
+    if (extraStep !== undefined || extraBound !== undefined) return undefined
     if (!(from >= low && to <= high && from <= to && every >= 1)) return undefined
     for (let value = from; value <= to; value += every) found.add(value)
   }

@@ -4,12 +4,12 @@ import type { FileProblem, ProblemFields } from './model/problem.ts'
 import { SOPS_OPERATOR_KIND } from './sops-operator.ts'
 import type { ClusterSpec } from './spec/cluster-spec.ts'
 
-/** A credential with the namespace that its Secret is for. */
+/** A credential and the namespace of its Secret. */
 export interface PlacedCredential extends Credential {
   readonly namespace: string
 }
 
-/** Where a sealed Secret stands: among the user's own manifests, which every engine follows. */
+/** The path of an encrypted Secret. It is among the user's manifests, which every engine syncs. */
 export function encryptedSecretFile(
   spec: Pick<ClusterSpec, 'gitops'>,
   { namespace, secret }: Pick<PlacedCredential, 'namespace' | 'secret'>,
@@ -17,7 +17,7 @@ export function encryptedSecretFile(
   return `${spec.gitops.apps}/${namespace === 'default' ? '' : `${namespace}-`}${secret}.sops.yaml`
 }
 
-/** What the components of a cluster declare and the repository does not hold yet. */
+/** Credentials that components declare and the repository does not contain yet. */
 export function missingCredentials(
   spec: Pick<ClusterSpec, 'gitops'>,
   components: readonly Component[],
@@ -29,8 +29,8 @@ export function missingCredentials(
 }
 
 /**
- * What a reader should know of credentials that the repository does not hold yet, without an end mark; nothing where the
- * folder of the user's manifests was not looked into.
+ * A plan note, without a final period, about missing credentials. There is none if the user's manifests are outside the
+ * cluster's directory, because `files` does not cover them.
  */
 export function missingCredentialWarnings(
   spec: Pick<ClusterSpec, 'name' | 'gitops'>,
@@ -42,17 +42,18 @@ export function missingCredentialWarnings(
   if (missing.length === 0) return undefined
   const names = missing.map(({ namespace, secret }) => `\`${namespace}/${secret}\``).join(', ')
   const them = missing.length === 1 ? 'it' : 'them'
-  // Who has no identity yet cannot be sealed to: the run after that merge makes one and says its recipient.
+  // Secrets cannot be encrypted until the cluster has an age identity. The run after that merge creates one and reports
+  // its recipient.
   const first = spec.gitops.secrets.sops
     ? ''
-    : `set \`gitops.secrets.sops\` to true and merge that first, put the recipient that the run names into \`.sops.yaml\`, and then `
-  return `${names}: ${missing.length === 1 ? 'this Secret is' : 'these Secrets are'} not in the repository yet, and what reads ${them} does not start before; ${first}\`slipway secrets new ${spec.name}\` makes and seals ${them}`
+    : `set \`gitops.secrets.sops\` to true and merge that first, add the recipient that the run reports to \`.sops.yaml\`, and then `
+  return `${names}: ${missing.length === 1 ? 'this Secret is' : 'these Secrets are'} not in the repository yet, and pods that need ${them} cannot start; ${first}run \`slipway secrets new ${spec.name}\` to create and encrypt ${them}`
 }
 
 /**
- * What a reader should know of sealed files whose component goes with a change, without an end mark. They do no harm until
- * the namespace goes too; then an engine applies nothing of their folder. Components that keep data stay on the cluster, and
- * go on reading theirs.
+ * A plan note, without a final period, about encrypted files whose component is being removed. They are harmless until
+ * their namespace is deleted, after which the engine applies nothing in their directory. Stateful components stay on
+ * the cluster and still use their Secrets.
  */
 export function orphanedCredentialWarnings(
   spec: Pick<ClusterSpec, 'gitops'>,
@@ -62,16 +63,16 @@ export function orphanedCredentialWarnings(
   const filesOf = (list: readonly Component[]): readonly string[] =>
     missingCredentials(spec, list, new Set()).map((credential) => encryptedSecretFile(spec, credential))
   const needed = new Set(filesOf(components.now))
-  const left = filesOf(components.before.filter(({ stateful }) => !stateful)).filter(
+  const orphaned = filesOf(components.before.filter(({ stateful }) => !stateful)).filter(
     (file) => present.has(file) && !needed.has(file),
   )
-  if (left.length === 0) return undefined
+  if (orphaned.length === 0) return undefined
   const [what, them, their] =
-    left.length === 1 ? ['this sealed Secret', 'it', 'its'] : ['these sealed Secrets', 'them', 'their']
-  return `${left.map((file) => `\`${file}\``).join(', ')}: no component reads ${what} any more; take ${them} out, of \`kustomization.yaml\` too: once ${their} namespace is gone, nothing in the folder is applied`
+    orphaned.length === 1 ? ['this encrypted Secret', 'it', 'its'] : ['these encrypted Secrets', 'them', 'their']
+  return `${orphaned.map((file) => `\`${file}\``).join(', ')}: no component uses ${what} any more; delete ${them} and update \`kustomization.yaml\`, because nothing in the directory is applied once ${their} namespace is gone`
 }
 
-/** The manifest in clear, as the cluster's engine takes it once its values are sealed. */
+/** The plaintext manifest of a Secret, in the form that the cluster's engine expects after encryption. */
 export function secretManifest(
   spec: Pick<ClusterSpec, 'gitops'>,
   { namespace, secret }: Pick<PlacedCredential, 'namespace' | 'secret'>,
@@ -83,17 +84,17 @@ export function secretManifest(
   return { ...SOPS_OPERATOR_KIND, metadata, spec: { secretTemplates: [{ name: secret, stringData: values }] } }
 }
 
-/** What is said of sealed files and a cluster that has no identity to open them. */
+/** The problem for encrypted files in a cluster that has SOPS disabled. */
 export function decryptionDisabledMessage({ name }: Pick<ClusterSpec, 'name'>): ProblemFields {
   return {
     code: 'secrets.not-opened',
-    what: `${name} opens no sealed files`,
+    what: `cluster ${name} has SOPS decryption disabled`,
     remedy: `Set gitops.secrets.sops to true in ${clusterFile(name)}.`,
     retry: 'never',
   }
 }
 
-/** What is wrong with a sealed file that the engine of a cluster would apply as it is. */
+/** Reports an encrypted file that the engine would apply without decrypting it. */
 export function undecryptableProblem(
   spec: Pick<ClusterSpec, 'name' | 'gitops'>,
   file: string,
@@ -102,7 +103,7 @@ export function undecryptableProblem(
   return { ...decryptionDisabledMessage(spec), file, line: 1, column: 1 }
 }
 
-/** What of such a manifest is encrypted, so that the rest can be read and built. */
+/** Selects the fields to encrypt. The rest must stay readable for kustomize. */
 export function secretSelection(spec: Pick<ClusterSpec, 'gitops'>): {
   readonly rule: 'encrypted_regex' | 'encrypted_suffix'
   readonly value: string

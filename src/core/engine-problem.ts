@@ -4,38 +4,38 @@ import type { EngineName } from './spec/cluster-spec.ts'
 
 export const ENGINE_TITLES: Readonly<Record<EngineName, string>> = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' }
 
-/** What the controllers say, by what a person can do about it. The first that fits counts. */
+/** Remedies by controller message. The first match wins. */
 const REMEDIES: readonly (readonly [RegExp, (cluster: string) => string])[] = [
   [
     /key mismatch|knownhosts|host key/i,
     () =>
-      "The forge's SSH host key is not the one expected. If it was really changed, update the known hosts; otherwise find out who answers.",
+      "The Git server's SSH host key does not match. If the key really changed, update the known hosts. Otherwise find out which server is responding.",
   ],
   [
     /unable to authenticate|permission denied|publickey/i,
     (cluster) =>
-      `The deploy key is not accepted: it may be gone from the forge. Comment \`/slipway rotate keys ${cluster}\`, or run \`slipway keys rotate ${cluster}\`, to give the cluster a new one.`,
+      `The deploy key was rejected and may have been removed from the repository. Comment \`/slipway rotate keys ${cluster}\`, or run \`slipway keys rotate ${cluster}\`, to give the cluster a new one.`,
   ],
-  [/path not found|no such file/i, () => 'A folder or file that the bundle names is not in the repository: merge it.'],
+  [/path not found|no such file/i, () => 'The bundle refers to a directory or file that is not in the repository. Add it and merge.'],
   [
     /namespaces? "[^"]+" not found/i,
     () =>
-      'Nothing makes this namespace: describe it among your manifests, or take out what stands in it, such as the sealed Secret of a component that is gone.',
+      'The namespace does not exist. Add it to your manifests, or delete the objects that use it, such as the encrypted Secret of a removed component.',
   ],
   [
     /configuring decryption is required/i,
     () =>
-      'What applies this file opens none: set gitops.secrets.sops, or spec.decryption of a Kustomization of your own.',
+      'Decryption is not enabled for this file. Set gitops.secrets.sops, or spec.decryption if your own Kustomization applies it.',
   ],
   [
     /decryption (?:failed|error)|failed to decrypt|sops data key|identity did not match/i,
-    () => "A sealed file is not sealed to this cluster's recipient: see .sops.yaml and seal it again.",
+    () => "A file is not encrypted to this cluster's recipient. Check .sops.yaml and re-encrypt the file.",
   ],
 ]
 
 /**
- * An engine's failure with the remedy that its words call for; `undefined` while it has not failed.
- * @param cluster - Its name, for the commands in the remedy.
+ * The engine's failure with a remedy that matches its message, or `undefined` if it has not failed.
+ * @param cluster - The cluster's name, for commands in the remedy.
  */
 export function engineProblem(
   engine: EngineName,
@@ -49,7 +49,7 @@ export function engineProblem(
     what: `${ENGINE_TITLES[engine]} cannot apply the repository: ${message}`,
     remedy:
       REMEDIES.find(([pattern]) => pattern.test(message))?.[1](cluster) ??
-      'Mend the manifest that it names in a new pull.',
+      'Fix the manifest named in the error and merge the change.',
     retry: 'later',
   }
 }

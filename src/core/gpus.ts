@@ -1,14 +1,14 @@
 import type { Machine } from './spec/cluster-spec.ts'
 
-/** By it NVIDIA's device plugin tells which of its configurations a node takes. */
+/** The node label that selects a configuration of NVIDIA's device plugin. */
 export const SHARING_LABEL = 'nvidia.com/device-plugin.config'
 
-/** The configuration by which so many pods take turns on one GPU. */
+/** The name of the configuration that time-slices one GPU between this many pods. */
 export function sharingName(pods: number): string {
   return `shared-by-${pods}`
 }
 
-/** The labels that a machine's node is to have: those of the file, and what its GPUs need. */
+/** A node's desired labels: those in the spec, and the one for GPU sharing. */
 export function labelsOf({ labels, gpus }: Machine): Readonly<Record<string, string>> {
   if (gpus?.sharing === undefined) return labels
   return { ...labels, [SHARING_LABEL]: sharingName(gpus.sharing.timeSlicing) }
@@ -19,7 +19,7 @@ export function usesOperatorDriver<M extends Machine>(machine: M): machine is M 
   return machine.gpus?.driver === 'operator'
 }
 
-/** GPUs that pods may ask a machine for in all; absent when the spec leaves their number open. */
+/** The expected allocatable GPUs, counting time slices. `undefined` if the spec gives no GPU count. */
 export function allocatableGpus({ gpus }: Machine, sharedByDefault = 1): number | undefined {
   if (gpus === undefined || gpus.count === 'all') return undefined
   return gpus.count * (gpus.sharing?.timeSlicing ?? sharedByDefault)

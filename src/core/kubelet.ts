@@ -1,2 +1,2 @@
-/** Pods per node where nobody says how many. */
+/** The kubelet's default `maxPods`. */
 export const KUBELET_PODS = 110

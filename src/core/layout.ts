@@ -1,32 +1,35 @@
 import type { FileProblem } from './model/problem.ts'
 import type { ClusterSpec } from './spec/cluster-spec.ts'
 
-/** Where things are in a user's repository. All paths are relative to its root. */
+/** The path of a cluster's spec. Like all paths here, it is relative to the root of the user's repository. */
 export const clusterFile = (name: string): string => `clusters/${name}/cluster.yaml`
-/** Generated, committed by Slipway, followed by the engine. */
+/** The generated bundle, which Slipway commits and the engine syncs. */
 export const gitopsDirectory = (spec: Pick<ClusterSpec, 'name'>): string => `clusters/${spec.name}/gitops`
-/** Policy, read from the default branch only. */
+/** The policy, which is read from the default branch only. */
 export const POLICY_FILE = 'slipway.policy.yaml'
-/** For editors: the first line of a cluster file and of the policy names them. */
+/** JSON schemas for editors. The first line of each spec and of the policy refers to them. */
 export const CLUSTER_SCHEMA_FILE = 'schema/cluster.schema.json'
 export const POLICY_SCHEMA_FILE = 'schema/policy.schema.json'
 
-/** What people call it as well; it is not read, only told of. */
+/** A common misspelling of the spec's file name. It is reported, not read. */
 export const misnamedClusterFile = (name: string): string => `clusters/${name}/cluster.yml`
 
-/** `home` of `clusters/home/cluster.yaml`, or of `cluster.yml` there; `undefined` for any other path. */
+/** The cluster name in `clusters/<name>/cluster.yaml` or `cluster.yml`. `undefined` for any other path. */
 export function clusterOfFile(path: string): string | undefined {
   return /^clusters\/([^/]+)\/cluster\.ya?ml$/.exec(path)?.[1]
 }
 
-/** Said of a cluster that has a {@link misnamedClusterFile} only: passed over, it would count as removed. */
+/**
+ * The problem for a cluster that has only a `cluster.yml`. If that file were ignored, the cluster would count as
+ * removed.
+ */
 export function clusterMisnamed(name: string): FileProblem {
   const file = misnamedClusterFile(name)
   return {
     code: 'spec.file-name',
     what: `clusters/${name} has cluster.yml`,
     where: `${file}:1:1`,
-    remedy: 'Call it cluster.yaml.',
+    remedy: 'Rename it to cluster.yaml.',
     retry: 'never',
     file,
     line: 1,

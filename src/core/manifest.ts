@@ -2,9 +2,8 @@ import { Document, isScalar, parseDocument, visit } from 'yaml'
 import type { KubeObject } from './model/component.ts'
 
 /**
- * Prints objects as YAML documents: the only place that writes YAML. Members keep the order in which they were given
- * (`apiVersion`, `kind`, `metadata` first by habit of their authors), long lines are not folded, and a string is quoted
- * whenever YAML 1.1 or 1.2 would read it as something else (`no`, `22:30`, `0o17`, `1e3`).
+ * Prints objects as YAML documents. All manifests go through this writer. Keys keep their order, long lines are not
+ * folded, and a string is quoted if YAML 1.1 or 1.2 would parse it as another type (`no`, `22:30`, `0o17`, `1e3`).
  */
 export function manifest(
   objects: readonly KubeObject[] | readonly Readonly<Record<string, unknown>>[],
@@ -25,26 +24,26 @@ export function yamlDocument(value: unknown): string {
   const doc = new Document(value, { aliasDuplicateObjects: false })
   visit(doc, {
     Scalar(_key, node) {
-      if (typeof node.value === 'string' && misread(node.value)) node.type = 'QUOTE_DOUBLE'
+      if (typeof node.value === 'string' && needsQuotes(node.value)) node.type = 'QUOTE_DOUBLE'
     },
   })
   return doc.toString({ lineWidth: 0, minContentWidth: 0 })
 }
 
-const readings = new Map<string, boolean>()
-/** Values repeat a lot within a bundle; the bound keeps a long-lived process from growing. */
-const MAX_READINGS = 10_000
+const quotingCache = new Map<string, boolean>()
+/** Values repeat often within a bundle. The limit bounds memory in a long-running process. */
+const MAX_CACHE_ENTRIES = 10_000
 
-/** Whether a plain scalar of this text would be read as something else by YAML 1.1 or 1.2. */
-function misread(text: string): boolean {
+/** True if YAML 1.1 or 1.2 would not parse the unquoted text as the same string. */
+function needsQuotes(text: string): boolean {
   if (text.includes('\n')) return false
-  const known = readings.get(text)
-  if (known !== undefined) return known
-  const wrong = (['1.1', '1.2'] as const).some((version) => {
+  const cached = quotingCache.get(text)
+  if (cached !== undefined) return cached
+  const isAmbiguous = (['1.1', '1.2'] as const).some((version) => {
     const doc = parseDocument(text, { version, uniqueKeys: false, prettyErrors: false, logLevel: 'silent' })
     return doc.errors.length > 0 || !isScalar(doc.contents) || doc.contents.value !== text
   })
-  if (readings.size >= MAX_READINGS) readings.clear()
-  readings.set(text, wrong)
-  return wrong
+  if (quotingCache.size >= MAX_CACHE_ENTRIES) quotingCache.clear()
+  quotingCache.set(text, isAmbiguous)
+  return isAmbiguous
 }

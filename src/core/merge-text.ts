@@ -1,16 +1,16 @@
-/** Lines of the base, from `at` to before `until`, that one side has replaced by others. */
+/** One side's replacement for the base lines from `at` up to, but not including, `until`. */
 interface Change {
   readonly at: number
   readonly until: number
   readonly lines: readonly string[]
 }
 
-/** Pairs of lines that are compared, about two thousand by two thousand; a longer stretch counts as one change. */
+/** The most line pairs to compare, about 2,000 by 2,000. A larger region is treated as a single change. */
 const MAX_PAIRS = 4_000_000
 
 /**
- * Merges two changes of one text line by line, as Git does: changes that touch each other conflict unless they are the same.
- * Anybody may open a pull, so the work is bounded: node-diff3 takes half a minute for two thousand blank lines.
+ * A line-based three-way merge. As in Git, overlapping or adjacent changes conflict unless they are identical. Anyone
+ * can open a pull request, so the work is bounded: node-diff3 takes 30 seconds for 2,000 blank lines.
  * @returns `undefined` on a conflict.
  */
 export function mergeText(base: string, one: string, other: string): string | undefined {
@@ -34,7 +34,7 @@ export function mergeText(base: string, one: string, other: string): string | un
   return [...merged, ...lines.slice(done)].join('')
 }
 
-/** With their ends, so that a missing last one is a difference. */
+/** Keeps line endings, so that a missing final newline counts as a difference. */
 const linesOf = (text: string): readonly string[] => text.split(/(?<=\n)/)
 
 function changesOf(base: readonly string[], side: readonly string[]): readonly Change[] {
@@ -47,7 +47,7 @@ function changesOf(base: readonly string[], side: readonly string[]): readonly C
   if (old.length === 0 && now.length === 0) return []
   if (old.length * now.length > MAX_PAIRS) return [{ at: start, until: start + old.length, lines: now }]
 
-  // The most lines that the rests of both sides have in common, from each pair of places on.
+  // The length of the longest common subsequence for each pair of suffixes.
   const width = now.length + 1
   const common = new Uint32Array((old.length + 1) * width)
   const from = (i: number, j: number): number => common[i * width + j] ?? 0

@@ -1,6 +1,6 @@
 /**
- * Where an upstream URL is really fetched from: the longest prefix of `prefixes` that matches is replaced, otherwise
- * the URL stays. A prefix matches whole path segments only, so `https://dl.example/a` says nothing about `…/ab`.
+ * Rewrites an upstream URL to its mirror by replacing the longest matching prefix, if any. Prefixes match whole path
+ * segments, so `https://dl.example/a` does not match `…/ab`.
  */
 export function mirrored(url: string, prefixes: Readonly<Record<string, string>>): string {
   const match = Object.keys(prefixes)

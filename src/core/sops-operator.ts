@@ -3,21 +3,21 @@ import { shortMessage, statusOf, text } from './model/conditions.ts'
 import type { DecryptionStatus } from './model/gitops-engine.ts'
 
 /**
- * Engines that do not decrypt SOPS files themselves leave it to sops-secrets-operator, which turns a `SopsSecret` of the
- * repository into Secrets. What its chart and the runner that gives it the identity have to agree on is here.
+ * Engines without SOPS support rely on sops-secrets-operator, which turns a `SopsSecret` into Secrets. These names are
+ * shared by its chart values and by the runner, which delivers the age identity.
  * @see https://github.com/isindir/sops-secrets-operator
  */
 export const SOPS_OPERATOR = {
   namespace: 'sops-secrets-operator',
-  /** Secret with the age identities, mounted as a folder. */
+  /** The Secret with the age identities, mounted at `directory`. */
   secret: 'sops-age',
-  folder: '/etc/sops-age',
+  directory: '/etc/sops-age',
   file: 'keys.txt',
 } as const
 
 /**
- * The age identities as the operator reads them, with the namespace that they stand in.
- * @param identities - `AGE-SECRET-KEY-1…` lines; several while one is being replaced.
+ * The operator's identity Secret and its namespace.
+ * @param identities - `AGE-SECRET-KEY-1…` lines. There are several during a rotation.
  */
 export function sopsOperatorIdentity(identities: string): readonly KubeObject[] {
   const { namespace, secret, file } = SOPS_OPERATOR
@@ -33,14 +33,17 @@ export function sopsOperatorIdentity(identities: string): readonly KubeObject[] 
   ]
 }
 
-/** What the operator turns into Secrets. */
+/** The operator's custom resource. */
 export const SOPS_OPERATOR_KIND = { apiVersion: 'isindir.github.com/v1alpha3', kind: 'SopsSecret' } as const
 
-/** How the operator says that it has opened a `SopsSecret`: one word, and anything else when it could not. */
+/**
+ * The operator sets the status message to `Healthy` once it has decrypted a `SopsSecret`. Any other message is an
+ * error.
+ */
 export const sopsOperatorDecryptor = {
   ...SOPS_OPERATOR_KIND,
   read(object: KubeObject): DecryptionStatus {
-    const said = text(statusOf(object)['message'])
-    return said === 'Healthy' ? { decrypted: true } : { decrypted: false, ...(said && { message: shortMessage(said) }) }
+    const message = text(statusOf(object)['message'])
+    return message === 'Healthy' ? { decrypted: true } : { decrypted: false, ...(message && { message: shortMessage(message) }) }
   },
 } as const

@@ -1,26 +1,26 @@
 import type { Component, KubeObject } from './model/component.ts'
 
-/** Fields of a StorageClass that Kubernetes takes once. */
-const FIXED = ['provisioner', 'parameters', 'reclaimPolicy', 'volumeBindingMode'] as const
+/** The immutable fields of a StorageClass. */
+const IMMUTABLE_FIELDS = ['provisioner', 'parameters', 'reclaimPolicy', 'volumeBindingMode'] as const
 
 /**
- * What a reader should know of storage classes that a change gives other settings, without an end mark: Kubernetes refuses
- * those, and the engine tries for ever.
+ * A plan note, without a final period, about storage classes whose immutable fields change. Kubernetes rejects the
+ * update, and the engine retries forever.
  */
 export function storageClassWarnings(components: {
   readonly before: readonly Component[]
   readonly now: readonly Component[]
 }): string | undefined {
-  const before = new Map(classesOf(components.before).map((one) => [one.metadata.name, one]))
+  const before = new Map(classesOf(components.before).map((object) => [object.metadata.name, object]))
   const changed = classesOf(components.now).flatMap((now) => {
-    const was = before.get(now.metadata.name)
-    return was === undefined || fixedOf(was) === fixedOf(now) ? [] : [{ was, now }]
+    const previous = before.get(now.metadata.name)
+    return previous === undefined || immutableFields(previous) === immutableFields(now) ? [] : [{ previous, now }]
   })
   if (changed.length === 0) return undefined
   const names = changed.map(({ now }) => now.metadata.name)
   const [them, they] = names.length === 1 ? ['it', 'it is'] : ['them', 'they are']
-  const moves = changed.some(({ was, now }) => cephOf(was) !== cephOf(now))
-  return `Kubernetes changes no storage class: after the merge delete ${them}, and ${they} made anew: \`kubectl delete storageclass ${names.join(' ')}\`; volumes that are there stay as they were made${moves ? ', but those on the former Ceph cluster can no longer be mounted: copy first what is on them' : ''}`
+  const changesCephCluster = changed.some(({ previous, now }) => cephClusterId(previous) !== cephClusterId(now))
+  return `Storage classes are immutable: after the merge, delete ${them} so that ${they} recreated: \`kubectl delete storageclass ${names.join(' ')}\`; existing volumes keep their settings${changesCephCluster ? ', but those on the previous Ceph cluster can no longer be mounted, so copy their data first' : ''}`
 }
 
 function classesOf(components: readonly Component[]): readonly KubeObject[] {
@@ -29,8 +29,8 @@ function classesOf(components: readonly Component[]): readonly KubeObject[] {
   )
 }
 
-const fixedOf = (one: KubeObject): string => JSON.stringify(FIXED.map((field) => one[field]))
+const immutableFields = (object: KubeObject): string => JSON.stringify(IMMUTABLE_FIELDS.map((field) => object[field]))
 
-function cephOf({ parameters }: KubeObject): unknown {
+function cephClusterId({ parameters }: KubeObject): unknown {
   return (parameters as Readonly<Record<string, string>> | undefined)?.['clusterID']
 }

@@ -1,9 +1,8 @@
 import { type Document, isScalar, parse, parseAllDocuments, visit, YAMLParseError } from 'yaml'
 
 /**
- * The documents of a text that anybody may have written, with what is wrong in them among their errors: never throws for
- * their words, and a mapping of 60,000 keys does not take a minute, as it does where the library itself looks for keys that
- * come twice.
+ * Parses untrusted YAML. Errors are returned in each document, never thrown. Duplicate keys are detected here, because
+ * the library's own check takes a minute for a mapping with 60,000 keys.
  */
 export function yamlDocuments(text: string): readonly Document.Parsed[] {
   const documents: readonly Document.Parsed[] = parseAllDocuments(text, {
@@ -14,16 +13,16 @@ export function yamlDocuments(text: string): readonly Document.Parsed[] {
     prettyErrors: false,
     logLevel: 'silent',
   })
-  for (const document of documents) if (document.errors.length === 0) document.errors.push(...repeatedKeys(document))
+  for (const document of documents) if (document.errors.length === 0) document.errors.push(...duplicateKeys(document))
   return documents
 }
 
-/** What a program has written: it repeats no key, and names nothing by an alias. Looking for either takes time squared. */
+/** Parses generated YAML, which has no duplicate keys or aliases. Checking for either takes quadratic time. */
 export function yamlValue(text: string): unknown {
   return parse(text, { uniqueKeys: false, maxAliasCount: 0, prettyErrors: false, logLevel: 'silent' })
 }
 
-function repeatedKeys(document: Document.Parsed): readonly YAMLParseError[] {
+function duplicateKeys(document: Document.Parsed): readonly YAMLParseError[] {
   const errors: YAMLParseError[] = []
   visit(document, {
     Map(_, { items }) {
@@ -31,7 +30,7 @@ function repeatedKeys(document: Document.Parsed): readonly YAMLParseError[] {
       for (const { key } of items) {
         if (!isScalar(key)) continue
         const [start = 0, end = start] = key.range ?? []
-        if (seen.has(key.value)) errors.push(new YAMLParseError([start, end], 'DUPLICATE_KEY', 'this key comes twice'))
+        if (seen.has(key.value)) errors.push(new YAMLParseError([start, end], 'DUPLICATE_KEY', 'duplicate key'))
         seen.add(key.value)
       }
     },

@@ -2,7 +2,7 @@ import type { Component } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { manifest, yamlDocument } from '../../src/core/manifest.ts'
 
-/** The user's own manifests, followed by the engine from the first day. */
+/** The user's own manifests, which the engine syncs from the start. */
 export function apps(spec: ClusterSpec, waitsFor: readonly string[]): Component {
   return {
     name: 'apps',
@@ -16,8 +16,8 @@ export function apps(spec: ClusterSpec, waitsFor: readonly string[]): Component 
 }
 
 /**
- * First content of the `apps` folder, for a repository that has none yet: an engine reports an error for a folder
- * that does not exist, and kustomize one for an empty list.
+ * Initial files for a missing `apps` directory. Engines fail on a directory that does not exist, and kustomize fails on
+ * an empty resource list.
  */
 export function appsSeed(spec: ClusterSpec): ReadonlyMap<string, string> {
   const welcome = {

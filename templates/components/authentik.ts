@@ -63,13 +63,13 @@ const NAME = 'authentik'
 const DATABASE = `${NAME}-postgresql`
 
 /**
- * Authentik with servers of PostgreSQL of its own beside it: CloudNativePG makes their password, in a Secret that only pods
- * of the same namespace read. It keeps sessions, tasks and caches there too, for which it needs more connections than others.
+ * Authentik gets its own PostgreSQL cluster in its namespace, because pods can only read the Secret that CloudNativePG
+ * generates from there. It also stores sessions, tasks and caches in the database, so it needs more connections.
  * @see https://docs.goauthentik.io/install-config/cloudnative-pg/
  */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const { namespace, secret, host } = settings
-  const servers = database({
+  const postgres = database({
     name: DATABASE,
     namespace,
     instances: spec.components.postgresql?.instances ?? 1,
@@ -86,7 +86,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     namespace,
     version: settings.version,
     values: {
-      // Each key of it is a setting. The chart would write one of its own, with secrets out of these values.
+      // Each key of the Secret is a setting. Otherwise the chart creates a Secret from plaintext values.
       authentik: { existingSecret: { secretName: secret } },
       global: {
         env: [
@@ -97,17 +97,17 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
         ],
       },
     },
-    waitsFor: [servers.name],
+    waitsFor: [postgres.name],
     credentials: [
       {
         secret,
         keys: [
           { name: 'AUTHENTIK_SECRET_KEY', text: 'key that signs sessions', from: 'generated' },
-          // Without one, whoever opens the page first chooses it.
-          { name: 'AUTHENTIK_BOOTSTRAP_PASSWORD', text: 'first password of the user akadmin', from: 'generated' },
+          // Without it, the first visitor chooses the admin password.
+          { name: 'AUTHENTIK_BOOTSTRAP_PASSWORD', text: 'initial password of the user akadmin', from: 'generated' },
         ],
       },
     ],
   })
-  return [servers, chart, ...hostRoute(spec, { name: NAME, namespace, host, service: `${NAME}-server`, port: 80 })]
+  return [postgres, chart, ...hostRoute(spec, { name: NAME, namespace, host, service: `${NAME}-server`, port: 80 })]
 }

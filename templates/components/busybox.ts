@@ -1,2 +1,2 @@
-/** A shell and small tools, for pods that do one thing. */
+/** Image for helper pods that only need a shell and basic tools. */
 export const BUSYBOX = 'docker.io/library/busybox:1.37.0'

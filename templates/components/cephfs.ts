@@ -62,12 +62,12 @@ export const cephfs = defineComponent('cephfs', {
 })
 
 const NAMESPACE = 'ceph-csi-cephfs'
-/** Monitors listen there for the second version of their protocol alone. */
-const SECOND_PROTOCOL_PORT = 3300
-/** What ceph-csi asks for when it makes, enlarges, attaches and mounts a volume. */
-const PURPOSES = ['provisioner', 'controller-expand', 'controller-publish', 'node-stage']
+/** Monitors accept only the msgr2 protocol on this port. */
+const MSGR2_PORT = 3300
+/** The CSI operations that need the Secret: creating, expanding, attaching and mounting a volume. */
+const CSI_OPERATIONS = ['provisioner', 'controller-expand', 'controller-publish', 'node-stage']
 
-/** Volumes on a CephFS that is there already: ceph-csi with its classes. */
+/** The ceph-csi driver and its storage classes. */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const { fsid, monitors, monitorPort, filesystem, secret, classes } = settings
   const driver = engineChart(spec, CHART, {
@@ -76,28 +76,28 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     version: settings.version,
     values: {
       csiConfig: [{ clusterID: fsid, monitors: monitors.map((address) => `${address}:${monitorPort}`) }],
-      // The chart lets no two of them run on one machine.
+      // The chart's anti-affinity allows entry replica per node.
       provisioner: { replicaCount: Math.min(settings.replicas ?? 2, podHosts(spec).length) },
       nodeplugin: {
-        // Nodes that keep most pods away have some with volumes, too.
+        // Tainted nodes also run pods with volumes.
         tolerations: [{ operator: 'Exists' }],
-        // They would take port 8081 of every node.
+        // Metrics would occupy port 8081 on every node.
         httpMetrics: { enabled: false },
-        // The kernel speaks the first version unless it is told.
-        ...(monitorPort === SECOND_PROTOCOL_PORT ? { kernelmountoptions: 'ms_mode=prefer-crc' } : {}),
+        // The kernel client defaults to msgr1.
+        ...(monitorPort === MSGR2_PORT ? { kernelmountoptions: 'ms_mode=prefer-crc' } : {}),
       },
     },
-    // Without it no pod lets go of a volume: none with one could be stopped, and no node drained.
+    // Without the driver no volume can be unmounted, so its pods could not stop and no node could drain.
     stateful: true,
-    credentials: [{ secret, keys: keysOf(settings) }],
+    credentials: [{ secret, keys: credentialKeys(settings) }],
   })
   const parameters = {
     clusterID: fsid,
     fsName: filesystem,
     ...Object.fromEntries(
-      PURPOSES.flatMap((purpose) => [
-        [`csi.storage.k8s.io/${purpose}-secret-name`, secret],
-        [`csi.storage.k8s.io/${purpose}-secret-namespace`, NAMESPACE],
+      CSI_OPERATIONS.flatMap((operation) => [
+        [`csi.storage.k8s.io/${operation}-secret-name`, secret],
+        [`csi.storage.k8s.io/${operation}-secret-namespace`, NAMESPACE],
       ]),
     ),
   }
@@ -107,8 +107,8 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
       name: 'cephfs-classes',
       namespace: NAMESPACE,
       version: '1',
-      objects: classes.map((one) => ({
-        ...storageClass({ ...one, provisioner: 'cephfs.csi.ceph.com', parameters }),
+      objects: classes.map((entry) => ({
+        ...storageClass({ ...entry, provisioner: 'cephfs.csi.ceph.com', parameters }),
         allowVolumeExpansion: true,
       })),
       waitsFor: [driver.name],
@@ -116,12 +116,15 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   ]
 }
 
-/** @see https://github.com/ceph/ceph-csi/pull/4988, since which one user does everything */
-function keysOf({ version }: Settings): readonly CredentialKey[] {
+/**
+ * Before chart 3.14, provisioning used a separate admin user.
+ * @see https://github.com/ceph/ceph-csi/pull/4988
+ */
+function credentialKeys({ version }: Settings): readonly CredentialKey[] {
   const [, minor = ''] = (chartVersion(CHART, version) ?? '').split('.')
-  const who = Number(minor) < 14 ? 'admin' : 'user'
+  const prefix = Number(minor) < 14 ? 'admin' : 'user'
   return [
-    { name: `${who}ID`, text: 'name of the Ceph user, without "client."', from: 'asked' },
-    { name: `${who}Key`, text: 'of the same user, as `ceph auth get-key` says it', from: 'asked' },
+    { name: `${prefix}ID`, text: 'name of the Ceph user, without "client."', from: 'asked' },
+    { name: `${prefix}Key`, text: 'key of that user, as printed by `ceph auth get-key`', from: 'asked' },
   ]
 }

@@ -141,14 +141,13 @@ type Issuer = NonNullable<Settings['issuer']>
 
 const NAMESPACE = 'cert-manager'
 const API = 'cert-manager.io/v1'
-const DIRECTORIES = {
+const ACME_SERVERS = {
   letsencrypt: 'https://acme-v02.api.letsencrypt.org/directory',
   'letsencrypt-staging': 'https://acme-staging-v02.api.letsencrypt.org/directory',
 } as const
-/** Many LANs answer for their public zone themselves, where the record that proves a name never appears. */
+/** Many LANs use split-horizon DNS, where the DNS-01 challenge record never appears. */
 const PUBLIC_DNS = '1.1.1.1:53,9.9.9.9:53'
 
-/** cert-manager with its issuers. */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const { issuer } = settings
   const dns01 = issuer?.dns01
@@ -176,7 +175,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
             },
           ],
   })
-  const objects = [...acmeIssuer(spec, issuer), ...(issuer?.selfSigned === true ? ownAuthority(spec.name) : [])]
+  const objects = [...acmeIssuer(spec, issuer), ...(issuer?.selfSigned === true ? selfSignedCa(spec.name) : [])]
   if (objects.length === 0) return [chart]
   return [
     chart,
@@ -190,7 +189,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   ]
 }
 
-/** Certificates, each in its namespace. */
+/** The requested certificates, each in its own namespace. */
 function certificates(spec: ClusterSpec): readonly Component[] {
   const settings = spec.components['cert-manager']?.certificates ?? []
   const [issuer] = issuersOf(spec)
@@ -215,10 +214,10 @@ function acmeIssuer(spec: ClusterSpec, issuer: Issuer | undefined): readonly Kub
   const [name] = issuersOf(spec)
   if (issuer?.acme === undefined || name === undefined) return []
   const { dns01, email, acme } = issuer
-  const server = ingressProvider(spec)
+  const provider = ingressProvider(spec)
   const solver =
     dns01 === undefined
-      ? { http01: { ingress: { ingressClassName: typeof server === 'object' ? server.ingress : undefined } } }
+      ? { http01: { ingress: { ingressClassName: typeof provider === 'object' ? provider.ingress : undefined } } }
       : {
           dns01: { cloudflare: { apiTokenSecretRef: { name: dns01.tokenSecret, key: 'api-token' } } },
           selector: { dnsZones: [dns01.zone] },
@@ -230,7 +229,7 @@ function acmeIssuer(spec: ClusterSpec, issuer: Issuer | undefined): readonly Kub
       metadata: { name },
       spec: {
         acme: {
-          server: DIRECTORIES[acme],
+          server: ACME_SERVERS[acme],
           ...(email === undefined ? {} : { email }),
           privateKeySecretRef: { name },
           solvers: [solver],
@@ -240,8 +239,8 @@ function acmeIssuer(spec: ClusterSpec, issuer: Issuer | undefined): readonly Kub
   ]
 }
 
-/** A certificate authority whose key is made in the cluster, and an issuer that signs with it. */
-function ownAuthority(cluster: string): readonly KubeObject[] {
+/** A CA whose key is generated in the cluster, and an issuer that signs with it. */
+function selfSignedCa(cluster: string): readonly KubeObject[] {
   const root = `${SELF_SIGNED}-root`
   return [
     { apiVersion: API, kind: 'ClusterIssuer', metadata: { name: root }, spec: { selfSigned: {} } },
@@ -253,7 +252,7 @@ function ownAuthority(cluster: string): readonly KubeObject[] {
         isCA: true,
         commonName: `${cluster} cluster`,
         secretName: `${SELF_SIGNED}-ca`,
-        // Ten years: everybody who trusts it has to be given the next one by hand.
+        // Ten years, because a new CA has to be distributed to every client by hand.
         duration: '87600h',
         privateKey: { algorithm: 'ECDSA', size: 256 },
         issuerRef: { kind: 'ClusterIssuer', name: root },

@@ -4,8 +4,8 @@ import type { ClusterSpec, Cilium } from '../../src/core/spec/cluster-spec.ts'
 import { gatewayApiVersion } from './gateway-api.ts'
 
 /**
- * Cilium by its chart, in place of kube-proxy. The values name the API server directly, because without kube-proxy
- * nothing serves the `kubernetes` Service before Cilium does.
+ * Cilium, which also replaces kube-proxy. The values point at the API server directly, because without kube-proxy the
+ * `kubernetes` Service does not work until Cilium runs.
  */
 export function cilium(spec: ClusterSpec, cni: Cilium): Component {
   return {
@@ -29,7 +29,7 @@ function values(spec: ClusterSpec, cni: Cilium): Readonly<Record<string, unknown
   const l2 = cni.loadBalancer !== undefined
   const environment = environmentOf(spec)
   const apiServer = environment.localApiServer ?? spec.endpoint
-  // Cilium would take that of the LAN, and packets of full size would be lost without a word.
+  // Cilium would detect the LAN's MTU, and full-size packets would be dropped silently.
   const mtu = cni.mtu ?? environment.nodeMtu
   return {
     kubeProxyReplacement: true,
@@ -39,28 +39,29 @@ function values(spec: ClusterSpec, cni: Cilium): Readonly<Record<string, unknown
     ...(cni.routing === 'tunnel'
       ? { routingMode: 'tunnel', tunnelProtocol: 'vxlan' }
       : { routingMode: 'native', autoDirectNodeRoutes: true, ipv4NativeRoutingCIDR: spec.network.pods }),
-    // Each reads its settings when it starts, and the chart restarts none by itself.
+    // These pods read their configuration only at startup, and by default the chart does not restart them.
     rollOutCiliumPods: true,
     envoy: { rollOutPods: true },
     operator: {
-      // Two with anti-affinity would leave one Pending for ever on a single node.
+      // On a single node, anti-affinity would leave a second replica pending forever.
       replicas: spec.machines.length > 1 ? 2 : 1,
       rollOutPods: true,
-      // It looks for the definitions when it starts, and never again.
+      // The operator checks for the Gateway API CRDs only at startup.
       ...(cni.gatewayApi ? { podAnnotations: { 'slipway.dev/gateway-api': gatewayApiVersion(cni) } } : {}),
     },
     ...(cni.encryption === 'wireguard' ? { encryption: { enabled: true, type: 'wireguard' } } : {}),
     ...(l2
       ? {
           l2announcements: { enabled: true },
-          // Each announced service renews a lease; the chart's 10/20 runs out at about 25 services.
+          // Each announced Service renews a lease. The chart's default of 10/20 is exhausted at about 25 Services.
           k8sClientRateLimit: { qps: 20, burst: 40 },
         }
       : {}),
-    // `true` rather than `auto`: `helm template` sees no capabilities of the cluster.
+    // `auto` does not work, because `helm template` cannot see the cluster's capabilities.
     ...(cni.gatewayApi ? { gatewayAPI: { enabled: true, gatewayClass: { create: 'true' } } } : {}),
     ...(cni.ingress ? { ingressController: { enabled: true, default: true, loadbalancerMode: 'shared' } } : {}),
-    // Made anew with each change of Cilium. The chart's job that makes them later is a hook of Helm's, which nobody runs here.
+    // Every Cilium change regenerates these certificates. The chart's alternative job is a Helm hook, which the runner
+    // does not execute.
     tls: { ca: { certValidityDuration: CERTIFICATE_DAYS } },
     hubble: {
       tls: { auto: { method: 'helm', certValidityDuration: CERTIFICATE_DAYS } },
@@ -71,10 +72,12 @@ function values(spec: ClusterSpec, cni: Cilium): Readonly<Record<string, unknown
   }
 }
 
-/** Between Hubble's own parts; a cluster may run for years without a change of Cilium. */
+/** Validity of Hubble's internal certificates. A cluster may run for years without a Cilium change. */
 const CERTIFICATE_DAYS = 3_650
 
-/** Address pool and L2 announcement; their definitions are made by Cilium's operator, so the engine applies them later. */
+/**
+ * The address pool and L2 announcement policy. Cilium's operator creates their CRDs, so the engine applies them later.
+ */
 export function ciliumLoadBalancer(cni: Cilium): Component | undefined {
   const balancer = cni.loadBalancer
   if (balancer === undefined) return undefined
@@ -88,7 +91,7 @@ export function ciliumLoadBalancer(cni: Cilium): Component | undefined {
     apiVersion: 'cilium.io/v2alpha1',
     kind: 'CiliumL2AnnouncementPolicy',
     metadata: { name: 'default' },
-    // Both default to false, and the policy then does nothing.
+    // Both default to false, which makes the policy do nothing.
     spec: {
       loadBalancerIPs: true,
       externalIPs: true,

@@ -3,37 +3,37 @@ import type { Component, KubeObject, Credential } from '../../src/core/model/com
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { type Chart, chartVersion } from './shared/chart.ts'
 
-interface Part {
+interface ComponentOptions {
   readonly name: string
   readonly namespace: string
   readonly waitsFor?: readonly string[]
-  /** Keeps data, so that an engine never deletes it by itself. */
+  /** True if it holds data. The engine never prunes it. */
   readonly stateful?: boolean
   readonly credentials?: readonly Credential[]
 }
 
-/** A chart that the GitOps engine installs, from the site's mirror where it has one. */
+/** A chart that the GitOps engine installs, from a mirror if the spec has one. */
 export function engineChart(
   { mirrors }: Pick<ClusterSpec, 'mirrors'>,
   chart: Chart,
-  part: Part & { readonly version: string | undefined; readonly values: Readonly<Record<string, unknown>> },
+  options: ComponentOptions & { readonly version: string | undefined; readonly values: Readonly<Record<string, unknown>> },
 ): Component {
-  return component(part, {
+  return component(options, {
     from: 'chart',
     repository: mirrored(chart.repository, mirrors.charts),
     chart: chart.name,
-    version: chartVersion(chart, part.version) ?? chart.version,
-    values: part.values,
+    version: chartVersion(chart, options.version) ?? chart.version,
+    values: options.values,
   })
 }
 
-/** Objects of our own that the GitOps engine applies. */
-export function engineObjects(part: Part & { readonly version: string; readonly objects: readonly KubeObject[] }) {
-  return component(part, { from: 'objects', version: part.version, objects: part.objects })
+/** Inline manifests that the GitOps engine applies. */
+export function engineObjects(options: ComponentOptions & { readonly version: string; readonly objects: readonly KubeObject[] }) {
+  return component(options, { from: 'objects', version: options.version, objects: options.objects })
 }
 
-function component(part: Part, source: Component['source']): Component {
-  const { name, namespace, waitsFor = [], stateful = false, credentials = [] } = part
+function component(options: ComponentOptions, source: Component['source']): Component {
+  const { name, namespace, waitsFor = [], stateful = false, credentials = [] } = options
   return {
     name,
     namespace,

@@ -52,7 +52,7 @@ export const externalDns = defineComponent('external-dns', {
 
 const NAMESPACE = 'external-dns'
 
-/** Records at the DNS provider for Services and Ingresses, and those that the spec lists. */
+/** external-dns, and a DNSEndpoint for the spec's static records. */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const { zones, tokenSecret, records } = settings
   const chart = engineChart(spec, CHART, {
@@ -69,7 +69,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
         ...(spec.components.gateway === undefined ? [] : ['gateway-httproute']),
         ...(records.length === 0 ? [] : ['crd']),
       ],
-      // It marks its records with the cluster's name, and touches no others.
+      // TXT records mark the cluster as owner. external-dns leaves all other records alone.
       registry: 'txt',
       txtOwnerId: spec.name,
       policy: 'sync',

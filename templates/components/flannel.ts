@@ -3,12 +3,12 @@ import { environmentOf } from '../../src/core/distributions/registry.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec, Flannel } from '../../src/core/spec/cluster-spec.ts'
 
-/** The CNI plugin image that goes with Flannel 0.28. */
+/** The CNI plugin version for Flannel 0.28. */
 const CNI_PLUGIN_VERSION = 'v1.9.1-flannel2'
 const NAMESPACE = 'kube-flannel'
 const LABELS = { app: 'flannel', 'k8s-app': 'flannel', tier: 'node' }
 
-/** Flannel as a DaemonSet; its network is the cluster's pod network, as kubeadm was told it. */
+/** Flannel as a DaemonSet, on the same pod network that kubeadm was configured with. */
 export function flannel(spec: ClusterSpec, cni: Flannel): Component {
   return {
     name: 'flannel',
@@ -78,7 +78,7 @@ function objects(spec: ClusterSpec, cni: Flannel): readonly KubeObject[] {
   ]
 }
 
-/** flanneld reads its configuration when it starts, so pods of another one are other pods. */
+/** flanneld reads its configuration only at startup, so an annotation with its digest rolls the pods on a change. */
 function daemonSet(cni: Flannel, configDigest: string): KubeObject {
   const image = `ghcr.io/flannel-io/flannel:v${cni.version}`
   return {
@@ -160,7 +160,7 @@ function daemonSet(cni: Flannel, configDigest: string): KubeObject {
   }
 }
 
-/** Two-space JSON with its final newline, as the file on the node will hold it. */
+/** Formats a JSON file for the node: two-space indentation and a final newline. */
 function json(value: unknown): string {
   return `${JSON.stringify(value, null, 2)}\n`
 }

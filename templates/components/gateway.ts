@@ -59,10 +59,10 @@ function validate(context: ValidationContext, { hosts }: Settings): readonly Fil
   return problems
 }
 
-/** Secret with the certificate of the Gateway's names. */
+/** The Secret that holds the Gateway's certificate. */
 const CERTIFICATE = 'gateway-tls'
 
-/** One Gateway for all namespaces, and a certificate for its names. */
+/** One Gateway for all namespaces, and a certificate for its host names. */
 function renderComponent(spec: ClusterSpec, { class: gatewayClassName, address, hosts }: Settings): Component {
   const [issuer] = issuersOf(spec)
   const allowedRoutes = { namespaces: { from: 'All' } }
@@ -83,7 +83,7 @@ function renderComponent(spec: ClusterSpec, { class: gatewayClassName, address, 
         metadata: { name: GATEWAY.name, namespace: GATEWAY.namespace },
         spec: {
           gatewayClassName,
-          ...(address === undefined ? {} : askedAddress(spec, address)),
+          ...(address === undefined ? {} : requestAddress(spec, address)),
           listeners: [
             { name: 'http', protocol: 'HTTP', port: 80, allowedRoutes },
             ...hosts.map((hostname, i) => ({
@@ -103,9 +103,9 @@ function renderComponent(spec: ClusterSpec, { class: gatewayClassName, address, 
   })
 }
 
-/** `addresses` asks Cilium's own pool; MetalLB reads what is asked for from the Service, which gets these annotations. */
-function askedAddress(spec: ClusterSpec, address: string): Readonly<Record<string, unknown>> {
-  const giver = loadBalancerProvider(spec)
-  if (giver === 'metallb') return { infrastructure: { annotations: { 'metallb.io/loadBalancerIPs': address } } }
-  return giver === 'cilium' ? { addresses: [{ type: 'IPAddress', value: address }] } : {}
+/** `addresses` only works with Cilium's pool. MetalLB reads an annotation, which Cilium copies to the Service. */
+function requestAddress(spec: ClusterSpec, address: string): Readonly<Record<string, unknown>> {
+  const provider = loadBalancerProvider(spec)
+  if (provider === 'metallb') return { infrastructure: { annotations: { 'metallb.io/loadBalancerIPs': address } } }
+  return provider === 'cilium' ? { addresses: [{ type: 'IPAddress', value: address }] } : {}
 }

@@ -35,13 +35,13 @@ export const gpuOperator = defineComponent('gpu-operator', {
   render: (spec, settings) => [renderComponent(spec, settings)],
 })
 
-const CONFIGURATIONS = 'gpu-sharing'
-const WHOLE = 'whole'
-const everywhere = [{ operator: 'Exists' }]
+const SHARING_CONFIG_MAP = 'gpu-sharing'
+const UNSHARED = 'whole'
+const TOLERATE_ALL = [{ operator: 'Exists' }]
 
 /**
- * NVIDIA's operator: driver, container toolkit, device plugin and metrics on every node that has a GPU. It finds them by itself,
- * and leaves a driver alone that is there already.
+ * The operator runs the driver, container toolkit, device plugin and metrics exporter on every node with a GPU. It
+ * discovers these nodes itself and leaves a preinstalled driver alone.
  */
 function renderComponent(spec: ClusterSpec, settings: Settings): Component {
   const driver = spec.machines.find(usesOperatorDriver)?.gpus.driverBranch
@@ -53,7 +53,8 @@ function renderComponent(spec: ClusterSpec, settings: Settings): Component {
     values: {
       driver: driver === undefined ? { enabled: false } : { enabled: true, version: gpuDriver(driver) },
       toolkit: { enabled: settings.toolkit },
-      // Its toolkit would write into the container runtime's own files, which are ours, and are elsewhere in K3s.
+      // Without NRI the toolkit edits the container runtime's configuration, which Slipway manages and K3s stores
+      // elsewhere.
       cdi: { enabled: true, nriPluginEnabled: settings.toolkit },
       mig: { strategy: 'none' },
       migManager: { enabled: false },
@@ -62,26 +63,26 @@ function renderComponent(spec: ClusterSpec, settings: Settings): Component {
         serviceMonitor: { enabled: settings.dcgm && spec.components.monitoring !== undefined },
       },
       ...sharing(spec, settings.timeSlicing),
-      // Nodes with GPUs often have a taint that keeps other pods away.
-      daemonsets: { tolerations: everywhere },
-      'node-feature-discovery': { worker: { tolerations: everywhere } },
+      // GPU nodes are often tainted.
+      daemonsets: { tolerations: TOLERATE_ALL },
+      'node-feature-discovery': { worker: { tolerations: TOLERATE_ALL } },
     },
   })
 }
 
-/** One configuration of the device plugin for each number of pods that take turns; nodes choose theirs by a label. */
-function sharing({ machines }: ClusterSpec, byDefault: number | undefined): Readonly<Record<string, unknown>> {
-  const own = machines.flatMap(({ gpus }) => gpus?.sharing?.timeSlicing ?? [])
-  const all = [...new Set([...own, ...(byDefault === undefined ? [] : [byDefault])])].toSorted((a, b) => a - b)
+/** One device plugin configuration per time-slicing factor. A label on each node selects one. */
+function sharing({ machines }: ClusterSpec, defaultFactor: number | undefined): Readonly<Record<string, unknown>> {
+  const perMachine = machines.flatMap(({ gpus }) => gpus?.sharing?.timeSlicing ?? [])
+  const all = [...new Set([...perMachine, ...(defaultFactor === undefined ? [] : [defaultFactor])])].toSorted((a, b) => a - b)
   if (all.length === 0) return {}
   return {
     devicePlugin: {
       config: {
         create: true,
-        name: CONFIGURATIONS,
-        default: byDefault === undefined ? WHOLE : sharingName(byDefault),
+        name: SHARING_CONFIG_MAP,
+        default: defaultFactor === undefined ? UNSHARED : sharingName(defaultFactor),
         data: {
-          [WHOLE]: 'version: v1\n',
+          [UNSHARED]: 'version: v1\n',
           ...Object.fromEntries(all.map((pods) => [sharingName(pods), timeSlicing(pods)])),
         },
       },
@@ -89,7 +90,7 @@ function sharing({ machines }: ClusterSpec, byDefault: number | undefined): Read
   }
 }
 
-/** Two shares are no more than one, so a pod that asks for two is refused. */
+/** Two slices give no more compute than one, so a pod that requests two is rejected. */
 function timeSlicing(pods: number): string {
   return `version: v1
 sharing:

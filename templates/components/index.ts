@@ -75,22 +75,22 @@ export const componentRegistry: ComponentRegistry = {
   check: (draft) => validateComponents(DEFINITIONS, draft),
 }
 
-/** Everything that runs on the cluster of a spec, each after what it waits for. */
+/** All components of a cluster, in dependency order. */
 export function componentsOf(spec: ClusterSpec): readonly Component[] {
-  const network = networkOf(spec)
+  const network = renderNetwork(spec)
   const requested = renderDefinitions(spec)
-  const before = [
+  const appDependencies = [
     ...network.filter(({ owner }) => owner === 'engine'),
     ...requested.filter(({ name }) => name === NAMESPACES),
   ]
   return [
     ...network,
-    // Flux decrypts by itself.
+    // Flux has built-in SOPS decryption.
     ...(spec.gitops.secrets.sops && spec.gitops.engine !== 'flux' ? [sopsOperator()] : []),
     ...requested,
     apps(
       spec,
-      before.map(({ name }) => name),
+      appDependencies.map(({ name }) => name),
     ),
   ]
 }
@@ -108,7 +108,7 @@ function renderDefinitions(spec: ClusterSpec): readonly Component[] {
   return withNamespaces([...components, ...last])
 }
 
-function networkOf(spec: ClusterSpec): readonly Component[] {
+function renderNetwork(spec: ClusterSpec): readonly Component[] {
   const cni = spec.network.cni
   switch (cni.kind) {
     case 'flannel':
@@ -124,7 +124,7 @@ function networkOf(spec: ClusterSpec): readonly Component[] {
     case 'calico':
       throw new Problem({
         code: 'spec.not-yet-supported',
-        what: 'network.cni.kind "calico" cannot be planned yet',
+        what: 'network.cni.kind "calico" is not yet supported',
         remedy: 'Use "cilium" or "flannel".',
         retry: 'never',
       })

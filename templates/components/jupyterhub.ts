@@ -132,18 +132,18 @@ function validate(context: ValidationContext, settings: Settings): readonly File
 
 type Profile = Settings['profiles'][number]
 
-/** Where images have the home of their user; one that has it elsewhere is told. */
+/** The usual home directory of Jupyter images. Other images are pointed at it with `HOME`. */
 const HOME = '/home/jovyan'
-/** An image with CUDA is 20 GB, which each node fetches once. */
+/** A CUDA image is about 20 GB, and each node pulls it on first use. */
 const START_TIMEOUT_S = 1_800
-/** How often it is seen who is idle. */
+/** Interval between checks for idle servers. */
 const CULL_EVERY_S = 600
 
-/** What each way to sign in reads from the Secret, and the setting that it becomes. */
+/** For each authenticator, the key in the Secret and the setting that it fills. */
 const CREDENTIALS = {
   dummy: {
     key: 'password',
-    text: 'password that everybody signs in with',
+    text: 'password shared by all users',
     from: 'generated',
     setting: 'DummyAuthenticator.password',
   },
@@ -156,8 +156,7 @@ const CREDENTIALS = {
 } as const
 
 /**
- * JupyterHub by its own chart. Secrets are read from files of the sealed Secret when the hub starts: what is written here reaches
- * the cluster in clear.
+ * The hub reads credentials from the mounted Secret at startup, because chart values are stored in plaintext.
  * @see https://z2jh.jupyter.org/en/stable/resources/reference.html
  * @see https://github.com/jupyterhub/zero-to-jupyterhub-k8s/issues/3202 for its network policy with Cilium
  */
@@ -175,29 +174,29 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
         existingSecret: authSecret,
         config: {
           ...authenticator(spec, settings),
-          // Homes outlive people whom the hub forgets. Images that begin elsewhere would write where nothing is kept.
+          // Keep home volumes when users are deleted. In another working directory, files would not be persisted.
           ...(settings.home === undefined ? {} : { KubeSpawner: { delete_pvc: false, working_dir: HOME } }),
         },
-        // The chart allows every address, and Cilium counts none of a node among them: not even that of the API server.
+        // The chart allows all IP blocks, but in Cilium these never match node addresses, including the API server's.
         networkPolicy: { egress: [{}] },
-        // Python that runs when the hub starts; without the key in the Secret it does not.
+        // Python that runs at startup. The hub does not start if the Secret lacks the key.
         extraConfig: { secret: `c.${credential.setting} = get_secret_value("${credential.key}")\n` },
       },
       proxy: { service: { type: 'ClusterIP' } },
       singleuser: {
         startTimeout: START_TIMEOUT_S,
-        // Its network policy does the same without a privileged container.
+        // The chart's network policy blocks the metadata service without a privileged container.
         cloudMetadata: { blockWithIptables: false },
-        profileList: profiles.map((profile) => choice(spec, profile)),
+        profileList: profiles.map((profile) => spawnerProfile(spec, profile)),
         ...volumes(settings),
       },
       cull: { timeout: idleSeconds, every: Math.min(CULL_EVERY_S, idleSeconds) },
-      // Every node would fetch every image, before anything else happens.
+      // Pre-pulling would download every image to every node before the hub starts.
       prePuller: { hook: { enabled: false }, continuous: { enabled: false } },
-      // It fills one node after another, so that a cloud can take the others away.
+      // The user scheduler packs nodes for cloud autoscalers, which does not help here.
       scheduling: { userScheduler: { enabled: false }, userPlaceholder: { enabled: false } },
     },
-    // Without it nobody could stop the servers that run.
+    // Without the hub, running user servers could not be stopped.
     stateful: true,
     credentials: [
       { secret: authSecret, keys: [{ name: credential.key, text: credential.text, from: credential.from }] },
@@ -208,7 +207,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   return [chart, ...hostRoute(spec, { name, namespace, host, service: 'proxy-public', port: 80 })]
 }
 
-/** Settings of the class that says who comes in. */
+/** The authenticator class and its settings. */
 function authenticator(spec: ClusterSpec, settings: Settings): Readonly<Record<string, object>> {
   const { oauth } = settings
   if (oauth === undefined) return { JupyterHub: { authenticator_class: 'dummy' } }
@@ -220,19 +219,19 @@ function authenticator(spec: ClusterSpec, settings: Settings): Readonly<Record<s
       authorize_url: oauth.authorizeUrl,
       token_url: oauth.tokenUrl,
       userdata_url: oauth.userUrl,
-      // Behind a proxy the hub would take it for http.
+      // Behind a proxy the hub would assume http.
       oauth_callback_url: `${hasCertificate(spec, host) ? 'https' : 'http'}://${host}/hub/oauth_callback`,
       username_claim: oauth.nameClaim,
       scope: oauth.scopes,
-      // By itself it lets in whoever has been there before, in the list or not.
+      // By default, users who have signed in before keep access after they are removed from the list.
       allow_existing_users: false,
       ...(oauth.users.includes('*') ? { allow_all: true } : { allowed_users: oauth.users }),
     },
   }
 }
 
-/** What a person chooses. KubeSpawner counts CPUs in numbers, and memory in K, M, G and T of 1024. */
-function choice({ machines }: ClusterSpec, { name, image, gpus, cpu, memory }: Profile) {
+/** A KubeSpawner profile. KubeSpawner takes CPUs as a number, and its K, M, G and T are powers of 1024. */
+function spawnerProfile({ machines }: ClusterSpec, { name, image, gpus, cpu, memory }: Profile) {
   const bytes = memory?.replace('i', '')
   const taints = machines.filter((machine) => machine.gpus !== undefined).flatMap((machine) => machine.taints)
   const tolerations = new Map(
@@ -251,7 +250,7 @@ function choice({ machines }: ClusterSpec, { name, image, gpus, cpu, memory }: P
   }
 }
 
-/** The home that a person keeps, a scratch volume that goes with the session, and room for what processes share. */
+/** The persistent home, the session's scratch volume and shared memory. */
 function volumes({ home, scratch }: Settings): Readonly<Record<string, unknown>> {
   const claim = scratch && {
     accessModes: ['ReadWriteOnce'],
@@ -265,7 +264,7 @@ function volumes({ home, scratch }: Settings): Readonly<Record<string, unknown>>
         ? { type: 'none' }
         : { type: 'dynamic', capacity: home.size, homeMountPath: HOME, dynamic: { storageClass: home.class } }),
       extraVolumes: [
-        // PyTorch's loaders hand over their batches there; a container has 64 MiB by itself.
+        // PyTorch data loaders pass batches through shared memory, and a container's default is only 64 MiB.
         { name: 'shared-memory', emptyDir: { medium: 'Memory' } },
         ...(claim === undefined ? [] : [{ name: 'scratch', ephemeral: { volumeClaimTemplate: { spec: claim } } }]),
       ],

@@ -56,8 +56,8 @@ export const scratch = defineComponent('scratch', {
 })
 
 type Directory = Settings & {
-  /** Machines with the further disk that its directory is on; absent when it is on the system disk of each. */
-  readonly on?: readonly string[]
+  /** The machines with the extra disk that holds the directory. Absent if it is on the system disk. */
+  readonly machines?: readonly string[]
 }
 
 const VERSION = '0.0.37'
@@ -65,19 +65,19 @@ const IMAGE = `docker.io/rancher/local-path-provisioner:v${VERSION}`
 const NAME = 'local-path-provisioner'
 const NAMESPACE = 'local-path-storage'
 const CONFIG = 'local-path-config'
-/** Not upstream's: K3s has a provisioner of that name inside, and both would make each volume. */
+/** K3s bundles a provisioner with the upstream name, and both would provision every volume. */
 const PROVISIONER = 'slipway.dev/local-path'
 
 /**
- * Volumes on directories of the nodes, one class for each directory. Objects of our own, since upstream has its chart in
+ * One provisioner with a storage class per directory. The manifests are inline because upstream publishes its chart in
  * no repository.
  * @see https://github.com/rancher/local-path-provisioner
  */
 function renderShared({ components, machines }: ClusterSpec): readonly Component[] {
-  const directories = [components['local-path'], components.scratch].flatMap((one): readonly Directory[] => {
-    if (one?.purpose === undefined) return one === undefined ? [] : [one]
-    const has = (machine: Machine) => extraDisks(machine).some(({ purpose }) => purpose === one.purpose)
-    return [{ ...one, on: machines.filter(has).map(({ name }) => name) }]
+  const directories = [components['local-path'], components.scratch].flatMap((directory): readonly Directory[] => {
+    if (directory?.purpose === undefined) return directory === undefined ? [] : [directory]
+    const hasDisk = (machine: Machine) => extraDisks(machine).some(({ purpose }) => purpose === directory.purpose)
+    return [{ ...directory, machines: machines.filter(hasDisk).map(({ name }) => name) }]
   })
   if (directories.length === 0) return []
   return [engineObjects({ name: 'local-path', namespace: NAMESPACE, version: VERSION, objects: objects(directories) })]
@@ -88,7 +88,7 @@ function objects(directories: readonly Directory[]): readonly KubeObject[] {
   const metadata = { name: NAME, namespace: NAMESPACE }
   const subjects = [{ kind: 'ServiceAccount', ...metadata }]
   const rbac = 'rbac.authorization.k8s.io/v1'
-  const look = ['get', 'list', 'watch']
+  const readVerbs = ['get', 'list', 'watch']
   return [
     { apiVersion: 'v1', kind: 'ServiceAccount', metadata },
     {
@@ -96,14 +96,14 @@ function objects(directories: readonly Directory[]): readonly KubeObject[] {
       kind: 'ClusterRole',
       metadata: { name: NAME },
       rules: [
-        { apiGroups: [''], resources: ['nodes', 'persistentvolumeclaims', 'configmaps', 'pods'], verbs: look },
+        { apiGroups: [''], resources: ['nodes', 'persistentvolumeclaims', 'configmaps', 'pods'], verbs: readVerbs },
         {
           apiGroups: [''],
           resources: ['persistentvolumes'],
-          verbs: [...look, 'create', 'patch', 'update', 'delete'],
+          verbs: [...readVerbs, 'create', 'patch', 'update', 'delete'],
         },
         { apiGroups: [''], resources: ['events'], verbs: ['create', 'patch'] },
-        { apiGroups: ['storage.k8s.io'], resources: ['storageclasses'], verbs: look },
+        { apiGroups: ['storage.k8s.io'], resources: ['storageclasses'], verbs: readVerbs },
       ],
     },
     {
@@ -113,12 +113,12 @@ function objects(directories: readonly Directory[]): readonly KubeObject[] {
       roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: NAME },
       subjects,
     },
-    // Pods that make and remove directories.
+    // For the helper pods that create and delete directories.
     {
       apiVersion: rbac,
       kind: 'Role',
       metadata,
-      rules: [{ apiGroups: [''], resources: ['pods'], verbs: [...look, 'create', 'patch', 'update', 'delete'] }],
+      rules: [{ apiGroups: [''], resources: ['pods'], verbs: [...readVerbs, 'create', 'patch', 'update', 'delete'] }],
     },
     {
       apiVersion: rbac,
@@ -137,9 +137,9 @@ function objects(directories: readonly Directory[]): readonly KubeObject[] {
             { node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [...new Set(directories.map(({ path }) => path))] },
           ],
         }),
-        setup: `#!/bin/sh\nset -eu\n${onItsDisk(directories)}mkdir -m 0777 -p "$VOL_DIR"\n`,
-        teardown: `#!/bin/sh\nset -eu\n${onItsDisk(directories)}rm -rf "$VOL_DIR"\n`,
-        // With a full disk, deleting volumes is what helps.
+        setup: `#!/bin/sh\nset -eu\n${requireMountedDisk(directories)}mkdir -m 0777 -p "$VOL_DIR"\n`,
+        teardown: `#!/bin/sh\nset -eu\n${requireMountedDisk(directories)}rm -rf "$VOL_DIR"\n`,
+        // The helper must run under disk pressure, because deleting volumes frees space.
         'helperPod.yaml': JSON.stringify({
           apiVersion: 'v1',
           kind: 'Pod',
@@ -162,28 +162,28 @@ function objects(directories: readonly Directory[]): readonly KubeObject[] {
         template: { metadata: { labels }, spec: podSpec() },
       },
     },
-    ...directories.map((one) => ({
+    ...directories.map((directory) => ({
       ...storageClass({
-        name: one.class,
+        name: directory.class,
         provisioner: PROVISIONER,
-        default: one.default,
-        parameters: { nodePath: one.path },
+        default: directory.default,
+        parameters: { nodePath: directory.path },
       }),
-      ...(one.on === undefined
+      ...(directory.machines === undefined
         ? {}
-        : { allowedTopologies: [{ matchLabelExpressions: [{ key: 'kubernetes.io/hostname', values: one.on }] }] }),
+        : { allowedTopologies: [{ matchLabelExpressions: [{ key: 'kubernetes.io/hostname', values: directory.machines }] }] }),
     })),
   ]
 }
 
 /**
- * Ends a script where the directory of a volume is to be on a further disk that is not mounted now. What a pod has mounted
- * is the root of a file system then, and else a directory of the system disk. One that is there is where it belongs, also
- * from before there was a disk.
+ * Shell code that exits if a volume belongs on an extra disk that is not mounted. In the helper pod, the mount is the
+ * root of a file system if the disk is mounted, and a directory of the system disk otherwise. An existing volume
+ * directory passes, even if it predates the disk.
  * @see https://man7.org/linux/man-pages/man5/proc_pid_mountinfo.5.html
  */
-function onItsDisk(directories: readonly Directory[]): string {
-  const paths = directories.filter(({ on }) => on !== undefined).map(({ path }) => path)
+function requireMountedDisk(directories: readonly Directory[]): string {
+  const paths = directories.filter(({ machines }) => machines !== undefined).map(({ path }) => path)
   if (paths.length === 0) return ''
   return `folder=\${VOL_DIR%/*}
 [ -e "$VOL_DIR" ] || case "$folder" in ${paths.join(' | ')})
@@ -216,7 +216,7 @@ function podSpec(): Readonly<Record<string, unknown>> {
         ],
         env: [
           { name: 'POD_NAMESPACE', valueFrom: { fieldRef: { fieldPath: 'metadata.namespace' } } },
-          // Without it a changed helper is read at the next start only.
+          // Without it, a change to the helper pod takes effect only after a restart.
           { name: 'CONFIG_MOUNT_PATH', value: '/etc/config/' },
         ],
         resources: { requests: { cpu: '10m', memory: '32Mi' } },

@@ -12,22 +12,22 @@ const ALLOY_CHART: Chart = { name: 'alloy', repository: 'https://grafana.github.
 const VERSION = '3.7.8'
 const IMAGE = `docker.io/grafana/loki:${VERSION}`
 const PORT = 3100
-/** The user of the image. */
+/** The image's UID. */
 const USER = 10_001
 const DATA = '/loki'
 const CONFIG = '/etc/loki'
-/** On a node's own disk, where there is no volume: a pod that has more is started anew, without it. */
-const WITHOUT_VOLUME = '5Gi'
-/** Loki for everybody in its namespace. */
+/** Size limit of the emptyDir that is used without a volume. A pod that exceeds it is evicted and loses its logs. */
+const EMPTY_DIR_LIMIT = '5Gi'
+/** Loki's URL within its namespace. */
 export const LOKI = `http://loki:${PORT}`
 
-/** What containers print: Alloy on every node reads it, one Loki keeps it for as long as metrics are kept. */
+/** Alloy collects container logs on every node, and one Loki stores them with the same retention as metrics. */
 export function logs(spec: ClusterSpec, namespace: string, settings: Settings): readonly Component[] {
   const loki = engineObjects({ name: 'loki', namespace, version: VERSION, objects: lokiObjects(namespace, settings) })
   return [loki, alloy(spec, namespace, loki.name)]
 }
 
-/** Loki as one process with files. Its chart is made for many, and changes its settings with every other release. */
+/** Single-binary Loki with filesystem storage. Its chart targets distributed setups and changes its values often. */
 function lokiObjects(namespace: string, { storage, retention }: Settings): readonly KubeObject[] {
   const labels = { 'app.kubernetes.io/name': 'loki' }
   const metadata = { name: 'loki', namespace, labels }
@@ -48,7 +48,7 @@ function lokiObjects(namespace: string, { storage, retention }: Settings): reado
       metadata,
       spec: {
         replicas: 1,
-        // Two would write to the same files.
+        // Two pods would write to the same files.
         strategy: { type: 'Recreate' },
         selector: { matchLabels: labels },
         template: {
@@ -66,9 +66,9 @@ function lokiObjects(namespace: string, { storage, retention }: Settings): reado
               {
                 name: 'loki',
                 image: IMAGE,
-                // The one setting that a spec changes is an argument, so that a change starts Loki anew.
+                // Retention is the only setting from the spec. As an argument, a change to it restarts Loki.
                 args: [`-config.file=${CONFIG}/loki.yaml`, `-store.retention=${retention}`],
-                // Go asks for more until the kernel ends it.
+                // Without a limit, the Go heap grows until the pod is OOM-killed.
                 env: [{ name: 'GOMEMLIMIT', value: '900MiB' }],
                 ports: [{ name: 'http', containerPort: PORT }],
                 readinessProbe: { httpGet: { path: '/ready', port: 'http' }, periodSeconds: 5 },
@@ -90,7 +90,7 @@ function lokiObjects(namespace: string, { storage, retention }: Settings): reado
               {
                 name: 'data',
                 ...(storage === undefined
-                  ? { emptyDir: { sizeLimit: WITHOUT_VOLUME } }
+                  ? { emptyDir: { sizeLimit: EMPTY_DIR_LIMIT } }
                   : { persistentVolumeClaim: { claimName: metadata.name } }),
               },
               { name: 'tmp', emptyDir: {} },
@@ -103,7 +103,7 @@ function lokiObjects(namespace: string, { storage, retention }: Settings): reado
 }
 
 /**
- * Without `retention_enabled` logs would be kept for ever, whatever the retention is.
+ * Without `retention_enabled`, Loki ignores the retention period and never deletes logs.
  * @see https://github.com/grafana/loki/blob/main/cmd/loki/loki-local-config.yaml
  * @see https://grafana.com/docs/loki/latest/operations/storage/retention/
  */
@@ -132,7 +132,7 @@ const SETTINGS = yamlDocument({
   analytics: { reporting_enabled: false },
 })
 
-/** Where Alloy notes how far it has read, so that it reads nothing twice after a restart. */
+/** Alloy stores its read positions here, so that it sends no duplicates after a restart. */
 const POSITIONS = '/var/lib/alloy-logs'
 
 function alloy(spec: ClusterSpec, namespace: string, loki: string): Component {
@@ -150,7 +150,7 @@ function alloy(spec: ClusterSpec, namespace: string, loki: string): Component {
         resources: { requests: { cpu: '50m', memory: '128Mi' } },
       },
       controller: {
-        // Control planes have logs too.
+        // Collect logs from control planes too.
         tolerations: [{ operator: 'Exists' }],
         volumes: { extra: [{ name: 'positions', hostPath: { path: POSITIONS, type: 'DirectoryOrCreate' } }] },
       },
@@ -160,8 +160,8 @@ function alloy(spec: ClusterSpec, namespace: string, loki: string): Component {
 }
 
 /**
- * From the files that the kubelet keeps, which costs the API nothing. The folder of a static pod has the hash of its manifest
- * where others have their UID.
+ * Reads the kubelet's log files, which puts no load on the API server. The directory of a static pod is named after its
+ * manifest hash instead of its UID.
  * @see https://grafana.com/docs/alloy/latest/collect/logs-in-kubernetes/
  */
 const PIPELINE = `discovery.kubernetes "pods" {

@@ -47,7 +47,7 @@ function validate(context: ValidationContext): readonly FileProblem[] {
 const NAMESPACE = 'metallb-system'
 const API = 'metallb.io/v1beta1'
 
-/** MetalLB with one pool that it announces on the LAN by ARP. */
+/** MetalLB with one address pool, announced on the LAN in L2 mode. */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   return [
     engineChart(spec, CHART, {
@@ -55,11 +55,11 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
       namespace: NAMESPACE,
       version: settings.version,
       values: {
-        // Both are for BGP.
+        // FRR is only needed for BGP.
         frrk8s: { enabled: false },
         speaker: {
           frr: { enabled: false },
-          // kubeadm marks control planes as no place for it, and there may be nothing else.
+          // kubeadm excludes control planes from load balancers, but they may be the only nodes.
           ignoreExcludeLB: spec.machines.every(({ role }) => role === 'control-plane'),
         },
       },

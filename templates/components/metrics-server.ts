@@ -47,7 +47,6 @@ function validate(context: ValidationContext, { insecureKubeletTls }: Settings):
   )
 }
 
-/** What `kubectl top` and autoscalers read. */
 function renderComponent(spec: ClusterSpec, settings: Settings): Component {
   return engineChart(spec, CHART, {
     name: 'metrics-server',

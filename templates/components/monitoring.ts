@@ -50,12 +50,12 @@ function grafanaHost(spec: ClusterSpec, { host }: Settings): string | undefined 
 const NAMESPACE = 'monitoring'
 const SECRET = 'grafana'
 
-/** Prometheus, Alertmanager and Grafana by their common chart, and logs beside them. */
+/** kube-prometheus-stack, and optionally log collection. */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const { storage, retention } = settings
-  const collected = settings.logs === 'none' ? [] : logs(spec, NAMESPACE, settings)
-  // Everybody's monitors are read, not only those that come with this chart.
-  const ofAll = Object.fromEntries(
+  const logging = settings.logs === 'none' ? [] : logs(spec, NAMESPACE, settings)
+  // Select monitors and rules from every release, not only this chart's.
+  const selectAll = Object.fromEntries(
     ['serviceMonitor', 'podMonitor', 'rule', 'probe', 'scrapeConfig'].map((kind) => [
       `${kind}SelectorNilUsesHelmValues`,
       false,
@@ -66,22 +66,22 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     namespace: NAMESPACE,
     version: settings.version,
     values: {
-      // They answer on their own host only, and an alarm would say for ever that they are down.
+      // These listen on localhost only, so their alerts would fire permanently.
       ...Object.fromEntries(
         ['kubeControllerManager', 'kubeScheduler', 'kubeEtcd', 'kubeProxy'].map((part) => [part, { enabled: false }]),
       ),
-      // Jobs would make its certificate, which each engine treats in another way.
+      // The webhook's certificate comes from Helm hook jobs, which each engine handles differently.
       prometheusOperator: { admissionWebhooks: { enabled: false }, tls: { enabled: false } },
       prometheus: {
         prometheusSpec: {
           retention,
-          ...ofAll,
+          ...selectAll,
           ...(storage === undefined ? {} : { storageSpec: { volumeClaimTemplate: { spec: claim(storage) } } }),
         },
       },
       grafana: {
         admin: { existingSecret: SECRET, userKey: 'admin-user', passwordKey: 'admin-password' },
-        ...(collected.length === 0
+        ...(logging.length === 0
           ? {}
           : { additionalDataSources: [{ name: 'Loki', uid: 'loki', type: 'loki', access: 'proxy', url: LOKI }] }),
       },
@@ -97,7 +97,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     ],
   })
   const host = grafanaHost(spec, settings)
-  if (host === undefined) return [chart, ...collected]
+  if (host === undefined) return [chart, ...logging]
   const grafana = { name: chart.name, namespace: chart.namespace, host, service: `${chart.name}-grafana`, port: 80 }
-  return [chart, ...hostRoute(spec, grafana), ...collected]
+  return [chart, ...hostRoute(spec, grafana), ...logging]
 }

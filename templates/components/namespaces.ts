@@ -4,12 +4,12 @@ import { engineObjects } from './engine-component.ts'
 export const NAMESPACES = 'namespaces'
 
 /**
- * The components with the namespaces that they need before them. Their sealed Secrets stand among the user's own manifests,
- * and where one has no namespace an engine applies none of these. All are in one place: two owners of a namespace
- * would undo each other's work.
+ * Prepends one component that creates the namespaces of all others. Their encrypted Secrets are among the user's
+ * manifests, and an engine applies none of those if one lacks its namespace. A single component owns all the
+ * namespaces, because two owners would overwrite each other.
  */
 export function withNamespaces(components: readonly Component[]): readonly Component[] {
-  const names = [...new Set(components.flatMap((component) => [...ofObjects(component), ...ofSecrets(component)]))]
+  const names = [...new Set(components.flatMap((component) => [...objectNamespaces(component), ...secretNamespaces(component)]))]
   if (names.length === 0) return components
   const namespaces = engineObjects({
     name: NAMESPACES,
@@ -21,19 +21,19 @@ export function withNamespaces(components: readonly Component[]): readonly Compo
   return [
     namespaces,
     ...components.map((component) =>
-      ofObjects(component).length === 0
+      objectNamespaces(component).length === 0
         ? component
         : { ...component, waitsFor: [namespaces.name, ...component.waitsFor] },
     ),
   ]
 }
 
-function ofObjects({ source }: Component): readonly string[] {
+function objectNamespaces({ source }: Component): readonly string[] {
   if (source.from !== 'objects') return []
   return source.objects
     .flatMap(({ metadata }) => metadata.namespace ?? [])
     .filter((name) => !BUILT_IN_NAMESPACES.has(name))
 }
 
-const ofSecrets = ({ namespace, credentials = [] }: Component): readonly string[] =>
+const secretNamespaces = ({ namespace, credentials = [] }: Component): readonly string[] =>
   credentials.length === 0 || BUILT_IN_NAMESPACES.has(namespace) ? [] : [namespace]

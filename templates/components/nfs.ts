@@ -44,7 +44,7 @@ export const nfs = defineComponent('nfs', {
   render,
 })
 
-/** Volumes on an NFS export: the CSI driver, which needs nothing on the hosts, and a class. */
+/** The NFS CSI driver, which needs no packages on the hosts, and a storage class. */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const driver = engineChart(spec, CHART, {
     name: 'nfs',
@@ -56,7 +56,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     name: settings.class,
     provisioner: 'nfs.csi.k8s.io',
     default: settings.default,
-    // The directory of a volume that is deleted stays, under another name.
+    // The directory of a deleted volume is renamed, not removed.
     parameters: { server: settings.server, share: settings.path, onDelete: 'archive' },
   })
   const options = settings.mountOptions.length === 0 ? ['nfsvers=4.1'] : settings.mountOptions

@@ -50,25 +50,25 @@ function validate(context: ValidationContext, { storage }: Settings): readonly F
   ]
 }
 
-/** The role and database that are made for applications. */
+/** Name of the role and the database for applications. */
 const APP = 'app'
 const OPERATOR = 'cloudnative-pg'
 
-/** The operator that looks after every database of the cluster. */
+/** One operator manages all PostgreSQL clusters. */
 function databaseOperator(spec: ClusterSpec): Component {
   return engineChart(spec, CHART, {
     name: OPERATOR,
     namespace: 'cnpg-system',
     version: spec.components.postgresql?.version,
     values: { crds: { create: true } },
-    // It would take its definitions along, and with them every database.
+    // Uninstalling it would delete its CRDs, and with them every database.
     stateful: true,
   })
 }
 
 /**
- * PostgreSQL by the CloudNativePG operator, in a namespace of its own. Applications reach it as `postgresql-rw`. Without a
- * Secret of the spec's the operator makes a password, in the Secret `postgresql-app`.
+ * Applications connect to the Service `postgresql-rw`. If the spec names no Secret, the operator generates a password
+ * in the Secret `postgresql-app`.
  */
 function renderDatabase(settings: Settings): Component {
   const { namespace = 'postgresql', secret, storage, instances } = settings
@@ -96,13 +96,13 @@ function renderDatabase(settings: Settings): Component {
 interface Database extends Pick<Component, 'name' | 'namespace' | 'credentials'> {
   readonly instances: number
   readonly storage: Settings['storage']
-  /** The first database and its owner. */
+  /** The initial database and its owner. */
   readonly initdb: { readonly database: string; readonly owner: string; readonly secret?: { readonly name: string } }
-  /** Settings of PostgreSQL itself. */
+  /** PostgreSQL configuration parameters. */
   readonly parameters?: Readonly<Record<string, string>>
 }
 
-/** Servers of one database, kept when the component goes. */
+/** A CloudNativePG Cluster. It is retained when the component is removed. */
 export function database({ name, namespace, credentials = [], ...settings }: Database): Component {
   const { instances, storage, initdb, parameters } = settings
   const cluster: KubeObject = {
@@ -111,7 +111,7 @@ export function database({ name, namespace, credentials = [], ...settings }: Dat
     metadata: { name, namespace },
     spec: {
       instances,
-      // A budget for the only server would keep its node from ever being drained.
+      // A PodDisruptionBudget for a single instance would block every drain of its node.
       enablePDB: instances > 1,
       ...(parameters === undefined ? {} : { postgresql: { parameters } }),
       storage: {

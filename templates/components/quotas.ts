@@ -39,7 +39,6 @@ export const quotas = defineComponent('quotas', {
   render,
 })
 
-/** What the pods of a namespace may ask for together, and what one gets that asks for nothing. */
 function render(_spec: ClusterSpec, settings: Settings): readonly Component[] {
   const objects = Object.entries(settings).flatMap(([namespace, quota]) => limits(namespace, quota))
   return objects.length === 0 ? [] : [engineObjects({ name: 'quotas', namespace: 'default', version: '1', objects })]
@@ -47,30 +46,30 @@ function render(_spec: ClusterSpec, settings: Settings): readonly Component[] {
 
 function limits(namespace: string, { cpu, memory, gpus, pods, defaults }: Settings[string]): readonly KubeObject[] {
   const metadata = { name: 'slipway', namespace }
-  const hard = present({
+  const hard = quantities({
     'requests.cpu': cpu,
     'requests.memory': memory,
     'requests.nvidia.com/gpu': gpus,
     pods,
   })
-  const each = present({ cpu: defaults?.cpu, memory: defaults?.memory })
+  const containerDefaults = quantities({ cpu: defaults?.cpu, memory: defaults?.memory })
   return [
     ...(Object.keys(hard).length === 0 ? [] : [{ apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard } }]),
-    ...(Object.keys(each).length === 0
+    ...(Object.keys(containerDefaults).length === 0
       ? []
       : [
           {
             apiVersion: 'v1',
             kind: 'LimitRange',
             metadata,
-            spec: { limits: [{ type: 'Container', default: each, defaultRequest: each }] },
+            spec: { limits: [{ type: 'Container', default: containerDefaults, defaultRequest: containerDefaults }] },
           },
         ]),
   ]
 }
 
-/** Quantities as Kubernetes writes them; without those that nobody set. */
-function present(amounts: Readonly<Record<string, string | number | undefined>>): Readonly<Record<string, string>> {
+/** Converts amounts to quantity strings and omits unset ones. */
+function quantities(amounts: Readonly<Record<string, string | number | undefined>>): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(amounts).flatMap(([name, amount]) => (amount === undefined ? [] : [[name, String(amount)]])),
   )

@@ -100,12 +100,12 @@ function validate(context: ValidationContext, { host }: Settings): readonly File
 }
 
 const NAME = 'rancher'
-/** Its agents and its own charts know no other. */
+/** Rancher's agents and charts hard-code this namespace. */
 const NAMESPACE = 'cattle-system'
 
 /**
- * Rancher behind the cluster's Ingress or Gateway, which has the certificate. What it knows of clusters and people is in the
- * Kubernetes API and counts as data: it stays when the component goes, until Rancher's own cleanup takes it away.
+ * TLS ends at the Ingress or Gateway. Rancher stores clusters and users in the Kubernetes API, so it is stateful: it
+ * stays when the component is removed, until the user runs Rancher's cleanup tool.
  * @see https://github.com/rancher/rancher-cleanup
  */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
@@ -117,26 +117,26 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     version: settings.version,
     values: {
       hostname: host,
-      // A second one on the same machine would be lost with the first.
+      // A second replica on the same machine adds no availability.
       replicas: Math.min(settings.replicas, spec.machines.length),
       tls: 'external',
       networkExposure: { type: 'none' },
-      // A pod waits for this Secret. Without a password Rancher would make one, and never take another.
+      // The pod waits for this Secret. Without a password, Rancher would generate component and ignore any that is set later.
       extraEnv: [
         { name: 'CATTLE_BOOTSTRAP_PASSWORD', valueFrom: { secretKeyRef: { name: bootstrapSecret, key: password } } },
       ],
-      // Argo CD would run it when its Application goes, beside a Rancher that stays.
+      // Argo CD would run this hook when the Application is deleted, although Rancher stays.
       postDelete: { enabled: false },
     },
     stateful: true,
     credentials: [
       {
         secret: bootstrapSecret,
-        keys: [{ name: password, text: 'first password of the user admin', from: 'generated' }],
+        keys: [{ name: password, text: 'initial password of the user admin', from: 'generated' }],
       },
     ],
   })
   const route = hostRoute(spec, { name: NAME, namespace: NAMESPACE, host, service: NAME, port: 80 })
-  // Clusters that it manages find it by this name.
-  return [chart, ...route.map((one) => ({ ...one, stateful: true }))]
+  // The route stays too, because downstream clusters connect to this host name.
+  return [chart, ...route.map((component) => ({ ...component, stateful: true }))]
 }

@@ -1,15 +1,15 @@
 import type { Component } from '../../src/core/model/component.ts'
 import { SOPS_OPERATOR } from '../../src/core/sops-operator.ts'
 
-/** The chart's release for Kubernetes 1.35 and 1.36 (operator 0.21). */
+/** The chart version for Kubernetes 1.35 and 1.36 (operator 0.21). */
 const VERSION = '0.28.0'
 
 /**
- * Decrypts in the cluster where the engine cannot. The runner owns it: its definition has to be there before an engine
- * applies the first `SopsSecret`, and the identity comes from the runner as well.
+ * Decrypts SOPS files for engines that cannot. The runner owns it, because its CRD must exist before the engine applies
+ * the first `SopsSecret`, and because the runner delivers the age identity.
  */
 export function sopsOperator(): Component {
-  const { namespace, secret, folder, file } = SOPS_OPERATOR
+  const { namespace, secret, directory, file } = SOPS_OPERATOR
   return {
     name: 'sops-secrets-operator',
     namespace,
@@ -19,8 +19,8 @@ export function sopsOperator(): Component {
       chart: 'sops-secrets-operator',
       version: VERSION,
       values: {
-        secretsAsFiles: [{ name: 'age-identity', mountPath: folder, secretName: secret }],
-        extraEnv: [{ name: 'SOPS_AGE_KEY_FILE', value: `${folder}/${file}` }],
+        secretsAsFiles: [{ name: 'age-identity', mountPath: directory, secretName: secret }],
+        extraEnv: [{ name: 'SOPS_AGE_KEY_FILE', value: `${directory}/${file}` }],
         securityContext: { enabled: true },
       },
     },

@@ -35,7 +35,6 @@ export const storageClasses = defineComponent('storage-classes', {
   render,
 })
 
-/** Storage classes of a spec, whoever makes their volumes. */
 function render(_spec: ClusterSpec, settings: Settings): readonly Component[] {
   if (settings.length === 0) return []
   return [

@@ -32,7 +32,7 @@ export const tailscaleOperator = defineComponent('tailscale-operator', {
   render: (spec, settings) => [renderComponent(spec, settings)],
 })
 
-/** Services of the cluster in a tailnet, and the other way round. */
+/** Exposes Services on the tailnet, and tailnet services in the cluster. */
 function renderComponent(spec: ClusterSpec, settings: Settings): Component {
   const { secret } = settings
   return engineChart(spec, CHART, {
@@ -44,8 +44,8 @@ function renderComponent(spec: ClusterSpec, settings: Settings): Component {
       {
         secret,
         keys: [
-          { name: 'client_id', text: 'of an OAuth client of the tailnet', from: 'asked' },
-          { name: 'client_secret', text: 'of the same client', from: 'asked' },
+          { name: 'client_id', text: 'ID of a Tailscale OAuth client', from: 'asked' },
+          { name: 'client_secret', text: 'secret of that OAuth client', from: 'asked' },
         ],
       },
     ],

@@ -70,13 +70,13 @@ function validate(context: ValidationContext, { tcp }: Settings): readonly FileP
 }
 
 const NAMESPACE = 'traefik'
-/** Ports inside the pod, where Traefik may not open those below 1024, and has some for itself. */
-const FIRST_INNER_PORT = 20_000
+/** The first container port for TCP entry points. Traefik cannot bind ports below 1024, and uses some others itself. */
+const FIRST_CONTAINER_PORT = 20_000
 
-/** Traefik by its chart, as the class of Ingresses that name none. */
+/** Traefik as the default IngressClass. */
 function renderComponent(spec: ClusterSpec, settings: Settings): Component {
   const { address, tcp } = settings
-  const giver = loadBalancerProvider(spec)
+  const provider = loadBalancerProvider(spec)
   return engineChart(spec, CHART, {
     name: 'traefik',
     namespace: NAMESPACE,
@@ -84,23 +84,23 @@ function renderComponent(spec: ClusterSpec, settings: Settings): Component {
     values: {
       deployment: { replicas: settings.replicas },
       ingressClass: { enabled: true, isDefaultClass: true },
-      ...(address === undefined ? {} : { service: { annotations: askedAddress(giver, address) } }),
+      ...(address === undefined ? {} : { service: { annotations: addressAnnotations(provider, address) } }),
       ...(tcp.length === 0
         ? {}
         : {
             ports: Object.fromEntries(
               tcp.map(({ name, port }, i) => [
                 name,
-                { port: FIRST_INNER_PORT + i, exposedPort: port, protocol: 'TCP', expose: { default: true } },
+                { port: FIRST_CONTAINER_PORT + i, exposedPort: port, protocol: 'TCP', expose: { default: true } },
               ]),
             ),
           }),
     },
-    waitsFor: giver === 'metallb' ? ['metallb-pool'] : giver === 'cilium' ? ['cilium-load-balancer'] : [],
+    waitsFor: provider === 'metallb' ? ['metallb-pool'] : provider === 'cilium' ? ['cilium-load-balancer'] : [],
   })
 }
 
-/** Routes of the TCP entry points, each beside the Service that it leads to. */
+/** A route for each TCP entry point, in the namespace of its Service. */
 function tcpRoutes(spec: ClusterSpec): readonly Component[] {
   const entries = spec.components.traefik?.tcp ?? []
   if (entries.length === 0) return []
@@ -124,11 +124,11 @@ function tcpRoutes(spec: ClusterSpec): readonly Component[] {
   ]
 }
 
-/** K3s' balancer gives every Service the addresses of its nodes. */
-function askedAddress(
-  giver: ReturnType<typeof loadBalancerProvider>,
+/** Annotations that request an address. ServiceLB has none, because it gives every Service the node addresses. */
+function addressAnnotations(
+  provider: ReturnType<typeof loadBalancerProvider>,
   address: string,
 ): Readonly<Record<string, string>> {
-  if (giver === 'metallb') return { 'metallb.io/loadBalancerIPs': address }
-  return giver === 'cilium' ? { 'lbipam.cilium.io/ips': address } : {}
+  if (provider === 'metallb') return { 'metallb.io/loadBalancerIPs': address }
+  return provider === 'cilium' ? { 'lbipam.cilium.io/ips': address } : {}
 }

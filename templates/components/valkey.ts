@@ -34,16 +34,15 @@ export const valkey = defineComponent('valkey', {
 const VERSION = '8.1.4'
 const IMAGE = `docker.io/valkey/valkey:${VERSION}-alpine`
 const PORT = 6379
-/** The user of the image. */
+/** The image's UID. */
 const USER = 999
 const CREDENTIALS = '/run/credentials'
 const CONFIG = '/run/valkey'
 const DATA = '/data'
 
 /**
- * One server of Valkey: a cache with nothing on disk, or with a volume a store that forgets nothing by itself. Its password is
- * in a Secret that the repository holds sealed; the server reads it when it starts, from a file, so that it is in no argument
- * and no environment.
+ * A single Valkey server: an in-memory cache or, with a volume, a persistent store that never evicts keys. The password
+ * is read from a mounted Secret at startup, so it appears in no argument or environment variable.
  */
 function renderServer(settings: Settings): Component {
   const { namespace = 'valkey', secret = 'valkey', storage } = settings
@@ -76,7 +75,7 @@ function objects(namespace: string, secret: string, storage: Settings['storage']
       metadata,
       spec: {
         replicas: 1,
-        // Never two at once: a server with an old password goes before one with the new one comes.
+        // The server with the old password must stop before one with the new password starts.
         strategy: { type: 'Recreate' },
         selector: { matchLabels: labels },
         template: {
@@ -124,30 +123,30 @@ function objects(namespace: string, secret: string, storage: Settings['storage']
 
 interface Server {
   readonly start: string
-  /** What its pod may take. */
+  /** The pod's memory limit. */
   readonly memory: string
 }
 
 const CACHE: Server = {
-  start: startWith('save ""\\nappendonly no\\nmaxmemory 192mb\\nmaxmemory-policy allkeys-lru'),
+  start: startScript('save ""\\nappendonly no\\nmaxmemory 192mb\\nmaxmemory-policy allkeys-lru'),
   memory: '256Mi',
 }
 
 /**
- * What does not fit is refused: a store that throws out old keys has lost them. The log of writes grows to twice the data before
- * it is written anew, beside the old one, and meanwhile the server may hold each page of its memory twice.
+ * Rejects writes when full, because eviction would lose data. The append-only file grows to twice the data before it is
+ * rewritten next to the old one. During the rewrite, copy-on-write can double memory use.
  * @see https://valkey.io/topics/persistence/
  */
 function store(size: string): Server {
   const data = Math.ceil((memoryMebibytes(size) ?? 0) / 4)
   return {
-    start: startWith(`save ""\\nappendonly yes\\ndir ${DATA}\\nmaxmemory ${data}mb\\nmaxmemory-policy noeviction`),
+    start: startScript(`save ""\\nappendonly yes\\ndir ${DATA}\\nmaxmemory ${data}mb\\nmaxmemory-policy noeviction`),
     memory: `${2 * data + 64}Mi`,
   }
 }
 
-/** The shell's own `printf` writes the file, so the password is in no argument. */
-function startWith(settings: string): string {
+/** `printf` is a shell builtin, so the password appears in no process arguments. */
+function startScript(settings: string): string {
   return `umask 077
 printf '${settings}\\nrequirepass %s\\n' "$(cat ${CREDENTIALS}/password)" > ${CONFIG}/valkey.conf
 exec valkey-server ${CONFIG}/valkey.conf

@@ -1,6 +1,6 @@
 import { CLUSTER_SCHEMA_FILE } from '../../src/core/layout.ts'
 
-/** What a newcomer is asked before the first file is written; addresses and names of their network. */
+/** The answers that `slipway init` needs for a cluster on Proxmox. */
 export interface StarterAnswers {
   /** DNS label. */
   readonly name: string
@@ -10,14 +10,14 @@ export interface StarterAnswers {
   readonly node: string
   readonly storage: string
   readonly bridge: string
-  /** e.g. `10.4.0.1`. */
+  /** Default gateway, such as `10.4.0.1`. */
   readonly gateway: string
-  /** First address of three in a row with its prefix, e.g. `10.4.0.11/24`. */
+  /** The first of three consecutive addresses, with its prefix length, such as `10.4.0.11/24`. */
   readonly firstAddress: string
-  /** First VM id of three in a row. */
+  /** The first of three consecutive VM IDs. */
   readonly firstId: number
   readonly engine: 'flux' | 'argocd' | 'fleet'
-  /** age recipients of people: backups are sealed to them. Without any the cluster has none. */
+  /** age recipients that backups are encrypted to. Without them, backups are not configured. */
   readonly recovery?: readonly string[]
 }
 
@@ -33,17 +33,17 @@ export const STARTER: StarterAnswers = {
   engine: 'flux',
 }
 
-/** A `cluster.yaml` that plans as it is: one control plane and two workers. */
+/** A valid `cluster.yaml` with one control plane and two workers. */
 export function starterCluster(answers: StarterAnswers = STARTER): string {
   const [address = '', prefix = '24'] = answers.firstAddress.split('/')
   const octets = address.split('.')
   const worker = [...octets.slice(0, 3), String(Number(octets[3]) + 1)].join('.')
-  return around(
+  return clusterYaml(
     { ...answers, distribution: 'kubeadm' },
     `  providers:
     pve:
       kind: proxmox
-      connection: ${answers.connection} # address and token are only in the runner's runner.yaml
+      connection: ${answers.connection} # its URL and API token are in runner.yaml, outside this repository
       pool: slipway # the API token's privileges on VMs are limited to this pool
       image: debian-13
       storage: ${answers.storage}
@@ -59,7 +59,7 @@ export function starterCluster(answers: StarterAnswers = STARTER): string {
       cores: 2
       memory: 4GiB
       disk: 40GiB
-    - name: w-{1..2} # two machines; id and address count up
+    - name: w-{1..2} # two machines, with consecutive IDs and addresses
       role: worker
       provider: pve
       node: ${answers.node}
@@ -72,45 +72,45 @@ export function starterCluster(answers: StarterAnswers = STARTER): string {
   )
 }
 
-/** A machine that exists, as SSH reaches it. */
+/** An existing machine, reached over SSH. */
 export interface StarterHost {
   readonly address: string
-  /** root, when absent. */
+  /** Defaults to root. */
   readonly user?: string
-  /** Type and base64 of the key that it must answer with. */
+  /** The expected SSH host key: its type and base64 data. */
   readonly hostKey: string
 }
 
 export interface HostAnswers extends Pick<StarterAnswers, 'name' | 'engine' | 'recovery'> {
   readonly distribution: 'kubeadm' | 'k3s'
-  /** The first becomes the control plane. */
+  /** The first host becomes the control plane. */
   readonly hosts: readonly StarterHost[]
 }
 
-/** A `cluster.yaml` for machines that exist. */
+/** A `cluster.yaml` for existing machines. */
 export function starterOnHosts(answers: HostAnswers): string {
   const machines = answers.hosts.map(
-    ({ address, user, hostKey }, at) => `    - name: ${at === 0 ? 'cp-1' : `w-${at}`}
-      role: ${at === 0 ? 'control-plane' : 'worker'}
+    ({ address, user, hostKey }, i) => `    - name: ${i === 0 ? 'cp-1' : `w-${i}`}
+      role: ${i === 0 ? 'control-plane' : 'worker'}
       host: ${address}
 ${
   user === undefined
     ? ''
-    : `      user: ${user} # logs in with the runner's key, and may use sudo without a password
+    : `      user: ${user} # must accept the runner's SSH key and have passwordless sudo
 `
 }      hostKey: ${hostKey}
 `,
   )
-  return around(
+  return clusterYaml(
     answers,
     `  machines:
 ${machines.join('')}`,
   )
 }
 
-type Frame = Pick<HostAnswers, 'name' | 'engine' | 'recovery' | 'distribution'>
+type CommonAnswers = Pick<HostAnswers, 'name' | 'engine' | 'recovery' | 'distribution'>
 
-function around({ name, engine, recovery, distribution }: Frame, machines: string): string {
+function clusterYaml({ name, engine, recovery, distribution }: CommonAnswers, machines: string): string {
   return `# yaml-language-server: $schema=../../${CLUSTER_SCHEMA_FILE}
 apiVersion: slipway.dev/v1alpha1
 kind: Cluster
@@ -118,9 +118,9 @@ metadata: { name: ${name} }
 spec:
   kubernetes:
     distribution: ${distribution}
-    version: 1.36 # keeps the running patch; write an exact one to upgrade
+    version: 1.36 # stays on the running patch release; set an exact version to upgrade
   network:
-    pods: 10.244.0.0/16 # must overlap nothing else and cannot change later
+    pods: 10.244.0.0/16 # must not overlap another network, and cannot be changed later
     services: 10.96.0.0/16
     cni: { kind: flannel }
 ${machines}  upgrades: { osPackages: security } # plans include security updates; automatic updates are turned off
@@ -128,7 +128,7 @@ ${machines}  upgrades: { osPackages: security } # plans include security updates
 ${
   recovery === undefined
     ? ''
-    : `  backup: { etcd: { recipients: [${recovery.join(', ')}] } } # every twelve hours; who may open and restore them
+    : `  backup: { etcd: { recipients: [${recovery.join(', ')}] } } # every 12 hours, encrypted to these age recipients
 `
 }`
 }

@@ -1,44 +1,44 @@
 import { POLICY_SCHEMA_FILE } from '../../src/core/layout.ts'
 
-/** `slipway.policy.yaml` with every rule at its default, to be read and tightened. */
+/** A `slipway.policy.yaml` that spells out the defaults for the user to tighten. */
 export function starterPolicy(): string {
   return `# yaml-language-server: $schema=${POLICY_SCHEMA_FILE}
-# Who may do what. Read from the default branch only: protect that branch with reviews.
+# Who may apply and destroy. Slipway reads this file from the default branch only, so require reviews there.
 apiVersion: slipway.dev/v1alpha1
 kind: Policy
 spec:
   apply:
-    permission: write # least permission for /slipway apply: write or admin
-    people: [] # when not empty: only these logins
-    onMerge: reboot # gravest impact that merging alone may have; never: every plan waits for /slipway apply
-    protectedClusters: [] # these always wait for /slipway apply
+    permission: write # minimum repository permission for /slipway apply: write or admin
+    people: [] # if not empty, only these users may apply
+    onMerge: reboot # most disruptive impact that a merge applies automatically; with "never", every plan needs /slipway apply
+    protectedClusters: [] # these clusters always need /slipway apply
   destroy:
     allowed: true
     approvals: 2
     coolingOff: 10m
   bundles:
-    commit: true # Slipway commits the files for the GitOps engine to the pull's branch
+    commit: true # commit the generated GitOps manifests to the pull request's branch
 `
 }
 
 /**
- * `.sops.yaml` for one cluster: see {@link sopsRule}. Recipients stand one below the other, as `slipway secrets init` has them
- * added.
- * @param recovery - Recipients whose identities people keep off-line.
+ * A `.sops.yaml` for one cluster. Recipients are listed one per line, the form in which `slipway secrets init` tells
+ * users to add them.
+ * @param recovery - Recipients whose identities are stored offline.
  */
 export function starterSops(name: string, recovery: readonly string[]): string {
-  return `# Who can open what. After a change: slipway secrets updatekeys .
+  return `# Who can decrypt which files. After a change, run: slipway secrets updatekeys .
 creation_rules:
 ${sopsRule(name, recovery)}`
 }
 
 /**
- * The rule that encrypts the manifests of a cluster to those who keep a recovery key.
- * @throws RangeError for a text that is not a recipient, above all for an identity (`AGE-SECRET-KEY-…`).
+ * The creation rule that encrypts a cluster's manifests to the recovery recipients.
+ * @throws RangeError if a value is not a recipient, in particular if it is an identity (`AGE-SECRET-KEY-…`).
  */
 export function sopsRule(name: string, recovery: readonly string[]): string {
   if (!recovery.every((recipient) => recipient.startsWith('age1')))
-    throw new RangeError('an age recipient begins with age1; never write an identity here')
+    throw new RangeError('an age recipient starts with age1; never put a private identity here')
   return `  - path_regex: ^clusters/${name}/.*\\.sops\\.ya?ml$
     encrypted_regex: ^(data|stringData)$
     key_groups:
@@ -46,16 +46,16 @@ export function sopsRule(name: string, recovery: readonly string[]): string {
 ${recovery.map((recipient) => `          - ${recipient} # recovery\n`).join('')}`
 }
 
-/** What must never be committed from a checkout in which people run `slipway`. */
+/** A `.gitignore` for files that must never be committed. */
 export function starterIgnore(): string {
-  return `# Keys, kubeconfigs and plain copies of sealed files
+  return `# Keys, kubeconfigs and decrypted copies of SOPS files
 *.agekey
 keys.txt
 *.kubeconfig
 kubeconfig
 *.dec.yaml
 .env
-# What slipway keeps beside the files, and how this machine reaches your network
+# Slipway's local state and this machine's connection settings
 .slipway/
 runner.yaml
 `

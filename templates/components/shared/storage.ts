@@ -8,20 +8,20 @@ interface ClassSettings {
   readonly parameters: Readonly<Record<string, string>>
 }
 
-/** A volume is made once a pod wants it: only then is it known from where it has to be reached. */
+/** Uses `WaitForFirstConsumer`, because a volume's location depends on where its pod is scheduled. */
 export function storageClass({
   name,
   provisioner,
   reclaim = 'Delete',
   parameters,
-  ...more
+  default: isDefault,
 }: ClassSettings): KubeObject {
   return {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'StorageClass',
     metadata: {
       name,
-      annotations: { 'storageclass.kubernetes.io/is-default-class': String(more.default) },
+      annotations: { 'storageclass.kubernetes.io/is-default-class': String(isDefault) },
     },
     provisioner,
     reclaimPolicy: reclaim,
@@ -30,7 +30,7 @@ export function storageClass({
   }
 }
 
-/** What a volume for one pod has to be. */
+/** The spec of a ReadWriteOnce PersistentVolumeClaim. */
 export function claim({
   class: storageClassName,
   size,
