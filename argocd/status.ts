@@ -82,7 +82,8 @@ export function readArgocdDecryption(application: KubeObject, { gitops }: Cluste
   const sopsSecrets = resources.map(record).filter(({ kind }) => kind === SOPS_OPERATOR_KIND.kind)
   const { repoURL, targetRevision = 'HEAD' } = record(record(application['spec'])['source'])
   const { sshUrl, branch } = gitops.repository
-  if (sopsSecrets.length === 0 || repoURL !== sshUrl || ![branch, 'HEAD'].includes(text(targetRevision))) return undefined
+  if (sopsSecrets.length === 0 || repoURL !== sshUrl || ![branch, 'HEAD'].includes(text(targetRevision)))
+    return undefined
   const message = errorOf(application)
   if (message !== undefined) return { decrypted: false, message }
   const commit = text(record(status['sync'])['revision'])

@@ -37,7 +37,10 @@ export function fetchNow({ gitops }: ClusterSpec, stamp: string, live: KubeObjec
 export const fleetBundleName = (component: Component): string => `slipway-${component.name}`
 
 /** The paths of a component's directory and its `fleet.yaml`. */
-export function bundlePaths(spec: ClusterSpec, component: Component): { readonly base: string; readonly options: string } {
+export function bundlePaths(
+  spec: ClusterSpec,
+  component: Component,
+): { readonly base: string; readonly options: string } {
   const root = gitopsDirectory(spec)
   const directory = `${root}/${component.owner === 'runner' ? 'runner' : 'components'}/${component.name}`
   if (component.source.from !== 'path') return { base: directory, options: 'fleet.yaml' }

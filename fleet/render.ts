@@ -1,5 +1,11 @@
 import { bundle, type Bundle } from '../src/core/model/bundle.ts'
-import { GENERATED, kustomizeDirectory, createsOnlyNamespaces, marks, RUNNER_OWNED } from '../src/core/bundle-directory.ts'
+import {
+  GENERATED,
+  kustomizeDirectory,
+  createsOnlyNamespaces,
+  marks,
+  RUNNER_OWNED,
+} from '../src/core/bundle-directory.ts'
 import type { Component } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
 import { manifest } from '../src/core/manifest.ts'
@@ -58,7 +64,9 @@ function fleetYaml(
     },
     ...(component.stateful ? { keepResources: true } : {}),
     ...(createsOnlyNamespaces(component) ? { diff: { comparePatches: [IGNORE_NAMESPACES] } } : {}),
-    ...(dependencies.length === 0 ? {} : { dependsOn: dependencies.map((other) => ({ name: fleetBundleName(other) })) }),
+    ...(dependencies.length === 0
+      ? {}
+      : { dependsOn: dependencies.map((other) => ({ name: fleetBundleName(other) })) }),
   }
 }
 

@@ -34,7 +34,10 @@ export function readFleetStatus(objects: readonly KubeObject[], deployments: rea
   const applied =
     Number(summary['desiredReady'] ?? 0) >= bundles &&
     Number(summary['waitApplied'] ?? 0) === 0 &&
-    deployments.every((deployment) => isFromCommit(commit, deployment) && (isApplied(deployment) || isBlockedByDependency(deployment, deployments)))
+    deployments.every(
+      (deployment) =>
+        isFromCommit(commit, deployment) && (isApplied(deployment) || isBlockedByDependency(deployment, deployments)),
+    )
   if (isFetched(repo) && applied && atCommit.commit !== undefined) return { state: 'ready', ...atCommit }
   return { state: 'progressing', ...atCommit, ...messageField(ready?.message) }
 }

@@ -61,7 +61,9 @@ export function kustomizeDirectory(component: Component, directory: string): Rea
       return {
         [`${directory}/kustomization.yaml`]: kustomization(['objects.yaml']),
         // Runner-owned objects are shown exactly as they are applied.
-        [`${directory}/objects.yaml`]: manifest(component.owner === 'engine' ? source.objects.map(withNoPrune) : source.objects),
+        [`${directory}/objects.yaml`]: manifest(
+          component.owner === 'engine' ? source.objects.map(withNoPrune) : source.objects,
+        ),
       }
     case 'url':
       return { [`${directory}/kustomization.yaml`]: kustomization([source.url]) }

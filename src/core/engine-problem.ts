@@ -16,7 +16,10 @@ const REMEDIES: readonly (readonly [RegExp, (cluster: string) => string])[] = [
     (cluster) =>
       `The deploy key was rejected and may have been removed from the repository. Comment \`/slipway rotate keys ${cluster}\`, or run \`slipway keys rotate ${cluster}\`, to give the cluster a new one.`,
   ],
-  [/path not found|no such file/i, () => 'The bundle refers to a directory or file that is not in the repository. Add it and merge.'],
+  [
+    /path not found|no such file/i,
+    () => 'The bundle refers to a directory or file that is not in the repository. Add it and merge.',
+  ],
   [
     /namespaces? "[^"]+" not found/i,
     () =>

@@ -44,6 +44,8 @@ export const sopsOperatorDecryptor = {
   ...SOPS_OPERATOR_KIND,
   read(object: KubeObject): DecryptionStatus {
     const message = text(statusOf(object)['message'])
-    return message === 'Healthy' ? { decrypted: true } : { decrypted: false, ...(message && { message: shortMessage(message) }) }
+    return message === 'Healthy'
+      ? { decrypted: true }
+      : { decrypted: false, ...(message && { message: shortMessage(message) }) }
   },
 } as const

@@ -16,7 +16,10 @@ interface ComponentOptions {
 export function engineChart(
   { mirrors }: Pick<ClusterSpec, 'mirrors'>,
   chart: Chart,
-  options: ComponentOptions & { readonly version: string | undefined; readonly values: Readonly<Record<string, unknown>> },
+  options: ComponentOptions & {
+    readonly version: string | undefined
+    readonly values: Readonly<Record<string, unknown>>
+  },
 ): Component {
   return component(options, {
     from: 'chart',
@@ -28,7 +31,9 @@ export function engineChart(
 }
 
 /** Inline manifests that the GitOps engine applies. */
-export function engineObjects(options: ComponentOptions & { readonly version: string; readonly objects: readonly KubeObject[] }) {
+export function engineObjects(
+  options: ComponentOptions & { readonly version: string; readonly objects: readonly KubeObject[] },
+) {
   return component(options, { from: 'objects', version: options.version, objects: options.objects })
 }
 

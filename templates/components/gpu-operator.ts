@@ -73,7 +73,9 @@ function renderComponent(spec: ClusterSpec, settings: Settings): Component {
 /** One device plugin configuration per time-slicing factor. A label on each node selects one. */
 function sharing({ machines }: ClusterSpec, defaultFactor: number | undefined): Readonly<Record<string, unknown>> {
   const perMachine = machines.flatMap(({ gpus }) => gpus?.sharing?.timeSlicing ?? [])
-  const all = [...new Set([...perMachine, ...(defaultFactor === undefined ? [] : [defaultFactor])])].toSorted((a, b) => a - b)
+  const all = [...new Set([...perMachine, ...(defaultFactor === undefined ? [] : [defaultFactor])])].toSorted(
+    (a, b) => a - b,
+  )
   if (all.length === 0) return {}
   return {
     devicePlugin: {

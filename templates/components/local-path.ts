@@ -171,7 +171,11 @@ function objects(directories: readonly Directory[]): readonly KubeObject[] {
       }),
       ...(directory.machines === undefined
         ? {}
-        : { allowedTopologies: [{ matchLabelExpressions: [{ key: 'kubernetes.io/hostname', values: directory.machines }] }] }),
+        : {
+            allowedTopologies: [
+              { matchLabelExpressions: [{ key: 'kubernetes.io/hostname', values: directory.machines }] },
+            ],
+          }),
     })),
   ]
 }

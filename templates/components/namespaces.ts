@@ -9,7 +9,9 @@ export const NAMESPACES = 'namespaces'
  * namespaces, because two owners would overwrite each other.
  */
 export function withNamespaces(components: readonly Component[]): readonly Component[] {
-  const names = [...new Set(components.flatMap((component) => [...objectNamespaces(component), ...secretNamespaces(component)]))]
+  const names = [
+    ...new Set(components.flatMap((component) => [...objectNamespaces(component), ...secretNamespaces(component)])),
+  ]
   if (names.length === 0) return components
   const namespaces = engineObjects({
     name: NAMESPACES,

@@ -90,7 +90,7 @@ function validate(context: ValidationContext, { host }: Settings): readonly File
         at('rancher'),
         [
           'spec.not-yet-supported',
-          "Rancher installs its own Fleet, which would replace this cluster's GitOps engine",
+          "the rancher chart installs its own Fleet, which would replace this cluster's GitOps engine",
           'Use another `gitops.engine`, or remove `rancher`.',
         ],
         'key',

@@ -77,7 +77,7 @@ test('reports a cluster file with the wrong extension', async () => {
   const h = await harness()
   const number = openWithoutWebhook(h, 'ending', { 'clusters/home/cluster.yml': homeSpec() })
   await h.hint({ kind: 'pull-changed', number })
-  expect(h.forge.comments.get(`${number}/plan`)).toContain('Call it cluster.yaml.')
+  expect(h.forge.comments.get(`${number}/plan`)).toContain('Rename it to cluster.yaml.')
   expect(h.forge.checks.get(h.forge.head('ending'))).toMatchObject({
     state: 'failure',
     annotations: [{ code: 'spec.file-name', file: 'clusters/home/cluster.yml', line: 1 }],

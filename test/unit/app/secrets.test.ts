@@ -307,8 +307,8 @@ test('the plan comment warns of leftover encrypted files and unchanged storage c
   const nfs = 'nfs: { server: nas, path: /export }'
   h.forge.push('main', { [SPEC]: spec(`{ valkey: {}, ${nfs} }`), [file]: await encrypt(file, [cluster.recipient]) })
   const kept = await reviewed(h, { [SPEC]: spec(`{ valkey: {}, ${nfs}, scratch: {} }`) })
-  expect(kept.comment).not.toMatch(/no component reads|delete storageclass/)
+  expect(kept.comment).not.toMatch(/no component uses|delete storageclass/)
   const { comment } = await reviewed(h, { [SPEC]: spec(`{ ${nfs.replace('nas', 'another')} }`) })
   expect(comment).toContain('`kubectl delete storageclass nfs-client`')
-  expect(comment).toContain(`\`${file}\`: no component reads this sealed Secret any more`)
+  expect(comment).toContain(`\`${file}\`: no component uses this encrypted Secret any more`)
 })

@@ -338,7 +338,7 @@ describe('validate', () => {
     const { status, out } = await slipway(folder, ['validate'])
     expect(status).toBe(1)
     expect(out).toContain('✖ clusters/home/cluster.yml\n  1:1  clusters/home has cluster.yml  spec.file-name\n')
-    expect(out).toContain('→ Call it cluster.yaml.')
+    expect(out).toContain('→ Rename it to cluster.yaml.')
     expect(out).toContain('1 problem.')
     expect(await slipway(folder, ['plan', 'home'])).toMatchObject({
       status: 1,

@@ -808,15 +808,15 @@ describe('slipway secrets check', () => {
     for (const argv of [['check'], ['check', '--staged'], ['check', '--ci', file]]) {
       const { status, err } = await ada.run(argv)
       expect(status).toBe(0)
-      expect(err).toContain(`! ${file}: home opens no sealed files`)
+      expect(err).toContain(`! ${file}: cluster home has SOPS decryption disabled`)
       expect(err).toContain(`Set gitops.secrets.sops to true in ${spec}.`)
       expect(err).not.toContain('docs/db')
     }
     ada.write(spec, ada.file(spec).replace(/engine: \w+/, '$&, secrets: { sops: true }'))
-    expect((await ada.run(['check'])).err).not.toContain('opens no sealed files')
-    expect((await ada.run(['check', '--staged'])).err).toContain('opens no sealed files')
+    expect((await ada.run(['check'])).err).not.toContain('has SOPS decryption disabled')
+    expect((await ada.run(['check', '--staged'])).err).toContain('has SOPS decryption disabled')
     ada.git('add', '.')
-    expect((await ada.run(['check', '--staged'])).err).not.toContain('opens no sealed files')
+    expect((await ada.run(['check', '--staged'])).err).not.toContain('has SOPS decryption disabled')
   })
 
   test('does not overwrite an existing hook', async () => {

@@ -5,22 +5,22 @@ import { engineProblem } from '../../../src/core/engine-problem.ts'
 test.each([
   [
     "kustomize build failed: accumulating resources: accumulation err='accumulating resources from 'db.sops.yaml': open /tmp/kustomization-1/clusters/home/apps/db.sops.yaml: no such file or directory'",
-    /is not in the repository: merge it/,
+    /is not in the repository\. Add it and merge/,
   ],
   [
     "decryption failed for 'Secret.v1.[noGrp]/app': failed to decrypt and format 'demo/app' Secret data: cannot get sops data key",
-    /not sealed to this cluster's recipient/,
+    /not encrypted to this cluster's recipient/,
   ],
   [
     'Secret/demo/app is SOPS encrypted, configuring decryption is required for this secret to be reconciled',
-    /set gitops\.secrets\.sops/,
+    /Set gitops\.secrets\.sops/,
   ],
   [
     "unable to list remote for 'ssh://git@git.example/you/home.git': ssh: handshake failed: ssh: unable to authenticate, attempted methods [none publickey], no supported methods remain",
     /\/slipway rotate keys home`/,
   ],
-  ['Secret/valkey/valkey dry-run failed (NotFound): namespaces "valkey" not found', /describe it among your manifests/],
-  ['ConfigMap/demo/sops-notes dry-run failed: .data.rev: expected string', /Mend the manifest/],
+  ['Secret/valkey/valkey dry-run failed (NotFound): namespaces "valkey" not found', /Add it to your manifests/],
+  ['ConfigMap/demo/sops-notes dry-run failed: .data.rev: expected string', /Fix the manifest/],
 ])('an engine that says "%.60s…" gets the remedy for it', (message, remedy) => {
   expect(engineProblem('flux', { state: 'failed', message }, 'home')?.remedy).toMatch(remedy)
 })

@@ -38,9 +38,9 @@ describe('credentials that components declare', () => {
       const gitops = { ...spec('flux').gitops, secrets: { sops } }
       return missingCredentialWarnings({ name: 'home', gitops }, [dns], [])
     }
-    expect(words(true)).toMatch(/does not start before; `slipway secrets new home` makes and seals it$/)
+    expect(words(true)).toMatch(/cannot start; run `slipway secrets new home` to create and encrypt it$/)
     expect(words(false)).toMatch(
-      /before; set `gitops\.secrets\.sops` to true and merge that first, .* then `slipway secrets/,
+      /cannot start; set `gitops\.secrets\.sops` to true and merge that first, .* then run `slipway secrets/,
     )
   })
 

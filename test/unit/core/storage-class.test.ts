@@ -11,7 +11,7 @@ const words = (wanted: object) => storageClassWarnings({ before: classes({}), no
 
 test('a storage class that is there takes no other settings, which the plan comment says with the way on', () => {
   expect(words({ classes: [{ name: 'cephfs', default: true, reclaim: 'Retain' }] })).toMatch(
-    /`kubectl delete storageclass cephfs`; volumes that are there stay as they were made$/,
+    /`kubectl delete storageclass cephfs`; existing volumes keep their settings$/,
   )
   expect(words({ fsid: '11111111-2d0e-4f6a-9c55-2f6f2b1f0a11' })).toMatch(
     /delete storageclass cephfs cephfs-retain`.*can no longer be mounted/,

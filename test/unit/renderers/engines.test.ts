@@ -10,7 +10,7 @@ import { componentsOf } from '../../../templates/components/index.ts'
 import { readArgocdBundle } from './readers/argocd.ts'
 import { readFleetBundle } from './readers/fleet.ts'
 import { readFluxBundle } from './readers/flux.ts'
-import type { Said } from './readers/read.ts'
+import type { ParsedComponent } from './readers/read.ts'
 import { ciliumWithEverything, CLUSTERS, sampleSpec } from './sample.ts'
 
 const ENGINES = [
@@ -19,13 +19,13 @@ const ENGINES = [
   { engine: fleet, read: readFleetBundle },
 ] as const
 
-/** The same words as the readers use, taken from the components themselves. */
-function expected(spec: ClusterSpec): readonly Said[] {
+/** What a reader should find in the bundle, derived from the components. */
+function expected(spec: ClusterSpec): readonly ParsedComponent[] {
   const components = componentsOf(spec)
   const owned = new Set(
     components.filter((component) => component.owner === 'engine').map((component) => component.name),
   )
-  return components.map(({ name, source, namespace, waitsFor, owner }): Said => {
+  return components.map(({ name, source, namespace, waitsFor, owner }): ParsedComponent => {
     const waits = owner === 'engine' ? waitsFor.filter((other) => owned.has(other)) : []
     switch (source.from) {
       case 'chart':
@@ -64,7 +64,7 @@ function expected(spec: ClusterSpec): readonly Said[] {
       case 'path':
         return {
           name,
-          what: 'folder',
+          what: 'directory',
           from: source.path,
           version: 'repository',
           values: null,
@@ -78,32 +78,33 @@ function expected(spec: ClusterSpec): readonly Said[] {
   })
 }
 
-const withoutOrder = (said: Said): Said => ({ ...said, waitsFor: [] })
-/** What the first list waits for and the second does not. */
-const notIn = (list: readonly Said[], others: readonly Said[]): readonly string[] =>
+const withoutOrder = (parsed: ParsedComponent): ParsedComponent => ({ ...parsed, waitsFor: [] })
+/** Dependencies that the first list has and the second lacks. */
+const notIn = (list: readonly ParsedComponent[], others: readonly ParsedComponent[]): readonly string[] =>
   list.flatMap(({ name, waitsFor }) =>
     waitsFor
       .filter((other) => others.find((one) => one.name === name)?.waitsFor.includes(other) !== true)
       .map((other) => `${name} for ${other}`),
   )
-const byName = (list: readonly Said[]): readonly Said[] => [...list].sort((a, b) => (a.name < b.name ? -1 : 1))
+const byName = (list: readonly ParsedComponent[]): readonly ParsedComponent[] =>
+  [...list].sort((a, b) => (a.name < b.name ? -1 : 1))
 
 describe.each(ENGINES)('$engine.name', ({ engine, read }) => {
-  test.each(CLUSTERS)('its bundle with $cluster reads back as the components it was made from', ({ specFor }) => {
+  test.each(CLUSTERS)('renders a bundle with $cluster that parses back to its components', ({ specFor }) => {
     const spec = specFor(engine.name)
     const bundle = engine.render(spec, componentsOf(spec))
-    const said = byName(read(bundle, 'clusters/home/gitops'))
-    const wanted = byName(expected(spec))
-    expect(said.map(withoutOrder)).toEqual(wanted.map(withoutOrder))
-    expect(notIn(wanted, said)).toEqual([])
-    // Argo CD's waves and Flux's root order more than was asked for.
-    const more = { flux: / for namespaces$/, argocd: /./, fleet: /^$/ }[engine.name]
-    expect(notIn(said, wanted).filter((pair) => !more.test(pair))).toEqual([])
+    const parsed = byName(read(bundle, 'clusters/home/gitops'))
+    const desired = byName(expected(spec))
+    expect(parsed.map(withoutOrder)).toEqual(desired.map(withoutOrder))
+    expect(notIn(desired, parsed)).toEqual([])
+    // Argo CD's waves and Flux's root Kustomization imply additional dependencies.
+    const implied = { flux: / for namespaces$/, argocd: /./, fleet: /^$/ }[engine.name]
+    expect(notIn(parsed, desired).filter((pair) => !implied.test(pair))).toEqual([])
   })
 
-  // What differs between engines, the first two show.
+  // The first two clusters cover the differences between engines.
   test.each(engine === flux ? CLUSTERS : CLUSTERS.slice(0, 2))(
-    'its bundle with $cluster is golden',
+    'matches the golden bundle with $cluster',
     async ({ cluster, specFor }) => {
       const spec = specFor(engine.name)
       const text = [...engine.render(spec, componentsOf(spec))]
@@ -113,12 +114,12 @@ describe.each(ENGINES)('$engine.name', ({ engine, read }) => {
     },
   )
 
-  test('it is told to keep the namespace and the volume of a component that goes', () => {
+  test('marks namespaces and volumes as not to be pruned', () => {
     const spec: ClusterSpec = {
       ...sampleSpec(engine.name),
       components: { valkey: { namespace: 'shop', storage: { size: '2Gi' } } },
     }
-    const kept = [...engine.render(spec, componentsOf(spec))]
+    const retained = [...engine.render(spec, componentsOf(spec))]
       .filter(([path]) => /(?:namespaces|valkey)\/objects\.yaml$/.test(path))
       .flatMap(([, text]) => parseAllDocuments(text).map((doc) => doc.toJS() as KubeObject))
       .filter(({ kind }) => ['Namespace', 'PersistentVolumeClaim'].includes(kind))
@@ -127,20 +128,20 @@ describe.each(ENGINES)('$engine.name', ({ engine, read }) => {
       argocd: { 'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false' },
       fleet: { 'helm.sh/resource-policy': 'keep' },
     }[engine.name]
-    expect(kept).toHaveLength(2)
-    for (const { metadata } of kept) expect(metadata.annotations).toMatchObject(mark)
-    // A volume may grow: nothing but what is missing would be applied.
-    const [volume] = kept.filter(({ kind }) => kind === 'PersistentVolumeClaim')
+    expect(retained).toHaveLength(2)
+    for (const { metadata } of retained) expect(metadata.annotations).toMatchObject(mark)
+    // With this annotation Flux would never apply a volume expansion.
+    const [volume] = retained.filter(({ kind }) => kind === 'PersistentVolumeClaim')
     expect(volume?.metadata.annotations).not.toHaveProperty(['kustomize.toolkit.fluxcd.io/ssa'])
   })
 
-  test('the same spec gives the same bytes', () => {
+  test('renders the same bytes for the same spec', () => {
     const render = (): string =>
       JSON.stringify([...engine.render(sampleSpec(engine.name), componentsOf(sampleSpec(engine.name)))])
     expect(render()).toBe(render())
   })
 
-  test('its key material is only in Secrets', () => {
+  test('puts key material only in Secrets', () => {
     const spec = sampleSpec(engine.name)
     const keys = {
       deployKey: { privateKey: 'PRIVATE-CANARY\n', publicKey: 'ssh-ed25519 AAAA' },
@@ -155,7 +156,7 @@ describe.each(ENGINES)('$engine.name', ({ engine, read }) => {
   })
 })
 
-test('an engine gets a deploy key of RSA as OpenSSH writes it', async () => {
+test('every engine receives an RSA deploy key in OpenSSH format', async () => {
   const deployKey = await newSshKeyOfType('rsa-4096', 'slipway-home')
   for (const { engine } of ENGINES) {
     const [secret] = engine
@@ -163,7 +164,7 @@ test('an engine gets a deploy key of RSA as OpenSSH writes it', async () => {
       .filter((object) => JSON.stringify(object).includes('OPENSSH PRIVATE KEY'))
     const data = Object.values(secret?.['stringData'] as Readonly<Record<string, string>>)
     expect(data).toContain(deployKey.privateKey)
-    // Of the three, Flux wants the public half too.
+    // Only Flux also needs the public key.
     expect(data.filter((value) => value.startsWith('ssh-'))).toEqual(
       engine.name === 'flux' ? [`${deployKey.publicKey}\n`] : [],
     )
@@ -180,7 +181,7 @@ test('the engines differ only in how secrets are delivered', () => {
     return {
       engine: engine.name,
       decryptsItself: JSON.stringify([...bundle]).includes('decryption'),
-      more: read(bundle, 'clusters/home/gitops')
+      implied: read(bundle, 'clusters/home/gitops')
         .map(({ name }) => name)
         .filter((name) => !['flannel', 'apps'].includes(name)),
       identity: `${identity?.metadata.namespace}/${identity?.metadata.name}`,
@@ -188,15 +189,15 @@ test('the engines differ only in how secrets are delivered', () => {
   })
   const operator = {
     decryptsItself: false,
-    more: ['sops-secrets-operator'],
+    implied: ['sops-secrets-operator'],
     identity: 'sops-secrets-operator/sops-age',
   }
   expect(delivered).toEqual([
-    { engine: 'flux', decryptsItself: true, more: [], identity: 'flux-system/sops-age' },
+    { engine: 'flux', decryptsItself: true, implied: [], identity: 'flux-system/sops-age' },
     { engine: 'argocd', ...operator },
     { engine: 'fleet', ...operator },
   ])
-  const said = ENGINES.map(({ engine, read }) =>
+  const parsed = ENGINES.map(({ engine, read }) =>
     byName(
       read(
         engine.render(
@@ -207,11 +208,11 @@ test('the engines differ only in how secrets are delivered', () => {
       ),
     ),
   )
-  expect(said[1]).toEqual(said[0])
-  expect(said[2]).toEqual(said[0])
+  expect(parsed[1]).toEqual(parsed[0])
+  expect(parsed[2]).toEqual(parsed[0])
 })
 
-test('an Application that goes takes along what it has applied, but for what the runner or the user put there', () => {
+test('deleting an Application cascades, except for runner-owned components and user manifests', () => {
   const spec: ClusterSpec = {
     ...sampleSpec('argocd', ciliumWithEverything),
     components: { valkey: {} },
@@ -240,10 +241,10 @@ test.each([argocd, fleet])('with $name the operator reads the identity from wher
   const [file, text] = Object.entries(secret?.['stringData'] as Readonly<Record<string, string>>)[0]!
   expect(text).toBe(`${identities}\n`)
   expect(extraEnv[0]?.value).toBe(`${secretsAsFiles[0]?.mountPath}/${file}`)
-  // Without SOPS in the spec no identity is delivered, whatever the runner has.
+  // If the spec disables SOPS, no identity is delivered even if the runner has one.
   expect(JSON.stringify(engine.credentials(sampleSpec(engine.name), keys))).not.toContain('AGE-SECRET-KEY')
 })
 
-test('an engine that nobody has seen is unknown', () => {
+test('the status is unknown without any watched objects', () => {
   for (const { engine } of ENGINES) expect(engine.readStatus([])).toEqual({ state: 'unknown' })
 })

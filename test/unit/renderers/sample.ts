@@ -1,7 +1,7 @@
 import type { ClusterSpec, Cni, EngineName } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings } from '../../../templates/components/index.ts'
 
-/** A resolved spec of one control plane and two workers, for tests that start behind the parser. */
+/** A resolved spec with one control plane and two workers, for tests that bypass the parser. */
 export function sampleSpec(
   engine: EngineName,
   cni: Cni = { kind: 'flannel', version: '0.28.9', backend: 'vxlan' },
@@ -88,7 +88,7 @@ export const ciliumWithEverything: Cni = {
   loadBalancer: { announce: 'l2', addresses: [{ from: '10.4.0.200', to: '10.4.0.220' }], interfaces: [] },
 }
 
-/** Everything that a cluster can ask for by name, with every setting that changes what is rendered. */
+/** Every supported component, with every setting that affects rendering. */
 export const everyComponent = componentSettings.parse({
   authentik: { host: 'auth.home.example.org' },
   cephfs: {

@@ -4,22 +4,22 @@ import { componentSettings, componentsOf } from '../../../templates/components/i
 import { sampleSpec } from '../renderers/sample.ts'
 
 const host = 'auth.example.org'
-const componentsFor = (wanted: object) => {
-  const spec: ClusterSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ traefik: {}, ...wanted }) }
+const componentsFor = (settings: object) => {
+  const spec: ClusterSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ traefik: {}, ...settings }) }
   return new Map(componentsOf(spec).map((component) => [component.name, component]))
 }
-const serversOf = (wanted: object) => {
-  const source = componentsFor(wanted).get('authentik-postgresql')?.source
+const databaseOf = (settings: object) => {
+  const source = componentsFor(settings).get('authentik-postgresql')?.source
   return source?.from === 'objects' ? source.objects[0] : undefined
 }
 
-test('Authentik logs in to its own database with what the operator has made, and waits for it', () => {
+test('Authentik waits for its own database and uses the generated credentials', () => {
   const made = componentsFor({ authentik: { host, namespace: 'sso', storage: { size: '5Gi' } } })
   const [chart, servers] = [made.get('authentik')!, made.get('authentik-postgresql')!]
-  // A pod reads Secrets of its own namespace only.
+  // A pod can only read Secrets in its own namespace.
   expect([chart.namespace, servers.namespace]).toEqual(['sso', 'sso'])
   expect(chart.waitsFor).toContain(servers.name)
-  // Whoever takes Authentik out of the file keeps its users.
+  // Removing Authentik from the spec does not delete its users.
   expect([chart.stateful, servers.stateful]).toEqual([false, true])
   expect(chart.source).toMatchObject({
     values: {
@@ -34,17 +34,17 @@ test('Authentik logs in to its own database with what the operator has made, and
       },
     },
   })
-  // The operator comes without `postgresql` as well.
+  // The operator is installed even without `postgresql`.
   expect([made.has('cloudnative-pg'), made.has('postgresql')]).toEqual([true, false])
 })
 
-test('its database is kept like that of `postgresql`, unless it says otherwise', () => {
+test('its database defaults to the settings of `postgresql`', () => {
   const postgresql = { instances: 3, storage: { class: 'fast', size: '20Gi' } }
-  expect(serversOf({ postgresql, authentik: { host } })?.['spec']).toMatchObject({
+  expect(databaseOf({ postgresql, authentik: { host } })?.['spec']).toMatchObject({
     instances: 3,
     storage: { storageClass: 'fast', size: '20Gi' },
   })
-  expect(serversOf({ postgresql, authentik: { host, storage: { size: '5Gi' } } })?.['spec']).toMatchObject({
+  expect(databaseOf({ postgresql, authentik: { host, storage: { size: '5Gi' } } })?.['spec']).toMatchObject({
     storage: { size: '5Gi' },
   })
 })

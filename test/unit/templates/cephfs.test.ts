@@ -7,12 +7,12 @@ import { sampleSpec } from '../renderers/sample.ts'
 
 const CEPH = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41', '10.4.0.42'] }
 
-const specOf = (wanted: object, workers = 2): ClusterSpec => {
+const specOf = (settings: object, workers = 2): ClusterSpec => {
   const spec = sampleSpec('flux')
   return {
     ...spec,
     machines: spec.machines.slice(0, workers + 1),
-    components: componentSettings.parse({ cephfs: { ...CEPH, ...wanted } }),
+    components: componentSettings.parse({ cephfs: { ...CEPH, ...settings } }),
   }
 }
 const driverOf = (spec: ClusterSpec): Component => componentsOf(spec).find(({ name }) => name === 'cephfs')!
@@ -25,7 +25,7 @@ const classesOf = (spec: ClusterSpec): readonly KubeObject[] =>
     source.from === 'objects' ? source.objects.filter(({ kind }) => kind === 'StorageClass') : [],
   )
 
-test('its classes and its driver mean the same Ceph cluster and the same Secret', () => {
+test('the storage classes and the driver use the same Ceph cluster and Secret', () => {
   const spec = specOf({ monitorPort: 3300, secret: 'mine' })
   expect(valuesOf(spec)).toMatchObject({
     csiConfig: [{ clusterID: CEPH.fsid, monitors: ['10.4.0.41:3300', '10.4.0.42:3300'] }],
@@ -52,9 +52,9 @@ test.each([
   [2, { replicas: 3 }, 2],
   [2, { replicas: 1 }, 1],
 ] as const)(
-  'with %i workers and %j it has %i provisioners, each on a machine of its own',
-  (workers, wanted, replicaCount) => {
-    expect(valuesOf(specOf(wanted, workers))).toMatchObject({ provisioner: { replicaCount } })
+  'with %i workers and %j there are %i provisioners, at most one per machine',
+  (workers, settings, replicaCount) => {
+    expect(valuesOf(specOf(settings, workers))).toMatchObject({ provisioner: { replicaCount } })
   },
 )
 
@@ -62,7 +62,7 @@ test.each([
   [undefined, ['userID', 'userKey']],
   ['3.14.0', ['userID', 'userKey']],
   ['3.9.0', ['adminID', 'adminKey']],
-] as const)('chart %s reads its own keys of the Secret', (version, keys) => {
+] as const)('chart %s gets the Secret keys that it expects', (version, keys) => {
   const [credential] = driverOf(specOf(version === undefined ? {} : { version })).credentials ?? []
   expect(credential?.keys.map(({ name }) => name)).toEqual(keys)
 })

@@ -8,9 +8,9 @@ import { sampleSpec } from '../renderers/sample.ts'
 type Gpus = NonNullable<ClusterSpec['machines'][number]['gpus']>
 const GPUS: Gpus = { vendor: 'nvidia', count: 'all', driver: 'operator', driverBranch: 'second-latest' }
 
-function valuesOf(wanted: object, ...gpus: readonly Partial<Gpus>[]) {
+function valuesOf(settings: object, ...gpus: readonly Partial<Gpus>[]) {
   const machines = gpus.map((change, at) => host(`gpu-${at}`, { gpus: { ...GPUS, ...change } }))
-  const spec: ClusterSpec = { ...sampleSpec('flux'), machines, components: componentSettings.parse(wanted) }
+  const spec: ClusterSpec = { ...sampleSpec('flux'), machines, components: componentSettings.parse(settings) }
   const operator = componentsOf(spec).find(({ name }) => name === 'gpu-operator')
   return operator?.source.from === 'chart' ? operator.source.values : undefined
 }
@@ -23,13 +23,13 @@ test('installs a driver only where a machine asks for one', () => {
   expect(valuesOf({ 'gpu-operator': {} }, { driver: 'none' })).toMatchObject({ driver: { enabled: false } })
 })
 
-test('its metrics are collected only where somebody does', () => {
-  const metrics = (wanted: object) => valuesOf({ 'gpu-operator': {}, ...wanted }, {})?.['dcgmExporter']
+test('creates a ServiceMonitor only with monitoring', () => {
+  const metrics = (settings: object) => valuesOf({ 'gpu-operator': {}, ...settings }, {})?.['dcgmExporter']
   expect(metrics({})).toEqual({ enabled: true, serviceMonitor: { enabled: false } })
   expect(metrics({ monitoring: {} })).toEqual({ enabled: true, serviceMonitor: { enabled: true } })
 })
 
-test('nodes share GPUs by configurations that the device plugin can read', () => {
+test('renders valid device plugin configurations for time slicing', () => {
   const values = valuesOf({ 'gpu-operator': { timeSlicing: 2 } }, { sharing: { timeSlicing: 4 } })
   expect(values).toMatchObject({ devicePlugin: { config: { create: true, default: 'shared-by-2' } } })
   const { data } = (values!['devicePlugin'] as { readonly config: { readonly data: Record<string, string> } }).config

@@ -11,11 +11,11 @@ const OAUTH = {
   users: ['ada'],
 }
 
-const hubOf = (wanted: object, others: object = {}, change: Partial<ClusterSpec> = {}) => {
+const hubOf = (settings: object, others: object = {}, change: Partial<ClusterSpec> = {}) => {
   const spec = {
     ...sampleSpec('flux'),
     ...change,
-    components: componentSettings.parse({ jupyterhub: wanted, ...others }),
+    components: componentSettings.parse({ jupyterhub: settings, ...others }),
   }
   const hub = componentsOf(spec).find(({ name }) => name === 'jupyterhub')!
   return { ...hub, values: hub.source.from === 'chart' ? hub.source.values : {} }
@@ -24,8 +24,8 @@ const hubOf = (wanted: object, others: object = {}, change: Partial<ClusterSpec>
 test.each([
   ['dummy', { auth: 'dummy' }, 'password'],
   ['oauth', { auth: 'oauth', host: 'jupyter.example.org', oauth: OAUTH }, 'client-secret'],
-] as const)('with %s the hub reads its secret from the sealed file, and has it nowhere else', (auth, wanted, key) => {
-  const { values, credentials } = hubOf(wanted)
+] as const)('with %s the hub reads its credential only from the Secret', (auth, settings, key) => {
+  const { values, credentials } = hubOf(settings)
   const secret = `jupyterhub-${auth}`
   expect(credentials).toMatchObject([{ secret, keys: [{ name: key }] }])
   expect(values).toMatchObject({
@@ -33,7 +33,7 @@ test.each([
   })
 })
 
-test('a profile has its GPUs, on the machines that keep others away, and memory as KubeSpawner counts it', () => {
+test('a profile requests GPUs, tolerates GPU node taints and uses KubeSpawner memory units', () => {
   const { machines } = sampleSpec('flux')
   const taints = [{ key: 'nvidia.com/gpu', value: 'present', effect: 'NoSchedule' }] as const
   const profiles = [
@@ -70,13 +70,13 @@ test.each([
   ['https', { traefik: {}, 'cert-manager': { issuer: { selfSigned: true } } }],
   ['https', { gateway: { hosts: ['*.example.org'] } }],
   ['http', { gateway: { hosts: ['*.other.net'] } }],
-] as const)('the provider sends people back by %s with %j', (scheme, others) => {
+] as const)('the OAuth callback uses %s with %j', (scheme, others) => {
   const { values } = hubOf({ auth: 'oauth', host: 'jupyter.example.org', oauth: OAUTH }, others)
   const back = { oauth_callback_url: `${scheme}://jupyter.example.org/hub/oauth_callback` }
   expect(values).toMatchObject({ hub: { config: { GenericOAuthenticator: back } } })
 })
 
-test('whoever leaves the list stays out, and the home stays', () => {
+test('a user removed from the list loses access, and the home volume is retained', () => {
   const home = { class: 'nfs-client', size: '50Gi' }
   const { values } = hubOf({ auth: 'oauth', host: 'jupyter.example.org', oauth: OAUTH, home })
   const listed = { allow_existing_users: false, allowed_users: ['ada'] }

@@ -8,7 +8,7 @@ const componentsWith = (monitoring: object) => {
   return new Map(componentsOf(spec).map((component) => [component.name, component]))
 }
 
-test('logs are written to and read from the same Loki, and kept as long as metrics', () => {
+test('logs are written to and read from the same Loki, with the retention of metrics', () => {
   const made = componentsWith({ logs: 'loki', retention: '48h' })
   const loki = made.get('loki')!
   const url = 'http://loki:3100'
@@ -21,12 +21,12 @@ test('logs are written to and read from the same Loki, and kept as long as metri
       }),
     ]),
   })
-  // The short name is that of a Service in the same namespace.
+  // The short name resolves to a Service in the same namespace.
   expect([made.get('alloy')?.namespace, made.get('monitoring')?.namespace]).toEqual([loki.namespace, loki.namespace])
   expect(made.get('monitoring')?.source).toMatchObject({ values: { grafana: { additionalDataSources: [{ url }] } } })
   expect(JSON.stringify(made.get('alloy')?.source)).toContain(`${url}/loki/api/v1/push`)
   expect(JSON.stringify(loki.source)).toContain('-store.retention=48h')
-  // Without a volume they cannot fill the disk of a node.
+  // Without a volume, a size limit keeps logs from filling the node's disk.
   expect(JSON.stringify(loki.source)).toContain('sizeLimit')
   expect([...componentsWith({}).keys()]).not.toContain('loki')
 })

@@ -7,7 +7,7 @@ import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { everyComponent, sampleSpec } from '../renderers/sample.ts'
 
-const made = (list: readonly Component[]): readonly string[] =>
+const createdNamespaces = (list: readonly Component[]): readonly string[] =>
   list.flatMap(({ source }) =>
     source.from === 'objects'
       ? source.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name)
@@ -15,25 +15,25 @@ const made = (list: readonly Component[]): readonly string[] =>
   )
 const ofEngine = (spec: ClusterSpec) => componentsOf(spec).filter(({ owner }) => owner === 'engine')
 
-test('each namespace is made once, before the sealed Secrets that stand among the apps', () => {
+test('each namespace is created once, before the encrypted Secrets in the apps directory', () => {
   const wanted = ofEngine({ ...sampleSpec('flux'), components: everyComponent })
   const secrets = wanted.flatMap(({ namespace, credentials = [] }) => (credentials.length > 0 ? [namespace] : []))
   expect(secrets).toContain('monitoring')
-  expect(made(wanted)).toEqual(expect.arrayContaining([...secrets, 'students']))
-  expect(new Set(made(wanted)).size).toBe(made(wanted).length)
+  expect(createdNamespaces(wanted)).toEqual(expect.arrayContaining([...secrets, 'students']))
+  expect(new Set(createdNamespaces(wanted)).size).toBe(createdNamespaces(wanted).length)
   expect(wanted.find(({ name }) => name === 'apps')?.waitsFor).toContain('namespaces')
 })
 
-test('two components may share a namespace, and one that every cluster has is left alone', () => {
+test('two components may share a namespace, and built-in namespaces are not created', () => {
   const shared = componentSettings.parse({
     postgresql: { namespace: 'databases' },
     valkey: { namespace: 'databases' },
     quotas: { default: { pods: 10 } },
   })
-  expect(made(ofEngine({ ...sampleSpec('argocd'), components: shared }))).toEqual(['databases'])
+  expect(createdNamespaces(ofEngine({ ...sampleSpec('argocd'), components: shared }))).toEqual(['databases'])
 })
 
-test('a namespace that somebody else has described keeps what they say of it', () => {
+test('a namespace that is defined elsewhere is not overwritten', () => {
   const rendered = [flux, argocd, fleet].map((engine) => {
     const spec = {
       ...sampleSpec(engine.name),

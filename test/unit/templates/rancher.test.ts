@@ -3,7 +3,7 @@ import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
-test('Rancher takes its first password from the sealed Secret, has no more servers than machines, and stays', () => {
+test('Rancher reads its initial password from the Secret, has at most one replica per machine, and is stateful', () => {
   const spec: ClusterSpec = {
     ...sampleSpec('flux'),
     components: componentSettings.parse({ traefik: {}, rancher: { host: 'rancher.example.org' } }),

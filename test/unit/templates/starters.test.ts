@@ -13,7 +13,7 @@ const read = (text: string, name: string) =>
   parseClusterSpec(text, `clusters/${name}/cluster.yaml`, { repository: REPOSITORY })
 
 describe('the starter cluster', () => {
-  test.each(['flux', 'argocd', 'fleet'] as const)('can be planned as it is, with %s', (engine) => {
+  test.each(['flux', 'argocd', 'fleet'] as const)('is valid as generated, with %s', (engine) => {
     const { spec, problems } = read(starterCluster({ ...STARTER, engine }), 'home')
     expect(problems).toEqual([])
     expect(spec).toMatchObject({ upgrades: { osPackages: 'security' }, providers: { pve: { pool: 'slipway' } } })
@@ -24,7 +24,7 @@ describe('the starter cluster', () => {
     ])
   })
 
-  test('takes what it was told', () => {
+  test('uses the given answers', () => {
     const text = starterCluster({
       name: 'lab',
       connection: 'attic',
@@ -36,7 +36,7 @@ describe('the starter cluster', () => {
       firstId: 1200,
       engine: 'flux',
     })
-    // 192.168.9.254 is outside 192.168.9.0/25: the reader says so, for every entry.
+    // 192.168.9.254 is outside 192.168.9.0/25: the parser reports it for every entry.
     expect(read(text, 'lab').problems.map(({ code }) => code)).toEqual(['spec.gateway-outside', 'spec.gateway-outside'])
     expect(read(text.replaceAll('/25', '/24'), 'lab').spec).toMatchObject({
       name: 'lab',
@@ -57,7 +57,7 @@ describe('.sops.yaml', () => {
     expect(rule?.keyGroups).toEqual([others])
   })
 
-  test('never takes an identity', () => {
+  test('rejects an identity', () => {
     expect(() => starterSops('home', [`AGE-SECRET-KEY-1${'Q'.repeat(58)}`])).toThrow(RangeError)
   })
 })

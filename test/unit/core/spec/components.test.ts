@@ -6,22 +6,26 @@ const HUB = 'jupyterhub: { auth: dummy }'
 const OAUTH = 'clientId: a, authorizeUrl: https://id/a, tokenUrl: https://id/t, userUrl: https://id/u, users: [ada]'
 const POOL = 'metallb: { addresses: [10.4.0.200-10.4.0.220] }'
 const NFS = 'nfs: { server: nas, path: /export }'
-/** The home cluster with components, one to a line. */
+/** The home cluster with the given components, one per line. */
 const withComponents = (lines: readonly string[], ...changes: readonly (readonly [string, string])[]): string =>
   home(['  gitops:', `  components:\n${lines.map((line) => `    ${line}\n`).join('')}  gitops:`], ...changes)
 const K3S = ['distribution: kubeadm', 'distribution: k3s'] as const
 const CILIUM = ['kind: flannel', 'kind: cilium, gatewayApi: true'] as const
 
 test.each([
-  ['Traefik without anybody who gives it an address', ['traefik: {}'], 'Traefik needs a LoadBalancer address'],
+  ['Traefik without a load balancer', ['traefik: {}'], 'Traefik needs a LoadBalancer address'],
   [
     'an address of Traefik outside the pool',
     [POOL, 'traefik: { address: 10.4.0.199 }'],
     "10.4.0.199 is not in the load balancer's address pool",
   ],
-  ['a pool over a machine', ['metallb: { addresses: [10.4.0.11] }'], 'contains the address of machine "cp-1"'],
   [
-    'names proved over HTTP that nobody serves',
+    'a pool that contains a machine address',
+    ['metallb: { addresses: [10.4.0.11] }'],
+    'contains the address of machine "cp-1"',
+  ],
+  [
+    'ACME without a challenge solver',
     ['cert-manager: { issuer: { acme: letsencrypt } }'],
     'ACME needs `dns01` or an ingress controller',
   ],
@@ -31,17 +35,17 @@ test.each([
     'these certificates have no issuer',
   ],
   [
-    'a host name that nobody serves',
+    'a host name without an ingress controller',
     ['monitoring: { host: grafana.example.org }'],
     'no ingress controller or Gateway serves this host name',
   ],
   [
-    'Authentik that nobody leads to',
+    'Authentik without an ingress controller',
     ['local-path: { default: true }', 'authentik: { host: auth.example.org, storage: { size: 5Gi } }'],
     'no ingress controller or Gateway serves this host name',
   ],
   [
-    'a host name of two components',
+    'a host name shared by two components',
     [
       POOL,
       'traefik: {}',
@@ -66,7 +70,7 @@ test.each([
   ['routes without a Gateway', ['ingress: { class: gateway, domain: example.org }'], 'class "gateway" needs a Gateway'],
   ['a Gateway without Cilium', ['gateway: {}'], "needs Cilium's Gateway API support"],
   [
-    'an entry point of a port that is taken',
+    'an entry point with a port that is taken',
     [POOL, 'traefik: { tcp: [{ name: https, port: 443, service: a, namespace: a }] }'],
     'port 443 is already used by another entry point',
   ],
@@ -81,32 +85,36 @@ test.each([
     '"nfs-client" and "local-path" are both the default',
   ],
   [
-    'a second default class beside that of CephFS',
+    'a second default class next to CephFS',
     [`cephfs: { ${CEPH} }`, 'nfs: { server: nas, path: /export }'],
     '"cephfs" and "nfs-client" are both the default',
   ],
   [
-    'two classes of one name',
+    'two classes with the same name',
     ['local-path: {}', 'scratch: { class: local-path }'],
     'a storage class named "local-path" already exists',
   ],
-  ['a volume of no class', ['monitoring: { storage: { size: 20Gi } }'], 'there is no default storage class'],
+  ['a volume without a class', ['monitoring: { storage: { size: 20Gi } }'], 'there is no default storage class'],
   ['a database without a volume', ['postgresql: {}'], 'PostgreSQL needs a volume'],
   ['a hub without a volume', [HUB], "so the hub's volume would stay pending"],
-  ['people who sign in nowhere', [NFS, HUB.replace('dummy', 'oauth')], '`auth: oauth` needs an OAuth provider'],
+  ['OAuth without a provider', [NFS, HUB.replace('dummy', 'oauth')], '`auth: oauth` needs an OAuth provider'],
   [
-    'a provider that can send nobody back',
+    'OAuth without a callback host',
     [NFS, `jupyterhub: { auth: oauth, oauth: { ${OAUTH} } }`],
     'the OAuth callback needs a host name',
   ],
   [
-    'a provider that nobody asks',
+    'an unused OAuth provider',
     [POOL, 'traefik: {}', NFS, `jupyterhub: { auth: dummy, host: a.b, oauth: { ${OAUTH} } }`],
     '`oauth` has no effect with `auth: dummy`',
   ],
-  ['kubelets that are not believed', ['metrics-server: {}'], 'with kubeadm, kubelets use self-signed certificates'],
+  [
+    'metrics-server with self-signed kubelet certificates',
+    ['metrics-server: {}'],
+    'with kubeadm, kubelets use self-signed certificates',
+  ],
   ['a chart of another series', [POOL.replace('{', '{ version: 0.13.4,')], 'chart metallb 0.16.1'],
-] as const)('%s is refused', (_name, lines, what) => {
+] as const)('rejects %s', (_name, lines, what) => {
   const { problems, spec } = parse(withComponents(lines))
   expect(problems.map((problem) => problem.what)).toEqual([expect.stringContaining(what)])
   expect(problems[0]?.remedy).toBeDefined()
@@ -117,7 +125,7 @@ test.each([
   ['metrics-server', 'metrics-server: {}', 'K3s already includes metrics-server'],
   ['a second default class', 'nfs: { server: nas, path: /export }', `"nfs-client" and the "local-path" class of K3s`],
   ['a class of the same name', 'local-path: {}', 'a storage class named "local-path" already exists'],
-] as const)('what K3s has inside is refused: %s', (_name, line, what) => {
+] as const)('rejects a conflict with a K3s add-on: %s', (_name, line, what) => {
   expect(parse(withComponents([line], K3S)).problems.map((problem) => problem.what)).toEqual([
     expect.stringContaining(what),
   ])
@@ -143,12 +151,12 @@ test.each([
     "10.4.0.11 is not in the load balancer's address pool",
   ],
   [
-    'a Gateway in the place of Traefik',
+    'a Gateway at the address of Traefik',
     [POOL, 'traefik: { address: 10.4.0.200 }', 'gateway: { address: 10.4.0.200 }'],
     CILIUM,
     '10.4.0.200 is already used by Traefik',
   ],
-] as const)('%s would wait for its address for ever', (_name, lines, cni, what) => {
+] as const)('rejects a Service that would get no address: %s', (_name, lines, cni, what) => {
   const { problems } = parse(withComponents(lines, cni))
   expect(problems).toMatchObject([{ code: 'compat.components', what, remedy: expect.any(String) }])
 })
@@ -164,7 +172,11 @@ test.each([
     'can only validate *.example.org with a DNS-01 challenge',
   ],
   ['a name of another zone', [issued(DNS, 'a.other.net')], 'a.other.net is not in example.org'],
-  ['a zone that only ends alike', [issued(DNS, 'an-example.org')], 'an-example.org is not in example.org'],
+  [
+    'a name that only shares a suffix with the zone',
+    [issued(DNS, 'an-example.org')],
+    'an-example.org is not in example.org',
+  ],
   [
     'names of a Gateway in another zone',
     [POOL, issued(DNS, 'example.org'), "gateway: { hosts: ['*.other.net'] }"],
@@ -197,7 +209,7 @@ test.each([
     [POOL, 'traefik: {}', issued(DNS, '*.example.org'), 'monitoring: { host: grafana.other.net }'],
     'grafana.other.net is not in example.org',
   ],
-] as const)('a certificate that nobody would ever issue is refused: %s', (_name, lines, what) => {
+] as const)('rejects a certificate that cannot be issued: %s', (_name, lines, what) => {
   const { problems } = parse(withComponents(lines, CILIUM))
   expect(problems).toMatchObject([{ code: 'compat.components', what: expect.stringContaining(what) }])
 })
@@ -216,14 +228,14 @@ test.each([
     'beside the Fleet that it would replace',
     [SELF_SIGNED, 'traefik: {}'],
     [['engine: flux', 'engine: fleet']],
-    'Rancher installs its own Fleet',
+    'the rancher chart installs its own Fleet',
   ],
-] as const)('Rancher %s is refused', (_name, lines, changes, what) => {
+] as const)('rejects Rancher %s', (_name, lines, changes, what) => {
   const { problems } = parse(withComponents([POOL, ...lines, 'rancher: { host: rancher.example.org }'], ...changes))
   expect(problems.map((problem) => problem.what)).toEqual([expect.stringContaining(what)])
 })
 
-test('Rancher 2.15 is refused on a Kubernetes that its chart excludes', () => {
+test('rejects Rancher 2.15 on a Kubernetes version that its chart excludes', () => {
   const codes = (rancher: string) =>
     parse(withComponents([POOL, SELF_SIGNED, 'traefik: {}', rancher], ['version: 1.36', 'version: 1.37'])).problems.map(
       ({ code }) => code,
@@ -232,12 +244,12 @@ test('Rancher 2.15 is refused on a Kubernetes that its chart excludes', () => {
   expect(codes('rancher: { host: rancher.example.org, version: 2.16.0 }')).toEqual([])
 })
 
-test("MetalLB and kube-proxy's IPVS answer for the same addresses", () => {
+test('rejects MetalLB with kube-proxy in ipvs mode', () => {
   const { problems } = parse(withComponents([POOL], ['version: 1.36', 'version: 1.36\n    proxyMode: ipvs']))
   expect(problems).toMatchObject([{ code: 'compat.components', remedy: expect.stringContaining('nftables') }])
 })
 
-test('Argo CD would restart JupyterHub for ever', () => {
+test('rejects JupyterHub with Argo CD', () => {
   const { problems } = parse(withComponents([NFS, HUB], ['engine: flux', 'engine: argocd']))
   expect(problems).toMatchObject([{ code: 'compat.components', remedy: 'Use Flux or Fleet.' }])
 })
@@ -257,6 +269,6 @@ test.each([
     [POOL, SELF_SIGNED, "gateway: { hosts: ['*.example.org'] }", 'rancher: { host: rancher.example.org }'],
     [CILIUM],
   ],
-] as const)('they are planned %s', (_name, lines, changes) => {
+] as const)('accepts components %s', (_name, lines, changes) => {
   expect(parse(withComponents(lines, ...changes)).problems).toEqual([])
 })

@@ -1,7 +1,7 @@
-import { documents, foldersUnder, readFolder, type Data, type Said } from './read.ts'
+import { documents, directoriesUnder, readDirectory, type Data, type ParsedComponent } from './read.ts'
 
-/** Argo CD says order by waves; `waitsFor` is told by the reader as everything of the engine in the waves before. */
-export function readArgocdBundle(files: ReadonlyMap<string, string>, root: string): readonly Said[] {
+/** Argo CD orders by waves, so `waitsFor` lists every engine-owned component of earlier waves. */
+export function readArgocdBundle(files: ReadonlyMap<string, string>, root: string): readonly ParsedComponent[] {
   const listed = (documents(files, `${root}/kustomization.yaml`)[0]!['resources'] as string[]).filter((path) =>
     path.startsWith('components/'),
   )
@@ -14,16 +14,16 @@ export function readArgocdBundle(files: ReadonlyMap<string, string>, root: strin
       .filter((other) => wave(other) < wave(application))
       .map((other) => other['metadata'].name as string),
   }))
-  const runner = foldersUnder(files, `${root}/runner`).map((name): Said => {
+  const runner = directoriesUnder(files, `${root}/runner`).map((name): ParsedComponent => {
     if (files.has(`${root}/runner/${name}/application.yaml`))
       return component(files, documents(files, `${root}/runner/${name}/application.yaml`)[0]!, 'runner')
-    const { from, version } = readFolder(files, `${root}/runner/${name}`)
+    const { from, version } = readDirectory(files, `${root}/runner/${name}`)
     return { name, what: 'manifests', from, version, values: null, namespace: '', waitsFor: [], owner: 'runner' }
   })
   return [...runner, ...engine]
 }
 
-function component(files: ReadonlyMap<string, string>, application: Data, owner: 'engine' | 'runner'): Said {
+function component(files: ReadonlyMap<string, string>, application: Data, owner: 'engine' | 'runner'): ParsedComponent {
   const { source, destination } = application['spec']
   const base = { name: application['metadata'].name, waitsFor: [], owner }
   if (source.chart !== undefined)
@@ -38,12 +38,12 @@ function component(files: ReadonlyMap<string, string>, application: Data, owner:
   if (!files.has(`${source.path}/kustomization.yaml`))
     return {
       ...base,
-      what: 'folder',
+      what: 'directory',
       from: source.path,
       version: application['metadata'].annotations['slipway.dev/version'],
       values: null,
       namespace: '',
     }
-  const folder = readFolder(files, source.path)
-  return { ...base, what: 'manifests', from: folder.from, version: folder.version, values: null, namespace: '' }
+  const directory = readDirectory(files, source.path)
+  return { ...base, what: 'manifests', from: directory.from, version: directory.version, values: null, namespace: '' }
 }

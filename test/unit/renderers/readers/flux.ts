@@ -1,31 +1,35 @@
-import { documents, foldersUnder, readFolder, type Data, type Said } from './read.ts'
+import { documents, directoriesUnder, readDirectory, type Data, type ParsedComponent } from './read.ts'
 
-/** What the root itself applies is there before every Kustomization, and so is told as waited for by each. */
-export function readFluxBundle(files: ReadonlyMap<string, string>, root: string): readonly Said[] {
+/** What the root applies directly exists before every Kustomization, so it counts as a dependency of each. */
+export function readFluxBundle(files: ReadonlyMap<string, string>, root: string): readonly ParsedComponent[] {
   const listed = documents(files, `${root}/kustomization.yaml`)[0]!['resources'] as string[]
   const first = listed
     .filter((path) => path.startsWith('objects/'))
-    .map((path): Said => {
-      const { name, from, version } = readFolder(files, `${root}/${path}`)
+    .map((path): ParsedComponent => {
+      const { name, from, version } = readDirectory(files, `${root}/${path}`)
       return { name, what: 'manifests', from, version, values: null, namespace: '', waitsFor: [], owner: 'engine' }
     })
   const engine = listed
     .filter((path) => path.startsWith('components/'))
     .map((path) => component(files, documents(files, `${root}/${path}`), 'engine'))
-    .map((said): Said => ({ ...said, waitsFor: [...first.map(({ name }) => name), ...said.waitsFor] }))
-  const runner = foldersUnder(files, `${root}/runner`).map((name): Said => {
+    .map((said): ParsedComponent => ({ ...said, waitsFor: [...first.map(({ name }) => name), ...said.waitsFor] }))
+  const runner = directoriesUnder(files, `${root}/runner`).map((name): ParsedComponent => {
     if (files.has(`${root}/runner/${name}/release.yaml`))
       return component(files, documents(files, `${root}/runner/${name}/release.yaml`), 'runner')
-    const { from, version } = readFolder(files, `${root}/runner/${name}`)
+    const { from, version } = readDirectory(files, `${root}/runner/${name}`)
     return { name, what: 'manifests', from, version, values: null, namespace: '', waitsFor: [], owner: 'runner' }
   })
   return [...runner, ...first, ...engine]
 }
 
-function component(files: ReadonlyMap<string, string>, docs: readonly Data[], owner: 'engine' | 'runner'): Said {
+function component(
+  files: ReadonlyMap<string, string>,
+  docs: readonly Data[],
+  owner: 'engine' | 'runner',
+): ParsedComponent {
   const outer = docs.find((doc) => doc['kind'] === 'Kustomization')
-  const folder = (outer?.['spec'].path as string | undefined)?.replace(/^\.\//, '')
-  const inner = files.has(`${folder}/release.yaml`) ? documents(files, `${folder}/release.yaml`) : docs
+  const directory = (outer?.['spec'].path as string | undefined)?.replace(/^\.\//, '')
+  const inner = files.has(`${directory}/release.yaml`) ? documents(files, `${directory}/release.yaml`) : docs
   const release = inner.find((doc) => doc['kind'] === 'HelmRelease')
   if (release !== undefined) {
     const { chart, version, sourceRef } = release['spec'].chart.spec
@@ -42,7 +46,7 @@ function component(files: ReadonlyMap<string, string>, docs: readonly Data[], ow
     }
   }
   const kustomization = outer!
-  const path = folder!
+  const path = directory!
   const base = {
     name: kustomization['metadata'].name,
     values: null,
@@ -53,11 +57,16 @@ function component(files: ReadonlyMap<string, string>, docs: readonly Data[], ow
   if (!files.has(`${path}/kustomization.yaml`))
     return {
       ...base,
-      what: 'folder',
+      what: 'directory',
       from: path,
       version: kustomization['metadata'].annotations['slipway.dev/version'],
     }
-  return { ...base, what: 'manifests', from: readFolder(files, path).from, version: readFolder(files, path).version }
+  return {
+    ...base,
+    what: 'manifests',
+    from: readDirectory(files, path).from,
+    version: readDirectory(files, path).version,
+  }
 }
 
 const waits = (object: Data): readonly string[] =>

@@ -1,10 +1,10 @@
 import { parseAllDocuments } from 'yaml'
 
-/** What a bundle says about one component, in no engine's dialect. */
-export interface Said {
+/** A component as parsed from a bundle, in engine-neutral form. */
+export interface ParsedComponent {
   readonly name: string
-  readonly what: 'chart' | 'manifests' | 'folder'
-  /** Chart with its repository, URL, or path; own objects are told by `kind/name` in order. */
+  readonly what: 'chart' | 'manifests' | 'directory'
+  /** A chart and its repository, a URL, a path, or the `kind/name` of each inline object in order. */
   readonly from: string
   readonly version: string
   readonly values: unknown
@@ -24,17 +24,17 @@ export function documents(files: ReadonlyMap<string, string>, path: string): rea
   })
 }
 
-/** Reads a kustomize folder: either one URL or a file of objects. */
-export function readFolder(
+/** Reads a kustomize directory, which has either one URL or a file of objects. */
+export function readDirectory(
   files: ReadonlyMap<string, string>,
-  folder: string,
+  directory: string,
 ): { readonly from: string; readonly version: string; readonly name: string; readonly namespace: string } {
-  const kustomization = documents(files, `${folder}/kustomization.yaml`)[0]!
+  const kustomization = documents(files, `${directory}/kustomization.yaml`)[0]!
   const annotations = kustomization['metadata'].annotations as Data
   const resources = kustomization['resources'] as string[]
   const from = resources[0]!.startsWith('https://')
     ? resources[0]!
-    : documents(files, `${folder}/${resources[0]!}`)
+    : documents(files, `${directory}/${resources[0]!}`)
         .map((object) => `${object['kind']}/${object['metadata'].name}`)
         .join(' ')
   return {
@@ -45,8 +45,8 @@ export function readFolder(
   }
 }
 
-/** Names of the folders directly under a path. */
-export function foldersUnder(files: ReadonlyMap<string, string>, path: string): readonly string[] {
+/** The names of the directories directly under a path. */
+export function directoriesUnder(files: ReadonlyMap<string, string>, path: string): readonly string[] {
   return [
     ...new Set(
       [...files.keys()]

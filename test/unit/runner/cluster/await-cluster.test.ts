@@ -74,7 +74,7 @@ test("reports a persistent failure with the engine's message, well before the ti
   await expect(apply()).rejects.toMatchObject({
     code: 'gitops.failed',
     what: expect.stringContaining(UNKNOWN_HOST),
-    remedy: expect.stringContaining('SSH host key is not the one expected'),
+    remedy: expect.stringContaining('SSH host key does not match'),
   })
   expect(asked.length).toBeGreaterThan(2)
   expect(elapsed()).toBeGreaterThan(100_000)
@@ -158,5 +158,5 @@ test("reports the controller's message if the engine never becomes ready", async
     what: expect.stringContaining("Kustomization root: DependencyNotReady: dependency 'infra' is not ready"),
   })
   const silent = site(flux, () => ({}))
-  await expect(silent.apply()).rejects.toMatchObject({ what: expect.stringContaining('has not said anything yet') })
+  await expect(silent.apply()).rejects.toMatchObject({ what: expect.stringContaining('no status reported yet') })
 })

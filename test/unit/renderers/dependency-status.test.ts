@@ -8,7 +8,7 @@ import { sampleSpec } from './sample.ts'
 
 const COMMIT = 'c'.repeat(40)
 
-/** A GitRepo of three bundles; those that are not ready say why. */
+/** A GitRepo with three bundles. Those that are not ready carry a message. */
 function gitRepo(bundles: readonly { readonly bundleState: string; readonly message?: string }[], counts: object = {}) {
   const count = (state: string) => bundles.filter(({ bundleState }) => bundleState === state).length
   return {
@@ -37,24 +37,24 @@ function gitRepo(bundles: readonly { readonly bundleState: string; readonly mess
 
 const WAITS = { bundleState: 'ErrApplied', message: 'dependent bundle(s) are not ready: [slipway-monitoring]' }
 
-test('with Fleet a component without its Secret, and what waits for it, hold nothing back', () => {
+test('Fleet is ready although a component lacks its Secret and another depends on it', () => {
   const status = fleet.readStatus([
     gitRepo([{ bundleState: 'NotReady', message: 'Deployment is not available' }, WAITS]),
   ])
   expect(status).toEqual({ state: 'ready', commit: COMMIT })
 })
 
-test('with Fleet a bundle that cannot be applied is a failure, in its own words', () => {
+test('Fleet fails with the message of a bundle that cannot be applied', () => {
   const status = fleet.readStatus([gitRepo([WAITS, { bundleState: 'ErrApplied', message: 'cannot unmarshal number' }])])
   expect(status).toMatchObject({ state: 'failed', message: 'slipway-1: cannot unmarshal number' })
 })
 
-test('Fleet has not come to a commit before each of its bundles was applied', () => {
+test('Fleet is not ready until every bundle of the commit is applied', () => {
   for (const repo of [gitRepo([{ bundleState: 'WaitApplied' }]), gitRepo([], { desiredReady: 0, ready: 0 })])
     expect(fleet.readStatus([repo])).toMatchObject({ state: 'progressing' })
 })
 
-test('Fleet has come to a commit once the cluster has what was made of it, whatever the GitRepo counts by then', () => {
+test('Fleet is ready once the BundleDeployments are applied, even if the GitRepo counts lag', () => {
   const deployment = (name: string, { commit = COMMIT, applied = 'new', ready = true, message = '' }) => ({
     apiVersion: 'fleet.cattle.io/v1alpha1',
     kind: 'BundleDeployment',
@@ -71,11 +71,11 @@ test('Fleet has come to a commit once the cluster has what was made of it, whate
   expect(state(deployment('apps', {}), deployment('monitoring', { ready: false }), waiting)).toBe('ready')
   expect(state(deployment('apps', { commit: 'b'.repeat(40) }))).toBe('progressing')
   expect(state(deployment('apps', { applied: 'old' }))).toBe('progressing')
-  // What it waits for is ready by now: it comes with the next try.
+  // Its dependency is ready now, so the next retry applies it.
   expect(state(deployment('monitoring', {}), waiting)).toBe('progressing')
 })
 
-/** An Application as its bundle has it, with such a status. */
+/** An Application from the rendered bundle, with the given status. */
 function application(name: string, status: object): KubeObject {
   const spec = {
     ...sampleSpec('argocd'),
@@ -92,7 +92,7 @@ const refused = {
   operationState: { phase: 'Running', message: 'one or more objects failed to apply: no endpoints available' },
 }
 
-test('with Argo CD a component may fail until what it waits for is healthy', () => {
+test('Argo CD ignores a failing component until its dependencies are healthy', () => {
   const root = { ...application('apps', synced('Healthy')), metadata: { name: 'slipway' } }
   const issuers = application('cert-manager-issuers', refused)
   const status = (health: string) => argocd.readStatus([root], [application('cert-manager', synced(health)), issuers])
@@ -100,7 +100,7 @@ test('with Argo CD a component may fail until what it waits for is healthy', () 
   expect(status('Healthy')).toMatchObject({ state: 'failed', message: expect.stringContaining('cert-manager-issuers') })
 })
 
-test('Argo CD tries for ever what waits for something else, and a chart until its values can be mended', () => {
+test('Argo CD retries manifests forever, and charts a limited number of times so that fixed values apply', () => {
   const limit = (name: string) => application(name, {})['spec']
   expect(limit('cert-manager-issuers')).toMatchObject({ syncPolicy: { retry: { limit: -1, refresh: true } } })
   expect(limit('cert-manager')).toMatchObject({ syncPolicy: { retry: { limit: 10 } } })
