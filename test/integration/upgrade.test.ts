@@ -115,7 +115,7 @@ describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (d
       (await site.comment(queuedPull, 'run'))?.includes('upgrade the runner'),
     )
     await runner.stop()
-    expect(runner.output()).not.toContain('asking for work')
+    expect(runner.output()).not.toMatch(/asking for work|poll failed/)
     expect(readJob(site, queuedPull)?.state).toBe('queued')
   })
 

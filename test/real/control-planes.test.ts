@@ -92,7 +92,7 @@ describe.skipIf(missing !== undefined)(
       expect(run).toContain('### `home`: done')
       expect(seen.least).toBeGreaterThanOrEqual(1)
       expect(seen.silentSeconds).toBeLessThan(MOST_SILENCE_S)
-      expect(await checkout.run(look)).toContain('as the file says, nothing to change')
+      expect(await checkout.run(look)).toContain('matches the spec, no changes')
       const table = await checkout.run(members)
       console.log(table)
       for (const name of PLANES) expect(table).toMatch(new RegExp(`started \\| +${name} \\| .* false \\|`))

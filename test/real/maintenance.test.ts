@@ -100,7 +100,7 @@ describe.skipIf(missing !== undefined)(
       const said = await checkout.run(after)
       console.log(said)
       for (const name of NODES) expect(said).toMatch(new RegExp(`^${name} +Ready +\\S+ +\\S+ +v${TO}$`, 'm'))
-      expect(said).toContain('as the file says, nothing to change')
+      expect(said).toContain('matches the spec, no changes')
       expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic(...NODES))
       expect(await site.stepsLeft(spec)).toEqual([])
@@ -163,7 +163,7 @@ describe.skipIf(missing !== undefined)(
       expect(plan).toContain('w-1: made anew on pve1')
       expect(run).toContain('### `home`: done')
       console.log(`A lost worker was replaced in ${seconds(start)} s\n${stepTimings(site)}`)
-      expect(await checkout.run(look)).toContain('as the file says, nothing to change')
+      expect(await checkout.run(look)).toContain('matches the spec, no changes')
       expect(await traffic((script) => site.on(at(TO), 'cp-1', script))).toEqual(allTraffic(...NODES))
     })
 
@@ -174,7 +174,7 @@ describe.skipIf(missing !== undefined)(
       checkout.put('../recovery.agekey', `${recovery.identity}\n`)
       await site.on(spec, 'cp-1', `${KUBECTL} create configmap photos --from-literal=first=kept`)
       expect(await checkout.run(take)).toContain('by hand')
-      expect(await checkout.run(copy)).toContain('whole, as its manifest says')
+      expect(await checkout.run(copy)).toContain('contents match the manifest')
       await site.on(spec, 'cp-1', `${KUBECTL} create configmap later --from-literal=first=lost`)
 
       await site.runner.stop()
@@ -189,7 +189,7 @@ describe.skipIf(missing !== undefined)(
       const said = await checkout.run(rest)
       console.log(`${said}\nWith the rest in ${seconds(start)} s`)
       for (const name of ['w-1', 'w-2']) expect(said).toMatch(new RegExp(`${name} +worker +Ready`))
-      expect(said).toContain('as the file says, nothing to change')
+      expect(said).toContain('matches the spec, no changes')
       const inside = (script: string): Promise<string> => site.machine('cp-1').run(script)
       // Components of a control plane that came back may start once more.
       await expect

@@ -1,8 +1,8 @@
 import type { CredentialRotation } from '../../core/rotation/credential.ts'
 import type { IdentityRotation } from '../../core/rotation/age-key.ts'
-import { keyTypeOf } from '../../core/rotation/key-type.ts'
+import { deployKeyEvent, VERIFY_WITHIN_MS } from '../../core/rotation/deploy-key-event.ts'
 import { Problem, type ProblemFields } from '../../core/model/problem.ts'
-import type { Rotation, RotationEvent } from '../../core/rotation/deploy-key.ts'
+import type { Rotation } from '../../core/rotation/deploy-key.ts'
 import type { RotationReport } from '../../core/model/wire.ts'
 import { redact, redactValue } from '../../secrets/redact.ts'
 import { sshFingerprint } from '../../secrets/ssh-key.ts'
@@ -16,9 +16,6 @@ import { applyDeployKeyEvent, rotationOf, reconcileRotation, recordDeployKeyFail
 import { credentialRotations, applyCredentialEvent, recordCredentialFailure } from './credential.ts'
 import { applyIdentityEvent, identityRotationOf, recordIdentityFailure } from './age-key.ts'
 import { repositoryOf } from '../runner-api/upload-facts.ts'
-
-/** If the engine has not fetched this long after the switch, a user must investigate. Both keys stay valid. */
-export const VERIFY_WITHIN_MS = 600_000
 
 /**
  * Records the result of a rotation task, releases the lease and performs the app's next part. A duplicate report, or
@@ -71,7 +68,7 @@ async function recordDeployKey(
     case 'delivered':
     case 'fetched':
     case 'forgotten':
-      return applyDeployKeyEvent(app, repo, cluster, await eventOf(result, rotation, at))
+      return applyDeployKeyEvent(app, repo, cluster, await deployKeyEvent(result, rotation, at, sshFingerprint))
     case 'trouble':
       // The wire and core types differ only in absent versus `undefined` fields, which JSON does not distinguish.
       return recordDeployKeyFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
@@ -203,34 +200,6 @@ function notApplied({ cluster }: IdentityRotation, message: string | undefined):
     remedy:
       'The cluster has both keys, so nothing is interrupted. Check that the GitOps engine is running. The rotation continues automatically.',
     retry: 'later',
-  }
-}
-
-type Step = Extract<RotationReport['result'], { readonly kind: 'minted' | 'delivered' | 'fetched' | 'forgotten' }>
-
-/**
- * Converts a runner's task result to a rotation event.
- * @throws Problem `run.deploy-key`
- */
-export async function eventOf(result: Step, rotation: Rotation, at: string): Promise<RotationEvent> {
-  const fingerprint = 'fresh' in rotation ? rotation.fresh.fingerprint : ''
-  switch (result.kind) {
-    case 'minted':
-      if (keyTypeOf(result.publicKey) === undefined)
-        throw new Problem({
-          code: 'run.deploy-key',
-          what: `the new deploy key of ${rotation.cluster} is neither an Ed25519 nor an RSA 4096 public key`,
-          retry: 'never',
-        })
-      return { kind: 'minted', publicKey: result.publicKey, fingerprint: await sshFingerprint(result.publicKey) }
-    case 'delivered':
-      return { kind: 'delivered', fingerprint, stamp: result.stamp, at }
-    case 'fetched':
-      return { kind: 'verified', fingerprint, at }
-    case 'forgotten':
-      return { kind: 'forgotten', fingerprint, at }
-    default:
-      return result satisfies never
   }
 }
 

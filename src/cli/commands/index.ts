@@ -84,52 +84,52 @@ export const commands: readonly CommandEntry[] = [
   },
   {
     name: 'secrets init',
-    summary: "create your age identity and the repository's `.sops.yaml`",
+    summary: "Create your age identity and the repository's `.sops.yaml`",
     load: async () => (await import('./secrets/init.ts')).secretsInit,
   },
   {
     name: 'secrets encrypt',
-    summary: 'encrypt files according to their creation rule in `.sops.yaml`',
+    summary: 'Encrypt files according to their creation rule in `.sops.yaml`',
     load: async () => (await import('./secrets/encrypt.ts')).secretsEncrypt,
   },
   {
     name: 'secrets decrypt',
-    summary: 'decrypt files and verify their integrity',
+    summary: 'Decrypt files and verify their integrity',
     load: async () => (await import('./secrets/decrypt.ts')).secretsDecrypt,
   },
   {
     name: 'secrets edit',
-    summary: 'edit an encrypted file in your editor; unchanged values keep their ciphertext',
+    summary: 'Edit an encrypted file in your editor; unchanged values keep their ciphertext',
     load: async () => (await import('./secrets/edit.ts')).secretsEdit,
   },
   {
     name: 'secrets set',
-    summary: 'set one value in an encrypted file; other values keep their ciphertext',
+    summary: 'Set one value in an encrypted file; other values keep their ciphertext',
     load: async () => (await import('./secrets/set.ts')).secretsSet,
   },
   {
     name: 'secrets unset',
-    summary: 'remove a value or subtree from an encrypted file; other values keep their ciphertext',
+    summary: 'Remove a value or subtree from an encrypted file; other values keep their ciphertext',
     load: async () => (await import('./secrets/unset.ts')).secretsUnset,
   },
   {
     name: 'secrets new',
-    summary: 'create an encrypted Secret for a cluster from prompted or generated values',
+    summary: 'Create an encrypted Secret for a cluster from prompted or generated values',
     load: async () => (await import('./secrets/new.ts')).secretsNew,
   },
   {
     name: 'secrets rotate',
-    summary: 're-encrypt files with new data keys',
+    summary: 'Re-encrypt files with new data keys',
     load: async () => (await import('./secrets/rotate.ts')).secretsRotate,
   },
   {
     name: 'secrets updatekeys',
-    summary: 'update the recipients of files to match `.sops.yaml`; values keep their ciphertext',
+    summary: 'Update the recipients of files to match `.sops.yaml`; values keep their ciphertext',
     load: async () => (await import('./secrets/updatekeys.ts')).secretsUpdatekeys,
   },
   {
     name: 'secrets check',
-    summary: 'check for plaintext secrets, wrong recipients and tampered files',
+    summary: 'Check for plaintext secrets, wrong recipients and tampered files',
     load: async () => (await import('./secrets/check.ts')).secretsCheck,
   },
   {

@@ -32,15 +32,15 @@ export const READ_OPTIONS: readonly OptionRow[] = [
   ['--input-type <format>', '`yaml`, `json`, `dotenv`, `ini` or `binary`; default: detected from the file name'],
   [
     '--filename-override <path>',
-    'path used to detect the format and find the creation rule, for example when reading `-`',
+    'Path used to detect the format and find the creation rule, for example when reading `-`',
   ],
   CONFIG_OPTION,
 ]
 export const WRITE_OPTIONS: readonly OptionRow[] = [
-  ['-i, --in-place', 'overwrite the file instead of printing to standard output'],
-  ['-o, --output <file>', 'write the result to a file'],
-  ['--output-type <format>', 'output format; default: the input format'],
-  ['--indent <spaces>', 'spaces per indentation level, overriding `.sops.yaml`'],
+  ['-i, --in-place', 'Overwrite the file instead of printing to standard output'],
+  ['-o, --output <file>', 'Write the result to a file'],
+  ['--output-type <format>', 'Output format (default: the input format)'],
+  ['--indent <spaces>', 'Spaces per indentation level, overriding `.sops.yaml`'],
 ]
 
 /** One file to process. */

@@ -17,15 +17,15 @@ export interface RecipientFlags {
 }
 
 export const RECIPIENT_OPTIONS: readonly (readonly [flags: string, text: string])[] = [
-  ['-a, --age <recipients>', 'comma-separated recipients, overriding the creation rule; also SOPS_AGE_RECIPIENTS'],
-  ['--encrypted-regex <regex>', 'encrypt only values under matching keys'],
-  ['--unencrypted-regex <regex>', 'leave values under matching keys unencrypted'],
-  ['--encrypted-suffix <text>', 'encrypt only values under keys with this suffix'],
-  ['--unencrypted-suffix <text>', 'leave values under keys with this suffix unencrypted; default: _unencrypted'],
-  ['--encrypted-comment-regex <regex>', 'encrypt only values below a matching comment'],
-  ['--unencrypted-comment-regex <regex>', 'leave values below a matching comment unencrypted'],
-  ['--mac-only-encrypted', 'compute the MAC over encrypted values only'],
-  ['--shamir-secret-sharing-threshold <number>', 'number of key groups required to decrypt'],
+  ['-a, --age <recipients>', 'Comma-separated recipients, overriding the creation rule; also SOPS_AGE_RECIPIENTS'],
+  ['--encrypted-regex <regex>', 'Encrypt only values under matching keys'],
+  ['--unencrypted-regex <regex>', 'Leave values under matching keys unencrypted'],
+  ['--encrypted-suffix <text>', 'Encrypt only values under keys with this suffix'],
+  ['--unencrypted-suffix <text>', 'Leave values under keys with this suffix unencrypted (default: _unencrypted)'],
+  ['--encrypted-comment-regex <regex>', 'Encrypt only values below a matching comment'],
+  ['--unencrypted-comment-regex <regex>', 'Leave values below a matching comment unencrypted'],
+  ['--mac-only-encrypted', 'Compute the MAC over encrypted values only'],
+  ['--shamir-secret-sharing-threshold <number>', 'Number of key groups required to decrypt'],
 ]
 
 /** The settings for encrypting a new file. */

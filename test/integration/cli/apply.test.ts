@@ -17,8 +17,8 @@ import { slipway, temporaryRepository } from '../../unit/cli/console.ts'
 const REPOSITORY = 'ada/homelab'
 const MIRROR = 'http://10.4.0.5'
 
-/** A person's own machine: a clone, a runner.yaml, a forge and a network, and no app anywhere. */
-describe('slipway apply on one’s own machine', () => {
+/** A user's machine with a clone, a runner.yaml, a forge and a LAN, and no app. */
+describe('slipway apply without the app', () => {
   let forge: SimForge
   let api: Forge
   let world: SimWorld
@@ -95,34 +95,34 @@ describe('slipway apply on one’s own machine', () => {
   const run = (argv: readonly string[], options: Parameters<typeof slipway>[2] = {}) =>
     slipway(repository.folder, [...argv, '--known-hosts', 'known_hosts'], options)
   const machines = () => world.hosts.names()
-  /** Everything that was said and kept, for canaries. */
+  /** All output and logs, to scan for secrets. */
   const said: string[] = []
 
-  test('looks first: the doctor finds nothing in the way', async () => {
+  test('doctor finds no problems', async () => {
     const { status, out } = await run(['doctor'])
     expect(out).toContain('✔ proxmox lab: the token has every privilege that this cluster needs')
-    expect(out).toContain('✔ cluster home: its file has no problems')
+    expect(out).toContain('✔ cluster home: the spec is valid')
     expect(status).toBe(0)
     said.push(out)
   })
 
-  test('a dry run shows the plan and touches nothing', async () => {
+  test('a dry run shows the plan and changes nothing', async () => {
     const { status, out } = await run(['apply', 'home', '--dry-run'])
     expect(out).toContain('home: a new cluster of 3 machines, nothing is destroyed')
     expect(status).toBe(2)
     expect(machines()).toEqual([])
   })
 
-  test('where Proxmox does not answer there is no state to tell', async () => {
+  test('status reports an unknown state when Proxmox is unreachable', async () => {
     const silent = runnerYaml({}).replace(world.proxmox.url, 'https://10.4.0.9:8006')
     writeFileSync(join(repository.folder, 'silent.yaml'), silent, { mode: 0o600 })
     const { status, out } = await run(['status', '--config', 'silent.yaml'])
-    expect(out).toContain('Proxmox did not answer, so nothing is known of cp-1, w-1, w-2')
+    expect(out).toContain('the provider did not respond, so the state is unknown for cp-1, w-1, w-2')
     expect(out).not.toContain('new cluster')
     expect(status).toBe(1)
   })
 
-  test('runner.yaml denies what it does not allow, all at once', async () => {
+  test('reports all runner.yaml violations at once', async () => {
     writeFileSync(join(repository.folder, 'denying.yaml'), runnerYaml({ vmids: ['401'], bridges: [] }), { mode: 0o600 })
     const { status, out } = await run(['apply', 'home', '--yes', '--config', 'denying.yaml'])
     expect(status).toBe(1)
@@ -131,9 +131,9 @@ describe('slipway apply on one’s own machine', () => {
     expect(machines()).toEqual([])
   })
 
-  test('asks before it acts, and a no is a no', async () => {
+  test('asks for confirmation and stops if it is declined', async () => {
     const { status, out } = await run(['apply', 'home'], { answers: ['n'] })
-    expect(out).toContain('Go on? [y/N]')
+    expect(out).toContain('Continue? [y/N]')
     expect(out).toContain('Nothing was changed.')
     expect(status).toBe(1)
     expect(machines()).toEqual([])
@@ -142,7 +142,7 @@ describe('slipway apply on one’s own machine', () => {
     expect(unasked.err).toContain('apply.not-confirmed')
   })
 
-  test('--limit does one machine and what it needs', async () => {
+  test('--limit applies one machine and its dependencies', async () => {
     const { status, out } = await run(['apply', 'home', '--limit', 'nobody'])
     expect(status).toBe(1)
     expect(out).toBe('')
@@ -162,20 +162,20 @@ describe('slipway apply on one’s own machine', () => {
       onOut: (text) => (/cp-1 +created/.test(text) ? interrupt.abort() : undefined),
     })
     expect(status).toBe(130)
-    expect(out).toContain('slipway --known-hosts known_hosts apply home goes on from here')
+    expect(out).toContain('To resume, run: slipway --known-hosts known_hosts apply home')
     expect(out).not.toContain('joined')
     expect((await run(['logs'])).out).toMatch(/finished: (cancelled|stopped)\n$/)
   })
 
-  test('a part that is done does not pass for the whole', async () => {
+  test('does not report a partial apply as complete', async () => {
     const { status, out } = await run(['apply', 'home', '--yes', '--limit', 'cp-1'])
-    expect(out).toContain('✔ This part is done.')
+    expect(out).toContain('✔ The selected steps are done.')
     expect(out).toMatch(/cp-1 +control-plane +not ready/)
     expect(out).toContain('Next: slipway --known-hosts known_hosts apply home, for the rest')
     expect(status).toBe(0)
   })
 
-  test('makes the cluster from there, showing the deploy key to register on the way', async () => {
+  test('resumes, prints the deploy key to register and finishes the cluster', async () => {
     let registered: Promise<unknown> | undefined
     const { status, out, err } = await run(['apply', 'home', '--yes'], {
       onOut: (text) => {
@@ -192,9 +192,9 @@ describe('slipway apply on one’s own machine', () => {
     })
     await registered
     said.push(out, err)
-    expect(out).toContain('Write access stays off.')
+    expect(out).toContain('Leave write access off.')
     expect(out).toMatch(/✔ +\d+\/\d+ {2}w-2 +joined +\d/)
-    expect(out).toContain('✔ home is as its file says.')
+    expect(out).toContain('✔ home matches its spec.')
     expect(out).toMatch(/w-2 +worker +Ready/)
     expect(out).toMatch(/Flux [\d.]+: ready at [0-9a-f]{7}\n {2}deploy key SHA256:\S+, registered read-only/)
     expect(out).toContain('Next: slipway --known-hosts known_hosts kubeconfig home')
@@ -209,13 +209,13 @@ describe('slipway apply on one’s own machine', () => {
     expect(plan.out).toContain('home: nothing to change')
     expect(plan.status).toBe(0)
     const status = await run(['status'])
-    expect(status.out).toContain('✔ as the file says, nothing to change')
+    expect(status.out).toContain('✔ matches the spec, no changes')
     expect(status.out).toMatch(/w-1 +worker +Ready/)
     expect(status.status).toBe(0)
     said.push(status.out)
   })
 
-  test('without the host keys of the forge, they are asked for: no difference is found, and no key is replaced', async () => {
+  test("requires the forge's host keys instead of reporting a difference or replacing a key", async () => {
     for (const command of ['plan', 'status', 'keys rotate home --secrets']) {
       const { status, out, err } = await slipway(repository.folder, command.split(' '))
       expect(out + err).toContain('--known-hosts FILE')
@@ -224,7 +224,7 @@ describe('slipway apply on one’s own machine', () => {
     }
   })
 
-  test('the facts of one plan are what another plan can be made from', async () => {
+  test('plans from the saved facts of an earlier plan', async () => {
     const { json } = await run(['plan', '--json'])
     const [cluster] = json[0]!['clusters'] as {
       readonly facts: { readonly from: string; readonly document: unknown }
@@ -236,7 +236,7 @@ describe('slipway apply on one’s own machine', () => {
     expect(again.status).toBe(0)
   })
 
-  test('a cluster keeps what it has, whoever wants the same, and takes nothing new from another one', async () => {
+  test('keeps existing machines despite a collision, and rejects new machines that collide', async () => {
     const { folder } = repository
     const [home, lab] = ['home', 'lab'].map((name) => join(folder, 'clusters', name, 'cluster.yaml')) as [
       string,
@@ -259,7 +259,7 @@ describe('slipway apply on one’s own machine', () => {
     }
   })
 
-  test('the run can be read again, and kubeconfig leads in', async () => {
+  test('logs shows the run and kubeconfig grants access', async () => {
     const listed = await run(['logs', '--list'])
     expect(listed.out).toMatch(/\d{8}T\d{6}Z-home +home +\d+ +succeeded/)
     const log = await run(['logs'])
@@ -274,12 +274,12 @@ describe('slipway apply on one’s own machine', () => {
     expect(statSync(file).mode & 0o777).toBe(0o600)
     const again = await run(['kubeconfig', 'home', '-o', 'home.kubeconfig'])
     expect(again).toMatchObject({ status: 1 })
-    expect(again.err).toContain('is there already')
+    expect(again.err).toContain('already exists')
     expect((await run(['kubeconfig', 'elsewhere'])).err).toContain('kube.no-credentials')
     said.push(log.out, listed.out)
   })
 
-  test('after the repository was renamed its machines are known again, and nothing else is', async () => {
+  test("adopt reclaims only the cluster's own machines after a repository rename", async () => {
     const origin = repository.git('remote', 'get-url', 'origin').trim()
     const { control } = world.proxmox
     const notes = (vmid: number) => String(control.vm(vmid)?.config['description'])
@@ -290,7 +290,7 @@ describe('slipway apply on one’s own machine', () => {
     expect(refused.status).toBe(1)
     expect(refused.out).toContain('`slipway adopt home`')
     const no = await run(['adopt', 'home'], { answers: ['n'] })
-    expect(no.out).toMatch(/! w-1: made from \S+\/ada\/homelab/)
+    expect(no.out).toMatch(/! w-1: created from \S+\/ada\/homelab/)
     expect(notes(402)).toContain('homelab')
     expect(await run(['adopt', 'home', '--yes'])).toMatchObject({
       status: 0,
@@ -309,12 +309,12 @@ describe('slipway apply on one’s own machine', () => {
     expect(notes(402)).toBe(`${photos}\n${before.trim()}`)
   })
 
-  test('keys rotate replaces the deploy key, here by one of another kind, and goes on where it was stopped', async () => {
+  test('keys rotate replaces the deploy key with one of another type and resumes after an interruption', async () => {
     const { folder } = repository
     const file = join(folder, 'clusters/home/cluster.yaml')
     const before = readFileSync(file, 'utf8')
     writeFileSync(file, before.replace('engine: flux', 'engine: flux, keyType: rsa-4096'))
-    // A key in use is not replaced for its kind.
+    // A key in use is not replaced just because its type differs.
     expect((await run(['plan'])).out).toContain('home: nothing to change')
     const [old] = await forge.deployKeys(REPOSITORY)
     const repo = (await api.repositories()).find(({ fullName }) => fullName === REPOSITORY)!
@@ -329,7 +329,7 @@ describe('slipway apply on one’s own machine', () => {
         if (first !== undefined) interrupt.abort()
       },
     })
-    expect(stopped.out).toContain('The same command goes on from here.')
+    expect(stopped.out).toContain('Run the same command to resume.')
     expect(stopped.status).toBe(130)
 
     const done: Promise<unknown>[] = []
@@ -343,20 +343,20 @@ describe('slipway apply on one’s own machine', () => {
     })
     await Promise.all(done)
     said.push(stopped.out, stopped.err, out, err)
-    expect(out).toMatch(/the cluster has fetched with it; .*\n[^]*key {4}SHA256:[^]*home: done\n$/)
+    expect(out).toMatch(/verified; .*\n[^]*key {4}SHA256:[^]*home: done\n$/)
     expect({ status, err }).toMatchObject({ status: 0 })
     expect((await forge.deployKeys(REPOSITORY)).map(({ key }) => key.split(' ').slice(0, 2).join(' '))).toEqual([first])
-    expect((await run(['status'])).out).toContain('✔ as the file says, nothing to change')
+    expect((await run(['status'])).out).toContain('✔ matches the spec, no changes')
   })
 
-  test('keys rotate says what it cannot do without an app, and what this cluster does not have', async () => {
+  test('keys rotate rejects rotations that need the app or SOPS', async () => {
     const credential = await run(['keys', 'rotate', 'home', '--credential', 'valkey'])
     expect(credential.err).toContain('rotation.needs-app')
     const identity = await run(['keys', 'rotate', 'home', '--secrets'])
     expect(identity.err).toContain('rotation.no-secrets')
   })
 
-  test('on an enrolled runner, which keeps it under the id of its repository, it is the same cluster', async () => {
+  test('finds the same cluster on an enrolled runner, which stores it under the repository id', async () => {
     const keys = fileKeystore(join(repository.folder, '.slipway'))
     const id = 'github-1'
     const offer = {
@@ -387,7 +387,7 @@ describe('slipway apply on one’s own machine', () => {
     keys.remove(IDENTITY_FILE)
   })
 
-  test('no secret was said or kept in a log', () => {
+  test('prints and logs no secrets', () => {
     const state = join(repository.folder, '.slipway')
     const kept = [...walk(state)]
       .filter((path) => path.includes('/runs/') || path.endsWith('.jsonl') || path.includes('/facts/'))

@@ -68,7 +68,7 @@ describe.each(['github', 'gitlab'] as const)('limits on changes to machines, on 
     runner = site.startRunner()
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
     const stopped = await site.run(pull)
-    expect(stopped).toContain('the machines are not as they were')
+    expect(stopped).toContain('the machines have changed since this was planned')
     expect(stopped).toContain('cp-1')
     await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
     expect(await site.run(pull, (body) => body.includes('waiting'))).toContain(

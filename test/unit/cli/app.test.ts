@@ -9,7 +9,7 @@ import { appEnvironment } from '../../support/app-environment.ts'
 import { type Ran, slipway, temporaryRepository } from './console.ts'
 
 const REPOSITORY = 'ada/homelab'
-/** A local server answers within milliseconds; this is for machines that do ten things at once. */
+/** Generous, for heavily loaded machines. */
 const PATIENCE_MS = 120_000
 
 describe('the app and its runners from the command line', () => {
@@ -69,7 +69,7 @@ describe('the app and its runners from the command line', () => {
     place[Symbol.dispose]()
   })
 
-  test('settings that are missing are named all at once, and nothing starts', async () => {
+  test('reports all missing settings at once and does not start', async () => {
     const { status, err } = await slipway(place.folder, ['serve'], { environment: { SLIPWAY_LISTEN: 'nowhere' } })
     expect(status).toBe(1)
     for (const name of ['SLIPWAY_SIGNING_KEY', 'SLIPWAY_DATABASE', 'SLIPWAY_PUBLIC_URL', 'SLIPWAY_LISTEN'])
@@ -82,16 +82,16 @@ describe('the app and its runners from the command line', () => {
       expect(made.status).toBe(0)
       const [line] = made.out.split('\n')
       expect(made.out).toBe(`${line}\n`)
-      expect(made.err).toContain('Counts until')
-      // Shown once, on purpose: it must not turn up anywhere else.
+      expect(made.err).toContain('Valid until')
+      // The token is shown once here and must appear nowhere else.
       said = said.replace(line!, '')
       secrets.push(line!)
       return line!
     }
     writeFileSync(join(place.folder, 'token'), `${await token()}\n`, { mode: 0o600 })
     const first = await run(['runner', 'enroll', '--name', 'closet', '--token-file', 'token'])
-    expect(first.out).toMatch(new RegExp(`✔ closet works for:\n  main of ssh://\\S+/${REPOSITORY}.git\n`))
-    expect(first.out).toMatch(/authorized_keys:\n {2}ssh-ed25519 AAAA/)
+    expect(first.out).toMatch(new RegExp(`✔ closet is enrolled for:\n  main of ssh://\\S+/${REPOSITORY}.git\n`))
+    expect(first.out).toMatch(/authorized_keys on existing hosts:\n {2}ssh-ed25519 AAAA/)
     expect(first.status).toBe(0)
     expect(await run(['runner', 'enroll', '--name', 'closet'], { input: await token() })).toMatchObject({ status: 0 })
     const variable = { ...environment, SLIPWAY_ENROLL_TOKEN: await token() }
@@ -99,7 +99,7 @@ describe('the app and its runners from the command line', () => {
     expect((await forge.deployKeys(REPOSITORY)).every(({ readOnly }) => readOnly)).toBe(true)
   })
 
-  test('a token is refused without being repeated', async () => {
+  test('rejects a token without echoing it', async () => {
     const wrong = 'slw_0123456789012345678901'
     const { status, err } = await run(['runner', 'enroll', '--name', 'closet'], { input: wrong })
     expect(status).toBe(1)
@@ -113,7 +113,7 @@ describe('the app and its runners from the command line', () => {
     expect((await run(['token', 'create'])).err).toContain('token.repositories')
   })
 
-  test('an enrolled runner asks for work until it is told to stop', async () => {
+  test('an enrolled runner polls until it is stopped', async () => {
     const stop = new AbortController()
     let out = ''
     const running = run(['runner', 'start'], {
@@ -122,7 +122,7 @@ describe('the app and its runners from the command line', () => {
         out += text
       },
     })
-    await until('the runner', () => out.includes('asks'))
+    await until('the runner', () => out.includes('is polling'))
     for (;;) {
       const { json } = await run(['runner', 'list', '--json'])
       const [runner] = json[0]!['runners'] as { readonly id: string; readonly lastSeen?: string }[]
@@ -131,26 +131,28 @@ describe('the app and its runners from the command line', () => {
     }
     stop.abort()
     expect((await running).status).toBe(0)
-    expect(out).toContain('runner closet asks')
+    expect(out).toContain('runner closet is polling')
   })
 
-  test('the doctor finds the app, and what is missing beside it', async () => {
+  test('doctor reaches the app and reports what is missing', async () => {
     const { out, status } = await run(['doctor'])
-    expect(out).toContain(`✔ app: ${app} answers`)
-    expect(out).toContain('→ Start one: slipway init')
+    expect(out).toContain(`✔ app: ${app} is reachable`)
+    expect(out).toContain('→ Create one with: slipway init')
     expect(status).toBe(1)
   })
 
-  test('runners are listed, and one that was revoked may not come back', async () => {
+  test('lists runners and rejects a revoked one', async () => {
     expect((await run(['runner', 'list'])).out).toMatch(/closet +github\/\d+ /)
-    expect((await run(['runner', 'revoke', 'shed'])).err).toContain('There is closet.')
+    expect((await run(['runner', 'revoke', 'shed'])).err).toContain('Enrolled runners: closet.')
     expect(await run(['runner', 'revoke', 'closet'])).toMatchObject({ status: 0 })
     expect((await run(['runner', 'list'])).out).toContain('revoked 20')
     expect((await run(['runner', 'revoke', 'closet', '--json'])).json).toEqual([{ runner: 'closet', revoked: false }])
   })
 
-  test('what the app knows of clusters is there for its host, and no database is made by looking', async () => {
-    expect((await run(['status', '--database', 'app.sqlite'])).out).toContain('The app knows no such cluster.')
+  test("status reads the app's database and never creates one", async () => {
+    expect((await run(['status', '--database', 'app.sqlite'])).out).toContain(
+      "No matching clusters in the app's database.",
+    )
     const { err, status } = await run(['runner', 'list', '--database', 'other.sqlite'])
     expect([status, err.includes('cli.database')]).toEqual([1, true])
     expect(() => readFileSync(join(place.folder, 'other.sqlite'))).toThrow('ENOENT')

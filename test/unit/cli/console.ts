@@ -16,13 +16,13 @@ export interface Ran {
 export interface ConsoleOptions {
   readonly environment?: Readonly<Record<string, string>>
   readonly input?: string
-  /** Answers of the person in front of it; without any, nobody is there. */
+  /** Responses to prompts. Without any, the terminal is non-interactive. */
   readonly answers?: string[]
   readonly interrupted?: AbortSignal
   readonly onOut?: (text: string) => void
 }
 
-/** Runs a command in this process, in a folder, with its output caught. */
+/** Runs a command in this process and captures its output. */
 export async function slipway(folder: string, argv: readonly string[], options: ConsoleOptions = {}): Promise<Ran> {
   let out = ''
   let err = ''
@@ -65,8 +65,8 @@ export async function slipway(folder: string, argv: readonly string[], options: 
 }
 
 /**
- * An empty Git repository of its own in a temporary folder, as `git init` and `git remote add` leave it, without two
- * processes for three lines.
+ * An empty Git repository in a temporary directory. Writing the files directly saves running `git init` and `git remote
+ * add`.
  * @see https://git-scm.com/docs/gitrepository-layout
  */
 export function temporaryRepository(

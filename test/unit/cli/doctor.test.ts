@@ -9,7 +9,7 @@ import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { slipway, temporaryRepository } from './console.ts'
 
 const TOKEN = { id: 'slipway@pve!runner', secret: '11111111-2222-4333-8444-555555555555' }
-/** Everything but the right to change disks, and nothing on the image storage. */
+/** All privileges except changing disks, and none on the image storage. */
 const PRIVILEGES = {
   '/vms':
     'VM.Allocate VM.Audit VM.Config.CDROM VM.Config.CPU VM.Config.Cloudinit VM.Config.HWType VM.Config.Memory VM.Config.Network VM.Config.Options VM.PowerMgmt VM.GuestAgent.Audit'.split(
@@ -133,13 +133,13 @@ describe('slipway doctor', () => {
         : [],
     )
 
-  test('names every program, and helm because a chart is asked for', () => {
+  test('checks every binary, including helm when a chart is used', () => {
     expect(about('git')[0]).toMatch(/^✔ git: git version /)
     expect(about('ssh')[0]).toMatch(/^✔ ssh: OpenSSH/)
-    expect(about('helm')[0]).toContain('✖ helm: a cluster here has charts')
+    expect(about('helm')[0]).toContain('✖ helm: a cluster uses Helm charts')
   })
 
-  test('says which privileges the token lacks where, and what the storage does not take', () => {
+  test('reports missing token privileges and unsupported storage content', () => {
     const found = about('proxmox lab').join('\n')
     expect(found).toContain('the token lacks VM.Config.Disk on /vms/401')
     expect(found).toContain('the token lacks Datastore.AllocateTemplate on /storage/local')
@@ -150,22 +150,22 @@ describe('slipway doctor', () => {
     expect(found).toContain('· proxmox lab: the clock of pve1: it needs Sys.Audit')
   })
 
-  test('tells hosts that let it in from those that do not, and why', () => {
-    expect(about('host open')).toEqual(['✔ host open: debian@10.4.0.31:22 lets the runner in as root'])
+  test('reports which hosts accept the login, and why the others fail', () => {
+    expect(about('host open')).toEqual(['✔ host open: debian@10.4.0.31:22 accepts the login and has root access'])
     expect(about('host shut').join('\n')).toMatch(
-      /✖ .*\n {2}→ Add to ~debian\/\.ssh\/authorized_keys there: ssh-ed25519 AAAA/,
+      /✖ .*\n {2}→ Add this key to ~debian\/\.ssh\/authorized_keys on the host: ssh-ed25519 AAAA/,
     )
-    expect(about('host swapped')[0]).toContain('answers with another host key than the spec has: ssh-ed25519 ')
-    expect(about('host gone')[0]).toContain('✖ host gone: nothing answers SSH at 10.4.0.34:22')
+    expect(about('host swapped')[0]).toContain('differs from the spec: ssh-ed25519 ')
+    expect(about('host gone')[0]).toContain('✖ host gone: no SSH server responds at 10.4.0.34:22')
   })
 
-  test('ends with the number of things in the way, and shows no secret', () => {
+  test('ends with the number of problems and prints no secrets', () => {
     expect(status).toBe(1)
-    expect(lines.at(-2)).toMatch(/^✖ \d+ things stand in the way\.$/)
+    expect(lines.at(-2)).toMatch(/^✖ \d+ problems found\.$/)
     expect(lines.join('\n')).not.toContain(TOKEN.secret)
   })
 
-  test('a certificate that is not the expected one is a finding, not an end', async () => {
+  test('reports an unexpected certificate as a finding and continues', async () => {
     const { folder } = place
     writeFileSync(
       join(folder, 'wrong.yaml'),
@@ -198,22 +198,22 @@ describe('slipway doctor', () => {
   })
 })
 
-test('looking makes no state folder: it would belong to whoever looks, who may be root', async () => {
+test('does not create the state directory, which might then belong to root', async () => {
   using place = temporaryRepository('git@github.com:ada/homelab.git')
   const { folder } = place
   await slipway(folder, ['init', 'home', '--engine', 'fleet'])
-  // Whoever leaves the work to a runner needs no helm.
+  // Helm is not needed if a runner elsewhere applies the plans.
   expect(await slipway(folder, ['doctor'])).toMatchObject({
     status: 0,
     out: expect.not.stringContaining('helm') as string,
   })
   const example = readFileSync(join(folder, 'runner.example.yaml'), 'utf8')
   writeFileSync(join(folder, 'runner.yaml'), example.replace(/^state: .*/m, 'state: kept'), { mode: 0o600 })
-  expect((await slipway(folder, ['doctor'])).out).toContain('proxmox-token: there is no such file')
+  expect((await slipway(folder, ['doctor'])).out).toContain('proxmox-token: no such file')
   expect(existsSync(join(folder, 'kept'))).toBe(false)
 })
 
-test('what keeps render from knowing the repository stands in the way here too, in the same words', async () => {
+test('reports a missing remote with the same message as render', async () => {
   using place = temporaryRepository()
   const { folder, git } = place
   await slipway(folder, ['init', 'home'])
@@ -229,7 +229,7 @@ test('what keeps render from knowing the repository stands in the way here too, 
   git('remote', 'add', 'origin', '/srv/git/homelab.git')
   expect(await both()).toContain('git remote set-url origin')
   git('remote', 'set-url', 'origin', 'git@gh-work:ada/homelab.git')
-  expect((await slipway(folder, ['doctor'])).out).toContain('! remote: the GitOps engine of home is to follow')
+  expect((await slipway(folder, ['doctor'])).out).toContain('! remote: the GitOps engine of home will follow')
   git('remote', 'set-url', 'origin', 'git@github.com:ada/homelab.git')
   expect((await slipway(folder, ['doctor'])).out).toContain('✔ remote: ssh://git@github.com/ada/homelab.git')
   rmSync(join(folder, '.git'), { recursive: true })

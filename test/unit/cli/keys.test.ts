@@ -16,7 +16,7 @@ const REPO = { forge: 'github', id: '7' } as const
 const FINGERPRINT = 'SHA256:abcdefghijklmnopqrstuvwxyz0123456789ABCDEFG'
 const SINCE = '2026-01-01T00:00:00.000Z'
 
-describe('keys of clusters from the command line', () => {
+describe('slipway keys', () => {
   let place: ReturnType<typeof temporaryRepository>
   let environment: Record<string, string>
 
@@ -74,7 +74,7 @@ describe('keys of clusters from the command line', () => {
       SLIPWAY_SIGNING_KEY: await newSigningKey(),
       SLIPWAY_DATABASE: database,
       SLIPWAY_PUBLIC_URL: 'http://127.0.0.1:1',
-      // Nothing is asked of the forge by what is done here.
+      // These commands do not contact the forge.
       SLIPWAY_GITLAB_URL: 'http://127.0.0.1:1',
       SLIPWAY_GITLAB_TOKEN: 'glpat-not-a-real-token',
       SLIPWAY_GITLAB_WEBHOOK_SECRET: 'a webhook secret for tests only',
@@ -86,7 +86,7 @@ describe('keys of clusters from the command line', () => {
 
   const run = (...argv: readonly string[]) => slipway(place.folder, argv, { environment })
 
-  test('what exists is listed with its age, and what is due ends with 2', async () => {
+  test('lists keys with their age and exits with 2 if one is due', async () => {
     const shown = await run('keys', 'status')
     expect(shown.status).toBe(2)
     expect(shown.out).toMatch(
@@ -98,40 +98,40 @@ describe('keys of clusters from the command line', () => {
     expect(json.clusters).toMatchObject([
       { cluster: 'home', keys: [{ key: FINGERPRINT, since: SINCE, due: '2026-04-01T00:00:00.000Z' }] },
     ])
-    expect((await run('keys', 'status', 'other')).out).toContain('no key')
+    expect((await run('keys', 'status', 'other')).out).toContain('No keys found')
   })
 
-  test('taking a key away says what breaks, and does nothing without the right letters', async () => {
+  test('revoke lists the effects and does nothing without the right code', async () => {
     const warned = await run('keys', 'revoke', 'home')
     expect(warned.status).toBe(2)
     expect(warned.out).toContain('home cannot sync from its repository until the new key is delivered')
     expect(warned.out).toContain('slipway keys revoke home --confirm abcdefgh')
     const wrong = await run('keys', 'revoke', 'home', '--confirm', 'zzzzzzzz')
     expect(wrong).toMatchObject({ status: 2 })
-    expect(wrong.out).toContain('zzzzzzzz is not the key that it uses now')
-    expect((await run('keys', 'status')).out).not.toContain('being replaced')
+    expect(wrong.out).toContain('zzzzzzzz does not match the key in use')
+    expect((await run('keys', 'status')).out).not.toContain('rotating the')
   })
 
-  test('a rotation is asked for once, and the board says how far it is', async () => {
-    expect((await run('keys', 'rotate', 'home')).out).toContain('✔ home gets a new deploy key.')
-    expect((await run('keys', 'rotate', 'home')).out).toContain('✔ home is getting a new deploy key already.')
-    expect((await run('keys', 'status')).out).toContain('home: its deploy key is being replaced, asked')
+  test('rotate starts one rotation, and status shows its progress', async () => {
+    expect((await run('keys', 'rotate', 'home')).out).toContain('✔ Started rotating the deploy key of home.')
+    expect((await run('keys', 'rotate', 'home')).out).toContain('✔ The deploy key of home is already being rotated.')
+    expect((await run('keys', 'status')).out).toContain('home: rotating the deploy key (state: asked)')
     const unknown = await run('keys', 'rotate', 'nowhere')
     expect(unknown.status).toBe(1)
-    expect(unknown.err).toContain('the app knows no cluster "nowhere"')
+    expect(unknown.err).toContain('cluster "nowhere" not found')
     const secrets = await run('keys', 'rotate', 'home', '--secrets')
     expect(secrets.status).toBe(1)
     expect(secrets.err).toContain('home has no age identity')
   })
 
-  test('without an app, it is said where to run this, and what to do instead', async () => {
+  test('explains the alternatives when there is no app', async () => {
     const rotate = await slipway(place.folder, ['keys', 'rotate', 'home'])
     expect(rotate.err).toContain('rotation.nothing-named')
     const revoke = await slipway(place.folder, ['keys', 'revoke', 'home'])
-    expect(revoke.err).toContain('remove the key at the forge, then run slipway keys rotate home')
+    expect(revoke.err).toContain('remove the key on GitHub or GitLab, then run slipway keys rotate home')
   })
 
-  test('a key that the forge could not be asked to remove is not said to be taken away', async () => {
+  test('does not report a key as revoked if the forge was unreachable', async () => {
     const revoked = await run('keys', 'revoke', 'home', '--confirm', 'abcdefgh')
     expect(revoked.status).toBe(1)
     expect(revoked.out).toMatch(new RegExp(`^✖ ${FINGERPRINT} still works: .*github`))

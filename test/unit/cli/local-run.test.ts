@@ -33,10 +33,10 @@ function homePlan(): Plan {
   return plan!
 }
 
-describe('a part of a plan', () => {
+describe('limitedPlan', () => {
   const plan = homePlan()
 
-  test('holds the machine’s own steps and everything they wait for, in the same order', () => {
+  test("keeps a machine's steps and their dependencies, in order", () => {
     const part = limitedPlan(plan, ['w-2'])
     const ids = new Set(part.steps.map(({ id }) => id))
     expect(ids).toContain('join-node/w-2')
@@ -46,19 +46,19 @@ describe('a part of a plan', () => {
     expect(part.steps).toEqual(plan.steps.filter(({ id }) => ids.has(id)))
     expect(part.machines.find(({ machine }) => machine === 'w-1')).toMatchObject({
       change: 'untouched',
-      summary: 'left out this time',
+      summary: 'skipped by --limit',
     })
     expect(part.digest).not.toBe(plan.digest)
   })
 
-  test('of all machines leaves no machine’s step out', () => {
+  test("keeps every machine's steps when all machines are selected", () => {
     const part = limitedPlan(plan, ['cp-1', 'w-1', 'w-2'])
     expect(
       plan.steps.filter(({ id, machine }) => machine !== undefined && !part.steps.some((step) => step.id === id)),
     ).toEqual([])
   })
 
-  test('refuses a machine that the plan does not have', () => {
+  test('rejects a machine that is not in the plan', () => {
     expect(() => limitedPlan(plan, ['w-9'])).toThrow('cli.machine')
   })
 })
@@ -96,14 +96,14 @@ describe('progress', () => {
     { kind: 'finished', outcome: 'stopped', notes: [] },
   ]
 
-  test('without a terminal: each finished step is one line, columns steady', () => {
+  test('prints one aligned line per finished step without a terminal', () => {
     const total = plan.steps.length
     const lines = show(false, events).split('\n')
     expect(lines[0]).toMatch(new RegExp(`^✔  1/${total}  w-1      created +4\\.2 s$`))
-    expect(lines[1]).toMatch(new RegExp(`^✔  2/${total}  w-1      switched on already +1 min 05 s$`))
+    expect(lines[1]).toMatch(new RegExp(`^✔  2/${total}  w-1      switched on \\(unchanged\\) +1 min 05 s$`))
     expect(lines[0]!.indexOf('created')).toBe(lines[1]!.indexOf('switched'))
     expect(lines.slice(2)).toEqual([
-      expect.stringMatching(/^✖ .*w-1 .*join-node\/w-1 stopped/),
+      expect.stringMatching(/^✖ .*w-1 .*join-node\/w-1 failed/),
       '    swap is on (kubeadm.preflight)',
       '    → swapoff -a',
       '✖ stopped by this machine',
@@ -113,7 +113,7 @@ describe('progress', () => {
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80)
   })
 
-  test('at a terminal: a text of its own stays above the live lines', () => {
+  test('prints messages above the live lines on a terminal', () => {
     let text = ''
     const write = (part: string): void => {
       text += part
@@ -122,11 +122,11 @@ describe('progress', () => {
     view.event({ kind: 'step-started', step: 'create-vm/w-1', seq: 1, at })
     view.print('two\nlines\n')
     view.end()
-    // Only the live line is ever drawn over: one line up each time, never into the text.
+    // Only the live line is redrawn: the cursor moves up one line, never into the message.
     expect(text.split('\u001B[1A\u001B[J').map((part) => part.split('\n').length - 1)).toEqual([1, 3, 0])
   })
 
-  test('at a terminal: live lines are drawn over, and are gone at the end', () => {
+  test('redraws the live lines on a terminal and clears them at the end', () => {
     const text = show(true, events)
     expect(text).toContain('◐        w-1      being created: copying \\u{202e}the disk')
     expect(text).toContain('\u001B[1A\u001B[J')
@@ -134,7 +134,7 @@ describe('progress', () => {
   })
 })
 
-describe('one writer', () => {
+describe('the writer lock', () => {
   const noon = Date.parse('2026-11-21T12:00:00.000Z')
   const later = noon + 60_000
   let folder: string
@@ -145,7 +145,7 @@ describe('one writer', () => {
   })
   afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
-  test('the second one is told who works, and the fence rises with every lock', () => {
+  test('names the holder to a second process and raises the fence with every lock', () => {
     const first = lockWriter(keys, 'home', noon)
     expect(() => lockWriter(keys, 'home', later)).toThrow(`process ${process.pid}, since 2026-11-21T12:00:00.000Z`)
     using other = lockWriter(keys, 'lab', noon)
@@ -161,7 +161,7 @@ describe('one writer', () => {
     expect(statSync(join(folder, 'clusters/local/home/lock.sqlite')).mode & 0o777).toBe(0o600)
   })
 
-  test('the fence rises though the keystore was lost: machines refuse a lower one than they have seen', () => {
+  test('raises the fence even after the keystore was lost, because hosts reject a lower one', () => {
     const before = Array.from({ length: 9 }, () => {
       using lock = lockWriter(keys, 'home', noon)
       return lock.fence
@@ -191,7 +191,7 @@ describe('one writer', () => {
   })
 })
 
-test('a run does not begin where somebody has stopped the runner', async () => {
+test('a run does not start while the stop file exists', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-stop-'))
   try {
     const keys = fileKeystore(folder)
@@ -199,7 +199,7 @@ test('a run does not begin where somebody has stopped the runner', async () => {
     const input = { plan: homePlan(), keys, job: 'x' } as Parameters<typeof runLocally>[0]
     await expect(runLocally(input)).rejects.toMatchObject({
       code: 'runner.emergency-stop',
-      what: `the file ${join(folder, 'stop')} is there`,
+      what: `the stop file ${join(folder, 'stop')} exists`,
     })
     expect(storedRunIds(keys)).toEqual([])
   } finally {
@@ -207,7 +207,7 @@ test('a run does not begin where somebody has stopped the runner', async () => {
   }
 })
 
-test('the way into a cluster is that of the runner, though `slipway apply` was there once', async () => {
+test("kubeconfig prefers the enrolled runner's credentials to those of an earlier local apply", async () => {
   using repository = temporaryRepository('git@git.example:ada/homelab.git')
   const { folder } = repository
   writeFileSync(join(folder, 'runner.yaml'), 'state: .slipway\n', { mode: 0o600 })
@@ -223,8 +223,8 @@ test('the way into a cluster is that of the runner, though `slipway apply` was t
   expect((await slipway(folder, ['kubeconfig', 'home'])).err).toContain('kube.ambiguous')
 })
 
-describe('kept runs', () => {
-  test('a runner shows the journal of what it did for the app', async () => {
+describe('run logs', () => {
+  test('shows the journal of a job from the app', async () => {
     using repository = temporaryRepository()
     const { folder } = repository
     writeFileSync(join(folder, 'runner.yaml'), 'state: .slipway\n', { mode: 0o600 })
@@ -254,7 +254,7 @@ describe('kept runs', () => {
     expect((await slipway(folder, ['logs'])).out).toContain('join-node/w-1: done')
   })
 
-  test('are read back, also when the last line was cut short, and the oldest go', () => {
+  test('tolerates a truncated last line and deletes the oldest runs', () => {
     const folder = mkdtempSync(join(tmpdir(), 'slipway-runs-'))
     try {
       const keys = fileKeystore(folder)
@@ -275,14 +275,14 @@ describe('kept runs', () => {
   })
 })
 
-test('what a machine says does not steer the terminal that a runner was started in', () => {
+test('the service log escapes terminal control sequences from machines', () => {
   let out = ''
   serviceLog({ interactive: true, out: (text) => void (out += text) }, false).warn('w-1: \u001b[2J\n12:00:00   fine')
   expect(out).toMatch(/^\d\d:\d\d:\d\d ! w-1: \\u\{1b\}\[2J 12:00:00 {3}fine\n$/)
 })
 
 describe('failures', () => {
-  test('a problem is shown with place and remedy, and without secrets', () => {
+  test("shows a problem's location and remedy, without secrets", () => {
     const problem = new Problem({
       code: 'proxmox.refused',
       what: 'asking with PVEAPIToken=root@pam!x=0123',
@@ -295,34 +295,34 @@ describe('failures', () => {
     )
   })
 
-  test('a defect says that it is one, and keeps its stack for --debug', () => {
+  test('reports an unexpected error as a bug, with its stack only under --debug', () => {
     const error = new TypeError('x is undefined', { cause: new Error('glpat-0123456789abcdefghij') })
     expect(asProblem(error)).toMatchObject({ code: 'cli.unexpected', what: 'x is undefined' })
-    expect(stackText(error)).toContain('run-parts.test.ts')
+    expect(stackText(error)).toContain('local-run.test.ts')
     expect(stackText(error)).toContain('caused by: Error: [token]')
   })
 
-  test('what the system refuses is no defect: the folder is named, and what to do', () => {
+  test('reports a file system error with its path and a remedy', () => {
     const refused = (code: string, more: object): unknown =>
       asProblem(Object.assign(new Error(`${code}: as Node says it`), { code, ...more }))
     const path = '/var/lib/slipway-runner'
     expect(refused('EACCES', { path, syscall: 'mkdir' })).toMatchObject({
-      what: expect.stringContaining(`may not make the folder ${path}`) as string,
+      what: expect.stringContaining(`is not permitted to create the directory ${path}`) as string,
       remedy: expect.stringMatching(/sudo install -d -m 700 -o \d+ \/var\/lib\/slipway-runner$/) as string,
     })
     expect(refused('EPERM', { path, syscall: 'chmod' })).toMatchObject({ code: 'cli.file' })
-    expect(refused('ENOENT', { path, syscall: 'open' })).toMatchObject({ what: `there is no ${path}` })
-    expect(refused('ENOSPC', { syscall: 'write' })).toMatchObject({ what: 'there is no room left' })
+    expect(refused('ENOENT', { path, syscall: 'open' })).toMatchObject({ what: `${path} does not exist` })
+    expect(refused('ENOSPC', { syscall: 'write' })).toMatchObject({ what: 'no disk space left' })
     expect(refused('ERR_ASSERTION', {})).toMatchObject({ code: 'cli.unexpected' })
   })
 
-  test('colours stand on signs only', () => {
+  test('colours only the leading symbols', () => {
     expect(coloured('✖ bad\n  → do\nplain ✖')).toBe('\u001B[31m✖\u001B[0m bad\n  \u001B[36m→\u001B[0m do\nplain ✖')
   })
 })
 
 describe('as a process', () => {
-  test('the app stops when it is told to, with status 0', async () => {
+  test('the app exits with status 0 on a signal', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'slipway-signal-'))
     try {
       const child = spawn(process.execPath, [join(ROOT, 'bin/slipway.js'), 'serve'], {
@@ -344,7 +344,7 @@ describe('as a process', () => {
       for await (const part of child.stdout.setEncoding('utf8')) {
         const asked = out.includes('"listening"')
         out += String(part)
-        // Once: a second signal would end it at once.
+        // Send only one signal; a second would exit immediately.
         if (!asked && out.includes('"listening"')) child.kill('SIGTERM')
       }
       if (child.exitCode === null) await once(child, 'exit')

@@ -5,7 +5,7 @@ import { homeSpec, planOf } from '../core/plan-spec.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test('in a log, where no line moves, a step that takes long is told once a minute', () => {
+test('reports a long-running step once a minute without a terminal', () => {
   const written: string[] = []
   const shown = progress(planOf(homeSpec()), {
     interactive: false,

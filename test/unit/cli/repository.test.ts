@@ -37,7 +37,7 @@ const change = (folder: string, path: string, from: string | RegExp, to: string)
   writeFileSync(join(folder, path), changed)
 }
 
-test('a token that stands where the name of its file belongs is not shown', async () => {
+test('does not print a token that was entered in place of its file name', async () => {
   using repository = await started()
   const { folder } = repository
   const secret = '11111111-2222-3333-4444-555555555555'
@@ -51,7 +51,7 @@ test('a token that stands where the name of its file belongs is not shown', asyn
   }
 })
 
-test('editors find the schemas that the files name, and a newer release replaces only its own', async () => {
+test('writes the schemas that the files reference, and overwrites only its own', async () => {
   using repository = await started()
   const { folder } = repository
   const named = (path: string): string => {
@@ -78,7 +78,7 @@ describe('init', () => {
     const { folder } = repository
     const { status, out } = await slipway(folder, ['init', 'lab-2', '--engine', 'argocd', '--first-id', '900'])
     expect(status).toBe(0)
-    expect(out).toContain('Next: make clusters/lab-2/cluster.yaml yours, then run slipway validate')
+    expect(out).toContain('Next: edit clusters/lab-2/cluster.yaml, then run slipway validate')
     expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
     expect(await slipway(folder, ['plan'])).toMatchObject({ status: 2 })
     expect(await slipway(folder, ['render'])).toMatchObject({ status: 0 })
@@ -93,7 +93,7 @@ describe('init', () => {
     expect(policyProblems(made!.plan, noFacts(made!.plan.cluster), undefined, runner)).toEqual([])
   })
 
-  test('starts from machines that exist, with the host keys that their owner has accepted', async () => {
+  test('creates a spec for existing hosts, with host keys from known_hosts', async () => {
     using repository = temporaryRepository(ORIGIN)
     const { folder } = repository
     const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'
@@ -115,7 +115,7 @@ describe('init', () => {
     expect(policyProblems(made!.plan, noFacts(made!.plan.cluster), undefined, runner)).toEqual([])
   })
 
-  test('takes the gateway of the network that its first address is in', async () => {
+  test('derives the gateway from the first address', async () => {
     using repository = temporaryRepository(ORIGIN)
     const { folder } = repository
     expect(await slipway(folder, ['init', '--first-address', '192.168.1.40/24'])).toMatchObject({ status: 0 })
@@ -123,16 +123,16 @@ describe('init', () => {
     expect((await slipway(folder, ['init', '--first-address', '192.168.1.400/24'])).err).toContain('"192.168.1.400/24"')
   })
 
-  test('names the next command as this one was typed', async () => {
+  test('suggests the next command with the same prefix and options', async () => {
     using repository = temporaryRepository(ORIGIN)
     const environment = { npm_command: 'exec' }
     const { out } = await slipway('/', ['-C', repository.folder, 'init'], { environment })
     expect(out).toContain(`then run npx slipway -C ${repository.folder} validate`)
     const { err } = await slipway('/', ['-C', `${repository.folder}/none`, 'validate'])
-    expect(err).toContain(`there is no folder ${repository.folder}/none`)
+    expect(err).toContain(`directory ${repository.folder}/none does not exist`)
   })
 
-  test('never overwrites, and says what it kept', async () => {
+  test('never overwrites a file, and reports the unchanged ones', async () => {
     using repository = temporaryRepository(ORIGIN)
     const { folder } = repository
     const mine: Record<string, string> = {
@@ -164,7 +164,7 @@ describe('init', () => {
     expect(ignored.split('\n').filter((line) => line === '.slipway/')).toHaveLength(1)
   })
 
-  test('gives a second cluster its own ids and addresses, and what the first one got', async () => {
+  test('gives a second cluster unused ids and addresses, and the same recipients', async () => {
     using repository = await started('--engine', 'fleet')
     const { folder } = repository
     const { status, out } = await slipway(folder, ['init', 'lab'])
@@ -185,7 +185,7 @@ describe('init', () => {
     expect(existsSync(join(folder, 'clusters/third'))).toBe(false)
   })
 
-  test('says what a second cluster lacks where nobody is known to seal to', async () => {
+  test('reports what a second cluster lacks if no recipient is known', async () => {
     using repository = await started()
     const { folder } = repository
     change(folder, CLUSTER, /^ {2}backup: .*\n/m, '')
@@ -195,7 +195,7 @@ describe('init', () => {
     expect(readFileSync(join(folder, '.sops.yaml'), 'utf8')).not.toContain('lab')
   })
 
-  test('keeps the recovery key from Git, from others and from the screen', async () => {
+  test('keeps the recovery key out of Git and the output, and readable only by its owner', async () => {
     using repository = temporaryRepository(ORIGIN)
     const { folder, git } = repository
     const { out, err } = await slipway(folder, ['init'])
@@ -211,7 +211,7 @@ describe('init', () => {
     expect(git('grep', '--cached', '-c', 'age1', '--', '.sops.yaml')).toContain('.sops.yaml')
   })
 
-  test('does not take the private half for the public one, nor show it', async () => {
+  test('rejects a private key as recipient without echoing it', async () => {
     using repository = temporaryRepository(ORIGIN)
     const secret = 'AGE-SECRET-KEY-1QQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQ'
     const { status, out, err } = await slipway(repository.folder, ['init', '--recovery', secret])
@@ -222,7 +222,7 @@ describe('init', () => {
 })
 
 describe('validate', () => {
-  test('shows all mistakes of all files at once, each on its place', async () => {
+  test('reports all problems of all files at once, with their locations', async () => {
     using repository = await started()
     const { folder } = repository
     change(folder, CLUSTER, 'bridge: vmbr0', 'brigde: vmbr0')
@@ -240,7 +240,7 @@ describe('validate', () => {
     expect(cluster?.problems[0]).toMatchObject({ file: CLUSTER, line: expect.any(Number), column: expect.any(Number) })
   })
 
-  test('an empty file is told what fills it', async () => {
+  test('suggests how to fill an empty file', async () => {
     using repository = await started()
     const { folder } = repository
     for (const path of [CLUSTER, 'runner.yaml']) writeFileSync(join(folder, path), '', { mode: 0o600 })
@@ -251,13 +251,13 @@ describe('validate', () => {
     expect((await slipway(folder, ['plan'])).err).toContain('Copy runner.example.yaml over it')
   })
 
-  test('counts one machine as one', async () => {
+  test('uses the singular for one machine', async () => {
     using repository = await started()
     change(repository.folder, CLUSTER, /^ {4}- name: w-[^]*(?=^ {2}gitops:)/m, '')
     expect((await slipway(repository.folder, ['validate'])).out).toContain('✔ home: 1 machine, ')
   })
 
-  test('finds clusters that would have the same machines', async () => {
+  test('detects clusters whose machines collide', async () => {
     using repository = await started()
     const { folder } = repository
     await slipway(folder, ['init', 'lab'])
@@ -271,14 +271,14 @@ describe('validate', () => {
     for (const argv of [['plan'], ['plan', 'lab'], ['validate', 'lab'], ['apply', 'lab']])
       expect(await slipway(folder, argv)).toMatchObject({ status: 1, out: expect.stringContaining(taken) as string })
     expect(await slipway(folder, ['doctor'])).toMatchObject({
-      out: expect.stringMatching(/cluster lab: its file has 2 problems/) as string,
+      out: expect.stringMatching(/cluster lab: the spec has 2 problems/) as string,
     })
-    // Another Proxmox has ids of its own.
+    // VM ids on another Proxmox connection do not collide.
     change(folder, lab, 'connection: lab', 'connection: attic')
     expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
   })
 
-  test('of two clusters with the same machines the one that was there first is in order', async () => {
+  test('reports a collision on the newer cluster only', async () => {
     using repository = await started()
     const { folder, git } = repository
     git('add', '--all')
@@ -312,7 +312,7 @@ describe('validate', () => {
     expect((await slipway(folder, ['validate', '--at', '--output=x'])).status).toBe(1)
   })
 
-  test('works from a folder below, and on a folder that is named', async () => {
+  test('works from a subdirectory and with -C', async () => {
     using repository = await started()
     expect(await slipway(join(repository.folder, 'clusters/home'), ['validate'])).toMatchObject({ status: 0 })
     expect(await slipway('/', ['validate', '-C', repository.folder])).toMatchObject({ status: 0 })
@@ -321,16 +321,16 @@ describe('validate', () => {
     })
   })
 
-  test('says which clusters there are, and how to start when there is none', async () => {
+  test('lists the available clusters, or suggests init if there are none', async () => {
     using repository = await started()
-    expect((await slipway(repository.folder, ['validate', 'hone'])).err).toContain('→ There is home.')
+    expect((await slipway(repository.folder, ['validate', 'hone'])).err).toContain('→ Available clusters: home.')
     const elsewhere = await slipway(repository.folder, ['validate', 'examples/lab/clusters/lab/cluster.yaml'])
-    expect(elsewhere.err).toContain('examples/lab/clusters/lab/cluster.yaml is no cluster of ')
+    expect(elsewhere.err).toContain('examples/lab/clusters/lab/cluster.yaml is not a cluster in ')
     using empty = temporaryRepository()
-    expect((await slipway(empty.folder, ['validate'])).err).toContain('→ Start one: slipway init')
+    expect((await slipway(empty.folder, ['validate'])).err).toContain('→ Create one with: slipway init')
   })
 
-  test('a cluster whose file has the wrong ending is not passed over', async () => {
+  test('reports a cluster file with the wrong extension', async () => {
     using repository = await started()
     const { folder } = repository
     await slipway(folder, ['init', 'lab'])
@@ -357,17 +357,17 @@ describe('validate', () => {
 })
 
 describe('plan', () => {
-  test('says that nothing was looked at, and what comes next', async () => {
+  test('notes that no machine was inspected, and suggests the next command', async () => {
     using repository = await started()
     const { status, out, err } = await slipway(repository.folder, ['plan', '--steps'])
     expect(status).toBe(2)
-    expect(err).toContain('there is no runner.yaml, so nothing was looked at')
+    expect(err).toContain('no runner.yaml found, so no machines were inspected')
     expect(out).toContain('home: a new cluster of 3 machines, nothing is destroyed')
     expect(out).toContain('init-control-plane')
     expect(out).toContain('Next: ')
   })
 
-  test('is the same plan twice, and after a commit', async () => {
+  test('is deterministic, also across a commit', async () => {
     using repository = await started()
     const { folder, git } = repository
     const first = await slipway(folder, ['plan', '--json'])
@@ -377,7 +377,7 @@ describe('plan', () => {
     expect((await slipway(folder, ['plan', '--json', '--at', 'HEAD'])).out).toBe(first.out)
   })
 
-  test('the example for the runner allows the pool of the tutorial; what is refused is not to be applied next', async () => {
+  test("the example runner.yaml allows the tutorial's pool, and apply is not suggested for a denied plan", async () => {
     using repository = await started()
     const { folder } = repository
     const runner = readFileSync(join(folder, 'runner.example.yaml'), 'utf8')
@@ -387,7 +387,7 @@ describe('plan', () => {
     expect(allowed.out).not.toContain('would refuse')
     expect(allowed.out).toContain('Next: slipway apply home')
     const live = await slipway(folder, ['plan'])
-    expect(live.out).toMatch(/reading \S+proxmox-token: there is no such file/)
+    expect(live.out).toMatch(/reading \S+proxmox-token: no such file/)
     change(folder, 'runner.yaml', 'pools: [slipway]', 'pools: [other]')
     const { status, out } = await slipway(folder, ['plan', '--facts', 'facts.json'])
     expect(status).toBe(2)
@@ -396,7 +396,7 @@ describe('plan', () => {
     expect(out).not.toContain('apply home')
   })
 
-  test('a runner.yaml that a branch brought is not obeyed; init keeps it out of Git', async () => {
+  test('rejects a runner.yaml that Git tracks, and init ignores the file', async () => {
     using repository = await started()
     const { folder, git } = repository
     const helm = `tools: { helm: ${join(folder, 'helm')} }\n`
@@ -406,13 +406,13 @@ describe('plan', () => {
     expect(git('ls-files', 'runner.yaml')).toBe('')
     expect((await slipway(folder, ['plan'])).err).not.toContain('runner.config-in-git')
     git('add', '--force', 'runner.yaml')
-    expect((await slipway(folder, ['plan'])).err).toContain('copy it to a place outside the repository')
-    expect((await slipway(folder, ['doctor'])).out).toContain('✖ runner.yaml: runner.yaml is in Git')
+    expect((await slipway(folder, ['plan'])).err).toContain('copy it outside the repository')
+    expect((await slipway(folder, ['doctor'])).out).toContain('✖ runner.yaml: runner.yaml is tracked by Git')
     expect(existsSync(join(folder, 'started'))).toBe(false)
     expect((await slipway(folder, ['plan', '--config', 'runner.yaml'])).err).not.toContain('runner.config-in-git')
   })
 
-  test('problems are not changes', async () => {
+  test('exits with an error status for problems, not the status for changes', async () => {
     using repository = await started()
     change(repository.folder, CLUSTER, 'cores: 2', 'cores: 0')
     expect(await slipway(repository.folder, ['plan'])).toMatchObject({ status: 1 })
@@ -421,13 +421,13 @@ describe('plan', () => {
     change(repository.folder, CLUSTER, 'cores: 0', 'cores: 2')
     const facts = await slipway(repository.folder, ['plan', '--facts', 'f.json'])
     expect(facts.out).toContain('facts.file')
-    expect(facts.out).toContain('under `facts.document` of the cluster')
+    expect(facts.out).toContain("the cluster's `facts.document`")
     expect((await slipway(repository.folder, ['plan', '--facts', 'live'])).err).toContain('runner.no-config')
   })
 })
 
 describe('render', () => {
-  test('writes once, notices what is stale or left over, and touches nothing else', async () => {
+  test('is idempotent, detects outdated and obsolete files, and touches nothing else', async () => {
     using repository = await started()
     const { folder } = repository
     expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 2 })
@@ -449,7 +449,7 @@ describe('render', () => {
     expect(existsSync(join(folder, 'clusters/home/apps/mine.yaml'))).toBe(true)
   })
 
-  test('writes nothing through a link that a branch brought', async () => {
+  test('does not write through a symbolic link', async () => {
     using repository = await started()
     const { folder } = repository
     writeFileSync(join(folder, 'mine'), 'mine')
@@ -467,7 +467,7 @@ describe('render', () => {
     expect(readdirSync(join(folder, 'elsewhere'))).toHaveLength(1)
   })
 
-  test('writes first apps with the first bundle only: later they would replace those that run', async () => {
+  test('writes starter apps only with the first bundle, so they never replace running ones', async () => {
     using repository = await started()
     const { folder } = repository
     const apps = join(folder, 'clusters/home/apps')
@@ -501,7 +501,7 @@ describe('render', () => {
     expect(existsSync(join(repository.folder, 'clusters/home/gitops'))).toBe(false)
   })
 
-  test('needs to know where the repository is', async () => {
+  test('requires a remote', async () => {
     using repository = temporaryRepository()
     await slipway(repository.folder, ['init'])
     const { status, err } = await slipway(repository.folder, ['render'])
@@ -515,7 +515,7 @@ describe('render', () => {
     ['/srv/git/homelab.git', '/srv/git/homelab.git'],
     ['file:///srv/git/homelab.git', 'file:///srv/git/homelab.git'],
     ['https://ada:s3cret/@git.example?token=s3cret', 'https://git.example'],
-  ])('says which remote it found where no cluster could follow %s', async (origin, shown) => {
+  ])('names the unsupported remote %s', async (origin, shown) => {
     using repository = temporaryRepository(origin)
     await slipway(repository.folder, ['init'])
     const { status, err } = await slipway(repository.folder, ['render'])
@@ -527,26 +527,28 @@ describe('render', () => {
     expect(err).not.toContain('s3cret')
   })
 
-  test('warns of a branch that is followed only because it is the current one', async () => {
+  test('warns when it falls back to the current branch', async () => {
     using repository = await started()
     const { folder, git } = repository
     git('symbolic-ref', 'HEAD', 'refs/heads/cluster')
     for (const command of ['plan', 'render'])
-      expect((await slipway(folder, [command])).err).toContain('is to follow "cluster"')
+      expect((await slipway(folder, [command])).err).toContain('will follow the current branch, "cluster"')
     git('commit', '--quiet', '--allow-empty', '--message', 'first')
     git('update-ref', 'refs/remotes/origin/trunk', 'HEAD')
     git('symbolic-ref', 'refs/remotes/origin/HEAD', 'refs/remotes/origin/trunk')
     expect(await slipway(folder, ['render'])).toMatchObject({ status: 0, err: '' })
   })
 
-  test.each(['gh-work', 'github.com-work'])('warns of %s, an alias that only this machine may know', async (alias) => {
+  test.each(['gh-work', 'github.com-work'])('warns about the SSH alias %s', async (alias) => {
     using repository = temporaryRepository(`git@${alias}:ada/homelab.git`)
     const { folder, git } = repository
     await slipway(folder, ['init'])
     const { status, err } = await slipway(folder, ['render', '--check'])
     expect(status).toBe(2)
-    expect(err).toContain(`! the GitOps engine of home is to follow ssh://git@${alias}/ada/homelab.git`)
-    expect(err).toContain('git remote set-url origin git@github.com:OWNER/NAME.git, or gitops.repository in the spec')
+    expect(err).toContain(`! the GitOps engine of home will follow ssh://git@${alias}/ada/homelab.git`)
+    expect(err).toContain(
+      'git remote set-url origin git@github.com:OWNER/NAME.git, or set gitops.repository in the spec',
+    )
     for (const host of ['git.lan', '10.0.0.5', 'localhost']) {
       git('remote', 'set-url', 'origin', `git@${host}:ada/homelab.git`)
       expect(await slipway(folder, ['render', '--check'])).toMatchObject({ status: 2, err: '' })
@@ -557,7 +559,7 @@ describe('render', () => {
 })
 
 describe('the command line', () => {
-  test('a wrong one is status 1 with a hint, help is status 0', async () => {
+  test('exits with 1 and a hint on invalid usage, and with 0 for help', async () => {
     using repository = temporaryRepository()
     const wrong = await slipway(repository.folder, ['vaildate'])
     expect(wrong.status).toBe(1)
@@ -568,7 +570,7 @@ describe('the command line', () => {
     expect(help.out).toContain('kubeconfig')
   })
 
-  test('the version is also an option, and help is there for the commands of a group', async () => {
+  test('supports --version and help for subcommands', async () => {
     using repository = temporaryRepository()
     const { folder } = repository
     const version = await slipway(folder, ['version'])
@@ -581,7 +583,7 @@ describe('the command line', () => {
     expect((await slipway(folder, ['help', 'plan'])).out).toContain('Usage: slipway plan ')
   })
 
-  test('with --json a problem is JSON as well', async () => {
+  test('prints problems as JSON with --json', async () => {
     using repository = temporaryRepository()
     const { json, err } = await slipway(repository.folder, ['plan', '--json'])
     expect(json).toEqual([{ problems: [expect.objectContaining({ code: 'cli.no-cluster' })] }])
@@ -592,8 +594,8 @@ describe('the command line', () => {
     [['apply'], "missing required argument 'cluster'"],
     [['vaildate'], "unknown command 'vaildate'"],
     [['plan', '--nonsense'], "unknown option '--nonsense'"],
-    [['secrets'], 'no command is named'],
-  ])('with --json so is a wrong command line: %j', async (argv, what) => {
+    [['secrets'], 'no command given'],
+  ])('prints invalid usage as JSON with --json: %j', async (argv, what) => {
     const { json, status } = await slipway('/', ['--json', ...argv])
     expect(status).toBe(1)
     expect(json).toEqual([
@@ -602,7 +604,7 @@ describe('the command line', () => {
     expect((await slipway('/', ['--json', ...argv, '--help'])).json).toEqual([])
   })
 
-  test('all mistakes of runner.yaml are shown at once, each on its place', async () => {
+  test('reports all problems in runner.yaml at once, with their locations', async () => {
     using repository = await started()
     const { folder } = repository
     const file = join(folder, 'runner.yaml')
@@ -627,16 +629,16 @@ describe('the command line', () => {
     ])
   })
 
-  test.each(['kubeconfig', 'backup now', 'verify'])('%s of a cluster that was never built says so', async (command) => {
+  test.each(['kubeconfig', 'backup now', 'verify'])('%s reports that the cluster was never built', async (command) => {
     using repository = await started()
     const { folder } = repository
     writeFileSync(join(folder, 'runner.yaml'), readFileSync(join(folder, 'runner.example.yaml')), { mode: 0o600 })
     const { status, err } = await slipway(folder, [...command.split(' '), 'home'])
     expect(status).toBe(1)
-    expect(err).toContain('there is no kubeconfig of "home"')
+    expect(err).toContain('no kubeconfig for "home"')
   })
 
-  test('what needs runner.yaml says so', async () => {
+  test('reports a missing runner.yaml', async () => {
     using repository = await started()
     for (const argv of [
       ['status'],

@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 
 const MODULE = join(import.meta.dirname, '../../../src/cli/output/standard-output.ts')
-/** More than a pipe takes at once. */
+/** More than a pipe's buffer holds. */
 const LENGTH = 1_000_000
 
 test.each([
   ['that waits for its reader', ''],
-  // Whoever makes the stream of Node, if only a parent with the same pipe, makes writing fail instead of wait.
+  // Creating Node's stream, even in a parent that shares the pipe, makes writes fail instead of block.
   ['that does not wait', 'process.stdout;'],
 ])('everything is written to a pipe %s, in order, before the process ends', (_name, before) => {
   const program = `import { StandardOutput } from ${JSON.stringify(MODULE)}
@@ -24,7 +24,7 @@ output.write('ü')`
   expect(out === `${'a'.repeat(LENGTH)}${'b'.repeat(LENGTH)}ü`).toBe(true)
 })
 
-test('a reader that has seen enough stops nobody', () => {
+test('keeps running after the reader closes the pipe', () => {
   const program = `import { StandardOutput } from ${JSON.stringify(MODULE)}
 const output = new StandardOutput()
 for (let times = 0; times < 50; times++) output.write('a'.repeat(99_999))`

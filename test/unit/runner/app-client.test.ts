@@ -16,7 +16,7 @@ const clientOf = async (app: string) =>
 
 let sent = 0
 const PART = Buffer.alloc(256 * 1024, 0x20)
-/** Whoever answers at the app's address, and never stops. */
+/** A server at the app's URL that sends an endless response. */
 const server = createServer((_request, response) => {
   response.writeHead(200, { 'content-type': 'application/json' })
   const more = (): void => {
@@ -34,13 +34,13 @@ const server = createServer((_request, response) => {
 await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
 afterAll(() => new Promise<void>((resolve) => server.close(() => resolve())))
 
-test('an answer without end is cut off, not kept in memory', async () => {
+test('aborts an endless response instead of buffering it', async () => {
   const app = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   await expect(enrollAtApp(app, 'slw_x', ENROLMENT)).rejects.toMatchObject({ code: 'runner.app-unreachable' })
   expect(sent).toBeLessThan(64 * 1024 * 1024)
 })
 
-/** Asks somebody who answers `{}` with status 200, and has a signature for it. */
+/** Calls a server that responds with status 200, `{}` and a signature. */
 async function ask(signature: (answer: Parameters<typeof signedResponseText>[0]) => Promise<string>): Promise<void> {
   await using answering = createServer((request, response) => {
     const nonce = String(request.headers['slipway-nonce'])
@@ -55,7 +55,7 @@ async function ask(signature: (answer: Parameters<typeof signedResponseText>[0])
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
 
-test('an answer counts only as the app has signed it, and for the request that it answers', async () => {
+test('accepts a response only if the app signed it for this request', async () => {
   const refused = { code: 'runner.app-signature' }
   await expect(ask((answer) => ours.sign(signedResponseText(answer)))).resolves.toBeUndefined()
   await expect(ask(async () => '')).rejects.toMatchObject(refused)
@@ -73,7 +73,7 @@ test.each(['http://app.invalid', 'http://192.0.2.1:8080', 'http://127.0.0.1.inva
 )
 
 test.each(['https://app.invalid', 'http://localhost:8080', 'http://127.0.0.2', 'http://[::1]'])(
-  '%s has TLS, or is this very machine',
+  'accepts %s, which uses TLS or is loopback',
   async (app) => {
     await expect(clientOf(app)).resolves.toBeDefined()
   },

@@ -34,18 +34,20 @@ import { newAgeKey } from '../../../src/secrets/age.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { acceleratedClock, fastForwardClock } from '../../support/fast-clock.ts'
 
-/** What is over when machines are prepared. */
+/** The step kinds that prepare a machine. */
 const PREPARING: ReadonlySet<StepKind> = new Set(['await-host', 'prepare-host'])
-/** What must show nowhere but in its file on the hosts. */
+/** A secret that must appear only in its file on the hosts. */
 export const K3S_TOKEN = '0123456789abcdef'.repeat(4)
 const HELM = fileURLToPath(new URL('../../../sim/helm/helm.js', import.meta.url))
-/** Simulated seconds for each real one: a join, which is given seven minutes, has two real seconds on a busy machine. */
+/**
+ * Simulated seconds per real second. A join's seven-minute timeout lasts two real seconds, enough on a busy machine.
+ */
 const SPEED = 200
-/** What machines do is no part of what is tested, so nobody waits for it. */
+/** Work on the machines is not under test, so it does not take simulated time. */
 const WORK_SPEED = 2_000
-/** The runner's own waits are this much shorter. */
+/** The factor by which the runner's own waits are shortened. */
 const HASTE = 50
-/** Of the forge, and of machines that nobody dials. */
+/** The host key of the forge and of machines that are never contacted. */
 const HOST_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'
 const REPOSITORY = {
   sshUrl: 'ssh://git@git.example/jane/homelab.git',
@@ -75,15 +77,15 @@ export interface SiteOptions {
   readonly user?: string
   /** Debian 12 when left out. */
   readonly os?: 'debian-13'
-  /** Its package is on every machine. */
+  /** Installed on every machine. */
   readonly tailscale?: boolean
   /** Size of a swap partition on every machine; none when left out. */
   readonly swapMiB?: number
   /** Further lines of the spec. */
   readonly more?: string
-  /** The `endpoint` section; without it the only control plane is its own. */
+  /** The `endpoint` section. Defaults to the only control plane's address. */
   readonly endpoint?: string
-  /** False for machines as they are installed; left out, they are prepared already, as most of a run finds them. */
+  /** False for freshly installed machines. By default they are already prepared. */
   readonly prepared?: false
   readonly registerDeployKey?: (title: string, publicKey: string) => Promise<void>
   readonly probeDeployKey?: () => Promise<void>
@@ -91,7 +93,7 @@ export interface SiteOptions {
 
 const FILE = 'clusters/home/cluster.yaml'
 
-/** The file of such a site. */
+/** The site's cluster spec as YAML. */
 function specText(options: SiteOptions, hostKeyOf: (machine: string) => string): string {
   const { machines = [CP_1, W_1], user = 'debian' } = options
   return `apiVersion: slipway.dev/v1alpha1
@@ -130,12 +132,12 @@ function planFromNothing(spec: ClusterSpec): Plan {
   return plan
 }
 
-/** The runner's key for machines; one for all sites, since it is on the disks that they start from. */
+/** The runner's SSH key. All sites share it, because it is on the cached disks. */
 let siteKey: ReturnType<typeof newSshKey> | undefined
-/** Disks of machines that were prepared once, by all that was asked of them. */
+/** Cached disks of prepared machines, by their preparation inputs. */
 const preparedDisks = new Map<string, HostImage>()
 
-/** The machines' disks as the real steps leave them, made where there are none yet. */
+/** The machines' disks after the real preparation steps. Built on first use. */
 async function disksOf(options: SiteOptions): Promise<ReadonlyMap<string, HostImage>> {
   const { machines = [CP_1, W_1], user, os, tailscale, swapMiB } = options
   const { steps } = planFromNothing(specOf(specText(options, () => HOST_KEY)))
@@ -154,7 +156,7 @@ async function disksOf(options: SiteOptions): Promise<ReadonlyMap<string, HostIm
   return new Map(asked.map(({ name, id }) => [name, preparedDisks.get(id)!]))
 }
 
-/** Existing hosts on a simulated LAN, the spec that makes a cluster of them, and the runner's own hands. */
+/** Existing hosts on a simulated LAN, a cluster spec for them, and the runner's access to that LAN. */
 export async function bareSite(options: SiteOptions = {}) {
   const { machines = [CP_1, W_1], user = 'debian' } = options
   const disks = options.prepared === false ? new Map<string, HostImage>() : await disksOf(options)
@@ -224,14 +226,14 @@ export async function bareSite(options: SiteOptions = {}) {
   }
   return {
     world,
-    /** The time of the simulated world. */
+    /** The simulation's clock. */
     clock,
     spec,
     keys,
-    /** Where they are kept. */
+    /** The storage location. */
     folder,
     lan,
-    /** What makes the cluster of its machines as they are: those that are prepared need no preparing. */
+    /** The plan that builds the cluster. Prepared machines get no preparation steps. */
     firstPlan(): Plan {
       const plan = planFromNothing(spec)
       if (options.prepared === false) return plan
@@ -239,7 +241,7 @@ export async function bareSite(options: SiteOptions = {}) {
     },
     /** The auth key that the runner has for any tailnet. */
     useTailnetKey: (key: string) => void (tailnetKey = key),
-    /** The file with a change in it: its spec, hands for it, and a plan from what is seen now, and was seen `before`. */
+    /** Changes the spec. Returns it with a LAN and a plan from the current facts and those from `before`. */
     changed(change: (text: string) => string) {
       const wanted = specOf(change(text))
       const hands: Lan = { ...lan, spec: wanted }
@@ -249,12 +251,12 @@ export async function bareSite(options: SiteOptions = {}) {
           planCluster(wanted, blueprint(wanted), await gatherFacts(wanted, hands, before)),
       }
     },
-    /** Performs the steps of a plan that `wanted` keeps. */
+    /** Runs the selected steps of a plan. */
     async run(plan: Plan, wanted: (step: PlannedStep) => boolean = () => true, hands: Lan = lan) {
       const events: RunEventBody[] = []
       const steps = plan.steps.filter(wanted)
       const kept = new Set(steps.map(({ id }) => id))
-      // What waited for a step that is left out waits for what that one waited for.
+      // A step that depended on a dropped step inherits its dependencies.
       const before = (ids: readonly string[]): readonly string[] => [
         ...new Set(
           ids.flatMap((id) => (kept.has(id) ? [id] : before(plan.steps.find((step) => step.id === id)?.after ?? []))),
@@ -285,7 +287,7 @@ export async function bareSite(options: SiteOptions = {}) {
 
 export type Site = Awaited<ReturnType<typeof bareSite>>
 
-/** Hands that give up at once on what never comes. */
+/** A LAN whose waits time out immediately. */
 export function impatient(hands: Lan): Lan {
   return { ...hands, clock: fastForwardClock(hands.clock) }
 }
@@ -296,7 +298,7 @@ export const only =
   ({ step }: PlannedStep): boolean =>
     kinds.includes(step.kind)
 
-/** All but what needs a repository that answers. */
+/** All steps except those that need a reachable repository. */
 export const withoutRepository = ({ step }: PlannedStep): boolean => step.kind !== 'point-engine'
 
 async function memoryKeys(site: Awaited<ReturnType<typeof newSshKey>>): Promise<LanKeys> {

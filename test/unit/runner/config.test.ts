@@ -8,7 +8,7 @@ import { FileProblems } from '../../../src/core/model/problem.ts'
 const folder = mkdtempSync(join(tmpdir(), 'slipway-config-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-/** Every mistake that is found in a `runner.yaml`, as `line:column what → remedy`. */
+/** Every problem found in a `runner.yaml`, as `line:column what → remedy`. */
 function mistakes(text: string): readonly string[] {
   const file = join(folder, 'runner.yaml')
   writeFileSync(file, text, { mode: 0o600 })
@@ -21,8 +21,8 @@ function mistakes(text: string): readonly string[] {
   }
 }
 
-describe('mistakes in runner.yaml', () => {
-  test('are all named, each on its line and with what to do', () => {
+describe('problems in runner.yaml', () => {
+  test('are all reported, each with its line and a remedy', () => {
     const text = `cluster: [home]
 connections:
   lab:
@@ -56,7 +56,7 @@ allow:
     expect(mistakes(`allow:\n  ${line}\n`)[0]).toContain(remedy)
   })
 
-  test('of YAML itself are explained too', () => {
+  test('include YAML syntax errors', () => {
     expect(mistakes('clusters: [home]\n\tallow: {}\n')).toEqual([
       '2:1 this line is indented with a tab → Indent with spaces only.',
     ])
@@ -76,7 +76,7 @@ allow:
     expect(found.join('\n')).not.toMatch(/7e1f3c52|hunter22|1QQQQ/)
   })
 
-  test('read as one problem where there is place for one only', () => {
+  test('can be summarised as a single problem', () => {
     const file = join(folder, 'runner.yaml')
     writeFileSync(file, 'cluster: [home]\nstat: x\n', { mode: 0o600 })
     expect(() => readRunnerConfig(file)).toThrow(

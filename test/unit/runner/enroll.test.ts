@@ -12,7 +12,7 @@ import { newSigningKey, signerFrom } from '../../../src/secrets/signing.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-enroll-'))
 const keys = fileKeystore(folder)
-/** Where the app says that the repository is. */
+/** The repository URL that the app reports. */
 let sshUrl = ''
 let appKey = ''
 const server = createServer((request, response) => {
@@ -43,10 +43,10 @@ const enrolled = (url: string) => {
   return enroll({ app, token: 'slw_abcdefgh', name: 'closet', config: {} as RunnerConfig, keys })
 }
 
-test('an app cannot put another repository in the place of the one that runner.yaml names', async () => {
+test('the app cannot substitute another repository for the one in runner.yaml', async () => {
   await expect(enrolled('ssh://git@git.example/mallory/lab.git')).rejects.toMatchObject({
     code: 'runner.other-repository',
-    what: 'the app says that jane/homelab is at ssh://git@git.example/mallory/lab.git',
+    what: 'the app reports that jane/homelab is at ssh://git@git.example/mallory/lab.git',
   })
   expect(readIdentity(keys)).toBeUndefined()
   expect((await enrolled('ssh://git@git.example:2222/jane/homelab.git')).repositories).toHaveLength(1)

@@ -6,7 +6,7 @@ import { factsArchive } from '../../../runner/state/facts-archive.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 
-test('facts are given back for the cluster of which they were kept, and for no other', () => {
+test('returns facts only for the cluster that they were saved for', () => {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-facts-'))
   try {
     const archive = factsArchive(fileKeystore(folder))
@@ -20,7 +20,7 @@ test('facts are given back for the cluster of which they were kept, and for no o
   }
 })
 
-test('a damaged index keeps nobody from asking for work, and the next look makes it anew', () => {
+test('a corrupt index does not block polling and is rebuilt by the next save', () => {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-facts-'))
   try {
     const keys = fileKeystore(folder)

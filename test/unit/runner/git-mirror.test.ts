@@ -13,7 +13,7 @@ import { githubForge } from '../../../src/forge/github/index.ts'
 
 const FULL = 'house/homelab'
 
-/** Puts programs before `git` and `ssh` that write down their arguments and environment and then run the real ones. */
+/** Wraps `git` and `ssh` in scripts that record their arguments and environment. */
 function spiedPath(folder: string): string {
   mkdirSync(folder)
   for (const name of ['git', 'ssh']) {
@@ -81,7 +81,7 @@ describe('the mirror of a repository', () => {
     expect(await mirror.readFile(next, 'x.yaml')).toBe('x: 1\n')
   })
 
-  test('asks the remote where its branch is every time, and git about a commit only once', async () => {
+  test('fetches the branch every time, and caches results about commits', async () => {
     const before = await mirror.fetch()
     await mirror.readFile(before, 'README.md')
     const started = (): readonly string[] => readFileSync(seen, 'utf8').match(/^\S*\/git .*$/gm) ?? []
@@ -93,7 +93,7 @@ describe('the mirror of a repository', () => {
     const after = await mirror.fetch()
     expect(await mirror.readFile(after, 'README.md')).toBe('# changed\n')
     expect(await mirror.readFile(before, 'README.md')).toBe('# lab\n')
-    // A question that git could not answer is asked again.
+    // A failed query is not cached.
     const unknown = '0123456789'.repeat(4)
     for (let times = 0; times < 2; times++) {
       const asked = started().length
@@ -102,7 +102,7 @@ describe('the mirror of a repository', () => {
     }
   })
 
-  test('is made anew where a power cut has damaged it', async () => {
+  test('is recreated after corruption from a power loss', async () => {
     const empty = (name: string): void => {
       const git = ['--git-dir', keys.path('git/1/mirror.git')]
       const id = execFileSync('git', [...git, 'rev-parse', name], { encoding: 'utf8' }).trim()
@@ -118,7 +118,7 @@ describe('the mirror of a repository', () => {
     expect(await started.readFile(tip, 'clusters/home/cluster.yaml')).toBe('kind: Cluster\n')
   })
 
-  test('takes neither a link nor a file of more than 1 MiB for a text', async () => {
+  test('reads neither symbolic links nor files over 1 MiB', async () => {
     await mirror.fetch()
     const git = (input: string, ...args: readonly string[]): string =>
       execFileSync('git', ['--git-dir', keys.path('git/1/mirror.git'), ...args], { input, encoding: 'utf8' }).trim()
@@ -133,7 +133,7 @@ describe('the mirror of a repository', () => {
     expect(await mirror.readFile(commit, 'most')).toHaveLength(1024 * 1024)
   })
 
-  test('a key that is not registered, and a host key that is not the pinned one, are refused', async () => {
+  test('fails with an unregistered key or an unexpected host key', async () => {
     await keys.sshKey('git/2/key', 'stranger')
     const stranger = gitMirror(keys.path('git/2'), repository, keys.path('git/2/key'), keys)
     await expect(stranger.fetch()).rejects.toMatchObject({ code: 'git.unreachable' })
@@ -154,7 +154,7 @@ describe('the mirror of a repository', () => {
     await expect(probeRepository(repository, keys.path('git/1/key'), join(folder, 'known'))).resolves.toBeUndefined()
   })
 
-  test('what is no commit id or no ssh address never reaches git', async () => {
+  test('never passes an invalid commit id or a non-SSH URL to git', async () => {
     await expect(mirror.readFile('--upload-pack=touch x', 'clusters')).rejects.toMatchObject({ code: 'git.commit' })
     const odd = { ...repository, sshUrl: 'ext::sh -c touch% x' }
     await expect(gitMirror(keys.path('git/5'), odd, keys.path('git/1/key'), keys).fetch()).rejects.toMatchObject({
@@ -176,7 +176,7 @@ describe('the keystore', () => {
   const keys = fileKeystore(join(folder, 'state'))
   afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-  test('gives everybody who asks at once the same secret', async () => {
+  test('gives concurrent callers the same secret', async () => {
     let made = 0
     const texts = await Promise.all(
       Array.from({ length: 8 }, () => keys.readOrCreate('a/secret', async () => `made ${++made}`)),
@@ -185,7 +185,7 @@ describe('the keystore', () => {
     expect(keys.read('a/secret')).toBe(texts[0])
   })
 
-  test('is for its owner alone', async () => {
+  test('is accessible only to its owner', async () => {
     await keys.sshKey('site/key', 'x')
     const modes = execFileSync('find', [folder, '-mindepth', '1', '-printf', '%y %m\n'], { encoding: 'utf8' })
       .trim()
@@ -193,8 +193,8 @@ describe('the keystore', () => {
     expect([...new Set(modes)].sort()).toEqual(['d 700', 'f 600'])
   })
 
-  test('knows no name outside of its folder', () => {
+  test('rejects names outside its directory', () => {
     for (const name of ['../x', 'a/../../x', '/etc/passwd/../../x/../..'])
-      expect(() => keys.write(name, 'x')).toThrow(/leaves the keystore/)
+      expect(() => keys.write(name, 'x')).toThrow(/is outside the keystore/)
   })
 })

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 
 const { writeSync } = fs
-/** Bytes that the disk still takes. */
+/** The free space on the disk, in bytes. */
 let free: number
 let folder: string
 beforeEach(() => {
@@ -30,14 +30,14 @@ afterEach(() => {
 
 const LONG = `${'ü'.repeat(5_000)}end\n`
 
-test('a file is written to its end, however little one call takes', async () => {
+test('writes a whole file despite short writes', async () => {
   const keys = fileKeystore(folder)
   keys.write('kubeconfig', LONG)
   expect(keys.read('kubeconfig')).toBe(LONG)
   expect(await keys.readOrCreate('other', async () => LONG)).toBe(LONG)
 })
 
-test('on a full disk the file from before stays, and nothing is left beside it', async () => {
+test('keeps the previous file and leaves no temporary file on a full disk', async () => {
   const keys = fileKeystore(folder)
   keys.write('kubeconfig', 'before')
   free = 6_000

@@ -21,7 +21,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
-test('a rotation is looked at before facts are gathered, for which its order would not wait', async () => {
+test('handles a rotation before gathering facts, so that its request does not expire', async () => {
   const stop = new AbortController()
   let now = Date.parse('2026-11-21T12:00:00.000Z')
   const app = await signerFrom(await newSigningKey())
@@ -48,12 +48,12 @@ test('a rotation is looked at before facts are gathered, for which its order wou
     info: () => undefined,
     warn: (message: string) => {
       warned.push(message)
-      // A look at a cluster that does not answer.
+      // Gathering facts from an unreachable cluster.
       if (message.startsWith('gathering')) now += 200_000
     },
     error: () => undefined,
   }
-  // It is enrolled for no repository, so that both are refused as soon as they are begun.
+  // The runner is enrolled for no repository, so both fail immediately.
   const parts = {
     identity: { name: 'closet', appKey: app.publicKey, repositories: [] },
     config: { file: 'runner.yaml', allow: { steps: 'all' } },
@@ -70,10 +70,10 @@ test('a rotation is looked at before facts are gathered, for which its order wou
   } as unknown as RunnerDependencies<never>
   await runnerLoop(parts, stop.signal)
   expect(reports).toMatchObject([{ id: 'r1', result: { kind: 'trouble', problem: { code: 'runner.denied' } } }])
-  expect(warned).toEqual([expect.stringContaining('rotation for home'), 'gathering facts of home'])
+  expect(warned).toEqual([expect.stringContaining('rotation for home'), 'cannot gather facts for home'])
 })
 
-test('what nobody foresaw in a rotation is told to the app, which would ask for the same act every second', async () => {
+test('reports an unexpected rotation error to the app, which would otherwise retry every second', async () => {
   const stop = new AbortController()
   const now = Date.parse('2026-11-21T12:00:00.000Z')
   const app = await signerFrom(await newSigningKey())
@@ -107,7 +107,7 @@ test('what nobody foresaw in a rotation is told to the app, which would ask for 
   expect(reports).toMatchObject([{ id: 'r1', result: { kind: 'trouble', problem: { code: 'runner.unexpected' } } }])
 })
 
-test('a job that the app was too long away for is left running, and not said to have failed', async () => {
+test('leaves a job running instead of failing it when the app was unreachable for too long', async () => {
   const stop = new AbortController()
   let now = Date.parse('2026-11-21T12:00:00.000Z')
   const app = await signerFrom(await newSigningKey())
@@ -124,7 +124,7 @@ test('a job that the app was too long away for is left running, and not said to 
   const job = { order: text, fence: 1, leaseUntil: '', signature: await app.sign(jobText(1, text)) }
   const told: string[] = []
   let polls = 0
-  // Its repository cannot be fetched, which is found out after the lease has run out.
+  // The repository cannot be fetched, and the failure arrives after the lease has expired.
   const offer = { repository: '77', fullName: 'ada/home', sshUrl: 'ssh://git@127.0.0.1:1/ada/home.git', branch: 'main' }
   const parts = {
     identity: { name: 'closet', appKey: app.publicKey, repositories: [{ ...offer, knownHosts: [] }] },

@@ -8,7 +8,7 @@ import type { Clock } from '../../../src/ports/clock.ts'
 
 const START = Date.parse('2026-11-21T12:00:00.000Z')
 
-/** A reporter whose app and clock are the test's. */
+/** A reporter with a fake app and clock. */
 function parts(events: AppClient['events']) {
   let now = START
   const clock: Clock = {
@@ -30,7 +30,7 @@ function parts(events: AppClient['events']) {
   return { told, warnings, elapsed: () => now - START, advance: (ms: number) => void (now += ms) }
 }
 
-test('what is reported always fits the wire, however long a machine talks', async () => {
+test('truncates events to the wire limits', async () => {
   const sent: unknown[] = []
   const { told } = parts(async (_job, request) => {
     sent.push(JSON.parse(JSON.stringify(request)))
@@ -70,7 +70,7 @@ test('secrets stay on the LAN: reports are redacted before they leave', async ()
   expect(sent.join()).not.toContain(token)
 })
 
-test('stops before the lease ends whatever its clock says', async () => {
+test('stops before the lease expires, despite clock skew', async () => {
   const { told, elapsed } = parts(async () => {
     throw new Error('the app does not answer')
   })
@@ -79,7 +79,7 @@ test('stops before the lease ends whatever its clock says', async () => {
   await told.close()
 })
 
-test('an app that acknowledges nothing is not asked for ever', async () => {
+test('gives up on an app that acknowledges nothing', async () => {
   let asked = 0
   const { told, warnings } = parts(async () => {
     asked += 1
@@ -88,5 +88,5 @@ test('an app that acknowledges nothing is not asked for ever', async () => {
   told.emit({ kind: 'finished', outcome: 'succeeded', notes: [] })
   await told.close()
   expect(asked).toBeLessThan(100)
-  expect(warnings).toContain('the end of a run was not taken in by the app')
+  expect(warnings).toContain('the app did not acknowledge the final events of a run')
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { scriptProblem } from '../../../runner/host/script-problem.ts'
 
-test('why dpkg could not finish a package is quoted with its name', () => {
+test('quotes a dpkg failure with the package name', () => {
   const stderr = [
     'Setting up kubelet (1.36.3-1.1) ...',
     'dpkg: error processing package kubelet (--configure):',
@@ -17,7 +17,7 @@ test('why dpkg could not finish a package is quoted with its name', () => {
   )
 })
 
-test('what apt cannot bring together is quoted', () => {
+test("quotes apt's dependency conflicts", () => {
   const stderr = [
     'The following packages have unmet dependencies:',
     ' docker.io : Depends: containerd (>= 1.4~)',
@@ -31,7 +31,7 @@ test('what apt cannot bring together is quoted', () => {
   )
 })
 
-test('what apt says of a source that gave nothing is quoted with what is missing', () => {
+test("quotes apt's source errors together with the missing package", () => {
   const stderr = [
     'W: Failed to fetch https://pkgs.k8s.io/core:/stable:/v1.36/deb/InRelease  The following signatures were invalid: EXPKEYSIG 234654DA9A296436',
     'error: kubeadm 1.36.5-* was not found, and not every source of packages could be read',

@@ -8,7 +8,7 @@ import { startRunner } from '../../../runner/agent/start.ts'
 import { newSigningKey } from '../../../src/secrets/signing.ts'
 import { collectedLog } from '../../support/collected-log.ts'
 
-test('a runner works in one process at a time', async () => {
+test('only one runner process can use a state directory', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-start-'))
   try {
     const keys = fileKeystore(join(folder, 'state'))

@@ -3,17 +3,17 @@ import { expect, test } from 'vitest'
 import { gatherFacts } from '../../../runner/facts/gather.ts'
 import { clusterText, parsed, STEP_KINDS_WITHOUT_REPOSITORY, vmSite } from './vm-site.ts'
 
-test('from an empty hypervisor to a node that is Ready, and a plan that has nothing left to do', async () => {
+test('builds a Ready node on an empty hypervisor, after which the plan is empty', async () => {
   await using site = await vmSite()
   const { outcome } = await site.run(site.lan, site.plan(), STEP_KINDS_WITHOUT_REPOSITORY)
   expect(outcome).toEqual({ outcome: 'succeeded' })
   const facts = await gatherFacts(site.spec, site.lan)
   expect(facts.kubernetes?.nodes['cp-1']).toMatchObject({ ready: true, role: 'control-plane', address: '10.4.0.11' })
   expect(facts.machines['cp-1']?.host).toMatchObject({ reachable: true, kubeadm: 'this-cluster' })
-  // As another runner sees it that can log in, or this one without its credentials.
+  // The view of another runner that can log in, or of this one without its credentials.
   site.lan.keys.forgetKubeconfig()
   expect((await gatherFacts(site.spec, site.lan)).kubernetes).toEqual(facts.kubernetes)
-  // What needs a repository that answers is all that a plan finds now.
+  // Only the steps that need a reachable repository remain.
   const left = site.plan(site.spec, facts).steps.map(({ step }) => step.kind)
   expect(left.filter((kind) => STEP_KINDS_WITHOUT_REPOSITORY.includes(kind) && kind !== 'await-cluster')).toEqual([])
 
@@ -25,7 +25,7 @@ test('from an empty hypervisor to a node that is Ready, and a plan that has noth
   expect(site.world.hosts.mutations(machine)).toHaveLength(before)
 })
 
-test('a runner that has lost all but its own key leaves the machines of a cluster as they are until it knows them', async () => {
+test('a runner that lost everything but its SSH key changes no machine until it has identified it', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), STEP_KINDS_WITHOUT_REPOSITORY)
   const newer = parsed(

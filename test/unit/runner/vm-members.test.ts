@@ -12,7 +12,7 @@ const KINDS: readonly StepKind[] = [
   'destroy-vm',
 ]
 
-/** The first so many of three control planes, behind an address that somebody else keeps. */
+/** Up to three control planes behind an externally managed endpoint. */
 function planes(count: number): ClusterSpec {
   const text = clusterText().replace(
     '  network:',
@@ -28,7 +28,7 @@ function planes(count: number): ClusterSpec {
   return parsed(text.replace(line, lines.join('')))
 }
 
-test('etcd lets go of a control plane before its VM goes, and before another one takes its place, whatever Nodes say', async () => {
+test("removes a control plane's etcd member before its VM is destroyed or replaced, whatever the Nodes show", async () => {
   await using site = await vmSite()
   const members = () =>
     site.world.kube.clusters[0]!.etcdMembers().map(({ name, running }) => (running ? name : `${name}!`))
@@ -39,7 +39,7 @@ test('etcd lets go of a control plane before its VM goes, and before another one
   const kube = await lan.kube()
   const node = (name: string) => ({ apiVersion: 'v1', kind: 'Node', name })
 
-  // Somebody has destroyed cp-3 and deleted its Node; etcd still counts it.
+  // cp-3 was destroyed and its Node deleted, but it is still an etcd member.
   const proxmox = proxmoxApi(lan, 'lab')
   await proxmox.change('POST', '/nodes/pve1/qemu/403/status/stop', {}, { timeoutMs: 60_000 })
   await proxmox.change('DELETE', '/nodes/pve1/qemu/403', { purge: 1 }, { timeoutMs: 60_000 })
@@ -48,7 +48,7 @@ test('etcd lets go of a control plane before its VM goes, and before another one
   expect((await site.run(lan, await plan(three), KINDS)).outcome).toEqual({ outcome: 'succeeded' })
   expect(members()).toEqual(['cp-1', 'cp-2', 'cp-3'])
 
-  // One was cut off before kubeadm marked it as a control plane, the other one has no Node.
+  // One was interrupted before kubeadm labelled it as a control plane; the other has no Node.
   const marked = 'node-role.kubernetes.io/control-plane'
   await kube.patch(node('cp-2'), { metadata: { labels: { [marked]: null } } })
   await kube.delete(node('cp-3'))

@@ -25,7 +25,7 @@ import { acceleratedClock } from '../../support/fast-clock.ts'
 const HELM = fileURLToPath(new URL('../../../sim/helm/helm.js', import.meta.url))
 /** Simulated seconds for each real one. */
 const SPEED = 200
-/** The runner's own waits are this much shorter. */
+/** The factor by which the runner's own waits are shortened. */
 const HASTE = 50
 const REPOSITORY = {
   sshUrl: 'ssh://git@git.example/jane/homelab.git',
@@ -37,7 +37,7 @@ export interface VmSiteOptions {
   readonly world?: Omit<SimWorldOptions, 'speed'>
   /** What machines are made from, e.g. `template: 9000`; an image when left out. */
   readonly source?: string
-  /** How the runner knows the hypervisor; by its authority when left out. */
+  /** How the hypervisor's certificate is verified. Defaults to its CA. */
   readonly trust?: 'ca' | 'fingerprint'
 }
 
@@ -72,7 +72,7 @@ export function parsed(text: string): ClusterSpec {
   return spec
 }
 
-/** A simulated Proxmox VE and its machines, a runner's folder, and the LAN as the runner opens it. */
+/** A simulated Proxmox VE with its machines, a runner state directory, and the runner's access to the LAN. */
 export async function vmSite(options: VmSiteOptions = {}) {
   const clock = acceleratedClock(HASTE)
   const world = await simWorld({ seed: 7, ...options.world, speed: SPEED, workSpeed: 10 * SPEED })
@@ -130,7 +130,7 @@ tools: { helm: '${HELM}' }
       const events: RunEventBody[] = []
       const steps = plan.steps.filter(({ step }) => kinds.includes(step.kind))
       const kept = new Set(steps.map(({ id }) => id))
-      // What waited for a step that is left out waits for what that one waited for.
+      // A step that depended on a dropped step inherits its dependencies.
       const before = (ids: readonly string[]): readonly string[] => [
         ...new Set(
           ids.flatMap((id) => (kept.has(id) ? [id] : before(plan.steps.find((step) => step.id === id)?.after ?? []))),
@@ -157,12 +157,12 @@ tools: { helm: '${HELM}' }
   }
 }
 
-/** Steps that end with a machine that answers. */
+/** The steps that produce a reachable machine. */
 export const MAKING = ['fetch-image', 'create-vm', 'start-vm', 'await-host'] as const satisfies readonly StepKind[]
 
 const NO_JOURNAL: Journal = { record: async () => undefined, entries: async () => [] }
 
-/** Everything but what asks the repository's server. */
+/** All steps except those that contact the repository's server. */
 export const STEP_KINDS_WITHOUT_REPOSITORY: readonly StepKind[] = [
   ...MAKING,
   'prepare-host',

@@ -13,7 +13,7 @@ const order = {
 }
 const offer = { repository: '4711', fullName: 'o/n', sshUrl: 'ssh://git@h/o/n.git', branch: 'main', knownHosts: [] }
 
-test('names that become paths on the runner cannot lead elsewhere, whoever sends them', () => {
+test('rejects path traversal in names that become paths on the runner', () => {
   expect(JobRequest.safeParse(order).success).toBe(true)
   expect(RepositoryOffer.safeParse(offer).success).toBe(true)
   for (const name of ['..', '../site', 'a/b', '', '.', 'a\0b']) {

@@ -34,12 +34,12 @@ interface CheckFlags {
 
 export const secretsCheck: CommandSpec<CheckFlags> = {
   arguments: '[path...]',
-  argumentText: 'files or directories; default: the whole repository',
+  argumentText: 'Files or directories (default: the whole repository)',
   options: [
-    ['--staged', 'check the staged content instead of the working tree'],
-    ['--install-hook', 'install a Git pre-commit hook that runs this command with `--staged`'],
-    ['--ci', 'use no identity, and print GitHub Actions annotations'],
-    ['--code-quality <file>', 'also write a Code Quality report for GitLab'],
+    ['--staged', 'Check the staged content instead of the working tree'],
+    ['--install-hook', 'Install a Git pre-commit hook that runs this command with `--staged`'],
+    ['--ci', 'Use no identity, and print GitHub Actions annotations'],
+    ['--code-quality <file>', 'Also write a Code Quality report for GitLab'],
   ],
   details:
     "A file must be encrypted if a creation rule with a specific `path_regex` matches it, or if it is in `clusters/NAME/secrets/`; README.md, kustomization.yaml and Git's own files are exempt. A Kubernetes Secret with values must be encrypted in any file. Every encrypted file is compared with its rule in `.sops.yaml`, and gets a warning if it belongs to a cluster that has SOPS decryption turned off. If an available identity can decrypt a file, its MAC is verified too.",

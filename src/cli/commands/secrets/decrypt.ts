@@ -12,10 +12,10 @@ interface DecryptFlags extends FileFlags {
 
 export const secretsDecrypt: CommandSpec<DecryptFlags> = {
   arguments: '<file...>',
-  argumentText: 'encrypted files; `-` reads standard input',
+  argumentText: 'Encrypted files; `-` reads standard input',
   options: [
-    ['--extract <path>', 'print only one value or subtree: `\'["stringData"]["password"]\'` or `stringData.password`'],
-    ['--ignore-mac', 'decrypt even if the MAC is missing or wrong; each value is still authenticated'],
+    ['--extract <path>', 'Print only one value or subtree: `\'["stringData"]["password"]\'` or `stringData.password`'],
+    ['--ignore-mac', 'Decrypt even if the MAC is missing or wrong; each value is still authenticated'],
     ...WRITE_OPTIONS,
     ...READ_OPTIONS,
   ],

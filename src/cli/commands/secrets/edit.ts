@@ -22,9 +22,9 @@ interface EditFlags extends FileFlags, RecipientFlags {
 
 export const secretsEdit: CommandSpec<EditFlags> = {
   arguments: '<file>',
-  argumentText: 'an encrypted file, or a new file to create',
+  argumentText: 'An encrypted file, or a new file to create',
   options: [
-    ['--allow-disk', 'allow writing the plaintext to disk if no in-memory file system is available'],
+    ['--allow-disk', 'Allow writing the plaintext to disk if no in-memory file system is available'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
   details:

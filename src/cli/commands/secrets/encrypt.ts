@@ -6,7 +6,7 @@ import { processFiles, READ_OPTIONS, WRITE_OPTIONS, type FileFlags } from '../..
 
 export const secretsEncrypt: CommandSpec<FileFlags & RecipientFlags> = {
   arguments: '<file...>',
-  argumentText: 'plaintext files; `-` reads standard input',
+  argumentText: 'Plaintext files; `-` reads standard input',
   options: [...WRITE_OPTIONS, ...READ_OPTIONS, ...RECIPIENT_OPTIONS],
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: { ...SOPS_EXITS, 61: '`.sops.yaml` not found', 111: 'no recipients', 203: 'the file is already encrypted' },

@@ -18,9 +18,9 @@ interface InitFlags {
 
 export const secretsInit: CommandSpec<InitFlags> = {
   options: [
-    ['--name <name>', 'your name in `.sops.yaml`; default: your user name'],
-    ['--recovery <recipient>', 'an additional recipient whose identity is stored offline'],
-    ['--post-quantum', 'generate a hybrid identity (ML-KEM-768 with X25519); requires sops 3.12 or later'],
+    ['--name <name>', 'Your name in `.sops.yaml` (default: your user name)'],
+    ['--recovery <recipient>', 'An additional recipient whose identity is stored offline'],
+    ['--post-quantum', 'Generate a hybrid identity (ML-KEM-768 with X25519); requires sops 3.12 or later'],
   ],
   details:
     'The identity is written with mode 0600 to where `sops` looks for it: `$XDG_CONFIG_HOME/sops/age/keys.txt`, or SOPS_AGE_KEY_FILE. An existing identity is reused. An existing `.sops.yaml` is never changed: if it does not list you or the recovery recipient, the command prints the line to add.',

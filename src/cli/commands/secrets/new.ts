@@ -9,11 +9,11 @@ export interface NewFlags {
 
 export const secretsNew: CommandSpec<NewFlags> = {
   arguments: '<cluster> [name]',
-  argumentText: 'a cluster in the repository, and optionally the name of your own Secret',
+  argumentText: 'A cluster in the repository, and optionally the name of your own Secret',
   options: [
-    ['--ask <keys>', 'comma-separated keys whose values you are prompted for'],
-    ['--generate <keys>', 'comma-separated keys that get 32 random bytes in base64url'],
-    ['--namespace <name>', 'namespace of the Secret; default: default'],
+    ['--ask <keys>', 'Comma-separated keys whose values you are prompted for'],
+    ['--generate <keys>', 'Comma-separated keys that get 32 random bytes in base64url'],
+    ['--namespace <name>', 'Namespace of the Secret (default: default)'],
     ['--sops-config <file>', '`.sops.yaml` to use instead of the nearest one'],
   ],
   details:

@@ -18,10 +18,10 @@ interface RotateFlags extends FileFlags {
 
 export const secretsRotate: CommandSpec<RotateFlags> = {
   arguments: '<file...>',
-  argumentText: 'encrypted files, or directories to search for them',
+  argumentText: 'Encrypted files, or directories to search for them',
   options: [
-    ['--add-age <recipients>', 'comma-separated recipients to add'],
-    ['--rm-age <recipients>', 'comma-separated recipients to remove'],
+    ['--add-age <recipients>', 'Comma-separated recipients to add'],
+    ['--rm-age <recipients>', 'Comma-separated recipients to remove'],
     ...WRITE_OPTIONS.filter(([flags]) => !flags.startsWith('--output-type')),
     ...READ_OPTIONS,
   ],

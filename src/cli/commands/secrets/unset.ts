@@ -11,9 +11,9 @@ interface UnsetFlags extends FileFlags {
 
 export const secretsUnset: CommandSpec<UnsetFlags> = {
   arguments: '<file> <path>',
-  argumentText: 'an encrypted file and a key path: `\'["stringData"]["password"]\'` or `stringData.password`',
+  argumentText: 'An encrypted file and a key path: `\'["stringData"]["password"]\'` or `stringData.password`',
   options: [
-    ['--idempotent', 'succeed without changes if the path does not exist'],
+    ['--idempotent', 'Succeed without changes if the path does not exist'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),
   ],
   details:

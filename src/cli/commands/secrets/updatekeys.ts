@@ -13,8 +13,8 @@ import {
 
 export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }> = {
   arguments: '<file...>',
-  argumentText: 'encrypted files, or directories to search for them',
-  options: [['-y, --yes', 'write files without asking for confirmation'], ...READ_OPTIONS],
+  argumentText: 'Encrypted files, or directories to search for them',
+  options: [['-y, --yes', 'Write files without asking for confirmation'], ...READ_OPTIONS],
   details:
     'Run this after adding or removing a recipient. A removed recipient may have saved the data key, so also run `slipway secrets rotate -i` and rotate the secrets.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',

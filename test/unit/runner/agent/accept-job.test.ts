@@ -24,7 +24,10 @@ const ORDER = {
   expiresAt: '2026-11-25T12:00:00.000Z',
 }
 
-/** How a job for a merged commit is refused; its digest is nobody's, so one that gets as far as the plan is refused for that. */
+/**
+ * How a job for a merged commit is rejected. Its digest is invalid, so a job that reaches planning is rejected for
+ * that.
+ */
 async function refusal(
   texts: Readonly<Record<string, string>>,
   begun: string | undefined,
@@ -54,7 +57,7 @@ async function refusal(
   )
 }
 
-test('a change that the default branch has taken back is not performed; one that was begun is', async () => {
+test('rejects a reverted change unless its job has already started', async () => {
   const fewer = home(['w-{1..2}', 'w-{1..1}'])
   expect(await refusal({ [MERGED]: fewer, [TIP]: home() }, BEFORE)).toBe('runner.changed-since')
   expect(await refusal({ [MERGED]: fewer }, BEFORE)).toBe('runner.changed-since')
@@ -76,24 +79,24 @@ test('the runner resolves a bare version from the same facts as the app', async 
   expect(await refusal(UNCHANGED, BEFORE, { facts, planDigest: plan.digest })).toBe('accepted')
 })
 
-test('a job is not performed once it has expired', async () => {
+test('rejects an expired job', async () => {
   const end = Date.parse(ORDER.expiresAt)
   expect(await refusal(UNCHANGED, BEFORE, { now: end - 1 })).toBe('runner.digest')
   expect(await refusal(UNCHANGED, BEFORE, { now: end })).toBe('runner.job-expired')
 })
 
-test('a commit that is not on the default branch is not performed, though its file is the same', async () => {
+test('rejects a commit that is not on the default branch, even with an identical spec', async () => {
   expect(await refusal(UNCHANGED, undefined)).toBe('runner.digest')
   expect(await refusal(UNCHANGED, undefined, { commit: ASIDE })).toBe('runner.not-merged')
 })
 
-test('a commit that does not follow the one applied last is not performed', async () => {
+test('rejects a commit that does not descend from the last applied one', async () => {
   expect(await refusal(UNCHANGED, TIP)).toBe('runner.older-commit')
-  // The branch was written anew.
+  // The branch was rewritten.
   expect(await refusal(UNCHANGED, ASIDE)).toBe('runner.older-commit')
 })
 
-test('an order is opened only as the app has signed it, and with its fence', async () => {
+test("accepts a request only with the app's signature over it and its fence", async () => {
   const [app, stranger] = [await signerFrom(await newSigningKey()), await signerFrom(await newSigningKey())]
   const order = JSON.stringify(ORDER)
   const signedBy = async (signer: Signer) => ({

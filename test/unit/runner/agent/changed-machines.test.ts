@@ -18,18 +18,16 @@ const problem = (what: string, remedy: string): ProblemFields => ({
   retry: 'later',
 })
 
-test('machines as they were let the plan run', () => {
+test('allows the plan if the machines are unchanged', () => {
   expect(changedMachines(plan(['w-1']), { plan: plan(['w-1']), problems: [] })).toBeUndefined()
 })
 
-test('something worse than was read waits for another word', () => {
-  expect(changedMachines(plan([]), { plan: plan(['w-1']), problems: [] })?.remedy).toContain(
-    'the plan as it is needed now',
-  )
+test('requires a new approval if the plan became more disruptive', () => {
+  expect(changedMachines(plan([]), { plan: plan(['w-1']), problems: [] })?.remedy).toContain('see the updated plan')
   expect(changedMachines(plan([]), { plan: plan([]), problems: [] }, 'it answers')?.what).toContain('it answers')
 })
 
-test('where there can be no plan, what people have to do first is said, each once', () => {
+test('lists each remedy once if planning now fails', () => {
   const problems = [
     problem('w-1 is a node of another cluster', 'Run `kubeadm reset` on it.'),
     problem('w-2 is a node of another cluster', 'Run `kubeadm reset` on it.'),

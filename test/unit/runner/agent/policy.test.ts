@@ -20,7 +20,7 @@ function problems(text: string, spec = homeSpec()): readonly string[] {
 
 const GIVEN = 'repositories: [jane/homelab]\nclusters: [home]\nallow: { hosts: [10.4.0.0/24] }\n'
 
-test('machines are looked at only where runner.yaml allows it', () => {
+test('inspects only the machines that runner.yaml allows', () => {
   expect(problems(GIVEN)).toEqual([])
   expect(problems(GIVEN.replace('home]', 'other]')).join()).toContain('"home" is not in `clusters`')
   expect(problems(GIVEN.replace('jane', 'mallory')).join()).toContain('"jane/homelab" is not in `repositories`')
@@ -28,7 +28,7 @@ test('machines are looked at only where runner.yaml allows it', () => {
   expect(problems(GIVEN, elsewhere).join()).toContain('nas: 192.168.1.5 is not in `allow.hosts`')
 })
 
-test('a machine joins a tailnet only by a connection of that kind', () => {
+test('requires a tailnet connection to join a tailnet', () => {
   const tailnet = { cidr: '100.64.0.0/10', interface: 'tailscale0', connection: 'lab' }
   const plan = planOf(homeSpec({ kubernetes: k3sOf('1.36.3', { tailnet }) }))
   const denied = (connection: string) => {
@@ -43,7 +43,7 @@ test('a machine joins a tailnet only by a connection of that kind', () => {
   expect(denied('{ kind: tailnet, authKeyFile: key }')).toEqual([])
 })
 
-test('a machine is made only from a template that is allowed', () => {
+test('clones only allowed templates', () => {
   const { pve } = homeSpec().providers
   const plan = planOf(homeSpec({ providers: { pve: { ...pve!, template: 9000 } } }))
   const denied = (templates: string) => {
@@ -57,7 +57,7 @@ test('a machine is made only from a template that is allowed', () => {
   expect(denied('[9000-9009]')).toEqual([])
 })
 
-test('a machine gets into another network of its bridge only where that is allowed', () => {
+test('uses only allowed VLANs', () => {
   const { pve } = homeSpec().providers
   const plan = planOf(homeSpec({ providers: { pve: { ...pve!, vlan: 99 } } }))
   const denied = (vlans: string) => {
@@ -71,7 +71,7 @@ test('a machine gets into another network of its bridge only where that is allow
   expect(denied('[30, 99]')).toEqual([])
 })
 
-test('a K3s cluster whose certificates end soon is told the kind of step that runner.yaml lacks', () => {
+test('names the step kind that runner.yaml lacks when K3s certificates expire soon', () => {
   const spec = homeSpec({ kubernetes: k3sOf('1.36.3') })
   const made = applied(planOf(spec), noFacts('home'))
   const denied = (steps: string, until: string) => {
@@ -98,7 +98,7 @@ describe('nodes and storages', () => {
     machines: spec.machines.map((one) => (one.name === 'w-1' && one.kind === 'vm' ? { ...one, ...change } : one)),
   })
   const scratch = (sizeGiB: number) => changed({ extraDisks: [{ purpose: 'scratch', storage: 'nvme', sizeGiB }] })
-  /** The cluster after somebody has changed the VM of w-1. */
+  /** The cluster after the VM of w-1 was changed outside Slipway. */
   const seen = (change: Partial<VmFacts>): Facts => {
     const before = made.machines['w-1']!
     return { ...made, machines: { ...made.machines, 'w-1': { ...before, vm: { ...before.vm!, ...change } } } }
@@ -114,7 +114,7 @@ describe('nodes and storages', () => {
   const HERE = `nodes: [pve1, pve2], storages: [local, ${storage}, nvme]`
   const tank = { volume: 'tank:vm-411-disk-0', sizeGiB: 60 }
 
-  test('of new machines and their image are those of the file', () => {
+  test('come from the spec for new machines and their image', () => {
     expect(denied(spec, noFacts('home'), HERE)).toEqual([])
     expect(denied(scratch(10), noFacts('home'), '')).toEqual(
       expect.arrayContaining([
@@ -128,7 +128,7 @@ describe('nodes and storages', () => {
     )
   })
 
-  test('of a VM that exists are those where it is, whatever the file says', () => {
+  test('come from the facts for an existing VM, whatever the spec says', () => {
     const moved = seen({ node: 'pve9', disks: [tank, { volume: '/dev/disk/by-id/usb-0:0', sizeGiB: 900 }] })
     const without = { ...spec, machines: spec.machines.filter(({ name }) => name !== 'w-1') }
     for (const wanted of [changed({ diskGiB: 4000 }), scratch(10), without])
@@ -162,23 +162,25 @@ function ofBackups(allow: string, spec = backedUp(MINE), repositories = '[jane/h
   return backupProblems(spec, readRunnerConfig(file)).map(({ what }) => what)
 }
 
-test('a bucket that a repository names is refused until runner.yaml names it too', () => {
+test('denies a bucket until runner.yaml lists it', () => {
   expect(ofBackups('').join()).toContain('https://s3.example.org/home-etcd, which is not in `allow.buckets`')
   expect(ofBackups("buckets: ['https://s3.example.org/home-etcd']")).toEqual([])
   expect(ofBackups("buckets: ['https://s3.example.org/home']")).toHaveLength(1)
   expect(ofBackups("buckets: ['https://elsewhere.example/home-etcd']")).toHaveLength(1)
   expect(ofBackups('', backedUp(MINE, 'destroy'))).toEqual([])
-  // A whole store is no bucket.
+  // An endpoint alone is not a bucket.
   expect(() => ofBackups("buckets: ['https://s3.example.org']")).toThrow('"buckets" in allow')
 })
 
-test('who opens the backups of one repository comes to the machines of another only if runner.yaml says so', () => {
+test('requires backup recipients to be listed if the runner serves several repositories', () => {
   const bucket = "buckets: ['https://s3.example.org/home-etcd']"
   const both = '[jane/homelab, mallory/lab]'
-  expect(ofBackups(bucket, backedUp('age1theirs'), both).join()).toContain('age1theirs, who is not in `allow.backupRec')
+  expect(ofBackups(bucket, backedUp('age1theirs'), both).join()).toContain(
+    'age1theirs, which is not in `allow.backupRec',
+  )
   const mine = `${bucket}, backupRecipients: [${MINE}]`
   expect(ofBackups(mine, backedUp(MINE), both)).toEqual([])
   expect(ofBackups(mine, backedUp('age1theirs'), both)).toHaveLength(1)
-  // A list that is there counts with one repository as well.
+  // A non-empty list also applies with one repository.
   expect(ofBackups(mine, backedUp('age1theirs'))).toHaveLength(1)
 })

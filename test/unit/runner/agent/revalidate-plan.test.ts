@@ -35,7 +35,7 @@ const tainted = homeSpec({
   ),
 })
 
-test('a plan that was made as if there were no cluster yet does not get past the policy of its runner', () => {
+test('evaluates the policy on fresh facts if the plan assumed a new cluster', () => {
   const plan = planOf(tainted)
   const job = { plan, spec: tainted, blueprint: blueprint(tainted), facts: noFacts('home') }
   expect(policyProblems(plan, noFacts('home'), 'jane/homelab', config('live'))).toEqual([])
@@ -46,7 +46,7 @@ test('a plan that was made as if there were no cluster yet does not get past the
   expect(revalidatePlan(job, living, config('drain'))).toMatchObject({ plan })
 })
 
-test('a plan from when the API was silent is left alone once it answers, if members have to change', () => {
+test('rejects a plan made while the API was unreachable if nodes turn out to need changes', () => {
   const { kubernetes: _, gitops: __, ...rest } = living
   const silent = { ...rest, apiSilent: true as const }
   const job = (wanted: ClusterSpec) => ({
@@ -60,7 +60,7 @@ test('a plan from when the API was silent is left alone once it answers, if memb
   expect(revalidatePlan(job(nfs), living, config('drain'))).toMatchObject({
     refusal: { code: 'runner.planned-silent' },
   })
-  // While it is silent the rest is done, and the end says that there may be more.
+  // While the API is unreachable, the other steps run and a note says that more may be needed.
   expect(revalidatePlan(job(nfs), silent, config('drain'))).toMatchObject({
     plan: job(nfs).plan,
     notes: [expect.stringContaining('keep their settings')],

@@ -11,21 +11,21 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
   const living = applied(planOf(old), noFacts('home'))
   const { distribution } = kubernetes
 
-  test(`${distribution}: no cluster is started beside one that answers now`, () => {
+  test(`${distribution}: does not initialise a second cluster next to a running one`, () => {
     const spec = homeSpec({ kubernetes, endpoint, machines: [0, 1, 2, 3].map(plane) })
     const reviewed = planOf(spec)
     expect(reviewed.steps.filter(({ id }) => id.startsWith('init-'))).toHaveLength(1)
     expect(secondCluster(reviewed, planOf(spec, living), living)).toBe(
-      'a new cluster was to be started on cp-0, and home is there and answers, with 3 nodes',
+      'the plan would initialise a new cluster on cp-0, but home is already running with 3 nodes',
     )
   })
 
-  test(`${distribution}: nor in the place of a machine that is made anew`, () => {
+  test(`${distribution}: does not initialise a second cluster on a recreated machine`, () => {
     const lost: Facts = { ...living, machines: { ...living.machines, 'cp-1': {} } }
     expect(secondCluster(planOf(old), planOf(old, lost), lost)).toContain('on cp-1')
   })
 
-  test(`${distribution}: what was cut off after its own init goes on`, () => {
+  test(`${distribution}: resumes a plan that was interrupted after its own init`, () => {
     const reviewed = planOf(old)
     expect(secondCluster(reviewed, planOf(old, living), living)).toBeUndefined()
     expect(secondCluster(reviewed, reviewed, noFacts('home'))).toBeUndefined()

@@ -5,10 +5,10 @@ import { applied, homeSpec, planOf } from '../../core/plan-spec.ts'
 
 const spec = homeSpec()
 const member = applied(planOf(spec), noFacts('home'))
-/** A hypervisor that does not show the VM of w-1 for a moment. */
+/** A hypervisor that briefly omits the VM of w-1. */
 const unseen: Facts = { ...member, machines: { ...member.machines, 'w-1': {} } }
 
-test('a node whose VM is back is not taken out of the cluster', () => {
+test('does not remove a node whose VM is back', () => {
   const reviewed = planOf(spec, unseen)
   expect(reviewed.steps.map(({ id }) => id)).toContain('remove-node/w-1')
   const left = stillNeeded(reviewed, planOf(spec, member))
@@ -18,7 +18,7 @@ test('a node whose VM is back is not taken out of the cluster', () => {
   for (const { after } of left.steps) for (const id of after) expect(ids).toContain(id)
 })
 
-test('a plan whose removals are still wanted is left as it is', () => {
+test('leaves a plan unchanged if its removals are still needed', () => {
   const reviewed = planOf(spec, unseen)
   expect(stillNeeded(reviewed, planOf(spec, unseen))).toBe(reviewed)
 })

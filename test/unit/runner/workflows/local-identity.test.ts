@@ -77,7 +77,7 @@ async function site() {
   }
 }
 
-test('without an app, a checkout is sealed to a new identity, and the old one goes after the merge', async () => {
+test('re-encrypts the checkout to a new identity and drops the old one after the merge', async () => {
   const { keys, recipient, branch, root, delivered, rotate } = await site()
   const before = (await keys.ageKey()).identity
   const first = await rotate()
@@ -85,7 +85,7 @@ test('without an app, a checkout is sealed to a new identity, and the old one go
   const read = (path: string) => readFileSync(join(root, path), 'utf8')
   const sealed = read(FILE)
   expect([sealed, read('.sops.yaml')].join('')).not.toContain(recipient)
-  // Both are opened until the merge, and asking again changes nothing.
+  // The cluster has both identities until the merge, and a repeated call changes nothing.
   expect(delivered.at(-1)?.split('\n')).toHaveLength(2)
   expect(await rotate()).toEqual(first)
   expect(read(FILE)).toBe(sealed)

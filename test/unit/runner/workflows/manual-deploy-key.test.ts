@@ -3,7 +3,7 @@ import type { Lan } from '../../../../runner/clients/lan.ts'
 import { awaitRemoval } from '../../../../runner/workflows/manual-deploy-key.ts'
 import { Problem } from '../../../../src/core/model/problem.ts'
 
-test('an old deploy key is gone once it is refused, and not when a connection is lost', async () => {
+test('treats an old deploy key as removed when it is rejected, not when the connection is lost', async () => {
   const answers = ['let in', 'git.unreachable', 'let in', 'git.unreachable', 'git.refused']
   let asked = 0
   const lan = {

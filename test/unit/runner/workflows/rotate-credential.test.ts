@@ -26,7 +26,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
-test('a credential that was changed and sealed anew since the merge still ends its replacement', async () => {
+test('finishes a rotation whose credential was changed and re-encrypted after the merge', async () => {
   const sample = sampleSpec('flux')
   const spec = { ...sample, components: { valkey: {} } }
   const [declared] = credentialsOf(spec, 'valkey')
@@ -37,7 +37,7 @@ test('a credential that was changed and sealed anew since the merge still ends i
     const options = { file, format: 'yaml', keyGroups: [[recipient]], selection: secretSelection(spec) } as const
     return new TextDecoder().decode(await encryptFile(clear, { ...options, now: new Date() }))
   }
-  // The identity that could open what was merged has been replaced meanwhile.
+  // The identity that could decrypt the merged file has since been rotated.
   const files = new Map([
     [MERGED, await sealed('first', (await newAgeKey()).recipient)],
     [LATER, await sealed('second', (await keys.ageKey()).recipient)],
@@ -151,7 +151,7 @@ stringData:
     password: first
 `,
   ],
-] as const)('with %s a new value leaves what else somebody wrote into the file as it is', async (engine, clear) => {
+] as const)("preserves the file's other content with %s", async (engine, clear) => {
   const spec = { ...sampleSpec(engine, undefined, true), components: { valkey: {} } }
   const { file } = credentialsOf(spec, 'valkey')[0]!
   const keys = fileLanKeys(fileKeystore(folder), '77', 'home', systemClock)
@@ -196,7 +196,7 @@ test.each([
   ],
   ['monitoring', { monitoring: {} }, 'does not know which workloads use'],
   ['tailscale-operator', { 'tailscale-operator': {} }, 'client_id, client_secret'],
-] as const)('a credential of %s is replaced by a person', async (component, wanted, what) => {
+] as const)('requires manual rotation for a credential of %s', async (component, wanted, what) => {
   const lan = { spec: { ...sampleSpec('flux'), components: componentSettings.parse(wanted) } } as unknown as Lan
   const mirror = {} as GitMirror
   const task = { act: 'seal-credential', id: 'r-1', component, mirror, signal } as const

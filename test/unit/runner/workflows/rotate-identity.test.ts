@@ -21,8 +21,8 @@ const FILE = 'clusters/home/secrets/db.sops.yaml'
 const COMMIT = 'a'.repeat(40)
 const { signal } = new AbortController()
 
-/** The runner trusts no one: whom the repository is sealed to is its own matter. */
-describe('sealing the repository anew', () => {
+/** The runner alone decides which recipients the repository is encrypted to. */
+describe('re-encrypting the repository', () => {
   let folder: string
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), 'slipway-identity-'))
@@ -52,12 +52,12 @@ describe('sealing the repository anew', () => {
       filesWith: async (_commit, text) =>
         [...files].flatMap(([path, content]) => (content.includes(text) ? [path] : [])),
     }
-    // Nothing else of a LAN is used by this act.
+    // This action uses nothing else of the LAN.
     const lan = { spec: sampleSpec('flux'), keys, clock: systemClock } as unknown as Lan
     return { old, fresh, mirror, lan, files, keys }
   }
 
-  test('takes the sealed files alone, and sends ciphertext', async () => {
+  test('changes only the encrypted files and returns only ciphertext', async () => {
     const { old, fresh, mirror, lan } = await site()
     const result = await rotateIdentity({ act: 'seal-anew', old, fresh, mirror, signal }, lan)
     expect(result).toMatchObject({ kind: 'sealed', commit: COMMIT })
@@ -68,7 +68,7 @@ describe('sealing the repository anew', () => {
     expect(JSON.stringify(result)).not.toMatch(/hunter2|AGE-SECRET-KEY/)
   })
 
-  test('is refused for a recipient that was not made here', async () => {
+  test('rejects a recipient that the runner did not generate', async () => {
     const { old, fresh, mirror, lan } = await site()
     const stranger = (await newAgeKey()).recipient
     for (const pair of [
@@ -92,7 +92,7 @@ describe('sealing the repository anew', () => {
       (text: string) => text.replace(/lastmodified: .*/, 'mac: twice'),
       /duplicate key|invalid SOPS metadata/,
     ],
-  ])('ends nothing while a file is %s: the cluster may need its old identity for it', async (_, spoil, why) => {
+  ])('stops while a file is %s, because the cluster may need its old identity for it', async (_, spoil, why) => {
     const { old, fresh, mirror, lan, files, keys } = await site()
     const before = await keys.ageKey()
     const text = files.get(FILE) ?? ''
@@ -106,10 +106,10 @@ describe('sealing the repository anew', () => {
     expect(await keys.ageKey()).toEqual(before)
   })
 
-  test('ends with nothing dropped when something was sealed to the old recipient since the last look', async () => {
+  test('keeps the old identity if a file was encrypted to it since the last check', async () => {
     const { old, fresh, mirror, keys, files } = await site()
     const applied: KubeObject[] = []
-    // Somebody's state folder was lost once, and the cluster alone has what this file is sealed to.
+    // A state directory was once lost, so only the cluster has the identity for this file.
     const [lost, unused] = [await newAgeKey(), await newAgeKey()]
     files.set('lost.sops.yaml', (files.get(FILE) ?? '').replaceAll(old, lost.recipient))
     const there = [(await keys.ageKey()).identity, lost.identity, unused.identity].join('\n')
@@ -143,13 +143,13 @@ describe('sealing the repository anew', () => {
     expect((await keys.ageKey()).recipient).toBe(fresh)
     const left = [(await keys.ageKey()).identity, lost.identity].join('\n')
     expect(applied).toMatchObject([{ stringData: { 'age.agekey': left } }])
-    // The report was lost, and it is asked again: the switch is over, whatever was sealed meanwhile.
+    // The report was lost and the action is repeated. The switch is complete, whatever was encrypted since.
     files.set(FILE, sealed)
     expect(await drop()).toEqual({ kind: 'forgotten' })
     expect(applied).toHaveLength(2)
   })
 
-  test('asks the forge again when the engine has a commit that came after the last fetch', async () => {
+  test('fetches again if the engine has a commit newer than the last fetch', async () => {
     const { old, fresh, mirror, keys, files } = await site()
     files.delete(FILE)
     const newer = 'd'.repeat(40)
@@ -157,7 +157,7 @@ describe('sealing the repository anew', () => {
     const behind: GitMirror = {
       ...mirror,
       async fetch() {
-        // The first look fetches before it asks the engine, which has come further meanwhile.
+        // The first check fetches before querying the engine, which has advanced in the meantime.
         if (asked) fetched.add(newer)
         return COMMIT
       },
@@ -185,8 +185,8 @@ describe('sealing the repository anew', () => {
   })
 })
 
-/** What each engine says of the commit that it has applied, as its controllers write it. */
-describe('looking for an applied commit', () => {
+/** The applied commit as each engine's controllers report it. */
+describe('checkApplied', () => {
   const [before, merged, foreign] = ['b', 'c', 'f'].map((letter) => letter.repeat(40)) as [string, string, string]
   const mirror = {
     fetch: async () => merged,
@@ -206,7 +206,7 @@ describe('looking for an applied commit', () => {
       }),
     } as unknown as Lan)
 
-  test('Flux: of other repositories, and of what is suspended, no commit of ours is awaited', async () => {
+  test('Flux: ignores other repositories and suspended objects', async () => {
     const settled = (commit: string) => ({
       observedGeneration: 1,
       lastAppliedRevision: `main@sha1:${commit}`,
@@ -237,7 +237,7 @@ describe('looking for an applied commit', () => {
     expect(await look(flux, [...ours, kustomization('apps', before), ...others])).toEqual({ missing: '' })
   })
 
-  test('Argo CD: each Application that brings sealed files has to be there, not only the first of all', async () => {
+  test('Argo CD: waits for every Application with encrypted files, not only the root', async () => {
     const application = (
       name: string,
       commit: string,
@@ -280,7 +280,7 @@ describe('looking for an applied commit', () => {
     expect(await lookAt(apps(before, { conditions }))).toEqual({
       missing: 'Application apps: ComparisonError: kustomize build failed',
     })
-    // A sync that failed counts for its own commit: a revert leaves nothing to sync that would take its place.
+    // A failed sync counts only for its own commit, because a revert may leave nothing to sync.
     const failed = (revision: string, status = 'Synced') =>
       application('slipway', merged, 'Application', {
         status: {

@@ -11,19 +11,19 @@ import { sampleSpec } from '../../renderers/sample.ts'
 
 interface Cluster {
   readonly nodes?: Readonly<Record<string, boolean>>
-  /** What the pod on a node says at its end. */
+  /** The termination message of each node's pod. */
   readonly said?: Readonly<Record<string, string>>
   readonly defaultClass?: boolean
   /** Whether pods start. */
   readonly starts?: boolean
   readonly gpus?: Readonly<Record<string, number>>
-  /** Whether each Secret that is asked for is there. */
+  /** Whether the requested Secrets exist. */
   readonly secrets?: boolean
 }
 
 const ready = (is: boolean): object => ({ conditions: [{ type: 'Ready', status: is ? 'True' : 'False' }] })
 
-/** An API that does with objects what controllers and kubelets would. */
+/** A fake API that acts for the controllers and kubelets. */
 function api({
   nodes = { 'cp-1': true, 'w-1': true },
   said = {},
@@ -95,18 +95,18 @@ async function verified(cluster: Cluster, wanted: object = {}, machines = sample
   return found
 }
 
-test('a cluster in which everything works', async () => {
+test('passes on a healthy cluster', async () => {
   expect(await verified({ defaultClass: true })).toEqual([
     'fine nodes: all 2 are Ready',
-    'fine pods: those on 2 nodes reach each other',
-    'fine large packets: arrive whole',
-    'fine service names: are known and lead to pods, on every node',
-    'fine volumes: class fast makes one, and keeps what is written',
-    'not-looked-at addresses for the LAN: nothing in the spec gives Services any',
+    'fine pods: pods on 2 nodes reach each other',
+    'fine large packets: arrive intact',
+    'fine service names: resolve and reach pods on every node',
+    'fine volumes: class fast provisions writable volumes',
+    'not-looked-at addresses for the LAN: the spec configures no load balancer',
   ])
 })
 
-test('GPUs are counted as pods may ask for them', async () => {
+test('counts allocatable GPUs', async () => {
   const gpus = { vendor: 'nvidia', driver: 'operator', driverBranch: 'latest' } as const
   const machines = [
     host('cp-1', { gpus: { ...gpus, count: 1, sharing: { timeSlicing: 4 } } }),
@@ -114,53 +114,53 @@ test('GPUs are counted as pods may ask for them', async () => {
   ]
   const looked = async (offered: Readonly<Record<string, number>>) =>
     (await verified({ gpus: offered }, { 'gpu-operator': {} }, machines)).filter((line) => line.includes('GPUs'))
-  expect(await looked({ 'cp-1': 4, 'w-1': 2 })).toEqual(['fine GPUs: for pods: 4 on cp-1, 2 on w-1'])
-  expect(await looked({ 'cp-1': 1 })).toEqual(['problem GPUs: for pods: 1 of 4 on cp-1, 0 on w-1'])
+  expect(await looked({ 'cp-1': 4, 'w-1': 2 })).toEqual(['fine GPUs: allocatable: 4 on cp-1, 2 on w-1'])
+  expect(await looked({ 'cp-1': 1 })).toEqual(['problem GPUs: allocatable: 1 of 4 on cp-1, 0 on w-1'])
 })
 
-test('Secrets that nobody has brought, and monitors that a node does not reach', async () => {
+test('reports missing Secrets and unreachable Ceph monitors', async () => {
   const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'] }
   const found = await verified({ said: { 'w-1': 'monitor=10.4.0.41\nend=yes\n' } }, { cephfs })
-  expect(found).toContain('problem secrets: not on the cluster: ceph-csi-cephfs/ceph-csi')
-  expect(found).toContain('problem Ceph: no monitor answers: w-1 → 10.4.0.41')
+  expect(found).toContain('problem secrets: missing from the cluster: ceph-csi-cephfs/ceph-csi')
+  expect(found).toContain('problem Ceph: monitor unreachable: w-1 → 10.4.0.41')
   expect(await verified({ secrets: true }, { cephfs })).toEqual(
     expect.arrayContaining([
-      'fine secrets: all that components read are there',
-      'fine Ceph: its monitors answer on every node',
+      'fine secrets: all Secrets that components need exist',
+      'fine Ceph: the monitors are reachable from every node',
     ]),
   )
 })
 
 test.each([
   ['a node that is away', { nodes: { 'cp-1': true, 'w-1': false } }, 'problem nodes: not Ready: w-1'],
-  ['a firewall', { said: { 'w-1': 'silent=cp-1\nend=yes\n' } }, 'problem pods: do not reach: w-1 → cp-1'],
+  ['a firewall', { said: { 'w-1': 'silent=cp-1\nend=yes\n' } }, 'problem pods: unreachable: w-1 → cp-1'],
   [
     'a link that takes smaller packets',
     { said: { 'cp-1': 'large=w-1\nend=yes\n' } },
-    'problem large packets: small pages arrive, large ones do not: cp-1 → w-1',
+    'problem large packets: small responses arrive, large ones do not: cp-1 → w-1',
   ],
   [
     'a node without name service',
     { said: { 'w-1': 'name=unknown\nend=yes\n' } },
-    'problem service names: no page by its name: w-1 → unknown',
+    'problem service names: cannot reach a Service by name: w-1 → unknown',
   ],
-  ['a pod that says nothing', { said: { 'w-1': '' } }, 'problem pods: no answer from those on w-1'],
+  ['a pod that says nothing', { said: { 'w-1': '' } }, 'problem pods: no result from the test pods on w-1'],
   [
     'images that cannot be pulled',
     { starts: false },
-    'problem pods: no small pod starts on cp-1 (Pending), w-1 (Pending)',
+    'problem pods: the test pod does not start on cp-1 (Pending), w-1 (Pending)',
   ],
 ] as const)('%s is found', async (_name, cluster, finding) => {
   expect(await verified(cluster)).toContain(finding)
 })
 
-test('a pool that gives nothing is found', async () => {
+test('reports a pool that assigns no address', async () => {
   expect(await verified({}, { metallb: { addresses: ['10.4.0.200-10.4.0.210'] } })).toContain(
-    'problem addresses for the LAN: MetalLB gave a Service none within a minute',
+    'problem addresses for the LAN: MetalLB assigned no address to a Service within a minute',
   )
 })
 
-test('the Service for the LAN asks for no port that K3s has given to Traefik on every node', () => {
+test('the LoadBalancer Service avoids the ports that Traefik uses on K3s nodes', () => {
   const ports = servers(true).flatMap(({ spec = {} }) => {
     const { type, ports = [] } = spec as { readonly type?: string; readonly ports?: readonly { port: number }[] }
     return type === 'LoadBalancer' ? ports.map(({ port }) => port) : []

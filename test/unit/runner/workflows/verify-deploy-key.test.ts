@@ -10,7 +10,7 @@ const SWITCH = Date.parse('2026-11-21T12:00:00.000Z')
 const stamp = new Date(SWITCH).toISOString()
 const { signal } = new AbortController()
 
-/** A GitRepository whose controller handles what it is asked for in the next second. */
+/** A GitRepository whose controller handles a request within a second. */
 async function site(annotation: string | undefined, handled: string) {
   const deployKey = await newSshKey('home')
   let now = SWITCH
@@ -42,7 +42,7 @@ async function site(annotation: string | undefined, handled: string) {
         Object.assign(source.metadata.annotations, patch.metadata.annotations)
       },
     }),
-    // Nothing else of a LAN is used by this act.
+    // This action uses nothing else of the LAN.
   } as unknown as Lan
   const fingerprint = await sshFingerprint(deployKey.publicKey)
   return {
@@ -53,13 +53,13 @@ async function site(annotation: string | undefined, handled: string) {
   }
 }
 
-test('a request of somebody else that took the place of ours is as good', async () => {
+test("accepts another client's fetch request that replaced ours", async () => {
   const { verify, patches } = await site('2026-11-21T12:00:01+01:00', 'before')
   expect(await verify()).toEqual({ kind: 'fetched' })
   expect(patches()).toBe(0)
 })
 
-test('a request that was lost is made again after some minutes, and not before', async () => {
+test('repeats a lost fetch request only after some minutes', async () => {
   const { verify, patches, pass } = await site(undefined, 'before')
   expect(await verify()).toEqual({ kind: 'waiting' })
   expect(patches()).toBe(0)
@@ -68,7 +68,7 @@ test('a request that was lost is made again after some minutes, and not before',
   expect(patches()).toBe(1)
 })
 
-test('an engine that handles nothing is waited for', async () => {
+test('keeps waiting for an engine that handles no requests', async () => {
   const { verify, controller, pass } = await site(stamp, 'before')
   controller.works = false
   expect(await verify()).toEqual({ kind: 'waiting' })
