@@ -294,7 +294,7 @@ describe('slipway apply without the app', () => {
     expect(notes(402)).toContain('homelab')
     expect(await run(['adopt', 'home', '--yes'])).toMatchObject({
       status: 0,
-      out: expect.stringContaining('These 3 are'),
+      out: expect.stringContaining('Adopted 3 machines into'),
     })
     expect(notes(402)).toMatch(/^photos of the cat\nslipway:cluster=home;machine=w-1;repo=\S+\/ada\/infra$/)
     expect((await run(['plan', 'home'])).out).not.toContain('belongs to another cluster')
