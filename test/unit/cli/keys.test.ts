@@ -121,7 +121,7 @@ describe('slipway keys', () => {
     expect(unknown.err).toContain('cluster "nowhere" not found')
     const secrets = await run('keys', 'rotate', 'home', '--secrets')
     expect(secrets.status).toBe(1)
-    expect(secrets.err).toContain('home has no age identity')
+    expect(secrets.err).toContain('no runner has reported an age key for home')
   })
 
   test('explains the alternatives when there is no app', async () => {
