@@ -51,13 +51,19 @@ const layerRules = Object.entries(LAYERS).flatMap(([directory, { imports, packag
   ]
 })
 
+/** The spec's schema and types are unions over all implementations, so they need a registry of their own. */
+const SCHEMA_REGISTRY = '^src/core/(distributions|providers)/schemas\\.ts$'
+
 /** The subdirectories of `parent` implement one interface. Only the registry, `parent/index.ts`, imports them. */
 function behindRegistry(parent) {
   const names = readdirSync(parent, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? entry.name : []))
   return names.map((name) =>
     forbid(
       `use the registry in ${parent}`,
-      { path: within(...PRODUCT), pathNot: [`^${parent}/index\\.ts$`, `/(distributions|providers|machines)/${name}/`] },
+      {
+        path: within(...PRODUCT),
+        pathNot: [`^${parent}/index\\.ts$`, SCHEMA_REGISTRY, `/(distributions|providers|machines)/${name}/`],
+      },
       { path: within(`${parent}/${name}`) },
     ),
   )

@@ -2,7 +2,7 @@ import * as z from 'zod'
 import type { Component, CredentialKey } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { ipAddress, port, secretName } from '../../src/core/spec/notation.ts'
-import { podHosts } from '../../src/core/spec/pod-hosts.ts'
+import { schedulableMachines } from '../../src/core/spec/schedulable-machines.ts'
 import { engineChart, engineObjects } from './engine-component.ts'
 import { type Chart, chartVersion } from './shared/chart.ts'
 import { ALL_SETTINGS, at, defineComponent } from './shared/definition.ts'
@@ -76,8 +76,8 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     version: settings.version,
     values: {
       csiConfig: [{ clusterID: fsid, monitors: monitors.map((address) => `${address}:${monitorPort}`) }],
-      // The chart's anti-affinity allows entry replica per node.
-      provisioner: { replicaCount: Math.min(settings.replicas ?? 2, podHosts(spec).length) },
+      // The chart's anti-affinity allows one replica per node.
+      provisioner: { replicaCount: Math.min(settings.replicas ?? 2, schedulableMachines(spec).length) },
       nodeplugin: {
         // Tainted nodes also run pods with volumes.
         tolerations: [{ operator: 'Exists' }],

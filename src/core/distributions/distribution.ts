@@ -4,6 +4,7 @@ import type { Step, StepFields, StepId } from '../model/step.ts'
 import type { LeavingMachine, MachineView, PlanContext } from '../planner/context.ts'
 import type { PlanDraft } from '../planner/draft.ts'
 import type { Kubernetes, Role } from '../spec/cluster-spec.ts'
+import type { DistributionSpec } from './distribution-spec.ts'
 
 /** Software that some distributions install by themselves. */
 export type BundledAddon = 'flannel' | 'traefik' | 'servicelb' | 'local-storage' | 'metrics-server'
@@ -15,6 +16,7 @@ export type BundledAddon = 'flannel' | 'traefik' | 'servicelb' | 'local-storage'
 export interface Distribution<K extends Kubernetes = Kubernetes> {
   /** Name in messages. */
   readonly title: string
+  readonly spec: DistributionSpec<K>
   /** Resolves a minor (`1.36`) or an exact version. Returns `undefined` if it is malformed or unsupported. */
   resolveVersion(requested: string): string | undefined
   /** True if a node that reports this kubelet version runs this distribution. */

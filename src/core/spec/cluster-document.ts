@@ -1,32 +1,31 @@
 import * as z from 'zod'
+import { kubernetes } from '../distributions/schemas.ts'
+import { machines, providers } from '../providers/schemas.ts'
 import type { ComponentSettings } from './component-settings.ts'
 import { gitops } from './document/gitops.ts'
-import { kubernetes } from './document/kubernetes.ts'
-import { machines } from './document/machine.ts'
 import { mirrors } from './document/mirrors.ts'
 import { endpoint, network } from './document/network.ts'
 import { access, backup, upgrades } from './document/operations.ts'
-import { providers } from './document/provider.ts'
 import { dnsLabel } from './notation.ts'
 
 /**
- * `cluster.yaml` as a person writes it. Unknown fields are errors. `resolve.ts` turns it into the `ClusterSpec` that the
- * rest of Slipway reads; the JSON schema for editors and the reference page are made from this and its descriptions.
+ * The schema of `cluster.yaml`. Unknown fields are errors. `resolve.ts` converts a document to a `ClusterSpec`. The
+ * JSON schema and the reference page are generated from this schema and its descriptions.
  */
 export const clusterDocument = (components: z.ZodType<ComponentSettings>) =>
   z
     .strictObject({
-      apiVersion: z.literal('slipway.dev/v1alpha1').describe('Version of this format.'),
+      apiVersion: z.literal('slipway.dev/v1alpha1').describe('The version of this format.'),
       kind: z.literal('Cluster').describe('Always `Cluster`.'),
       metadata: z
-        .strictObject({ name: dnsLabel.describe('Name of the cluster; the same as its folder under `clusters/`.') })
-        .describe('What it is called.'),
+        .strictObject({ name: dnsLabel.describe("The cluster's name. Must match its directory under `clusters/`.") })
+        .describe("The cluster's identity."),
       spec: z
         .strictObject({
           lifecycle: z
             .enum(['keep', 'destroy'])
             .default('keep')
-            .describe('`destroy`, once merged, allows `/slipway destroy`. Deleting this file never destroys anything.'),
+            .describe('Merging `destroy` enables `/slipway destroy`. Deleting this file never destroys anything.'),
           kubernetes,
           endpoint: endpoint.optional(),
           network,
@@ -39,8 +38,8 @@ export const clusterDocument = (components: z.ZodType<ComponentSettings>) =>
           backup,
           upgrades,
         })
-        .describe('The cluster.'),
+        .describe('The desired state of the cluster.'),
     })
-    .describe('A Kubernetes cluster, as Slipway keeps it.')
+    .describe('A Kubernetes cluster managed by Slipway.')
 
 export type ClusterDocument = z.output<ReturnType<typeof clusterDocument>>

@@ -1,22 +1,29 @@
+import type { Kubernetes } from '../distributions/schemas.ts'
+import type { Machine, Provider } from '../providers/schemas.ts'
 import type { KeyType } from '../rotation/key-type.ts'
 import type { ComponentSettings } from './component-settings.ts'
+import type { AddressRange } from './ipv4.ts'
+
+export type * from '../distributions/schemas.ts'
+export type * from '../providers/schemas.ts'
+export type { AddressRange } from './ipv4.ts'
+export type * from './node-settings.ts'
 
 /**
- * What a cluster file asks for, after parsing: ranges and lists expanded, defaults filled in, units turned into
- * numbers, references checked. `cluster-document.ts` is the form that a person writes; `resolve.ts` leads from there
- * to here. Everything downstream reads this form only.
+ * A parsed and validated cluster file: ranges are expanded, defaults applied, units converted and references checked.
+ * All code downstream of the parser reads this form. It is hashed and stored, so its field names must not change.
  */
 export interface ClusterSpec {
-  /** DNS label, equal to the folder name under `clusters/`. */
+  /** A DNS label, equal to the directory name under `clusters/`. */
   readonly name: string
-  /** That the file lies in, and not one that it names itself: whose its machines are. */
+  /** The repository that contains the file and owns the machines. `gitops.repository` may be a different one. */
   readonly repository: Repository
   readonly lifecycle: 'keep' | 'destroy'
   readonly kubernetes: Kubernetes
   readonly endpoint: Endpoint
   readonly network: Network
   readonly providers: Readonly<Record<string, Provider>>
-  /** In the order of the file; control planes first. */
+  /** Control controlPlanes first, then workers, each in file order. */
   readonly machines: readonly Machine[]
   readonly gitops: Gitops
   readonly components: ComponentSettings
@@ -25,8 +32,8 @@ export interface ClusterSpec {
   /** Absent: nothing is backed up. */
   readonly backup?: Backup
   /**
-   * Versions that the file does not give exactly. Their fields above hold the catalogue's default until
-   * `withRunningVersions` replaces it with what the cluster runs.
+   * Versions that the file does not pin. Their fields above hold the catalog's default until `withRunningVersions`
+   * replaces it with the running version.
    */
   readonly floatingVersions?: FloatingVersions
 }
@@ -39,11 +46,11 @@ export interface Backup {
   readonly etcd: {
     /** Five cron fields, UTC. */
     readonly schedule: string
-    /** Backups to keep. */
+    /** The number of backups to retain. */
     readonly keep: number
-    /** age recipients that every backup is sealed to. */
+    /** The age recipients that every backup is encrypted to. */
     readonly recipients: readonly string[]
-    /** Where the runner copies them to. */
+    /** The bucket that the runner copies backups to. */
     readonly s3?: BackupBucket
   }
 }
@@ -55,74 +62,13 @@ export interface BackupBucket {
   readonly secret: string
 }
 
-export type Kubernetes = Kubeadm | K3s | Kubespray
-
-/** A runtime with its exact version or, without one, the version the catalogue pairs with this Kubernetes. */
-export interface Runtime {
-  readonly kind: 'containerd' | 'crio'
-  readonly version?: string
-}
-
-export interface KubeletSettings {
-  readonly maxPods?: number
-  readonly featureGates: Readonly<Record<string, boolean>>
-  /** On every node, where the machine itself says nothing else. */
-  readonly systemReserved?: Reservation
-}
-
-export interface Kubeadm {
-  readonly distribution: 'kubeadm'
-  /** Exact, without `v`: `1.36.3`. */
-  readonly version: string
-  readonly runtime: Runtime
-  readonly kubelet: KubeletSettings
-  readonly proxyMode: 'iptables' | 'nftables' | 'ipvs'
-  readonly firewall: 'none' | 'managed'
-  /** Of the distribution, on every machine, beside what Kubernetes needs. */
-  readonly packages: readonly string[]
-}
-
-export interface K3s {
-  readonly distribution: 'k3s'
-  /** Exact, with the k3s build: `1.36.3+k3s1`. */
-  readonly version: string
-  readonly datastore: 'etcd' | 'sqlite'
-  readonly disable: readonly string[]
-  readonly secretsEncryption: boolean
-  readonly embeddedRegistry: boolean
-  readonly kubelet: KubeletSettings
-  /** Of the distribution, on every machine, beside what K3s needs. */
-  readonly packages: readonly string[]
-  readonly tailnet?: Tailnet
-}
-
-export interface Tailnet {
-  readonly cidr: string
-  readonly interface: string
-  /** Where the runner has the auth key with which machines join; absent: they are on the tailnet already. */
-  readonly connection?: string
-}
-
-interface Kubespray {
-  readonly distribution: 'kubespray'
-  readonly version: string
-  /** Kubespray's own release, `v2.31.0`. */
-  readonly release: string
-  readonly runtime: Runtime
-  readonly kubelet: KubeletSettings
-  readonly proxyMode: 'iptables' | 'nftables' | 'ipvs'
-  readonly nodeLocalDns: boolean
-  /** Further Kubespray variables, checked by name against the release. */
-  readonly variables: Readonly<Record<string, unknown>>
-}
-
 export interface Endpoint {
-  /** IP address or DNS name that clients and workers dial. */
+  /** The IP address or DNS name that clients and workers connect to. */
   readonly host: string
   readonly port: number
-  /** Who answers at it: the only control plane itself, kube-vip, or a balancer that the site runs. */
+  /** What serves the address: `endpoint.managedBy` in the file. */
   readonly keptBy: 'control-plane' | 'kube-vip' | 'external'
-  /** Further names and addresses in the serving certificate. */
+  /** Additional names and addresses for the API server's certificate. */
   readonly certSANs: readonly string[]
 }
 
@@ -167,127 +113,16 @@ interface Calico {
   readonly mtu?: number
 }
 
-/** First and last address, both included. */
-export interface AddressRange {
-  readonly from: string
-  readonly to: string
-}
-
-export type Provider = ProxmoxProvider
-
-export interface ProxmoxProvider {
-  readonly kind: 'proxmox'
-  /** Name of a connection in the runner's `runner.yaml`; address and credentials exist only there. */
-  readonly connection: string
-  readonly image: Image
-  /** Storage for disks. */
-  readonly storage: string
-  /** Storage that holds downloaded images (content type `import`). */
-  readonly imageStorage: string
-  readonly bridge: string
-  readonly vlan?: number
-  readonly gateway: string
-  readonly nameservers: readonly string[]
-  readonly searchDomain?: string
-  readonly pool?: string
-  /** Proxmox CPU type, `host` or e.g. `x86-64-v2-AES`. */
-  readonly cpuType: string
-  /** Instead of an image, clone this template. */
-  readonly template?: number
-  readonly user: string
-  readonly authorizedKeys: readonly string[]
-}
-
-/** An operating system image: a name of the catalogue, or a URL of one's own. */
-export interface Image {
-  readonly name: string
-  readonly url: string
-  /** File name under which the storage keeps it; carries its version. */
-  readonly file: string
-  readonly checksum?: { readonly algorithm: 'sha256' | 'sha512'; readonly value: string }
-}
-
-export type Role = 'control-plane' | 'worker'
-
-export interface Taint {
-  readonly key: string
-  readonly value?: string
-  readonly effect: 'NoSchedule' | 'PreferNoSchedule' | 'NoExecute'
-}
-
-/** CPU (`500m`, `2`) and memory (`8Gi`) of a machine that pods may not use. */
-export interface Reservation {
-  readonly cpu?: string
-  readonly memory?: string
-}
-
-interface MachineBase {
-  readonly name: string
-  readonly role: Role
-  /** Without prefix length. */
-  readonly address: string
-  readonly labels: Readonly<Record<string, string>>
-  readonly taints: readonly Taint[]
-  /** May be unreachable without stopping the others (laptops). */
-  readonly optional: boolean
-  readonly reserved?: Reservation
-  readonly gpus?: Gpus
-}
-
-/** A further disk of a VM, which is known by its purpose. */
-export interface ExtraDisk {
-  readonly purpose: string
-  readonly storage: string
-  readonly sizeGiB: number
-}
-
-/** A virtual machine that Slipway makes and owns. */
-export interface VirtualMachine extends MachineBase {
-  readonly kind: 'vm'
-  readonly provider: string
-  /** Proxmox node. */
-  readonly node: string
-  readonly vmid: number
-  readonly prefixLength: number
-  readonly cores: number
-  readonly memoryMiB: number
-  readonly diskGiB: number
-  readonly extraDisks: readonly ExtraDisk[]
-  /** Proxmox PCI resource mappings passed through. */
-  readonly passthrough: readonly string[]
-  readonly performance: { readonly pinnedCores?: string; readonly hugePages: boolean }
-}
-
-/** A machine that exists already and is reached by SSH. */
-export interface ExistingHost extends MachineBase {
-  readonly kind: 'host'
-  readonly user: string
-  readonly port: number
-  /** `ssh-ed25519 AAAA…`: the host key that must answer. */
-  readonly hostKey: string
-}
-
-export type Machine = VirtualMachine | ExistingHost
-
-interface Gpus {
-  readonly vendor: 'nvidia'
-  readonly count: number | 'all'
-  readonly driver: 'host' | 'operator' | 'none'
-  /** `580`, `latest` or `second-latest`. */
-  readonly driverBranch: string
-  readonly sharing?: { readonly timeSlicing: number }
-}
-
 export type EngineName = 'flux' | 'argocd' | 'fleet'
 
 export interface Gitops {
   readonly engine: EngineName
   readonly version: string
-  /** The repository that the engine follows, as it must be written for SSH: `ssh://git@host[:port]/owner/repo.git`. */
+  /** The repository that the engine syncs. Its URL has the form `ssh://git@host[:port]/owner/repo.git`. */
   readonly repository: Repository
-  /** Kind of a deploy key that is made from now on; absent: {@link DEFAULT_KEY_TYPE}. */
+  /** The type of new deploy keys. Absent means {@link DEFAULT_KEY_TYPE}. */
   readonly keyType?: KeyType
-  /** Folder of the user's own manifests, e.g. `clusters/home/apps`. */
+  /** The directory with the user's own manifests, such as `clusters/home/apps`. */
   readonly apps: string
   readonly interval: string
   readonly secrets: { readonly sops: boolean }
@@ -300,29 +135,29 @@ export interface Repository {
   readonly knownHosts: readonly string[]
 }
 
-/** How nodes are taken out of service, one group after another. */
+/** Rolling upgrade settings. */
 export interface Upgrades {
-  /** Workers upgraded side by side; control planes always go one by one. */
+  /** The number of workers upgraded at a time. Control controlPlanes are always upgraded one at a time. */
   readonly parallel: number
-  /** Longest that pods may take to leave a node; a stuck one stops the plan. */
+  /** How long to wait for a node to drain. A stuck pod fails the run. */
   readonly drainTimeoutSeconds: number
-  /** Updates of the operating system that are planned; absent: none. */
+  /** Which OS package updates to plan. Absent means none. */
   readonly osPackages?: OsUpdatePolicy
   /** When merges may restart or drain machines; absent: at any time. */
   readonly window?: MaintenanceWindow
 }
 
-/** Times in UTC, `22:30`. One that ends before it begins lasts into the next day; `days` are those on which it begins. */
+/** Times are UTC, such as `22:30`. If `to` is before `from`, the window spans midnight. `days` are start days. */
 export interface MaintenanceWindow {
   readonly days: readonly ('mon' | 'tue' | 'wed' | 'thu' | 'fri' | 'sat' | 'sun')[]
   readonly from: string
   readonly to: string
 }
 
-/** `security`: what the distribution's security archive has. */
+/** `security`: only updates from the OS's security archive. */
 export type OsUpdatePolicy = 'security' | 'all'
 
-/** Where to fetch instead of upstream. Keys are upstream prefixes, values what replaces them. */
+/** Download mirrors. Each key is an upstream prefix, and its value replaces it. */
 export interface Mirrors {
   /** apt repositories: upstream URL prefix → mirror URL prefix. */
   readonly packages: Readonly<Record<string, string>>

@@ -1,43 +1,42 @@
 import type { FileProblem } from '../model/problem.ts'
+import { providerOf } from '../providers/registry.ts'
 import type { ClusterSpec } from './cluster-spec.ts'
 import { expandName } from './expansion.ts'
 import { servicePool } from './exposure.ts'
 import { numbersOf, type NumberRange, overlap, parseAddress } from './ipv4.ts'
 import { type Path, readSource } from './source-text.ts'
 
-/** A cluster file with what was read from it; without a spec where it has problems of its own. */
+/** A cluster file and its spec, which is absent if the file is invalid. */
 export interface ClusterText {
   readonly cluster: string
   readonly file: string
   readonly text: string
   readonly spec?: ClusterSpec
-  /** Machines that it has already: it takes those from nobody, nor what it has as a whole. */
+  /** The machines that already exist. Their claims, and those of an existing cluster itself, are not reported. */
   readonly has?: ReadonlySet<string>
 }
 
-/** An id, an address or a range of them that a cluster takes for itself. */
+/** An ID, address or address range that a cluster uses. */
 interface Claim {
-  /** Position of the cluster. */
+  /** The index of the cluster. */
   readonly at: number
   readonly numbers: NumberRange
-  /** Where nobody else may have the same: a Proxmox connection, or the one host that exists. */
-  readonly places: readonly (readonly string[])[]
+  /** The scopes in which the claim must be unique, such as a provider connection or a host key. */
+  readonly scopes: readonly (readonly string[])[]
   readonly code: string
-  /** `"w-1" has the VM id 402`. */
-  readonly what: string
-  /** Whose it is, as another cluster is told: `that of "w-1"`. */
-  readonly owner: string
-  /** From `spec` on, with the name of a machine in the place of its entry. */
+  /** Describes the claim: `VM ID 402 of "w-1"`. */
+  readonly label: string
+  /** The document path, with a machine's name in place of its index. */
   readonly path: Path
 }
 
-/** Problems of one cluster that are told: with more, it is a copy. */
-const MAX_TOLD = 50
+/** The most problems reported for one cluster. A file with more is probably a copy of another. */
+const MAX_REPORTED = 50
 
 /**
- * What clusters of one repository would take from each other: VM ids and addresses on the same Proxmox connection, those that
- * Services get included, and hosts that exist. Told at the cluster that comes later, and never at `others` or at one that is to
- * be destroyed.
+ * Finds conflicts between the clusters of one repository: VM IDs, addresses and LoadBalancer ranges on the same
+ * provider connection, and shared existing hosts. A conflict is reported on the later cluster, and never on `others` or
+ * on a cluster with `lifecycle: destroy`.
  */
 export function collisions(
   clusters: readonly ClusterText[],
@@ -45,21 +44,21 @@ export function collisions(
 ): readonly FileProblem[] {
   const all = [...others, ...clusters]
   const claims = all.flatMap(({ spec }, at) => (spec === undefined ? [] : claimsOf(spec, at)))
-  const byPlace = Map.groupBy(
-    claims.flatMap((claim) => claim.places.map((place) => ({ claim, place: JSON.stringify(place) }))),
-    ({ place }) => place,
+  const byScope = Map.groupBy(
+    claims.flatMap((claim) => claim.scopes.map((scope) => ({ claim, scope: JSON.stringify(scope) }))),
+    ({ scope }) => scope,
   )
   const taken = new Map<Claim, Claim>()
-  for (const group of byPlace.values())
+  for (const group of byScope.values())
     for (const [first, later] of overlapping(group.map(({ claim }) => claim)))
       if (!taken.has(later)) taken.set(later, first)
   return clusters.flatMap(({ file, text, spec, has = new Set() }, i) => {
     if (spec?.lifecycle === 'destroy') return []
-    const isThere = ({ path: [, kind, name] }: Claim): boolean =>
+    const exists = ({ path: [, kind, name] }: Claim): boolean =>
       kind === 'machines' ? has.has(String(name)) : has.size > 0
     const mine = claims
-      .filter((claim) => claim.at === others.length + i && taken.has(claim) && !isThere(claim))
-      .slice(0, MAX_TOLD)
+      .filter((claim) => claim.at === others.length + i && taken.has(claim) && !exists(claim))
+      .slice(0, MAX_REPORTED)
     if (mine.length === 0) return []
     const read = readSource(text, file)
     if (!('source' in read)) return []
@@ -70,23 +69,22 @@ export function collisions(
       const path = claim.path.map((key, k) =>
         claim.path[k - 1] === 'machines' ? entryOf(source.value, String(key)) : key,
       )
-      const word = claim.numbers.first === claim.numbers.last ? 'already' : 'among them'
       return source.problemAt(path, {
         code: claim.code,
-        what: `${claim.what}, ${word} ${owner.owner} in the cluster "${other?.cluster}"`,
+        what: `${claim.label} conflicts with ${owner.label} in cluster "${other?.cluster}"`,
         remedy:
           other?.spec?.lifecycle === 'destroy'
-            ? `Once "${other.cluster}" is destroyed, delete its folder clusters/${other.cluster}.`
-            : 'Give each cluster its own machines, VM ids and addresses.',
+            ? `After "${other.cluster}" is destroyed, delete the directory clusters/${other.cluster}.`
+            : 'Give each cluster its own machines, VM IDs and addresses.',
         retry: 'never',
       })
     })
   })
 }
 
-/** Pairs of different clusters, the one that comes later second: at least one for each claim that overlaps another one. */
+/** Yields overlapping claims of different clusters, earlier cluster first. Each such claim is in at least one pair. */
 function* overlapping(claims: readonly Claim[]): Generator<readonly [first: Claim, later: Claim]> {
-  // Of two clusters, what reaches furthest: comparing each with each would take time squared.
+  // Track the highest-reaching claims of two different clusters. Comparing all pairs would take quadratic time.
   let reaching: readonly Claim[] = []
   for (const claim of claims.toSorted((a, b) => a.numbers.first - b.numbers.first)) {
     for (const other of reaching)
@@ -101,47 +99,54 @@ function claimsOf(spec: ClusterSpec, at: number): readonly Claim[] {
   const networks = [...new Set(Object.values(spec.providers).map(({ connection }) => connection))].map(
     (connection) => ['address', connection] as const,
   )
-  const address = (who: string, text: string, path: Path, places: Claim['places']): readonly Claim[] => {
+  const address = (owner: string, text: string, path: Path, scopes: Claim['scopes']): readonly Claim[] => {
     const number = parseAddress(text)
     if (number === undefined) return []
-    const what = `${who} has the address ${text}`
     const numbers = { first: number, last: number }
-    return [{ at, numbers, places, code: 'spec.address-taken', what, owner: `that of ${who}`, path }]
+    return [{ at, numbers, scopes, code: 'spec.address-taken', label: `address ${text} of ${owner}`, path }]
   }
   const { keptBy, host } = spec.endpoint
   const pool = spec.components.metallb === undefined ? ['network', 'cni', 'loadBalancer'] : ['components', 'metallb']
   return [
     ...spec.machines.flatMap((machine): readonly Claim[] => {
       const { name } = machine
-      const [who, path] = [`"${name}"`, ['spec', 'machines', name]]
-      if (machine.kind === 'host')
-        return address(who, machine.address, [...path, 'host'], [['host', machine.hostKey], ...networks])
-      const connection = spec.providers[machine.provider]?.connection ?? ''
-      const numbers = { first: machine.vmid, last: machine.vmid }
-      const what = `${who} has the VM id ${machine.vmid}`
-      const places = [['id', connection]]
+      const [owner, path] = [`"${name}"`, ['spec', 'machines', name]]
+      const rules = providerOf(machine).spec
+      const { connection, id, fingerprint } = rules.identity(spec, machine)
+      const scopes = [
+        ...(fingerprint === undefined ? [] : [['host', fingerprint]]),
+        ...(connection === undefined ? networks : [['address', connection]]),
+      ]
+      const claims = address(owner, machine.address, [...path, rules.addressField], scopes)
+      if (id === undefined) return claims
       return [
-        { at, numbers, places, code: 'spec.id-taken', what, owner: `that of ${who}`, path: [...path, 'id'] },
-        ...address(who, machine.address, [...path, 'address'], [['address', connection]]),
+        {
+          at,
+          numbers: { first: id, last: id },
+          scopes: [['id', connection ?? '']],
+          code: 'spec.id-taken',
+          label: `VM ID ${id} of ${owner}`,
+          path: [...path, 'id'],
+        },
+        ...claims,
       ]
     }),
-    ...(keptBy === 'kube-vip' ? address('the endpoint', host, ['spec', 'endpoint'], networks) : []),
+    ...(keptBy === 'kube-vip' ? address('the API endpoint', host, ['spec', 'endpoint'], networks) : []),
     ...servicePool(spec).map((range, i): Claim => {
       const shown = range.from === range.to ? range.from : `${range.from}-${range.to}`
       return {
         at,
         numbers: numbersOf(range),
-        places: networks,
+        scopes: networks,
         code: 'spec.pool-overlaps',
-        what: `Services get ${shown}`,
-        owner: 'one for Services',
+        label: `LoadBalancer range ${shown}`,
         path: ['spec', ...pool, 'addresses', i],
       }
     }),
   ]
 }
 
-/** The entry of `spec.machines` that stands for a machine. */
+/** The index of the entry in `spec.machines` that expands to this machine. */
 function entryOf(document: unknown, name: string): number {
   const { spec } = document as { readonly spec: { readonly machines: readonly { readonly name: string }[] } }
   return spec.machines.findIndex((entry) => expandName(entry.name)?.includes(name))

@@ -3,25 +3,30 @@ import type { ClusterDocument } from './cluster-document.ts'
 import type { ClusterSpec, Machine } from './cluster-spec.ts'
 import type { Path, SourceText } from './source-text.ts'
 
-/** A resolved spec on its way through the checks, together with where its parts were written. */
+/** A resolved spec that has not been validated yet, with the source locations that checks need for their problems. */
 export interface Draft {
   readonly spec: ClusterSpec
   readonly document: ClusterDocument
   readonly source: SourceText
-  /** Where the entry of a machine stands: `['spec', 'machines', 3]`. */
+  /** The path of a machine's entry, such as `['spec', 'machines', 3]`. */
   readonly placeOf: (machine: Machine) => Path
-  /** `false` when broken machines were left out: then nothing can be said about how many there are. */
+  /** The path of the field that holds a machine's address. */
+  readonly addressPath: (machine: Machine) => Path
+  /** `false` if invalid machines were removed. Checks must then not rely on the number of machines. */
   readonly complete: boolean
-  /** Parts that were too broken to read and stand in the spec as an assumption: no check may build on them. */
+  /** Invalid sections that were replaced with placeholders. Checks must not rely on them. */
   readonly assumed: ReadonlySet<Assumed>
 }
 
 export type Assumed = 'name' | 'kubernetes' | 'cni' | 'machines' | 'gitops'
 
-/** One family of rules. Reports everything it finds, changes nothing. */
+/** Supported values by path pattern. See `support.ts`. */
+export type SupportedFields = Readonly<Record<string, readonly unknown[] | 'any'>>
+
+/** A group of related validation rules. It reports every problem that it finds and has no side effects. */
 export type Check = (draft: Draft) => readonly FileProblem[]
 
-/** A problem at a path, never worth retrying: only an edit helps. */
+/** Creates a problem at a path. It is never retried, because only an edit can fix it. */
 export function problemAt(
   draft: Pick<Draft, 'source'>,
   path: Path,

@@ -1,7 +1,7 @@
-/** Longer words are not compared: nothing that long is a typo of a field name. */
+/** Longer strings are not compared, because they cannot be a typo of a field name. */
 const MAX_LENGTH = 60
 
-/** Insertions, deletions, replacements and swaps of neighbours that lead from one word to the other. */
+/** Damerau-Levenshtein distance (optimal string alignment): insertions, deletions, substitutions and transpositions. */
 function editDistance(a: string, b: string): number {
   if (a.length > MAX_LENGTH || b.length > MAX_LENGTH) return a === b ? 0 : MAX_LENGTH
   const rows: number[][] = [Array.from({ length: b.length + 1 }, (_, j) => j)]
@@ -19,7 +19,7 @@ function editDistance(a: string, b: string): number {
   return at(a.length, b.length)
 }
 
-/** The known word that was probably meant: at most a third of the letters differ, upper case counting as lower. */
+/** The closest known word, ignoring case, if at most a third of the letters differ. */
 export function didYouMean(word: string, known: readonly string[]): string | undefined {
   const ranked = known
     .map((candidate) => ({ candidate, distance: editDistance(word.toLowerCase(), candidate.toLowerCase()) }))

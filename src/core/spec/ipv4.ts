@@ -1,4 +1,8 @@
-import type { AddressRange } from './cluster-spec.ts'
+/** An inclusive range of IPv4 addresses. */
+export interface AddressRange {
+  readonly from: string
+  readonly to: string
+}
 
 /** An IPv4 network: its first address as a number from 0 to 2³² − 1, and its prefix length. */
 export interface Subnet {
@@ -8,7 +12,7 @@ export interface Subnet {
 
 const OCTET = /^(?:0|[1-9][0-9]{0,2})$/
 
-/** Dotted quad to number; `undefined` for anything else. Leading zeros are refused: some programs read them as octal. */
+/** Parses a dotted quad, or returns `undefined`. Leading zeros are rejected, because some tools read them as octal. */
 export function parseAddress(text: string): number | undefined {
   const octets = text.split('.')
   if (octets.length !== 4) return undefined
@@ -24,7 +28,7 @@ export function formatAddress(number: number): string {
   return [24, 16, 8, 0].map((shift) => Math.floor(number / 2 ** shift) % 256).join('.')
 }
 
-/** `10.0.4.21/24` → its address and prefix, host bits kept. */
+/** Parses `10.0.4.21/24` into its address, including the host bits, and its prefix length. */
 export function parseInterface(text: string): { readonly address: number; readonly prefix: number } | undefined {
   const [host = '', bits = '', ...rest] = text.split('/')
   const address = parseAddress(host)
@@ -38,7 +42,7 @@ export function subnetOf(address: number, prefix: number): Subnet {
   return { base: Math.floor(address / size) * size, prefix }
 }
 
-/** A CIDR such as `10.244.0.0/16`; `undefined` when malformed. Host bits are cleared: compare with `isCanonical`. */
+/** Parses a CIDR such as `10.244.0.0/16` and clears its host bits. Returns `undefined` if it is malformed. */
 export function parseSubnet(text: string): Subnet | undefined {
   const parsed = parseInterface(text)
   return parsed === undefined ? undefined : subnetOf(parsed.address, parsed.prefix)
@@ -48,7 +52,7 @@ export function formatSubnet(subnet: Subnet): string {
   return `${formatAddress(subnet.base)}/${subnet.prefix}`
 }
 
-/** Both ends included. */
+/** An inclusive range. */
 export interface NumberRange {
   readonly first: number
   readonly last: number
@@ -66,7 +70,7 @@ export function within(inner: NumberRange, outer: NumberRange): boolean {
   return outer.first <= inner.first && inner.last <= outer.last
 }
 
-/** `10.0.4.200-10.0.4.220`, `10.0.4.200`, or a CIDR, as one range; `undefined` when malformed or upside down. */
+/** Parses `10.0.4.200-10.0.4.220`, `10.0.4.200` or a CIDR. Returns `undefined` if it is malformed or descending. */
 export function parseRange(text: string): AddressRange | undefined {
   if (text.includes('/')) {
     const subnet = parseSubnet(text)
@@ -81,7 +85,7 @@ export function parseRange(text: string): AddressRange | undefined {
   return { from, to }
 }
 
-/** A parsed `AddressRange` as numbers. Its texts come from `parseRange`, so they are addresses. */
+/** Converts a range from `parseRange`, whose addresses are valid, to numbers. */
 export function numbersOf(range: AddressRange): NumberRange {
   return { first: parseAddress(range.from) ?? 0, last: parseAddress(range.to) ?? 0 }
 }

@@ -1,14 +1,15 @@
 import * as z from 'zod'
 import { policyDocument } from '../policy/policy.ts'
 
-/** Names the schemas; nothing is fetched from there. */
+/** The prefix of the schemas' `$id`. Nothing is downloaded from this URL. */
 const ID = 'https://slipway.dev/schema/v1alpha1'
 
-/** A JSON schema as far as the generator and the reference read it. */
+/** The subset of JSON Schema that the documentation generator reads. */
 export interface JsonSchema {
   readonly $ref?: string
   readonly type?: string | readonly string[]
   readonly description?: string
+  readonly deprecated?: boolean
   readonly default?: unknown
   readonly const?: unknown
   readonly enum?: readonly unknown[]
@@ -29,7 +30,7 @@ export function policyJsonSchema(): JsonSchema {
   return publishSchema('policy', 'Slipway policy', policyDocument)
 }
 
-/** Whether a text is a schema file that Slipway wrote, of whichever release. */
+/** True if the text is a schema file written by any release of Slipway. */
 export function isSchemaOfOurs(text: string): boolean {
   return text.includes(`"${ID}/`)
 }

@@ -1,19 +1,16 @@
+// Schemas for the value formats that spec fields share: names, addresses, sizes, durations and versions.
 import * as z from 'zod'
 import { parseAddress, parseInterface, parseRange, parseSubnet, formatSubnet } from './ipv4.ts'
 import { SIZE } from './quantity.ts'
 
-/** Texts that occur in many places of a cluster file, each with the form it must have. */
-
 const LABEL = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
 
-export const dnsLabel = z
-  .string()
-  .regex(LABEL, 'must be lower-case letters, digits and inner hyphens, at most 63 characters')
+export const dnsLabel = z.string().regex(LABEL, 'must be at most 63 lowercase letters, digits and inner hyphens')
 
 export const hostName = z
   .string()
   .max(253)
-  .regex(/^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9](?:[-a-z0-9]*[a-z0-9])?)*$/, 'must be a DNS name in lower case')
+  .regex(/^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9](?:[-a-z0-9]*[a-z0-9])?)*$/, 'must be a lowercase DNS name')
 
 export const ipAddress = z
   .string()
@@ -32,7 +29,7 @@ export const cidr = z
   .refine((text) => {
     const subnet = parseSubnet(text)
     return subnet !== undefined && formatSubnet(subnet) === text
-  }, 'must be a network such as 10.244.0.0/16, with no bits set behind the prefix')
+  }, 'must be a CIDR such as 10.244.0.0/16, with no host bits set')
   .meta({ pattern: '^[0-9.]+/[0-9]{1,2}$' })
 
 /** `10.0.4.21/24`, or `10.0.4.21../24` counting up. */
@@ -60,12 +57,12 @@ export const addressRange = z
     'must be a range such as 10.0.4.200-10.0.4.220, a CIDR or one address',
   )
 
-/** A number with its unit: a bare number is refused in the same words as a wrong text. */
+/** A number with a unit. A bare number gets the same message as a malformed string, which names the unit. */
 const amount = (form: RegExp, message: string) => z.string({ error: message }).regex(form, message)
 
 export const size = amount(SIZE, 'must be a size such as 8GiB (MiB, GiB or TiB)')
 
-/** As Kubernetes writes it: `500m`, `2`, `1.5`. */
+/** A Kubernetes CPU quantity: `500m`, `2`, `1.5`. */
 export const cpuQuantity = z
   .union([
     z.string().regex(/^(?:[0-9]+m|[0-9]+(?:\.[0-9]+)?)$/, 'must be an amount of CPU such as 500m or 2'),
@@ -73,22 +70,18 @@ export const cpuQuantity = z
   ])
   .transform(String)
 
-/** As Kubernetes writes it: `512Mi`, `4Gi`. */
+/** A Kubernetes memory quantity: `512Mi`, `4Gi`. */
 export const memoryQuantity = amount(/^[0-9]+(?:Ki|Mi|Gi|Ti)$/, 'must be an amount of memory such as 512Mi')
 
-export const proxmoxStorage = z
-  .string()
-  .regex(/^[A-Za-z][A-Za-z0-9._-]{0,99}$/, 'must be the name of a Proxmox storage')
-
-/** With `slipway-` before it a disk's serial number, of which a machine sees 20 characters. */
+/** The disk's serial number is `slipway-<purpose>`, and the guest sees only its first 20 characters. */
 export const diskPurpose = z
   .string()
   .regex(
     /^[a-z0-9](?:[-a-z0-9]{0,10}[a-z0-9])?$/,
-    'must be a short name such as scratch: at most 12 lower-case letters, digits and inner hyphens',
+    'must be a short name such as scratch: at most 12 lowercase letters, digits and inner hyphens',
   )
 
-/** As Kubernetes writes it: `10Gi`. */
+/** A Kubernetes storage quantity: `10Gi`. */
 export const volumeSize = amount(/^[1-9][0-9]*(?:Mi|Gi|Ti)$/, 'must be a volume size such as 20Gi')
 
 export const duration = amount(/^(?:[0-9]+h)?(?:[0-9]+m)?(?:[0-9]+s)?$/, 'must be a duration such as 1m or 1h30m').min(
@@ -101,10 +94,10 @@ export function durationSeconds(text: string): number {
   return Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)
 }
 
-/** Whole days, for what happens by the calendar. */
+/** A whole number of days, for schedules. */
 export const days = amount(/^[1-9][0-9]{0,3}d$/, 'must be a number of days such as 90d')
 
-/** Versions with or without patch. YAML would read `1.30` as a number; the reader keeps it as text. */
+/** A version with an optional patch. YAML would parse `1.30` as 1.3, so `plainValue` preserves it as a string. */
 export const version = z
   .string()
   .regex(
@@ -113,13 +106,13 @@ export const version = z
   )
   .meta({ type: ['string', 'number'] })
 
-/** For URLs: files in a repository carry no credentials. */
+/** A refinement for URLs. Files in a repository must not contain credentials. */
 export const withoutCredentials = [
   (text: string): boolean => {
     const url = URL.canParse(text) ? new URL(text) : undefined
     return url === undefined || (url.username === '' && url.password === '')
   },
-  'must not carry a user name or password: credentials live only with the runner',
+  'must not contain a user name or password, because credentials belong on the runner',
 ] as const
 
 export const httpUrl = z
@@ -140,10 +133,10 @@ const labelValue = z
   .max(63)
   .regex(
     /^(?:[A-Za-z0-9](?:[-A-Za-z0-9_.]*[A-Za-z0-9])?)?$/,
-    'must be letters, digits, - _ . and begin and end with one of the first two',
+    'must contain only letters, digits, "-", "_" and ".", and start and end with a letter or digit',
   )
 
-export const labels = z.record(z.string().refine(isQualifiedName, 'is not the name of a label'), labelValue)
+export const labels = z.record(z.string().refine(isQualifiedName, 'is not a valid label key'), labelValue)
 
 const TAINT = /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/
 
@@ -168,10 +161,10 @@ export const taint = z
   )
   .meta({ pattern: TAINT.source })
 
-/** A recovery recipient: a post-quantum or plugin one would need a tool beside plain age. */
+/** A recovery recipient. Post-quantum and plugin recipients are rejected, because they need more than plain age. */
 export const ageRecipient = z
   .string()
   .regex(/^age1[02-9ac-hj-np-z]{58}$/, 'must be an age recipient: age1 and 58 letters and digits')
 
-/** Name of a Secret in the cluster, which a sealed file under apps/ brings: never the secret itself. */
+/** The name of a Secret in the cluster, typically from an encrypted file under `apps/`. Never the secret itself. */
 export const secretName = z.string().regex(LABEL, 'must be the name of a Secret')

@@ -1,4 +1,6 @@
 import { DEFAULT_KUBERNETES } from '../catalog/catalog.ts'
+import { placeholderDistribution } from '../distributions/schemas.ts'
+import { placeholderMachine, placeholderProviderFields } from '../providers/schemas.ts'
 import type { FileProblem } from '../model/problem.ts'
 import { checks } from './check/index.ts'
 import { type ClusterDocument, clusterDocument } from './cluster-document.ts'
@@ -6,33 +8,34 @@ import type { ClusterSpec } from './cluster-spec.ts'
 import type { ComponentRegistry } from './component-registry.ts'
 import type { Assumed, Check } from './draft.ts'
 import { resolve, type SpecContext } from './resolve.ts'
-import { closestChoice, flatten, type FlatIssue, formProblems, nameKnownFields, valueAt } from './schema-problem.ts'
+import { closestChoice, flatten, type FlatIssue, documentProblems, errorMap, valueAt } from './schema-problem.ts'
 import { type Path, readSource } from './source-text.ts'
 import { type SupportTable, supportTable, unsupported } from './support.ts'
 
-/** More are not read by anybody; the number of the rest is said. */
+/** The maximum number of problems reported for one file. The rest are only counted. */
 export const MAX_PROBLEMS = 100
-/** Rounds of leaving out what is broken, so that the checks can still look at the rest. Parts nest no deeper. */
+/** Limits the passes that remove invalid parts so that the rest can be checked. The schema nests no deeper. */
 const MAX_ROUNDS = 12
 
 /** Problems that an earlier release did not report. They block new plans, but must not stop a cluster's backups. */
 const LATER_CHECKS: ReadonlySet<string> = new Set(['compat.gateway-api', 'compat.registry-mirror'])
 
-/** Results that are kept, the latest; a pull is read a dozen times, and most of its clusters are as they were. */
-const MAX_READ = 16
+/** The size of the LRU cache. A pull request is parsed a dozen times, and most of its clusters are unchanged. */
+const MAX_CACHED = 16
 
-interface Read {
+interface ParseResult {
   readonly spec?: ClusterSpec
   readonly problems: readonly FileProblem[]
 }
 
 /**
- * Reads a `cluster.yaml`. All problems of the file are reported together, in the order of its lines: form, contradictions,
- * and what this release cannot plan yet. Never throws for anything that a file can hold.
- * @param file - Path in the repository, e.g. `clusters/home/cluster.yaml`; its folder must bear the cluster's name.
- * @returns The spec, only when there is no problem at all; the same value for the same text.
+ * Parses a `cluster.yaml` and reports all its problems in line order: schema errors, conflicts and unsupported
+ * settings. It never throws because of the file's content.
+ * @param file - The path in the repository, such as `clusters/home/cluster.yaml`. The directory must match the
+ * cluster's name.
+ * @returns The spec, if there are no problems. Results are cached, so callers must not modify them.
  */
-export type SpecParser = (text: string, file: string, context: SpecContext) => Read
+export type SpecParser = (text: string, file: string, context: SpecContext) => ParseResult
 
 interface Rules {
   readonly schema: ReturnType<typeof clusterDocument>
@@ -47,25 +50,25 @@ export function createSpecParser(components: ComponentRegistry): SpecParser {
     checks: checks(components.check),
     support: supportTable(components.support),
   }
-  const cache = new Map<string, Read>()
+  const cache = new Map<string, ParseResult>()
   return (text, file, context) => {
     const key = JSON.stringify([file, context, text])
     const read = cache.get(key) ?? parse(rules, text, file, context)
     cache.delete(key)
     cache.set(key, read)
     const [oldest] = cache.keys()
-    if (cache.size > MAX_READ && oldest !== undefined) cache.delete(oldest)
+    if (cache.size > MAX_CACHED && oldest !== undefined) cache.delete(oldest)
     return read
   }
 }
 
-function parse(rules: Rules, text: string, file: string, context: SpecContext): Read {
+function parse(rules: Rules, text: string, file: string, context: SpecContext): ParseResult {
   const read = readSource(text, file)
   if (!('source' in read)) return { problems: read.problems }
   const { source } = read
   const { document, issues, origins, assumed } = parseLeniently(rules, source.value)
-  const problems = [...formProblems(issues, source)]
-  if (document === undefined) return { problems: inOrder(problems) }
+  const problems = [...documentProblems(issues, source)]
+  if (document === undefined) return { problems: sortProblems(problems) }
   const resolved = resolve(document, context, source, origins)
   const dropped = assumed.has('machines') || origins.length !== machineCount(source.value)
   const draft = { ...resolved.draft, complete: resolved.draft.complete && !dropped, assumed }
@@ -78,33 +81,25 @@ function parse(rules: Rules, text: string, file: string, context: SpecContext): 
       (problem) => !places.has(placeOf(problem)),
     ),
   )
-  return problems.length === 0 ? { spec: draft.spec, problems } : { problems: inOrder(problems) }
+  return problems.length === 0 ? { spec: draft.spec, problems } : { problems: sortProblems(problems) }
 }
 
-/** The schema wants one; it is gone again before any check looks. */
-const ANY_MACHINE = {
-  name: 'assumed',
-  role: 'control-plane',
-  provider: 'assumed',
-  node: 'assumed',
-  id: 100,
-  address: '192.0.2.1/24',
-}
-
-/** What stands in for a part that cannot be read, so that the others still can. */
-const ASSUMPTIONS: readonly { readonly path: Path; readonly value: unknown; readonly part?: Assumed }[] = [
+/** Placeholders for required sections that are invalid, so that the other sections can still be checked. */
+const PLACEHOLDERS: readonly { readonly path: Path; readonly value: unknown; readonly part?: Assumed }[] = [
   { path: ['apiVersion'], value: 'slipway.dev/v1alpha1' },
   { path: ['kind'], value: 'Cluster' },
   { path: ['metadata'], value: { name: 'assumed' }, part: 'name' },
-  { path: ['spec', 'kubernetes'], value: { distribution: 'kubeadm', version: DEFAULT_KUBERNETES }, part: 'kubernetes' },
+  {
+    path: ['spec', 'kubernetes'],
+    value: { distribution: placeholderDistribution, version: DEFAULT_KUBERNETES },
+    part: 'kubernetes',
+  },
   { path: ['spec', 'network', 'cni'], value: { kind: 'flannel' }, part: 'cni' },
   { path: ['spec', 'network'], value: { cni: { kind: 'flannel' } }, part: 'cni' },
-  { path: ['spec', 'machines'], value: [ANY_MACHINE], part: 'machines' },
+  // The schema requires one machine. The placeholder is removed before the checks run.
+  { path: ['spec', 'machines'], value: [placeholderMachine], part: 'machines' },
   { path: ['spec', 'gitops'], value: { engine: 'flux' }, part: 'gitops' },
 ]
-
-/** Put in the place of fields of a provider: without either of them the checks would say that both are missing. */
-const STAND_INS: Readonly<Record<string, unknown>> = { image: 'debian-13', template: 100 }
 
 interface Lenient {
   readonly document: ClusterDocument | undefined
@@ -114,42 +109,42 @@ interface Lenient {
 }
 
 /**
- * The document, and the issues of the file as it is. Where there are some, the document is what remains after the broken
- * parts have been left out, so that one typo does not hide the other problems; `undefined` when too little remains.
+ * Returns the document and the file's schema issues. Invalid parts are removed from the document, so that one typo does
+ * not hide other problems. The document is `undefined` if too little remains.
  */
 function parseLeniently({ schema }: Rules, value: unknown): Lenient {
   const rest = structuredClone(value)
   const origins = Array.from({ length: machineCount(value) }, (_, i) => i)
   const assumed = new Set<Assumed>()
-  const misspelt: FlatIssue[] = []
+  const misspelled: FlatIssue[] = []
   let first: readonly FlatIssue[] | undefined
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
-    const result = schema.safeParse(rest, { error: nameKnownFields })
+    const result = schema.safeParse(rest, { error: errorMap })
     if (result.success) {
       const { data } = result
       const document = assumed.has('machines') ? { ...data, spec: { ...data.spec, machines: [] } } : data
-      return { document, issues: first ?? misspelt, origins, assumed }
+      return { document, issues: first ?? misspelled, origins, assumed }
     }
     const issues = flatten(result.error.issues)
     const corrected = first === undefined ? issues.filter((issue) => correctChoice(rest, issue)) : []
-    misspelt.push(...corrected)
+    misspelled.push(...corrected)
     if (corrected.length > 0) continue
-    first ??= [...misspelt, ...issues]
-    // From the end, so that the indices of earlier list entries stay right.
+    first ??= [...misspelled, ...issues]
+    // Go backwards, so that removing a list entry does not shift the indices that are still needed.
     for (const { issue, path } of issues.toReversed()) {
-      if (!brokenPaths({ issue, path }).every((at) => leaveOut(rest, at, origins) || assume(rest, at, assumed)))
+      if (!brokenPaths({ issue, path }).every((at) => removeInvalid(rest, at, origins) || assume(rest, at, assumed)))
         return { document: undefined, issues: first, origins, assumed }
     }
   }
-  return { document: undefined, issues: first ?? misspelt, origins, assumed }
+  return { document: undefined, issues: first ?? misspelled, origins, assumed }
 }
 
-/** Puts what was meant in the place of a misspelt `distribution` or `kind`: only then is it known what may stand beside it. */
+/** Corrects a misspelled discriminator such as `distribution` or `kind`, so that its sibling fields can be checked. */
 function correctChoice(value: unknown, found: FlatIssue): boolean {
-  const meant = found.issue.code === 'invalid_union' ? closestChoice(found, value) : undefined
-  if (meant === undefined) return false
+  const suggestion = found.issue.code === 'invalid_union' ? closestChoice(found, value) : undefined
+  if (suggestion === undefined) return false
   const holder = valueAt(value, found.path.slice(0, -1)) as Record<string, unknown>
-  holder[String(found.path.at(-1))] = meant
+  holder[String(found.path.at(-1))] = suggestion
   return true
 }
 
@@ -159,10 +154,10 @@ function brokenPaths({ issue, path }: FlatIssue): readonly Path[] {
 }
 
 /**
- * Removes the value at `path` or, when it is absent, what it is missing from; {@link STAND_INS} take the place of some.
- * `false` when that is the cluster itself or one of its sections.
+ * Removes the value at `path`, or its parent if the value is missing. Some provider fields get a placeholder instead.
+ * @returns `false` if that would remove the whole spec or one of its sections.
  */
-function leaveOut(value: unknown, path: Path, origins: number[]): boolean {
+function removeInvalid(value: unknown, path: Path, origins: number[]): boolean {
   const steps: { readonly holder: Record<string | number, unknown>; readonly part: string | number }[] = []
   let at = value
   for (const part of path) {
@@ -176,15 +171,15 @@ function leaveOut(value: unknown, path: Path, origins: number[]): boolean {
   if (Array.isArray(last.holder)) {
     last.holder.splice(Number(last.part), 1)
     if (steps.length === 3 && path[1] === 'machines') origins.splice(Number(last.part), 1)
-  } else if (path[1] === 'providers' && steps.length === 4 && Object.hasOwn(STAND_INS, last.part))
-    last.holder[last.part] = STAND_INS[last.part]
+  } else if (path[1] === 'providers' && steps.length === 4 && Object.hasOwn(placeholderProviderFields, last.part))
+    last.holder[last.part] = placeholderProviderFields[last.part]
   else delete last.holder[last.part]
   return true
 }
 
-/** Puts the assumption for the section that `path` leads into. */
+/** Replaces the section that contains `path` with its placeholder. */
 function assume(value: unknown, path: Path, assumed: Set<Assumed>): boolean {
-  const found = ASSUMPTIONS.find((one) => one.path.every((part, i) => part === path[i]))
+  const found = PLACEHOLDERS.find((one) => one.path.every((part, i) => part === path[i]))
   const holder = found === undefined ? undefined : valueAt(value, found.path.slice(0, -1))
   if (found === undefined || typeof holder !== 'object' || holder === null) return false
   ;(holder as Record<string, unknown>)[String(found.path.at(-1))] = found.value
@@ -201,8 +196,8 @@ function placeOf({ line, column }: FileProblem): string {
   return `${line}:${column}`
 }
 
-/** By place, each once: a range of machines makes a mistake once. Beyond {@link MAX_PROBLEMS} only their number. */
-function inOrder(problems: readonly FileProblem[]): readonly FileProblem[] {
+/** Sorts by position and removes duplicates, such as one per machine of a range. Truncates at {@link MAX_PROBLEMS}. */
+function sortProblems(problems: readonly FileProblem[]): readonly FileProblem[] {
   const seen = new Set<string>()
   const sorted = problems
     .filter((problem) => {
@@ -217,8 +212,8 @@ function inOrder(problems: readonly FileProblem[]): readonly FileProblem[] {
     {
       ...last,
       code: 'spec.too-many-problems',
-      what: `${sorted.length - MAX_PROBLEMS + 1} more problems follow`,
-      remedy: 'Correct the ones above first.',
+      what: `${sorted.length - MAX_PROBLEMS + 1} more problems are not shown`,
+      remedy: 'Fix the problems above, then validate again.',
     },
   ]
 }

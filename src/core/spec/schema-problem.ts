@@ -1,51 +1,55 @@
-import type * as z from 'zod'
+import * as z from 'zod'
 import type { FileProblem } from '../model/problem.ts'
 import { didYouMean } from './edit-distance.ts'
 import type { Path, SourceText } from './source-text.ts'
 
-/** Longest piece of a value that a message quotes, in characters. */
+/** The maximum length of a value quoted in a message, in characters. */
 const MAX_QUOTE = 60
 
 type Issue = z.core.$ZodIssue
 
-/** Issue with its whole path, and unions narrowed down to the one alternative that was probably meant. */
+/** A zod issue with its absolute path. A union's issues are narrowed to the closest alternative. */
 export interface FlatIssue {
   readonly issue: Issue
   readonly path: Path
 }
 
 /**
- * Given to `safeParse` as `error`: an unknown field's message becomes the list of fields that would be known there, which
- * the finished issue would otherwise no longer tell. That of a wrong type is empty, unless the schema has one of its own.
+ * The `error` map for `safeParse`. It stores the known field names in the message of an unknown-field issue, because
+ * the finished issue does not include them. Deprecated fields are omitted, so that they are never suggested. A type
+ * error gets an empty message unless its schema defines one.
  */
-export function nameKnownFields(issue: z.core.$ZodRawIssue): string | undefined {
+export function errorMap(issue: z.core.$ZodRawIssue): string | undefined {
   if (issue.code === 'invalid_type') return ''
   if (issue.code !== 'unrecognized_keys') return undefined
-  const definition = issue.inst?._zod.def as { shape?: object } | undefined
-  return Object.keys(definition?.shape ?? {}).join(' ')
+  const definition = issue.inst?._zod.def as { shape?: z.core.$ZodShape } | undefined
+  return Object.entries(definition?.shape ?? {})
+    .filter(([, field]) => z.globalRegistry.get(field)?.deprecated !== true)
+    .map(([name]) => name)
+    .join(' ')
 }
 
-/** What a file holds by its schema, or every problem that keeps it from being read, in the order of its lines. */
+/** Validates a file against a schema. Returns the data, or all problems in line order. */
 export function readBySchema<S extends z.ZodType>(
   schema: S,
   source: SourceText,
 ): { readonly data: z.output<S> } | { readonly problems: readonly FileProblem[] } {
-  const result = schema.safeParse(source.value, { error: nameKnownFields })
+  const result = schema.safeParse(source.value, { error: errorMap })
   if (result.success && source.problems.length === 0) return { data: result.data }
-  const problems = formProblems(flatten(result.error?.issues ?? []), source)
+  const problems = documentProblems(flatten(result.error?.issues ?? []), source)
   return { problems: problems.toSorted((a, b) => a.line - b.line || a.column - b.column) }
 }
 
-/** What is wrong with a file's YAML, and what its schema says of all other places. */
-export function formProblems(issues: readonly FlatIssue[], source: SourceText): readonly FileProblem[] {
-  const told = new Set(source.problems.map(({ where }) => where))
+/** The file's YAML problems, and its schema problems at all other positions. */
+export function documentProblems(issues: readonly FlatIssue[], source: SourceText): readonly FileProblem[] {
+  const reported = new Set(source.problems.map(({ where }) => where))
   const found = issues.flatMap((issue) => schemaProblems(issue, source))
-  return [...source.problems, ...found.filter(({ where }) => !told.has(where))]
+  return [...source.problems, ...found.filter(({ where }) => !reported.has(where))]
 }
 
 /** @returns Every issue, those inside unions and record keys included, with absolute paths. */
 export function flatten(issues: readonly Issue[], base: Path = []): readonly FlatIssue[] {
-  // The length of a text that should be a list says nothing.
+  // Ignore length errors for a value of the wrong type, such as a string in place of a list.
   const mistyped = new Set(issues.flatMap(({ code, path }) => (code === 'invalid_type' ? JSON.stringify(path) : [])))
   return issues.flatMap((issue): readonly FlatIssue[] => {
     if ((issue.code === 'too_big' || issue.code === 'too_small') && mistyped.has(JSON.stringify(issue.path))) return []
@@ -54,7 +58,7 @@ export function flatten(issues: readonly Issue[], base: Path = []): readonly Fla
       const [best] = issue.errors
         .map((errors) => ({ errors, weight: errors.reduce((sum, error) => sum + weightOf(error), 0) }))
         .sort((a, b) => a.weight - b.weight)
-      // Where several alternatives are plain values, each knows its own only.
+      // Each literal alternative reports only its own values, so merge them.
       const values = issue.errors.flat().flatMap((error) => (isValueOfUnion(error) ? error.values : []))
       if (best !== undefined)
         return flatten(
@@ -71,8 +75,8 @@ function isValueOfUnion(error: Issue): error is z.core.$ZodIssueInvalidValue {
 }
 
 /**
- * How far an alternative of a union is from what was written: another type altogether is farthest, then another value,
- * however many mistakes there are inside one that fits.
+ * Scores how badly a union alternative matches. A wrong type is worst, then a wrong value. Both outweigh any number of
+ * errors inside an alternative of the right type.
  */
 function weightOf(issue: Issue): number {
   if (issue.code === 'unrecognized_keys') return issue.keys.length
@@ -80,7 +84,7 @@ function weightOf(issue: Issue): number {
   return 1
 }
 
-/** What people call fields whose names are not alike. */
+/** Common wrong names for fields, which edit distance would not match. */
 const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ['cpu', 'cores'],
   ['cpus', 'cores'],
@@ -90,7 +94,7 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ['vmid', 'id'],
 ])
 
-/** Problems of one issue, each at the key or value it is about. */
+/** Converts an issue to problems, each positioned at the offending key or value. */
 function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonly FileProblem[] {
   const written = valueAt(source.value, path)
   const { name, owner } = nameOf(path, source.value)
@@ -98,18 +102,18 @@ function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonl
     const known = issue.message.split(' ')
     return issue.keys.map((key) => {
       const synonym = SYNONYMS.get(key.toLowerCase())
-      const meant = synonym !== undefined && known.includes(synonym) ? synonym : didYouMean(key, known)
+      const suggestion = synonym !== undefined && known.includes(synonym) ? synonym : didYouMean(key, known)
       return source.problemAt(
         [...path, key],
         {
           code: 'spec.unknown-field',
-          what: `unknown field "${clip(key)}"${ownerOf(path, source.value)}${meant === undefined ? '' : `; did you mean "${meant}"?`}`,
+          what: `unknown field "${clip(key)}"${ownerOf(path, source.value)}${suggestion === undefined ? '' : `; did you mean "${suggestion}"?`}`,
           remedy:
-            meant !== undefined
-              ? `Write "${meant}".`
+            suggestion !== undefined
+              ? `Rename it to "${suggestion}".`
               : key === '<<'
-                ? 'Merge keys are not part of YAML 1.2: write the fields out.'
-                : `Fields here: ${known.join(', ')}.`,
+                ? 'YAML 1.2 has no merge keys. Repeat the fields instead.'
+                : `Remove it. Valid fields: ${known.join(', ')}.`,
           retry: 'never',
         },
         'key',
@@ -132,7 +136,7 @@ function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonl
         {
           code: 'spec.invalid-name',
           what: `${name}${owner} ${issue.issues[0]?.message ?? 'is not a valid name'}`,
-          remedy: 'Correct the name.',
+          remedy: `Rename ${name}. See the reference for the allowed format.`,
           retry: 'never',
         },
         'key',
@@ -143,19 +147,21 @@ function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonl
       source.problemAt(path, {
         code: 'spec.wrong-type',
         what: `${name}${owner} is ${describe(written)}, but must be ${typeName(issue.expected)}`,
-        remedy: typeRemedy(issue.expected, written, path.at(-1)),
+        remedy: typeRemedy(issue.expected, written, path.at(-1), name),
         retry: 'never',
       }),
     ]
   const choices = choicesOf(issue)
   if (choices !== undefined) {
-    const meant = closestChoice({ issue, path }, source.value)
+    const suggestion = closestChoice({ issue, path }, source.value)
     return [
       source.problemAt(path, {
         code: 'spec.unknown-value',
-        what: `${name}${owner} is ${describe(written)}${meant === undefined ? '' : `; did you mean "${meant}"?`}`,
+        what: `${name}${owner} has an unknown value: ${describe(written)}${suggestion === undefined ? '' : `; did you mean "${suggestion}"?`}`,
         remedy:
-          choices.length === 0 ? 'Take one of the values in the reference.' : `Take one of: ${choices.join(', ')}.`,
+          choices.length === 0
+            ? `Set ${name} to a value listed in the reference.`
+            : `Set ${name} to one of: ${choices.join(', ')}.`,
         retry: 'never',
       }),
     ]
@@ -163,14 +169,14 @@ function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonl
   return [
     source.problemAt(path, {
       code: 'spec.invalid-value',
-      what: `${name}${owner} is ${describe(written)}, which is not valid there`,
-      remedy: `It ${boundOf(issue) ?? issue.message}.`,
+      what: `${name}${owner} has an invalid value: ${describe(written)}`,
+      remedy: `The value of ${name} ${boundOf(issue) ?? issue.message}.`,
       retry: 'never',
     }),
   ]
 }
 
-/** `"cores"` and whose it is; an entry of a list is named by the list. */
+/** Names a field and its parent for a message. A list entry is named by its list. */
 function nameOf(path: Path, value: unknown): { readonly name: string; readonly owner: string } {
   const last = path.at(-1)
   if (last === undefined) return { name: 'the file', owner: '' }
@@ -200,7 +206,7 @@ export function valueAt(value: unknown, path: Path): unknown {
   return at
 }
 
-/** The one of the possible values of which the written one seems to be a misspelling. */
+/** The allowed value that the written one is probably a misspelling of. */
 export function closestChoice({ issue, path }: FlatIssue, value: unknown): string | undefined {
   const written = valueAt(value, path)
   return typeof written === 'string' ? didYouMean(written, choicesOf(issue) ?? []) : undefined
@@ -230,49 +236,48 @@ function boundOf(issue: Issue): string | undefined {
 
 function typeName(expected: string): string {
   const names: Record<string, string> = {
-    string: 'text',
+    string: 'a string',
     int: 'a whole number',
     number: 'a number',
     boolean: 'true or false',
     array: 'a list',
-    object: 'a map of fields',
+    object: 'a map',
     record: 'a map',
   }
   return names[expected] ?? expected
 }
 
-/** The field that is meant where one word stands for a map. */
-const CHIEF_FIELDS: Readonly<Record<string, string>> = { cni: 'kind', gitops: 'engine', kubernetes: 'distribution' }
+/** The discriminator that the user probably meant when writing a single word in place of a map. */
+const DISCRIMINATORS: Readonly<Record<string, string>> = { cni: 'kind', gitops: 'engine', kubernetes: 'distribution' }
 
-function typeRemedy(expected: string, written: unknown, name?: string | number): string {
+function typeRemedy(expected: string, written: unknown, key: string | number | undefined, name: string): string {
   if (expected === 'boolean' && typeof written === 'string' && /^(?:y|n|yes|no|on|off)$/i.test(written))
-    return `"${written}" is plain text in YAML 1.2: write ${/^(?:y|yes|on)$/i.test(written) ? 'true' : 'false'}.`
+    return `"${written}" is a string in YAML 1.2. Set ${name} to ${/^(?:y|yes|on)$/i.test(written) ? 'true' : 'false'}.`
   if (expected === 'string' && (typeof written === 'boolean' || typeof written === 'number'))
-    return `Put it in quotes: "${String(written)}".`
+    return `Quote the value: "${String(written)}".`
   if ((expected === 'number' || expected === 'int') && typeof written === 'string')
-    return 'Write a whole number without quotes or unit.'
-  if (expected === 'array') return 'Write a list: [a, b], or one "- " line for each.'
+    return `Set ${name} to a whole number without quotes or a unit.`
+  if (expected === 'array') return `Write ${name} as a list: [a, b], or one "- " line per item.`
   if (expected === 'object' || expected === 'record') {
-    const chief = CHIEF_FIELDS[name ?? '']
-    if (chief !== undefined && typeof written === 'string' && /^[a-z0-9]{1,20}$/.test(written))
-      return `Write \`${name}: { ${chief}: ${written} }\`.`
-    return typeof name === 'string' && (written === null || written === true)
-      ? `Write \`${name}: {}\`, or its settings below it.`
-      : 'Write one `name: value` line for each, with `{}` as the value of what has no settings.'
+    const discriminator = DISCRIMINATORS[key ?? '']
+    if (discriminator !== undefined && typeof written === 'string' && /^[a-z0-9]{1,20}$/.test(written))
+      return `Write \`${key}: { ${discriminator}: ${written} }\`.`
+    return typeof key === 'string' && (written === null || written === true)
+      ? `Write \`${key}: {}\`, or add its settings below it.`
+      : `Write ${name} as a map with one \`key: value\` line per entry. Use \`{}\` for an entry without settings.`
   }
-  return 'Correct the value.'
+  return `Set ${name} to ${typeName(expected)}.`
 }
 
-/** A value for a message. Maps and lists only by kind, and nothing that looks like it carries credentials. */
+/** Formats a value for a message. Collections are shown by type, and anything that looks like a secret is redacted. */
 function describe(value: unknown): string {
   if (value === null) return 'empty'
   if (Array.isArray(value)) return 'a list'
-  if (typeof value === 'object') return 'a map of fields'
+  if (typeof value === 'object') return 'a map'
   if (typeof value !== 'string') return JSON.stringify(value)
-  if (/:\/\/[^/]*@/.test(value) || /PRIVATE KEY|AGE-SECRET-KEY|[A-Za-z0-9+/_-]{40,}/.test(value))
-    return 'not as expected'
+  if (/:\/\/[^/]*@/.test(value) || /PRIVATE KEY|AGE-SECRET-KEY|[A-Za-z0-9+/_-]{40,}/.test(value)) return '[redacted]'
   // The secret of a Proxmox token is a UUID.
-  if (/[0-9a-f]{8}-(?:[0-9a-f]{4}-){3}/i.test(value)) return 'not as expected'
+  if (/[0-9a-f]{8}-(?:[0-9a-f]{4}-){3}/i.test(value)) return '[redacted]'
   return `"${clip(value)}"`
 }
 

@@ -4,24 +4,24 @@ import { yamlDocuments } from '../yaml-documents.ts'
 import { syntaxProblems } from './syntax-problem.ts'
 import { type Path, plainValue } from './yaml-value.ts'
 
-/** A hand-written file is a few KiB; this is far beyond and still parsed in milliseconds. */
+/** Handwritten files are a few KiB. A file of this size still parses in milliseconds. */
 export const MAX_FILE_BYTES = 256 * 1024
-/** YAML syntax errors shown: with more, the file is something else. */
+/** The maximum number of syntax errors reported. A file with more is probably not YAML. */
 const MAX_SYNTAX_PROBLEMS = 10
 
 export type { Path } from './yaml-value.ts'
 
-/** A parsed YAML file that still knows where everything stood. */
+/** A parsed YAML file with the source position of every key and value. */
 export interface SourceText {
-  /** Plain data. Fractions stay text (`1.30` is a version, not 1.3). */
+  /** Plain data. Decimal numbers are strings, because `1.30` is a version and not 1.3. */
   readonly value: unknown
-  /** Mistakes of its YAML that leave it readable, such as a field that stands twice; whoever reads it reports them too. */
+  /** Non-fatal YAML errors, such as duplicate keys. The caller must report them. */
   readonly problems: readonly FileProblem[]
   /** A problem at the value of `path`, at its key with `at: 'key'`, or at the nearest parent that exists. */
   problemAt(path: Path, fields: Omit<ProblemFields, 'where'>, at?: 'key' | 'value'): FileProblem
 }
 
-/** @returns Either the file's value or why it has none; never throws. */
+/** Parses a YAML file. Returns problems instead of throwing. */
 export function readSource(
   text: string,
   file: string,
@@ -39,19 +39,19 @@ export function readSource(
         problem(0, {
           code: 'spec.file-too-large',
           what: `the file is larger than ${MAX_FILE_BYTES / 1024} KiB`,
-          remedy: 'Split what does not belong to the cluster itself into manifests under apps/.',
+          remedy: 'Move anything that is not cluster configuration into manifests under apps/.',
           retry: 'never',
         }),
       ],
     }
-  // Every second byte of UTF-16, which some editors and shells on Windows write.
+  // Some Windows editors and shells write UTF-16, in which every second byte of ASCII text is NUL.
   if (text.includes('\0'))
     return {
       problems: [
         problem(0, {
           code: 'spec.not-utf8',
-          what: 'the file is not text in UTF-8',
-          remedy: 'Save it again with the encoding UTF-8.',
+          what: 'the file is not UTF-8 text',
+          remedy: 'Save the file with UTF-8 encoding.',
           retry: 'never',
         }),
       ],
@@ -63,7 +63,7 @@ export function readSource(
         problem(0, {
           code: 'spec.empty-file',
           what: 'the file is empty',
-          remedy: fillingRemedy(file),
+          remedy: emptyFileRemedy(file),
           retry: 'never',
         }),
       ],
@@ -71,7 +71,7 @@ export function readSource(
   const syntax = syntaxProblems(document, text, (offset) => position(offset).line)
     .slice(0, MAX_SYNTAX_PROBLEMS)
     .map(({ offset, fields }) => problem(offset, fields))
-  if (!syntax.every(leavesReadable)) return { problems: syntax }
+  if (!syntax.every(isRecoverable)) return { problems: syntax }
   if (second !== undefined)
     return {
       problems: [
@@ -79,7 +79,7 @@ export function readSource(
         problem(second.range[0], {
           code: 'spec.several-documents',
           what: 'a second YAML document begins here',
-          remedy: 'Keep one document in a file; each cluster has its own folder under clusters/.',
+          remedy: 'Use one document per file. Each cluster has its own directory under clusters/.',
           retry: 'never',
         }),
       ],
@@ -87,7 +87,7 @@ export function readSource(
 
   const converted = plainValue(document.contents, problem)
   const problems = [...syntax, ...converted.problems]
-  if (!problems.every(leavesReadable)) return { problems }
+  if (!problems.every(isRecoverable)) return { problems }
   const { value, root } = converted
   return {
     source: {
@@ -106,29 +106,29 @@ export function readSource(
   }
 }
 
-function leavesReadable({ code }: FileProblem): boolean {
+function isRecoverable({ code }: FileProblem): boolean {
   return code === 'spec.duplicate-field' || code === 'spec.ambiguous-number'
 }
 
-/** What puts something into an empty file: `slipway init` keeps every file that is there. */
-function fillingRemedy(file: string): string {
+/** `slipway init` does not overwrite existing files, so an empty file has to be deleted first. */
+function emptyFileRemedy(file: string): string {
   const cluster = clusterOfFile(file)
   if (cluster !== undefined) return `Delete it, then run: slipway init ${cluster}`
   return file === POLICY_FILE
-    ? 'Delete it: without the file every rule has its default.'
-    : 'Copy runner.example.yaml over it, which `slipway init` writes.'
+    ? 'Delete it to use the default policy.'
+    : 'Replace it with a copy of runner.example.yaml, which `slipway init` creates.'
 }
 
-/** Longest text of a problem, in characters: the list of known components is the longest of ours. */
+/** The maximum length of a message, in characters. The longest real one lists the known components. */
 const MAX_TEXT = 600
 
-/** What the file says may stand in a message, so nothing there may steer a terminal, turn text around or be endless. */
+/** Messages quote the file, so replace terminal control and bidirectional characters, and limit the length. */
 function printable(text: string): string {
   const plain = text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu, '\ufffd')
   return plain.length <= MAX_TEXT ? plain : `${plain.slice(0, MAX_TEXT).replace(/[\ud800-\udbff]$/, '')}…`
 }
 
-/** Line and column, from 1, of an offset. Counted here: the library's own counter misses lines in broken flow collections. */
+/** Maps an offset to a 1-based line and column. The library's counter misses lines in malformed flow collections. */
 function positionsIn(text: string): (offset: number) => { readonly line: number; readonly column: number } {
   const starts = [0]
   for (let i = text.indexOf('\n'); i >= 0; i = text.indexOf('\n', i + 1)) starts.push(i + 1)

@@ -1,10 +1,11 @@
 import type { FileProblem } from '../model/problem.ts'
-import { type Draft, problemAt } from './draft.ts'
+import { distributions } from '../distributions/registry.ts'
+import { providers } from '../providers/registry.ts'
+import { type Draft, problemAt, type SupportedFields } from './draft.ts'
 import { ownerOf } from './schema-problem.ts'
 import type { Path } from './source-text.ts'
 
-/** Supported values by path pattern. */
-export type SupportedFields = Readonly<Record<string, readonly unknown[] | 'any'>>
+export type { SupportedFields } from './draft.ts'
 
 /** A component's supported settings and its remedies for unsupported ones, by path below the component. */
 export interface ComponentSupport {
@@ -14,36 +15,27 @@ export interface ComponentSupport {
 }
 
 /**
- * What this release can plan, as paths into the document; `*` stands for any name or index, a path that ends in `**` for
- * everything below. Whatever the schema allows and this list does not is refused by name, so a field is never ignored.
- * A field with values is only supported at those.
+ * The fields that this release supports, as document paths. `*` matches any name or index, and a trailing `**` matches
+ * everything below. A list limits a field to those values. Any other field that the schema allows is rejected, so that
+ * no setting is silently ignored. Distributions, providers and components add their own rows.
  */
 const SUPPORTED: SupportedFields = {
   apiVersion: 'any',
   kind: 'any',
   'metadata.name': 'any',
   'spec.lifecycle': 'any',
-  'spec.kubernetes.distribution': ['kubeadm', 'k3s'],
+  'spec.kubernetes.distribution': Object.entries(distributions).flatMap(([name, { spec }]) =>
+    spec.supportedFields === undefined ? [] : [name],
+  ),
   'spec.kubernetes.version': 'any',
-  'spec.kubernetes.runtime': ['containerd', 'crio'],
-  'spec.kubernetes.runtime.kind': 'any',
-  'spec.kubernetes.runtime.version': 'any',
   'spec.kubernetes.kubelet.maxPods': 'any',
   'spec.kubernetes.kubelet.featureGates.**': 'any',
   'spec.kubernetes.kubelet.systemReserved.**': 'any',
   'spec.kubernetes.kubelet.readOnlyPort': [false],
-  'spec.kubernetes.proxyMode': 'any',
-  'spec.kubernetes.firewall': 'any',
   'spec.kubernetes.packages.**': 'any',
-  'spec.kubernetes.datastore': 'any',
-  // Without CoreDNS nobody would know when the cluster answers names.
-  'spec.kubernetes.disable.*': ['traefik', 'servicelb', 'local-storage', 'metrics-server'],
-  'spec.kubernetes.secretsEncryption': 'any',
-  'spec.kubernetes.embeddedRegistry': 'any',
-  'spec.kubernetes.tailnet.**': 'any',
-  'spec.kubernetes.upgradeByController': [false],
   'spec.endpoint.address': 'any',
   'spec.endpoint.port': 'any',
+  'spec.endpoint.managedBy': 'any',
   'spec.endpoint.keptBy': 'any',
   'spec.endpoint.certSANs.**': 'any',
   'spec.network.pods': 'any',
@@ -61,45 +53,16 @@ const SUPPORTED: SupportedFields = {
   'spec.network.cni.hubble.relay': 'any',
   'spec.network.cni.hubble.ui': 'any',
   'spec.network.cni.mtu': 'any',
-  'spec.providers.*.kind': ['proxmox'],
-  'spec.providers.*.connection': 'any',
-  'spec.providers.*.image.**': 'any',
-  'spec.providers.*.template': 'any',
-  'spec.providers.*.storage': 'any',
-  'spec.providers.*.imageStorage': 'any',
-  'spec.providers.*.bridge': 'any',
-  'spec.providers.*.vlan': 'any',
-  'spec.providers.*.gateway': 'any',
-  'spec.providers.*.nameservers.**': 'any',
-  'spec.providers.*.searchDomain': 'any',
-  'spec.providers.*.pool': 'any',
-  'spec.providers.*.cpuType': 'any',
-  'spec.providers.*.user': 'any',
-  'spec.providers.*.authorizedKeys.**': 'any',
   'spec.machines.*.name': 'any',
   'spec.machines.*.role': 'any',
   'spec.machines.*.labels.**': 'any',
   'spec.machines.*.taints.**': 'any',
   'spec.machines.*.optional': 'any',
   'spec.machines.*.reserved.**': 'any',
-  'spec.machines.*.provider': 'any',
-  'spec.machines.*.node.**': 'any',
-  'spec.machines.*.id.**': 'any',
-  'spec.machines.*.address.**': 'any',
-  'spec.machines.*.cores': 'any',
-  'spec.machines.*.memory': 'any',
-  'spec.machines.*.disk': 'any',
-  'spec.machines.*.extraDisks.**': 'any',
-  'spec.machines.*.passthrough.**': 'any',
-  'spec.machines.*.performance.hugePages': [false],
   'spec.machines.*.gpus.nvidia': 'any',
   'spec.machines.*.gpus.driver': ['operator', 'none'],
   'spec.machines.*.gpus.driverBranch': 'any',
   'spec.machines.*.gpus.sharing.**': 'any',
-  'spec.machines.*.host.**': 'any',
-  'spec.machines.*.user': 'any',
-  'spec.machines.*.port': 'any',
-  'spec.machines.*.hostKey.**': 'any',
   'spec.gitops.engine': 'any',
   'spec.gitops.version': 'any',
   'spec.gitops.repository.**': 'any',
@@ -118,10 +81,10 @@ const SUPPORTED: SupportedFields = {
   'spec.backup.etcd.s3.**': 'any',
 }
 
-/** What to do today instead, where leaving a field out leaves a need. */
-const INSTEAD: Readonly<Record<string, string>> = {
+/** Workarounds for unsupported fields. */
+const ALTERNATIVES: Readonly<Record<string, string>> = {
   'spec.backup.volumes':
-    "Leave it out, and install Velero yourself from the cluster's `apps/` folder: `backup.etcd` saves what the API knows, not what is on volumes.",
+    "Remove this field, and install Velero from the cluster's `apps/` directory. `backup.etcd` covers Kubernetes objects, not volume data.",
 }
 
 export interface SupportTable {
@@ -137,7 +100,13 @@ export interface SupportTable {
 export function supportTable(components: readonly ComponentSupport[]): SupportTable {
   const below = <T>(name: string, rows: Readonly<Record<string, T>> = {}) =>
     Object.entries(rows).map(([path, value]) => [`spec.components.${name}.${path}`, value] as const)
-  const rows = [...Object.entries(SUPPORTED), ...components.flatMap(({ name, supported }) => below(name, supported))]
+  const rows = [
+    ...Object.entries(SUPPORTED),
+    ...[...Object.values(distributions), ...Object.values(providers)].flatMap(({ spec }) =>
+      Object.entries(spec.supportedFields ?? {}),
+    ),
+    ...components.flatMap(({ name, supported }) => below(name, supported)),
+  ]
   return {
     patterns: rows.map(([pattern, values]) => {
       const parts = pattern.split('.')
@@ -145,20 +114,20 @@ export function supportTable(components: readonly ComponentSupport[]): SupportTa
       return { fixed: open ? parts.slice(0, -1) : parts, open, values }
     }),
     alternatives: new Map([
-      ...Object.entries(INSTEAD),
+      ...Object.entries(ALTERNATIVES),
       ...components.flatMap(({ name, alternatives }) => below(name, alternatives)),
     ]),
   }
 }
 
-/** Fields that choose a form: when the choice itself is not supported, the fields beside it are not listed too. */
+/** Discriminator fields. If one has an unsupported value, its sibling fields are not reported as well. */
 const CHOICES = new Set(['distribution', 'kind'])
 
 export type Verdict = 'yes' | 'deeper' | { readonly only: readonly unknown[] } | 'no'
 
-/** Whether the field at `path` can be planned. Names the words of the schema; lists and names are `*`. */
+/** Looks up whether the field at `path` is supported. Use `*` for a list index or a map key. */
 export function supportIn(table: SupportTable, path: Path, value: unknown): Verdict {
-  // Component by component.
+  // Components are looked up individually.
   let deeper = path.length === 2 && path[1] === 'components'
   for (const { fixed, open, values } of table.patterns) {
     if (!fixed.every((part, i) => i >= path.length || part === '*' || part === path[i])) continue
@@ -172,14 +141,14 @@ export function supportIn(table: SupportTable, path: Path, value: unknown): Verd
 }
 
 /**
- * Everything that the file says and this release cannot plan, each at its field.
- * @param broken - Paths whose values have the wrong form: what they were to say is not known.
+ * Reports every unsupported field in the file.
+ * @param broken - The paths of invalid values. They are skipped, because their intent is unknown.
  */
 export function unsupported(table: SupportTable, draft: Draft, broken: readonly Path[]): readonly FileProblem[] {
-  return written(table, draft, new Set(broken.map((path) => JSON.stringify(path))), draft.source.value, [])
+  return findUnsupported(table, draft, new Set(broken.map((path) => JSON.stringify(path))), draft.source.value, [])
 }
 
-function written(
+function findUnsupported(
   table: SupportTable,
   draft: Draft,
   broken: ReadonlySet<string>,
@@ -198,18 +167,18 @@ function written(
     if (broken.has(JSON.stringify(at))) return []
     const verdict = supportIn(table, at, inner)
     if (verdict === 'yes' || (isEmpty(inner) && path[1] !== 'components')) return []
-    if (verdict === 'deeper') return written(table, draft, broken, inner, at)
+    if (verdict === 'deeper') return findUnsupported(table, draft, broken, inner, at)
     const shown = typeof inner === 'object' ? '' : ` ${JSON.stringify(inner)}`
     const what = `${String(name)}${shown}${ownerOf(path, draft.source.value)} is not yet supported`
     const remedy =
       verdict === 'no'
         ? (table.alternatives.get(at.join('.')) ?? 'Remove this field. This release does not support it.')
-        : `This release plans: ${verdict.only.map(String).join(', ')}.`
+        : `Use a supported value: ${verdict.only.map(String).join(', ')}.`
     return [problemAt(draft, at, ['spec.not-yet-supported', what, remedy], verdict === 'no' ? 'key' : 'value')]
   })
 }
 
-/** Says nothing: `labels: {}`. A component with no settings does say something. */
+/** An empty value such as `labels: {}` has no effect. A component is the exception: `{}` enables it. */
 function isEmpty(value: unknown): boolean {
   return value === null || (typeof value === 'object' && Object.keys(value).length === 0)
 }

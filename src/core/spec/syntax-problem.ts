@@ -1,76 +1,76 @@
 import { type Document, visit, type YAMLError } from 'yaml'
 import type { ProblemFields } from '../model/problem.ts'
 
-/** Lines within which a mistake makes what follows it look wrong as well. */
-const ECHO_LINES = 2
+/** An error within this many lines of the previous one is treated as its consequence. */
+const CASCADE_LINES = 2
 
-interface Words {
-  /** Without it the library's own words are clear enough. */
+interface Message {
+  /** Defaults to the YAML library's message. */
   readonly what?: string
   readonly remedy: string
 }
 
-/** What is said about a mistake, for somebody who wrote a file and does not know the grammar of YAML. */
-const WORDS: { readonly [C in YAMLError['code']]?: Words } = {
+/** Messages for users who do not know YAML's grammar. */
+const MESSAGES: { readonly [C in YAMLError['code']]?: Message } = {
   TAB_AS_INDENT: { what: 'this line is indented with a tab', remedy: 'Indent with spaces only.' },
   BAD_INDENT: {
-    what: 'this line stands further in or out than those it belongs with, or a bracket before it is not closed',
-    remedy: 'Indent it with as many spaces as its neighbours, and close each { and [.',
+    what: 'this line is indented incorrectly, or an earlier bracket is not closed',
+    remedy: 'Indent it like its sibling lines, and close every { and [.',
   },
   MULTILINE_IMPLICIT_KEY: {
-    what: 'this line is no "name: value"',
-    remedy: 'Write a colon and a space behind the name.',
+    what: 'this line is not a "key: value" pair',
+    remedy: 'Add a colon and a space after the key.',
   },
   BLOCK_AS_IMPLICIT_KEY: {
-    what: 'another "name: value" begins within this value',
-    remedy: 'Quote a text that has ": " in it; or indent the next line like this one.',
+    what: 'this value contains another "key: value" pair',
+    remedy: 'Quote the value if it contains ": ", or indent the next line like this one.',
   },
-  BAD_SCALAR_START: { remedy: 'Put the text in quotes.' },
-  BAD_DQ_ESCAPE: { remedy: 'Take single quotes: in double ones a backslash has a meaning.' },
+  BAD_SCALAR_START: { remedy: 'Quote the value.' },
+  BAD_DQ_ESCAPE: { remedy: 'Use single quotes. In double quotes, a backslash starts an escape sequence.' },
 }
-const OTHERWISE: Words = { remedy: 'Correct the YAML around here: its quotes, brackets and indentation.' }
+const DEFAULT_MESSAGE: Message = { remedy: 'Check the quotes, brackets and indentation near this position.' }
 
 type Found = { readonly offset: number; readonly fields: Omit<ProblemFields, 'where'> }
 
-/** The mistakes that keep a file from being read, each once and with where it is in the text. */
+/** The file's YAML syntax errors with their offsets, without follow-on errors. */
 export function syntaxProblems(
   document: Document.Parsed,
   text: string,
   lineOf: (offset: number) => number,
 ): readonly Found[] {
-  // Fields that come twice are only looked for in what could be read.
+  // Duplicate keys are reported only if the file has no other syntax errors.
   const broken = document.errors.filter(({ code }) => code !== 'DUPLICATE_KEY')
-  if (broken.length === 0) return document.errors.map(({ pos: [at] }) => twice(at, text))
+  if (broken.length === 0) return document.errors.map(({ pos: [at] }) => duplicateKey(at, text))
   let last = -Infinity
   return broken.flatMap(({ code, message, pos: [at] }) => {
     const line = lineOf(at)
-    // What is out of line after a mistake is so because of it.
-    const isEcho = line - last <= ECHO_LINES || (code === 'BAD_INDENT' && last > 0)
+    // Indentation errors after another error are usually caused by it.
+    const isCascade = line - last <= CASCADE_LINES || (code === 'BAD_INDENT' && last > 0)
     last = line
-    if (isEcho) return []
-    // The library has the same code for a quote that is not closed.
-    const isNoField = message.startsWith('Implicit map keys need to be followed by map values')
-    const { what = message, remedy } = WORDS[isNoField ? 'MULTILINE_IMPLICIT_KEY' : code] ?? OTHERWISE
-    // A text whose closing quote is missing goes on to the end of the file; where it begins says more.
+    if (isCascade) return []
+    // Match on the message, because the library uses the same code for an unclosed quote.
+    const lacksValue = message.startsWith('Implicit map keys need to be followed by map values')
+    const { what = message, remedy } = MESSAGES[lacksValue ? 'MULTILINE_IMPLICIT_KEY' : code] ?? DEFAULT_MESSAGE
+    // An unclosed string runs to the end of the file, so report where it starts.
     const offset = code === 'MISSING_CHAR' && text.slice(at).trim() === '' ? lastValue(document) : at
     return [{ offset, fields: { code: 'spec.yaml-syntax', what, remedy, retry: 'never' } }]
   })
 }
 
-function twice(offset: number, text: string): Found {
+function duplicateKey(offset: number, text: string): Found {
   const name = /^["']?([^\s:"']+)/.exec(text.slice(offset))?.[1]
   return {
     offset,
     fields: {
       code: 'spec.duplicate-field',
-      what: `the field "${name}" stands here twice`,
-      remedy: 'Keep one of the two; YAML readers disagree on which one counts.',
+      what: `duplicate field "${name}"`,
+      remedy: 'Remove one of them. YAML parsers disagree on which one wins.',
       retry: 'never',
     },
   }
 }
 
-/** Where the last value of a file begins. */
+/** The offset of the last scalar in the file. */
 function lastValue(document: Document.Parsed): number {
   let offset = 0
   visit(document, { Scalar: (_, node) => void (offset = node.range?.[0] ?? offset) })

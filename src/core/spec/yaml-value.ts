@@ -1,26 +1,26 @@
 import { isAlias, isMap, isScalar, isSeq, type Node } from 'yaml'
 import type { FileProblem, ProblemFields } from '../model/problem.ts'
 
-/** Values after aliases are followed: ends alias bombs early. The largest example has about 600. */
+/** Limits the values after alias expansion, which stops alias bombs. The largest example has about 600. */
 const MAX_VALUES = 20_000
-/** Nesting of maps and lists; the schema needs 9. */
+/** The maximum nesting of maps and lists. The schema needs 9 levels. */
 export const MAX_DEPTH = 32
-/** Problems shown of each sort: after the first few the rest are echoes. */
+/** The maximum number of problems per code. Later ones usually repeat the first. */
 const MAX_PROBLEMS = 10
 
 export type Path = readonly (string | number)[]
 
-/** Offsets in the text of a value and of the name or list entry that it belongs to. */
+/** The text offsets of a value and of its key or list entry. */
 export interface Place {
   readonly key: number
   readonly value: number
-  /** Of the fields or entries inside. */
+  /** The positions of nested fields or entries. */
   readonly inner: ReadonlyMap<string | number, Place>
 }
 
-type OpenPlace = { key: number; value: number; inner: Map<string | number, OpenPlace> }
+type MutablePlace = { key: number; value: number; inner: Map<string | number, MutablePlace> }
 
-/** Plain data from YAML nodes, with the place of each value; bounded whatever aliases unfold to. */
+/** Converts YAML nodes to plain data and records each value's position. Alias expansion is bounded. */
 export function plainValue(
   contents: Node | null,
   problem: (offset: number, fields: Omit<ProblemFields, 'where'>) => FileProblem,
@@ -30,21 +30,21 @@ export function plainValue(
   readonly problems: readonly FileProblem[]
 } {
   const problems: FileProblem[] = []
-  // In the order of the text, as YAML has it: an alias means the last anchor of its name before it.
+  // Filled in document order, because a YAML alias refers to the most recent anchor with its name.
   const anchors = new Map<string, Node>()
   const visited = new Set<Node>()
   const counts = new Map<string, number>()
   let values = 0
 
   const fail = (offset: number, code: string, what: string, remedy: string): undefined => {
-    const most = code.startsWith('spec.too-') ? 1 : MAX_PROBLEMS
-    if ((counts.get(code) ?? 0) >= most) return undefined
+    const limit = code.startsWith('spec.too-') ? 1 : MAX_PROBLEMS
+    if ((counts.get(code) ?? 0) >= limit) return undefined
     counts.set(code, (counts.get(code) ?? 0) + 1)
     problems.push(problem(offset, { code, what, remedy, retry: 'never' }))
     return undefined
   }
 
-  const convert = (node: Node | null, place: OpenPlace, depth: number): unknown => {
+  const convert = (node: Node | null, place: MutablePlace, depth: number): unknown => {
     const offset = node?.range?.[0] ?? place.key
     place.value = offset
     values += 1
@@ -52,21 +52,26 @@ export function plainValue(
       return fail(
         offset,
         'spec.too-many-values',
-        `more than ${MAX_VALUES} values`,
+        `the file has more than ${MAX_VALUES} values`,
         'Use ranges such as w-{1..9}, and fewer aliases.',
       )
     if (depth > MAX_DEPTH)
       return fail(
         offset,
         'spec.too-deep',
-        `nested more than ${MAX_DEPTH} levels`,
-        'Write it flatter; an alias may refer to itself.',
+        `the file is nested more than ${MAX_DEPTH} levels deep`,
+        'Reduce the nesting, and check for an alias that refers to itself.',
       )
     if (node === null) return null
     if (isAlias(node)) {
       const target = anchors.get(node.source)
       if (target === undefined)
-        return fail(offset, 'spec.unknown-alias', `no anchor is named "${node.source}"`, 'Write the value out.')
+        return fail(
+          offset,
+          'spec.unknown-alias',
+          `no anchor is named "${node.source}"`,
+          'Define the anchor before this alias, or replace the alias with its value.',
+        )
       return convert(target, place, depth)
     }
     if ((isScalar(node) || isMap(node) || isSeq(node)) && node.anchor !== undefined && !visited.has(node))
@@ -79,13 +84,18 @@ export function plainValue(
         return convert(entry, inside(place, i, entry?.range?.[0] ?? offset), depth + 1)
       })
     if (!isMap(node))
-      return fail(offset, 'spec.yaml-syntax', 'this is neither a value, a list nor a map', 'Rewrite it.')
+      return fail(
+        offset,
+        'spec.yaml-syntax',
+        'expected a scalar, a list or a map',
+        'Replace it with a plain YAML value.',
+      )
     const object: Record<string, unknown> = {}
     for (const pair of node.items) {
       const at = (pair.key as Node | null)?.range?.[0] ?? offset
       const name = isScalar(pair.key) ? (pair.key.source ?? pair.key.value) : undefined
       if (typeof name !== 'string' || name === '__proto__') {
-        fail(at, 'spec.yaml-syntax', 'this is not the name of a field', 'Use a plain word as the name.')
+        fail(at, 'spec.yaml-syntax', 'this key is not a valid field name', 'Use a plain string as the key.')
         continue
       }
       object[name] = convert(pair.value as Node | null, inside(place, name, at), depth + 1)
@@ -99,10 +109,10 @@ export function plainValue(
       fail(
         offset,
         'spec.ambiguous-number',
-        `"${source}" is read as ${Number(source)} by some programs and as octal by others`,
-        'Leave the leading zeros out, or quote it if it is text.',
+        `"${source}" is ambiguous: some YAML parsers read it as ${Number(source)} and others as octal`,
+        'Remove the leading zeros, or quote the value if it is a string.',
       )
-    // Fractions stay text: `1.30` is a version, not 1.3.
+    // Decimal numbers stay strings, because `1.30` is a version and not 1.3.
     return Number.isSafeInteger(value) ? value : source
   }
 
@@ -111,11 +121,11 @@ export function plainValue(
   return { value, root, problems }
 }
 
-function placeAt(key: number): OpenPlace {
+function placeAt(key: number): MutablePlace {
   return { key, value: key, inner: new Map() }
 }
 
-function inside(place: OpenPlace, part: string | number, key: number): OpenPlace {
+function inside(place: MutablePlace, part: string | number, key: number): MutablePlace {
   const inner = placeAt(key)
   place.inner.set(part, inner)
   return inner

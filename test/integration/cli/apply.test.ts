@@ -254,7 +254,7 @@ describe('slipway apply without the app', () => {
     expect(looked).toMatchObject({ status: 0 })
     for (const { status, out } of refused) {
       expect(status).toBe(1)
-      expect(out).toContain('already that of "w-3" in the cluster "lab"')
+      expect(out).toContain('of "w-3" in cluster "lab"')
       expect(out).not.toContain('"w-1"')
     }
   })

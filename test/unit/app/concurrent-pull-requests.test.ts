@@ -189,7 +189,7 @@ test('of two colliding clusters, the one merged second waits until the collision
   await merge(den)
   expect(await jobOf(h, 'lab')).toMatchObject({ state: 'queued' })
   expect(await jobOf(h, 'den')).toMatchObject({ state: 'waiting', why: { code: 'spec.id-taken' } })
-  expect(h.forge.comments.get(`${den}/run`)).toContain('already that of "cp-1" in the cluster "lab"')
+  expect(h.forge.comments.get(`${den}/run`)).toContain('of "cp-1" in cluster "lab"')
 
   await merge(await opened('lab', named('lab').replaceAll('10.5.0.', '10.6.0.').replaceAll('id: 5', 'id: 6'), 'moved'))
   expect(await jobOf(h, 'lab')).toMatchObject({ state: 'queued' })

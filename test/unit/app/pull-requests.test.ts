@@ -142,7 +142,7 @@ describe('a pull request that adds a cluster', () => {
     expect(await annotations('rename')).toMatchObject([
       {
         file: 'clusters/house/cluster.yaml',
-        what: '"cp-1" has the VM id 401, already that of "cp-1" in the cluster "home", whose file this pull request removes',
+        what: 'VM ID 401 of "cp-1" conflicts with VM ID 401 of "cp-1" in cluster "home", whose file this pull request removes',
         remedy: expect.stringContaining('A cluster cannot be renamed') as string,
       },
     ])
@@ -158,7 +158,7 @@ describe('a pull request that adds a cluster', () => {
     const number = h.forge.open('lab')
     await h.hint({ kind: 'pull-changed', number })
     expect(h.forge.comments.get(`${number}/plan`)).toContain(
-      '"v-1" has the VM id 411, already that of "w-1" in the cluster "home"',
+      'VM ID 411 of "v-1" conflicts with VM ID 411 of "w-1" in cluster "home"',
     )
     expect(h.forge.checks.get(h.forge.head('lab'))?.annotations).toMatchObject([
       { file: 'clusters/lab/cluster.yaml', line: 14, code: 'spec.id-taken' },
@@ -175,7 +175,7 @@ describe('a pull request that adds a cluster', () => {
     h.forge.push('lab', { 'clusters/lab/cluster.yaml': homeSpec(['w-1'], 'lab') })
     const number = h.forge.open('lab')
     await h.hint({ kind: 'pull-changed', number })
-    expect(h.forge.comments.get(`${number}/plan`)).toContain('Once "home" is destroyed, delete its folder')
+    expect(h.forge.comments.get(`${number}/plan`)).toContain('After "home" is destroyed, delete the directory')
   })
 
   test('fails its check until a user commits the bundle, if the policy forbids bundle commits', async () => {

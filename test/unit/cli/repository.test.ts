@@ -181,7 +181,7 @@ describe('init', () => {
     expect(out).toContain("clusters: [lab], vmids: ['404-406'], hosts: [10.4.0.14, 10.4.0.15, 10.4.0.16]")
     expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
     const refused = await slipway(folder, ['init', 'third', '--first-id', '403'])
-    expect(refused).toMatchObject({ status: 1, out: expect.stringContaining('has the VM id 403') as string })
+    expect(refused).toMatchObject({ status: 1, out: expect.stringContaining('VM ID 403 of') as string })
     expect(existsSync(join(folder, 'clusters/third'))).toBe(false)
   })
 
@@ -248,7 +248,7 @@ describe('validate', () => {
     rmSync(join(folder, CLUSTER))
     await slipway(folder, ['init', 'home'])
     expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
-    expect((await slipway(folder, ['plan'])).err).toContain('Copy runner.example.yaml over it')
+    expect((await slipway(folder, ['plan'])).err).toContain('Replace it with a copy of runner.example.yaml')
   })
 
   test('uses the singular for one machine', async () => {
@@ -266,7 +266,7 @@ describe('validate', () => {
     const { out, status } = await slipway(folder, ['validate'])
     expect(status).toBe(1)
     expect(out).toContain(`✖ ${lab}`)
-    const taken = '"w-1" has the VM id 402, already that of "w-1" in the cluster "home"'
+    const taken = 'VM ID 402 of "w-1" conflicts with VM ID 402 of "w-1" in cluster "home"'
     expect(out).toContain(taken)
     for (const argv of [['plan'], ['plan', 'lab'], ['validate', 'lab'], ['apply', 'lab']])
       expect(await slipway(folder, argv)).toMatchObject({ status: 1, out: expect.stringContaining(taken) as string })
@@ -286,7 +286,7 @@ describe('validate', () => {
     await slipway(folder, ['init', 'attic'])
     const attic = 'clusters/attic/cluster.yaml'
     change(folder, attic, 'id: 405..', 'id: 402..')
-    const taken = 'already that of "w-1" in the cluster "home"'
+    const taken = 'of "w-1" in cluster "home"'
     const told = async (): Promise<void> => {
       expect(await slipway(folder, ['validate', 'home'])).toMatchObject({ status: 0 })
       expect((await slipway(folder, ['validate', 'attic'])).out).toContain(taken)
@@ -613,10 +613,10 @@ describe('the command line', () => {
     expect(status).toBe(1)
     expect(err).toBe(`✖ unknown field "cluster"; did you mean "clusters"? (spec.unknown-field)
   at ${file}:1:1
-  → Write "clusters".
+  → Rename it to "clusters".
 ✖ "vmids" in allow is 400, but must be a list (spec.wrong-type)
   at ${file}:2:17
-  → Write a list: [a, b], or one "- " line for each.
+  → Write "vmids" as a list: [a, b], or one "- " line per item.
 `)
     const { json } = await slipway(folder, ['plan', '--json'])
     expect(json).toMatchObject([

@@ -46,8 +46,8 @@ describe('an invalid policy is rejected without falling back to the defaults', (
   test('a misspelled impact lists every allowed value', () => {
     expect(policy('  apply: { onMerge: rebot }').problems).toMatchObject([
       {
-        what: '"onMerge" in apply is "rebot"; did you mean "reboot"?',
-        remedy: 'Take one of: never, nothing, live, restart, drain, reboot, replace.',
+        what: '"onMerge" in apply has an unknown value: "rebot"; did you mean "reboot"?',
+        remedy: 'Set "onMerge" to one of: never, nothing, live, restart, drain, reboot, replace.',
       },
     ])
   })

@@ -36,22 +36,26 @@ allow:
   steps: [clone-vm, start-vm]
 `
     expect(mistakes(text)).toEqual([
-      '1:1 unknown field "cluster"; did you mean "clusters"? → Write "clusters".',
-      '3:3 "tokenFile" is missing in connections.lab → Add "tokenFile": text.',
-      '5:10 "url" in connections.lab is "pve1", which is not valid there → It must be an address such as https://pve1.lan:8006.',
-      '8:10 "vmids" in allow is 400, but must be a list → Write a list: [a, b], or one "- " line for each.',
-      '9:15 entry 1 of "templates" in allow is 9000, but must be text → Put it in quotes: "9000".',
-      expect.stringMatching(/^10:11 "impact" in allow is "rebot"; did you mean "reboot"\? → Take one of: nothing, /),
-      expect.stringMatching(/^11:11 entry 1 of "steps" in allow is "clone-vm".* → Take one of: fetch-image, /),
+      '1:1 unknown field "cluster"; did you mean "clusters"? → Rename it to "clusters".',
+      '3:3 "tokenFile" is missing in connections.lab → Add "tokenFile": a string.',
+      '5:10 "url" in connections.lab has an invalid value: "pve1" → The value of "url" must be an address such as https://pve1.lan:8006.',
+      '8:10 "vmids" in allow is 400, but must be a list → Write "vmids" as a list: [a, b], or one "- " line per item.',
+      '9:15 entry 1 of "templates" in allow is 9000, but must be a string → Quote the value: "9000".',
+      expect.stringMatching(
+        /^10:11 "impact" in allow has an unknown value: "rebot"; did you mean "reboot"\? → Set "impact" to one of: nothing, /,
+      ),
+      expect.stringMatching(
+        /^11:11 entry 1 of "steps" in allow has an unknown value: "clone-vm".* → Set entry 1 of "steps" to one of: fetch-image, /,
+      ),
     ])
   })
 
   test.each([
-    ['vmids: [4xx]', 'It must be an id or a range of ids such as 400-449.'],
-    ['buckets: [home-etcd]', 'It must be an address with a bucket such as https://s3.example.org/home-etcd.'],
-    ['backupRecipients: [ada]', 'It must be an age recipient, age1….'],
-    ['steps: every', 'Take one of: all.'],
-    ['steps: [a, b, c, d, e, f, g, h, i, j, k]', 'Take one of: fetch-image, '],
+    ['vmids: [4xx]', '"vmids" must be an id or a range of ids such as 400-449.'],
+    ['buckets: [home-etcd]', '"buckets" must be an address with a bucket such as https://s3.example.org/home-etcd.'],
+    ['backupRecipients: [ada]', '"backupRecipients" must be an age recipient, age1….'],
+    ['steps: every', 'Set "steps" to one of: all.'],
+    ['steps: [a, b, c, d, e, f, g, h, i, j, k]', 'Set entry 1 of "steps" to one of: fetch-image, '],
   ])('%s', (line, remedy) => {
     expect(mistakes(`allow:\n  ${line}\n`)[0]).toContain(remedy)
   })

@@ -13,7 +13,7 @@ spec:
 
   endpoint:
     address: 10.20.0.10
-    keptBy: kube-vip
+    managedBy: kube-vip
     certSANs: [lab.example.org]
 
   network:

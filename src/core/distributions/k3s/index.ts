@@ -8,6 +8,7 @@ import { agentTokenNotes } from './agent-token.ts'
 import { checkDatastore, checkImmutableSettings } from './immutable-settings.ts'
 import { checkNodeAddress, keyExpiryNotes, planTailnet } from './plan-tailnet.ts'
 import { joinedTailnet } from './tailnet.ts'
+import { k3sSpec } from './spec.ts'
 
 /** @see https://docs.k3s.io/cli/agent (`lb-server-port`) */
 const API_PROXY_PORT = 6444
@@ -16,6 +17,7 @@ const TAILSCALE_MTU = 1280
 
 export const k3s: Distribution<K3s> = {
   title: 'K3s',
+  spec: k3sSpec,
   resolveVersion: k3sVersion,
   matchesKubelet: (version) => version.includes('+k3s'),
   bundles: ({ disable }, addon) => addon === 'flannel' || !disable.includes(addon),

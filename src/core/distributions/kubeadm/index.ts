@@ -4,10 +4,12 @@ import type { Kubeadm } from '../../spec/cluster-spec.ts'
 import type { Distribution } from '../distribution.ts'
 import { checkRuntime, ignoredSettingNotes } from './immutable-settings.ts'
 import { kubeadmLifecycle } from './lifecycle.ts'
+import { kubeadmSpec } from './spec.ts'
 
 export const kubeadm: Distribution<Kubeadm> = {
   ...kubeadmLifecycle,
   title: 'kubeadm',
+  spec: kubeadmSpec,
   environment: ({ proxyMode }) => ({ proxyMode, selfSignedKubeletCertificates: true }),
   preflight: () => [],
   checkImmutableSettings: checkRuntime,

@@ -10,7 +10,14 @@ import { planKubeVip } from './plan-kube-vip.ts'
 
 type KubeadmLifecycle = Omit<
   Distribution,
-  'title' | 'preflight' | 'checkImmutableSettings' | 'notes' | 'describePreparation' | 'environment' | 'removal'
+  | 'title'
+  | 'spec'
+  | 'preflight'
+  | 'checkImmutableSettings'
+  | 'notes'
+  | 'describePreparation'
+  | 'environment'
+  | 'removal'
 > & { readonly removal: Omit<RemovalRules<never>, 'isBlockedByFirewall'> }
 
 /** How kubeadm creates, upgrades and removes nodes. None of it depends on the `kubernetes` section of the spec. */

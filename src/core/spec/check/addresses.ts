@@ -1,5 +1,7 @@
 import type { FileProblem } from '../../model/problem.ts'
-import type { Machine, VirtualMachine } from '../cluster-spec.ts'
+import { distributionOf } from '../../distributions/registry.ts'
+import { providerOf } from '../../providers/registry.ts'
+import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { servicePool } from '../exposure.ts'
 import {
@@ -17,10 +19,10 @@ import {
 } from '../ipv4.ts'
 import type { Path } from '../source-text.ts'
 
-/** Networks that others give out on machines of a home or lab. */
-const FOREIGN = [
+/** Networks that other software commonly uses on the same machines. */
+const WELL_KNOWN_NETWORKS = [
   { name: "Docker's default network", cidr: '172.17.0.0/16' },
-  { name: "Tailscale's addresses", cidr: '100.64.0.0/10' },
+  { name: "Tailscale's address range", cidr: '100.64.0.0/10' },
 ] as const
 
 interface Named {
@@ -30,33 +32,30 @@ interface Named {
   readonly path?: Path
 }
 
-/** One address plan: every machine inside its LAN, nothing twice, no range over another. */
+/** Checks that no address is used twice and that no networks overlap. */
 export const addresses: Check = (draft) => [
-  ...taken(draft),
-  ...endpointTaken(draft),
-  ...inLan(draft),
-  ...ranges(draft),
-  ...pool(draft),
-  ...podSpace(draft),
+  ...duplicateAddresses(draft),
+  ...endpointConflicts(draft),
+  ...overlappingNetworks(draft),
+  ...loadBalancerPool(draft),
+  ...podNetworkSize(draft),
 ]
 
 function lansOf(draft: Draft): readonly Subnet[] {
   const lans = new Map<string, Subnet>()
   for (const machine of draft.spec.machines) {
-    const number = parseAddress(machine.address)
-    if (machine.kind !== 'vm' || number === undefined) continue
-    const lan = subnetOf(number, machine.prefixLength)
-    lans.set(formatSubnet(lan), lan)
+    const lan = providerOf(machine).spec.subnet(machine)
+    if (lan !== undefined) lans.set(formatSubnet(lan), lan)
   }
   return [...lans.values()]
 }
 
-function taken(draft: Draft): readonly FileProblem[] {
+function duplicateAddresses(draft: Draft): readonly FileProblem[] {
   const owners = new Map<string, string>()
   for (const [name, { gateway }] of Object.entries(draft.spec.providers))
     owners.set(gateway, `the gateway of provider "${name}"`)
   const { endpoint } = draft.spec
-  if (endpoint.keptBy !== 'control-plane') owners.set(endpoint.host, 'the endpoint')
+  if (endpoint.keptBy !== 'control-plane') owners.set(endpoint.host, 'the API endpoint')
   const place = (machine: Machine) => Number(draft.placeOf(machine)[2] ?? 0)
   return [...draft.spec.machines]
     .sort((a, b) => place(a) - place(b))
@@ -68,17 +67,17 @@ function taken(draft: Draft): readonly FileProblem[] {
       }
       const free = freeAddress(draft, machine)
       return [
-        problemAt(draft, addressPath(draft, machine), [
+        problemAt(draft, draft.addressPath(machine), [
           'spec.address-taken',
-          `${machine.role} "${machine.name}" uses ${machine.address}, already ${owner}`,
-          `Give each machine its own address${free === undefined ? '' : `; ${free} is free in this file`}.`,
+          `${machine.role} "${machine.name}" uses ${machine.address}, which is already ${owner}`,
+          `Give each machine its own address.${free === undefined ? '' : ` ${free} is free in this file.`}`,
         ]),
       ]
     })
 }
 
-/** Who takes the gateway's address takes the network from every machine in it; a balancer may well run on the router. */
-function endpointTaken(draft: Draft): readonly FileProblem[] {
+/** If kube-vip claimed the gateway's address, the LAN would go offline. An external load balancer may run there. */
+function endpointConflicts(draft: Draft): readonly FileProblem[] {
   const { endpoint, providers } = draft.spec
   if (endpoint.keptBy === 'control-plane') return []
   const gateway =
@@ -90,7 +89,7 @@ function endpointTaken(draft: Draft): readonly FileProblem[] {
     return lan.prefix < 31 && [formatAddress(first), formatAddress(last)].includes(endpoint.host)
   })
   if (gateway === undefined && edge === undefined) return []
-  const whose =
+  const owner =
     gateway !== undefined
       ? `the gateway of provider "${gateway[0]}"`
       : `the network or broadcast address of ${formatSubnet(edge!)}`
@@ -100,8 +99,8 @@ function endpointTaken(draft: Draft): readonly FileProblem[] {
       ['spec', 'endpoint', 'address'],
       [
         gateway === undefined ? 'spec.address-reserved' : 'spec.address-taken',
-        `the endpoint is ${endpoint.host}, which is ${whose}`,
-        'Take an address of the LAN that nothing answers at, outside the DHCP range.',
+        `the API endpoint ${endpoint.host} is ${owner}`,
+        'Set `endpoint.address` to an unused LAN address outside the DHCP range.',
       ],
     ),
   ]
@@ -118,44 +117,16 @@ function freeAddress(draft: Draft, machine: Machine): string | undefined {
     ...Object.values(providers).flatMap(({ gateway, nameservers }) => [gateway, ...nameservers]),
   ])
   const pools = servicePool(draft.spec).map(numbersOf)
-  const lan = rangeOf(subnetOf(own, machine.kind === 'vm' ? machine.prefixLength : 24))
+  const lan = rangeOf(providerOf(machine).spec.subnet(machine) ?? subnetOf(own, 24))
   for (let number = own + 1; number < lan.last; number += 1)
     if (!used.has(formatAddress(number)) && !pools.some(({ first, last }) => first <= number && number <= last))
       return formatAddress(number)
   return undefined
 }
 
-function inLan(draft: Draft): readonly FileProblem[] {
-  return draft.spec.machines.flatMap((machine): readonly FileProblem[] => {
-    if (machine.kind !== 'vm') return []
-    const gateway = parseAddress(draft.spec.providers[machine.provider]?.gateway ?? '')
-    const own = parseAddress(machine.address)
-    if (gateway === undefined || own === undefined) return []
-    const lan = subnetOf(own, machine.prefixLength)
-    if (!within({ first: gateway, last: gateway }, rangeOf(lan)))
-      return [
-        problemAt(draft, addressPath(draft, machine), [
-          'spec.gateway-outside',
-          `"${machine.name}" is in ${formatSubnet(lan)}, where the gateway ${formatAddress(gateway)} of provider "${machine.provider}" is not`,
-          `Take an address of ${formatSubnet(subnetOf(gateway, machine.prefixLength))}, or correct the prefix or the gateway.`,
-        ]),
-      ]
-    if (machine.prefixLength >= 31) return []
-    const { first, last } = rangeOf(lan)
-    if (own !== first && own !== last) return []
-    return [
-      problemAt(draft, addressPath(draft, machine), [
-        'spec.address-reserved',
-        `${machine.address} is the ${own === first ? 'network' : 'broadcast'} address of ${formatSubnet(lan)}`,
-        'Take an address between the two.',
-      ]),
-    ]
-  })
-}
-
-function ranges(draft: Draft): readonly FileProblem[] {
+function overlappingNetworks(draft: Draft): readonly FileProblem[] {
   const { network, kubernetes } = draft.spec
-  const overTailnet = kubernetes.distribution === 'k3s' && kubernetes.tailnet !== undefined
+  const overlay = distributionOf(draft.spec).spec.nodeOverlay(kubernetes)
   const named = (name: string, cidr: string, path?: Path): readonly Named[] => {
     const subnet = parseSubnet(cidr)
     return subnet === undefined
@@ -167,13 +138,13 @@ function ranges(draft: Draft): readonly FileProblem[] {
     ...named('the service network', network.services, ['spec', 'network', 'services']),
   ]
   const hosts = draft.spec.machines
-    .filter(({ kind }) => kind === 'host')
+    .filter((machine) => providerOf(machine).spec.subnet(machine) === undefined)
     .flatMap(({ name, address }) => named(`host "${name}"`, `${address}/32`))
   const others = [
     ...lansOf(draft).flatMap((lan) => named('the LAN', formatSubnet(lan))),
     ...hosts,
-    ...FOREIGN.flatMap(({ name, cidr }) => named(name, cidr)),
-    ...(overTailnet && kubernetes.tailnet !== undefined ? named('the tailnet', kubernetes.tailnet.cidr) : []),
+    ...WELL_KNOWN_NETWORKS.flatMap(({ name, cidr }) => named(name, cidr)),
+    ...(overlay === undefined ? [] : named(overlay.name, overlay.cidr)),
   ]
   const problems: FileProblem[] = []
   const clash = (a: Named, b: Named) => {
@@ -183,13 +154,13 @@ function ranges(draft: Draft): readonly FileProblem[] {
       problemAt(draft, a.path, [
         'spec.ranges-overlap',
         `${a.name} ${a.shown} overlaps ${b.name}${b.name.includes(b.shown) ? '' : ` ${b.shown}`}`,
-        `Choose a range that nothing else uses${free === undefined ? '' : `, such as ${free}`}; it cannot change later.`,
+        `Set \`${a.path.slice(1).join('.')}\` to an unused range${free === undefined ? '' : `, such as ${free}`}. It cannot be changed after the cluster is created.`,
       ]),
     )
   }
   const [pods, services] = own
   if (pods !== undefined && services !== undefined) clash(services, pods)
-  // Several hosts in one range are one mistake: the first says enough.
+  // Report only the first overlap. Several hosts in one range are a single mistake.
   for (const mine of own) {
     const hit = others.find((other) => overlap(mine.range, other.range))
     if (hit !== undefined) clash(mine, hit)
@@ -197,7 +168,7 @@ function ranges(draft: Draft): readonly FileProblem[] {
   return problems
 }
 
-/** A private range of the same size that touches none of these. */
+/** A private range of the same size that overlaps none of `others`. */
 function freeRange(cidr: string, others: readonly Named[]): string | undefined {
   const prefix = parseSubnet(cidr)?.prefix
   if (prefix === undefined || prefix < 12) return undefined
@@ -208,8 +179,8 @@ function freeRange(cidr: string, others: readonly Named[]): string | undefined {
     .map(formatSubnet)[0]
 }
 
-/** Addresses for LoadBalancer Services are ARP-announced: inside a LAN, on nothing that answers already. */
-function pool(draft: Draft): readonly FileProblem[] {
+/** LoadBalancer addresses are announced with ARP, so they must be unused addresses in a LAN. */
+function loadBalancerPool(draft: Draft): readonly FileProblem[] {
   const lans = lansOf(draft)
   const place =
     draft.spec.components.metallb === undefined ? ['network', 'cni', 'loadBalancer'] : ['components', 'metallb']
@@ -221,8 +192,8 @@ function pool(draft: Draft): readonly FileProblem[] {
       return [
         problemAt(draft, path, [
           'spec.pool-outside-lan',
-          `${shown} is not inside ${lans.map(formatSubnet).join(' or ')}, so nobody would ask for it by ARP`,
-          `Take free addresses of ${formatSubnet(lans[0] as Subnet)}, outside the DHCP range.`,
+          `${shown} is outside ${lans.map(formatSubnet).join(' and ')}, so it cannot be announced with ARP`,
+          `Set \`addresses\` to unused addresses in ${formatSubnet(lans[0] as Subnet)}, outside the DHCP range.`,
         ]),
       ]
     const { endpoint, machines, providers } = draft.spec
@@ -235,21 +206,23 @@ function pool(draft: Draft): readonly FileProblem[] {
       ...Object.entries(providers)
         .filter(([, { gateway }]) => inside(gateway))
         .map(([name]) => `the gateway of provider "${name}"`),
-      ...(inside(endpoint.host) && !machines.some(({ address }) => address === endpoint.host) ? ['the endpoint'] : []),
+      ...(inside(endpoint.host) && !machines.some(({ address }) => address === endpoint.host)
+        ? ['the API endpoint']
+        : []),
     ]
     if (hit.length === 0) return []
     return [
       problemAt(draft, path, [
         'spec.pool-overlaps',
         `${shown} contains the address of ${hit.slice(0, 3).join(', ')}`,
-        'Take addresses that nothing answers on.',
+        'Set `addresses` to a range that nothing else uses.',
       ]),
     ]
   })
 }
 
 /** Every node gets a /24 of the pod network. */
-function podSpace(draft: Draft): readonly FileProblem[] {
+function podNetworkSize(draft: Draft): readonly FileProblem[] {
   const { pods } = draft.spec.network
   const prefix = parseSubnet(pods)?.prefix ?? 16
   const room = prefix > 24 ? 0 : 2 ** (24 - prefix)
@@ -261,13 +234,9 @@ function podSpace(draft: Draft): readonly FileProblem[] {
       ['spec', 'network', 'pods'],
       [
         'spec.pod-network-small',
-        `${pods} has room for ${room} nodes of a /24 each, but there are ${count} machines`,
-        'Take a larger network, e.g. a /16 for 256 nodes; it cannot grow later.',
+        `${pods} has room for ${room} nodes with a /24 each, but there are ${count} machines`,
+        'Set `network.pods` to a larger range, such as a /16 for 256 nodes. It cannot be changed after the cluster is created.',
       ],
     ),
   ]
-}
-
-function addressPath(draft: Draft, machine: Machine | VirtualMachine): Path {
-  return [...draft.placeOf(machine), machine.kind === 'vm' ? 'address' : 'host']
 }

@@ -1,6 +1,6 @@
 import { type Check, problemAt } from '../draft.ts'
 
-/** What Slipway writes and what a person does lie apart: in the bundle's folder each would take away the other's files. */
+/** The user's manifests must not overlap a generated bundle, or each would delete the other's files. */
 export const apps: Check = (draft) => {
   const { name, gitops } = draft.spec
   if (!/^clusters(?:\/[^/]+(?:\/gitops(?:\/.*)?)?)?$/.test(gitops.apps)) return []
@@ -10,8 +10,8 @@ export const apps: Check = (draft) => {
       ['spec', 'gitops', 'apps'],
       [
         'spec.apps-in-bundle',
-        `"${gitops.apps}" holds the bundle of a cluster or lies in it, where Slipway removes what it has not written`,
-        `Give your manifests a folder of their own, such as clusters/${name}/apps.`,
+        `"${gitops.apps}" overlaps a cluster's generated bundle, where Slipway deletes files that it did not write`,
+        `Set \`gitops.apps\` to a separate directory, such as clusters/${name}/apps.`,
       ],
     ),
   ]

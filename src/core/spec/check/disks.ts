@@ -1,22 +1,23 @@
 import { extraDisks } from '../../extra-disk.ts'
 import type { FileProblem } from '../../model/problem.ts'
+import { providerOf } from '../../providers/registry.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import type { Path } from '../source-text.ts'
 
-/** Goes into a line of /etc/fstab and into a script. */
+/** The mount path is written to /etc/fstab and used in a script. */
 const PLAIN_PATH = /^(?:\/[A-Za-z0-9_][A-Za-z0-9._-]*)+$/
-const ON_DISKS = ['local-path', 'scratch'] as const
+const DISK_COMPONENTS = ['local-path', 'scratch'] as const
 
-/** Further disks, and the components that keep their volumes on them. */
+/** Checks additional disks and the components that store volumes on them. */
 export const disks: Check = (draft) => [
-  ...samePurpose(draft),
-  ...ON_DISKS.flatMap((name) => usesOf(draft, name)),
+  ...duplicatePurposes(draft),
+  ...DISK_COMPONENTS.flatMap((name) => componentDisk(draft, name)),
   ...sharedDisk(draft),
 ]
 
-/** It is what a disk is known by. */
-function samePurpose(draft: Draft): readonly FileProblem[] {
-  // Of a range the first.
+/** The purpose identifies a disk, so it must be unique within a machine. */
+function duplicatePurposes(draft: Draft): readonly FileProblem[] {
+  // Check only the first machine of each range.
   const entries = new Map(draft.spec.machines.toReversed().map((machine) => [draft.placeOf(machine)[2], machine]))
   return [...entries.values()].flatMap((machine) => {
     const purposes = extraDisks(machine).map(({ purpose }) => purpose)
@@ -24,46 +25,46 @@ function samePurpose(draft: Draft): readonly FileProblem[] {
       purposes.indexOf(purpose) === i
         ? []
         : [
-            refuse(
+            diskProblem(
               draft,
               [...draft.placeOf(machine), 'extraDisks', i, 'purpose'],
               `"${machine.name}" has two disks for "${purpose}"`,
-              'Give each disk of a machine its own purpose: it is known by it.',
+              'Give each disk of a machine a unique `purpose`.',
             ),
           ],
     )
   })
 }
 
-function usesOf(draft: Draft, name: (typeof ON_DISKS)[number]): readonly FileProblem[] {
-  const wanted = draft.spec.components[name]
-  if (wanted?.purpose === undefined) return []
-  const { purpose, path } = wanted
+function componentDisk(draft: Draft, name: (typeof DISK_COMPONENTS)[number]): readonly FileProblem[] {
+  const settings = draft.spec.components[name]
+  if (settings?.purpose === undefined) return []
+  const { purpose, path } = settings
   const problems = PLAIN_PATH.test(path)
     ? []
     : [
-        refuse(
+        diskProblem(
           draft,
           ['spec', 'components', name, 'path'],
           `a disk cannot be mounted at ${path}`,
-          `Write a plain path such as /var/lib/${name}: letters, digits, dots, hyphens and underscores.`,
+          `Set \`path\` to one with only letters, digits, dots, hyphens and underscores, such as /var/lib/${name}.`,
         ),
       ]
   const { machines } = draft.spec
   const workers = machines.filter(({ role }) => role === 'worker')
-  // Control planes take pods where nobody else does.
-  const homes = workers.length === 0 ? machines : workers
-  if (!draft.complete || homes.some((machine) => extraDisks(machine).some((disk) => disk.purpose === purpose)))
+  // Control controlPlanes run pods if there are no workers.
+  const candidates = workers.length === 0 ? machines : workers
+  if (!draft.complete || candidates.some((machine) => extraDisks(machine).some((disk) => disk.purpose === purpose)))
     return problems
   return [
     ...problems,
-    refuse(
+    diskProblem(
       draft,
       ['spec', 'components', name, 'purpose'],
       `no ${workers.length === 0 ? 'machine' : 'worker'} has an extra disk for "${purpose}"`,
-      homes.some(({ kind }) => kind === 'vm')
-        ? `Give those that are to keep its volumes one under \`extraDisks\`, e.g. { storage: local-lvm, size: 100GiB, purpose: ${purpose} }.`
-        : `Slipway gives disks to VMs only. Mount one at ${path} yourself, on every machine, and leave \`purpose\` out.`,
+      candidates.some((machine) => providerOf(machine).spec.supportsExtraDisks)
+        ? `Add a disk to \`extraDisks\` on the machines that should store its volumes, such as { storage: local-lvm, size: 100GiB, purpose: ${purpose} }.`
+        : `Slipway adds disks only to VMs. Remove \`purpose\`, and mount a disk at ${path} on every machine yourself.`,
     ),
   ]
 }
@@ -74,15 +75,15 @@ function sharedDisk(draft: Draft): readonly FileProblem[] {
   const field = first.purpose === scratch.purpose ? 'purpose' : first.path === scratch.path ? 'path' : undefined
   if (field === undefined) return []
   return [
-    refuse(
+    diskProblem(
       draft,
       ['spec', 'components', 'scratch', field],
       `local-path and scratch have the same ${field}, "${scratch[field]}"`,
-      'A disk is mounted at one path, and a path has one disk: leave one of the two components out, or give each its own.',
+      `Give local-path and scratch a different \`${field}\`, or remove one of them.`,
     ),
   ]
 }
 
-function refuse(draft: Draft, path: Path, what: string, remedy: string): FileProblem {
+function diskProblem(draft: Draft, path: Path, what: string, remedy: string): FileProblem {
   return problemAt(draft, path, ['spec.extra-disk', what, remedy])
 }

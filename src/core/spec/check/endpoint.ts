@@ -1,17 +1,36 @@
 import type { FileProblem } from '../../model/problem.ts'
+import { providerOf } from '../../providers/registry.ts'
 import { type Check, problemAt } from '../draft.ts'
-import { formatSubnet, parseAddress, rangeOf, subnetOf, within } from '../ipv4.ts'
+import { formatSubnet, parseAddress, rangeOf, within } from '../ipv4.ts'
 import type { Path } from '../source-text.ts'
 
-/** Where the API of every control plane listens. */
+/** The port that every API server listens on. */
 const API_PORT = 6443
 
-/** How many control planes there are, and who answers at their common address. */
+/** Checks that `endpoint.managedBy` and its deprecated alias agree if both are set. */
+export const endpointAlias: Check = (draft) => {
+  const { managedBy, keptBy } = draft.document.spec.endpoint ?? {}
+  if (managedBy === undefined || keptBy === undefined || managedBy === keptBy) return []
+  return [
+    problemAt(
+      draft,
+      ['spec', 'endpoint', 'keptBy'],
+      [
+        'spec.alias-conflict',
+        `"keptBy" is a deprecated alias of "managedBy", but they differ: "${keptBy}" and "${managedBy}"`,
+        'Remove `endpoint.keptBy`.',
+      ],
+      'key',
+    ),
+  ]
+}
+
+/** Checks the number of control planes and what serves the API endpoint. */
 export const endpoint: Check = (draft) => {
   if (!draft.complete) return []
-  const { machines, endpoint: wanted, kubernetes } = draft.spec
-  const planes = machines.filter(({ role }) => role === 'control-plane')
-  const first = planes[0]
+  const { machines, endpoint: resolved } = draft.spec
+  const controlPlanes = machines.filter(({ role }) => role === 'control-plane')
+  const first = controlPlanes[0]
   if (first === undefined)
     return [
       problemAt(
@@ -20,38 +39,38 @@ export const endpoint: Check = (draft) => {
         [
           'spec.no-control-plane',
           'no machine has the role control-plane',
-          'Give one machine, or three, `role: control-plane`.',
+          'Set `role: control-plane` on one or three machines.',
         ],
         'key',
       ),
     ]
   const problems: FileProblem[] = []
   const at: Path = ['spec', 'endpoint']
-  if (planes.length % 2 === 0)
+  if (controlPlanes.length % 2 === 0)
     problems.push(
       problemAt(
         draft,
-        [...draft.placeOf(planes.at(-1) ?? first), 'role'],
+        [...draft.placeOf(controlPlanes.at(-1) ?? first), 'role'],
         [
           'spec.even-control-planes',
-          `${planes.length} control planes survive no more failures than ${planes.length - 1}, and lose quorum sooner`,
-          `Have ${planes.length - 1} or ${planes.length + 1}.`,
+          `${controlPlanes.length} control planes tolerate no more failures than ${controlPlanes.length - 1}, and are more likely to lose quorum`,
+          `Set \`role: control-plane\` on ${controlPlanes.length - 1} or ${controlPlanes.length + 1} machines.`,
         ],
       ),
     )
-  if (planes.length > 7)
+  if (controlPlanes.length > 7)
     problems.push(
       problemAt(
         draft,
-        [...draft.placeOf(planes[7] ?? first), 'role'],
+        [...draft.placeOf(controlPlanes[7] ?? first), 'role'],
         [
           'spec.too-many-control-planes',
-          `${planes.length} control planes: etcd is meant for at most 7 members`,
-          'Have 3 or 5, and make the others workers.',
+          `there are ${controlPlanes.length} control planes, but etcd should have at most 7 members`,
+          'Use 3 or 5 control planes, and set `role: worker` on the others.',
         ],
       ),
     )
-  const optional = planes.find((machine) => machine.optional)
+  const optional = controlPlanes.find((machine) => machine.optional)
   if (optional !== undefined)
     problems.push(
       problemAt(
@@ -59,59 +78,52 @@ export const endpoint: Check = (draft) => {
         [...draft.placeOf(optional), 'optional'],
         [
           'spec.optional-control-plane',
-          `control plane "${optional.name}" may be away, and with it etcd's quorum`,
-          'Only workers can be optional.',
+          `control plane "${optional.name}" is optional, but etcd needs it for quorum`,
+          'Remove `optional`. Only workers can be optional.',
         ],
       ),
     )
   const written = draft.document.spec.endpoint
-  if (planes.length > 1 && written === undefined && kubernetes.distribution === 'kubeadm')
-    problems.push(
-      problemAt(draft, at, [
-        'spec.endpoint-needed',
-        `${planes.length} control planes need one address that outlives each of them`,
-        'Add `endpoint: { address: … }` with a free address that kube-vip keeps, or `keptBy: external` with one that your balancer answers on.',
-      ]),
-    )
-  if (planes.length > 1 && wanted.keptBy === 'control-plane' && written !== undefined)
+  const managerKey = written?.managedBy === undefined && written?.keptBy !== undefined ? 'keptBy' : 'managedBy'
+  if (controlPlanes.length > 1 && resolved.keptBy === 'control-plane' && written !== undefined)
     problems.push(
       problemAt(
         draft,
-        [...at, 'keptBy'],
+        [...at, managerKey],
         [
           'spec.endpoint-kept-by-one',
-          `with ${planes.length} control planes the endpoint cannot be kept by "control-plane"`,
-          'Write `kube-vip`, or `external` for a balancer of your own.',
+          `"${managerKey}: control-plane" needs a single control plane, but there are ${controlPlanes.length}`,
+          `Set \`endpoint.${managerKey}\` to \`kube-vip\`, or to \`external\` if you run your own load balancer.`,
         ],
       ),
     )
-  const isAddress = parseAddress(wanted.host) !== undefined
-  if (planes.length === 1 && wanted.keptBy === 'control-plane' && isAddress && wanted.host !== first.address)
+  const isAddress = parseAddress(resolved.host) !== undefined
+  if (controlPlanes.length === 1 && resolved.keptBy === 'control-plane' && isAddress && resolved.host !== first.address)
     problems.push(
       problemAt(
         draft,
         [...at, 'address'],
         [
           'spec.endpoint-elsewhere',
-          `the endpoint ${wanted.host} is not the address of the only control plane "${first.name}" (${first.address})`,
-          `Write ${first.address} or leave the endpoint out, or name who keeps it: \`keptBy: kube-vip\` or \`external\`.`,
+          `the endpoint ${resolved.host} is not the address of the only control plane "${first.name}" (${first.address})`,
+          `Set \`endpoint.address\` to ${first.address}, remove \`endpoint\`, or set \`endpoint.${managerKey}\` to \`kube-vip\` or \`external\`.`,
         ],
       ),
     )
-  if (wanted.keptBy === 'kube-vip' && wanted.port !== API_PORT)
+  if (resolved.keptBy === 'kube-vip' && resolved.port !== API_PORT)
     problems.push(
       problemAt(
         draft,
         [...at, 'port'],
         [
           'spec.endpoint-port',
-          `kube-vip moves an address between control planes, whose API is on port ${API_PORT}, not on ${wanted.port}`,
-          `Leave the port out, or write \`keptBy: external\` for a balancer that listens on ${wanted.port}.`,
+          `kube-vip cannot serve port ${resolved.port}: it only moves an address between control planes, which listen on ${API_PORT}`,
+          `Remove \`endpoint.port\`, or set \`endpoint.${managerKey}: external\` and run a load balancer on port ${resolved.port}.`,
         ],
       ),
     )
-  if (wanted.keptBy === 'kube-vip') {
-    const number = parseAddress(wanted.host)
+  if (resolved.keptBy === 'kube-vip') {
+    const number = parseAddress(resolved.host)
     if (number === undefined)
       problems.push(
         problemAt(
@@ -119,22 +131,22 @@ export const endpoint: Check = (draft) => {
           [...at, 'address'],
           [
             'spec.endpoint-not-an-address',
-            `kube-vip keeps an IP address, not the name "${wanted.host}"`,
-            'Write the address here and the name under `certSANs`.',
+            `kube-vip needs an IP address, but the endpoint is the name "${resolved.host}"`,
+            'Set `endpoint.address` to an IP address, and add the name to `endpoint.certSANs`.',
           ],
         ),
       )
-    else if (first.kind === 'vm') {
-      const lan = subnetOf(parseAddress(first.address) ?? 0, first.prefixLength)
-      if (!within({ first: number, last: number }, rangeOf(lan)))
+    else {
+      const lan = providerOf(first).spec.subnet(first)
+      if (lan !== undefined && !within({ first: number, last: number }, rangeOf(lan)))
         problems.push(
           problemAt(
             draft,
             [...at, 'address'],
             [
               'spec.endpoint-outside-lan',
-              `${wanted.host} is not in ${formatSubnet(lan)}, the network of the control planes, so ARP cannot announce it`,
-              `Take a free address of ${formatSubnet(lan)}, outside the DHCP range.`,
+              `${resolved.host} is outside the control planes' network ${formatSubnet(lan)}, so it cannot be announced with ARP`,
+              `Set \`endpoint.address\` to an unused address in ${formatSubnet(lan)}, outside the DHCP range.`,
             ],
           ),
         )

@@ -1,16 +1,17 @@
 import { GPU_DRIVERS, gpuDriver, minorOf } from '../../catalog/catalog.ts'
 import type { FileProblem } from '../../model/problem.ts'
+import { providerOf } from '../../providers/registry.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { usesOperatorDriver } from '../../gpus.ts'
 
-/** GPUs that nobody would hand to pods, and drivers that nobody has. */
+/** Checks that GPUs have a device plugin and that the requested drivers exist. */
 export const gpus: Check = (draft) => {
   const machines = draft.spec.machines.filter((machine) => machine.gpus !== undefined)
-  return [...offered(draft, machines), ...machines.flatMap((machine) => driven(draft, machine, machines))]
+  return [...devicePlugin(draft, machines), ...machines.flatMap((machine) => driver(draft, machine, machines))]
 }
 
-function offered(draft: Draft, [first]: readonly Machine[]): readonly FileProblem[] {
+function devicePlugin(draft: Draft, [first]: readonly Machine[]): readonly FileProblem[] {
   const { 'gpu-operator': operator, 'gpu-device-plugin': plugin } = draft.spec.components
   if (first === undefined && operator !== undefined && draft.complete)
     return [
@@ -20,7 +21,7 @@ function offered(draft: Draft, [first]: readonly Machine[]): readonly FileProble
         [
           'compat.components',
           'no machine has GPUs, so the GPU operator would install no driver',
-          'Write `gpus: { nvidia: all }` at the machines that have some.',
+          'Add `gpus: { nvidia: all }` to the machines that have GPUs, or remove `gpu-operator`.',
         ],
         'key',
       ),
@@ -32,7 +33,7 @@ function offered(draft: Draft, [first]: readonly Machine[]): readonly FileProble
       [...draft.placeOf(first), 'gpus'],
       [
         'compat.components',
-        `"${first.name}" has GPUs, and nothing hands them to pods`,
+        `"${first.name}" has GPUs, but no component makes them available to pods`,
         'Add `gpu-operator: {}` under `components`.',
       ],
       'key',
@@ -40,7 +41,7 @@ function offered(draft: Draft, [first]: readonly Machine[]): readonly FileProble
   ]
 }
 
-function driven(draft: Draft, machine: Machine, all: readonly Machine[]): readonly FileProblem[] {
+function driver(draft: Draft, machine: Machine, all: readonly Machine[]): readonly FileProblem[] {
   if (!usesOperatorDriver(machine)) return []
   const path = [...draft.placeOf(machine), 'gpus']
   const { driverBranch: branch } = machine.gpus
@@ -51,8 +52,8 @@ function driven(draft: Draft, machine: Machine, all: readonly Machine[]): readon
         [...path, 'driverBranch'],
         [
           'spec.unknown-version',
-          `there is no container of driver branch ${branch} that the GPU operator could start`,
-          `Write one of ${GPU_DRIVERS.map((version) => minorOf(version).split('.')[0]).join(', ')}.`,
+          `the GPU operator has no image for driver branch ${branch}`,
+          `Set \`driverBranch\` to one of: ${GPU_DRIVERS.map((version) => minorOf(version).split('.')[0]).join(', ')}.`,
         ],
       ),
     ]
@@ -64,22 +65,21 @@ function driven(draft: Draft, machine: Machine, all: readonly Machine[]): readon
         path,
         [
           'compat.gpu-driver',
-          `"${machine.name}" is to have driver branch ${branch}, and "${other.name}" ${other.gpus?.driverBranch}: the GPU operator has one driver for all`,
-          'Write the same `driverBranch` everywhere, the one that the oldest card needs.',
+          `"${machine.name}" uses driver branch ${branch} and "${other.name}" uses ${other.gpus?.driverBranch}, but the GPU operator installs the same driver on all nodes`,
+          'Set the same `driverBranch` on all machines. Use the one that the oldest card needs.',
         ],
         'key',
       ),
     ]
-  const image = machine.kind === 'vm' ? draft.spec.providers[machine.provider] : undefined
-  if (image === undefined || image.template !== undefined || !image.image.name.startsWith('debian')) return []
+  if (providerOf(machine).spec.imageName(draft.spec, machine)?.startsWith('debian') !== true) return []
   return [
     problemAt(
       draft,
       path,
       [
         'compat.gpu-driver',
-        `NVIDIA has no driver for the GPU operator on Debian, which "${machine.name}" is made with`,
-        'Give it a provider with `image: ubuntu-24.04`, or write `driver: none` and install the driver yourself.',
+        `"${machine.name}" runs Debian, for which NVIDIA has no GPU operator driver`,
+        'Use a provider with `image: ubuntu-24.04`, or set `driver: none` and install the driver yourself.',
       ],
       'key',
     ),

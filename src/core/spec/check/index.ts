@@ -1,30 +1,31 @@
+import { distributionOf } from '../../distributions/registry.ts'
+import { providers } from '../../providers/registry.ts'
 import type { Check } from '../draft.ts'
 import { addresses } from './addresses.ts'
 import { apps } from './apps.ts'
 import { backup } from './backup.ts'
 import { combinations } from './combinations.ts'
 import { disks } from './disks.ts'
-import { endpoint } from './endpoint.ts'
+import { endpoint, endpointAlias } from './endpoint.ts'
 import { gpus } from './gpus.ts'
-import { machines } from './machines.ts'
 import { names } from './names.ts'
-import { nodeMarks } from './node-marks.ts'
-import { reserved } from './reserved.ts'
+import { labelsAndTaints } from './labels-and-taints.ts'
 import { versions } from './versions.ts'
 
-/** Every rule that a schema cannot say, family by family. */
+/** All validation rules that the schema cannot express. */
 export const checks = (components: Check): readonly Check[] => [
   names,
-  machines,
+  ...Object.values(providers).map(({ spec }) => spec.validate),
   addresses,
   endpoint,
+  endpointAlias,
+  (draft) => distributionOf(draft.spec).spec.validate(draft, draft.spec.kubernetes),
   versions,
-  nodeMarks,
+  labelsAndTaints,
   combinations,
   components,
   disks,
   gpus,
   backup,
   apps,
-  reserved,
 ]

@@ -1,20 +1,36 @@
 import { type Check, problemAt } from '../draft.ts'
 import { dnsLabel } from '../notation.ts'
+import { duplicates } from './duplicates.ts'
 
-/** The cluster is called like its folder, so that paths, environments and locks speak of the same thing. */
-export const names: Check = (draft) => {
+export const names: Check = (draft) => [
+  ...clusterName(draft),
+  ...duplicates(draft, ({ name }) => name).map(({ machine }) =>
+    problemAt(
+      draft,
+      [...draft.placeOf(machine), 'name'],
+      [
+        'spec.name-taken',
+        `the machine name "${machine.name}" is used more than once`,
+        'Give each machine a unique `name`.',
+      ],
+    ),
+  ),
+]
+
+/** The name must match the directory, because paths, environments and locks use them interchangeably. */
+const clusterName: Check = (draft) => {
   const path = ['metadata', 'name']
   const { file } = draft.source.problemAt(path, { code: '', what: '', retry: 'never' })
-  const folder = /(?:^|\/)clusters\/([^/]+)\/cluster\.ya?ml$/.exec(file)?.[1]
+  const directory = /(?:^|\/)clusters\/([^/]+)\/cluster\.ya?ml$/.exec(file)?.[1]
   const { name } = draft.spec
-  if (folder === undefined || folder === name || draft.assumed.has('name')) return []
+  if (directory === undefined || directory === name || draft.assumed.has('name')) return []
   return [
     problemAt(draft, path, [
       'spec.name-differs',
-      `the cluster is named "${name}" but lies in clusters/${folder}/`,
-      dnsLabel.safeParse(folder).success
-        ? `Write "${folder}", or move the folder to clusters/${name}/.`
-        : `Rename the folder to clusters/${name}/: lower-case letters, digits and hyphens.`,
+      `the cluster is named "${name}", but its directory is clusters/${directory}/`,
+      dnsLabel.safeParse(directory).success
+        ? `Set \`metadata.name\` to "${directory}", or rename the directory to clusters/${name}/.`
+        : `Rename the directory to clusters/${name}/. It can contain only lowercase letters, digits and hyphens.`,
     ]),
   ]
 }

@@ -3,15 +3,7 @@ import {
   ADDON_NAMES,
   addonRelease,
   ADDONS,
-  containerdFits,
-  containerdSeries,
-  crioFits,
-  DEFAULT_KUBERNETES,
   defaultAddonRelease,
-  k3sVersion,
-  KUBERNETES,
-  kubernetesVersion,
-  KUBESPRAY,
   minorOf,
   runsOn,
 } from '../../catalog/catalog.ts'
@@ -21,104 +13,13 @@ import { type Check, type Draft, problemAt } from '../draft.ts'
 import { valueAt } from '../schema-problem.ts'
 import type { Path } from '../source-text.ts'
 
-/** Versions that exist, and that go together. */
+/** Checks add-on versions and feature gates against the Kubernetes version, which the distribution checks. */
 export const versions: Check = (draft) => {
   const certain = !draft.assumed.has('kubernetes')
   return [
-    ...(certain ? [...kubernetes(draft), ...runtime(draft), ...featureGates(draft)] : []),
+    ...(certain ? featureGates(draft) : []),
     ...(certain && !draft.assumed.has('cni') ? [...cni(draft), ...proxy(draft)] : []),
     ...engine(draft),
-  ]
-}
-
-const VERSION: Path = ['spec', 'kubernetes', 'version']
-const MINORS = Object.keys(KUBERNETES).join(', ')
-
-function kubernetes(draft: Draft): readonly FileProblem[] {
-  const wanted = draft.document.spec.kubernetes
-  switch (wanted.distribution) {
-    case 'kubeadm':
-      if (kubernetesVersion(wanted.version) !== undefined) return []
-      return [
-        problemAt(draft, VERSION, [
-          'spec.unknown-version',
-          `Kubernetes ${wanted.version} is not supported by this release`,
-          `Write a minor (${MINORS}) or any exact patch of one, such as ${kubernetesVersion(DEFAULT_KUBERNETES)}.`,
-        ]),
-      ]
-    case 'k3s':
-      if (k3sVersion(wanted.version) !== undefined) return []
-      return [
-        problemAt(draft, VERSION, [
-          'spec.unknown-version',
-          `K3s ${wanted.version} is not supported by this release`,
-          `Write a minor (${MINORS}) or any exact patch of one with its build, such as ${k3sVersion(DEFAULT_KUBERNETES)}.`,
-        ]),
-      ]
-    case 'kubespray': {
-      const release = KUBESPRAY[wanted.release]
-      if (release === undefined)
-        return [
-          problemAt(
-            draft,
-            ['spec', 'kubernetes', 'release'],
-            [
-              'spec.unknown-version',
-              `Kubespray ${wanted.release} is not one that this release knows`,
-              `Take one of: ${Object.keys(KUBESPRAY).join(', ')}.`,
-            ],
-          ),
-        ]
-      const exact = /^1\.[0-9]+\.[0-9]+$/.test(wanted.version)
-      const fits = exact && compare(wanted.version, release.oldest) >= 0 && compare(wanted.version, release.newest) <= 0
-      return fits
-        ? []
-        : [
-            problemAt(draft, VERSION, [
-              'compat.kubespray',
-              exact
-                ? `Kubespray ${wanted.release} cannot install Kubernetes ${wanted.version}`
-                : `Kubespray needs an exact Kubernetes version, not ${wanted.version}`,
-              `Take one from ${release.oldest} to ${release.newest}, or another Kubespray release.`,
-            ]),
-          ]
-    }
-    default:
-      return wanted satisfies never
-  }
-}
-
-function runtime(draft: Draft): readonly FileProblem[] {
-  const { kubernetes: k8s } = draft.spec
-  if (
-    k8s.distribution !== 'kubeadm' ||
-    k8s.runtime.version === undefined ||
-    kubernetesVersion(k8s.version) === undefined
-  )
-    return []
-  const { kind, version } = k8s.runtime
-  const path: Path = ['spec', 'kubernetes', 'runtime', 'version']
-  if (!/^[0-9]+\.[0-9]+\.[0-9]+$/.test(version))
-    return [
-      problemAt(draft, path, [
-        'spec.inexact-version',
-        `${kind} ${version} is not an exact version`,
-        `Write all three numbers, or leave it out for the newest ${kind === 'crio' ? minorOf(k8s.version) : containerdSeries(k8s.version)}.`,
-      ]),
-    ]
-  if (kind === 'containerd' ? containerdFits(version, k8s.version) : crioFits(version, k8s.version)) return []
-  return [
-    problemAt(
-      draft,
-      ['spec', 'kubernetes', 'runtime', 'version'],
-      [
-        'compat.runtime',
-        `${kind} ${version} is not supported with Kubernetes ${minorOf(k8s.version)}`,
-        kind === 'containerd'
-          ? `Leave the version out for ${containerdSeries(k8s.version)}.`
-          : `CRI-O's minor must be ${minorOf(k8s.version)}: leave the version out.`,
-      ],
-    ),
   ]
 }
 
@@ -148,7 +49,7 @@ function addonProblems(
       problemAt(draft, path, [
         'spec.unknown-version',
         `${name} ${requested} is not supported by this release`,
-        `Leave the version out, or write a minor (${minors}) or any exact patch of one.`,
+        `Remove \`${path.slice(1).join('.')}\`, or set it to a supported minor (${minors}) or an exact patch of one.`,
       ]),
     ]
   }
@@ -165,7 +66,7 @@ function addonProblems(
   ]
 }
 
-/** A field that would have no effect is a misunderstanding, so it is said rather than ignored. */
+/** A field without effect suggests a misunderstanding, so it is reported instead of ignored. */
 function proxy(draft: Draft): readonly FileProblem[] {
   const path: Path = ['spec', 'kubernetes', 'proxyMode']
   if (draft.spec.network.cni.kind !== 'cilium' || valueAt(draft.source.value, path) === undefined) return []
@@ -173,7 +74,11 @@ function proxy(draft: Draft): readonly FileProblem[] {
     problemAt(
       draft,
       path,
-      ['spec.unused-field', 'proxyMode has no effect with Cilium, which replaces kube-proxy', 'Leave it out.'],
+      [
+        'spec.unused-field',
+        'proxyMode has no effect with Cilium, which replaces kube-proxy',
+        'Remove `kubernetes.proxyMode`.',
+      ],
       'key',
     ),
   ]
@@ -185,17 +90,8 @@ function featureGates(draft: Draft): readonly FileProblem[] {
     problemAt(
       draft,
       ['spec', 'kubernetes', 'kubelet', 'featureGates', gate],
-      ['compat.feature-gate', `${what}; the kubelet would refuse to start`, remedy],
+      ['compat.feature-gate', `${what}, so the kubelet would not start`, remedy],
       'key',
     ),
   )
-}
-
-function compare(a: string, b: string): number {
-  const [left, right] = [a, b].map((text) => text.split('.').map(Number))
-  for (let i = 0; i < 3; i += 1) {
-    const difference = (left?.[i] ?? 0) - (right?.[i] ?? 0)
-    if (difference !== 0) return difference
-  }
-  return 0
 }

@@ -9,49 +9,49 @@ const common = {
         .string()
         .regex(
           /^ssh:\/\/[A-Za-z0-9_.-]+@[^/\s:@]+(?::[0-9]{1,5})?\/\S+$/,
-          'must be written ssh://git@host/owner/repository.git',
+          'must be an SSH URL such as ssh://git@host/owner/repository.git',
         )
         .describe('SSH URL: `ssh://git@host[:port]/owner/repo.git`.'),
-      branch: z.string().min(1).max(200).default('main').describe('Branch to follow.'),
+      branch: z.string().min(1).max(200).default('main').describe('The branch to sync.'),
       knownHosts: z
         .array(z.string().regex(/^\S+ \S+ [A-Za-z0-9+/]+=*$/, 'must be a known_hosts line'))
         .min(1)
         .max(16)
-        .describe('known_hosts lines of that host.'),
+        .describe('The `known_hosts` lines of the Git server.'),
     })
     .optional()
-    .describe('Follow another repository than the one this file is in.'),
+    .describe('The repository to sync. Defaults to the one that contains this file.'),
   keyType: z
     .enum(KEY_TYPES)
     .default(DEFAULT_KEY_TYPE)
     .describe(
-      "Kind of the cluster's deploy key: `rsa-4096` for a forge or a rule that does not take Ed25519. A key that is in use stays until it is rotated.",
+      "The type of the cluster's deploy key. Use `rsa-4096` if your Git server or security policy rejects Ed25519. A change takes effect at the next rotation.",
     ),
   apps: z
     .string()
     .regex(/^[A-Za-z0-9._-]+(?:\/[A-Za-z0-9._-]+)*$/, 'must be a path without leading or trailing slash')
     .refine((path) => !path.split('/').some((part) => part === '..' || part === '.'), 'must not contain `.` or `..`')
     .optional()
-    .describe('Folder of your own manifests; `clusters/<name>/apps` when left out.'),
+    .describe('The directory with your own manifests. Defaults to `clusters/<name>/apps`.'),
   interval: duration
     .refine((text) => durationSeconds(text) > 0, 'must be at least 1s')
     .default('1m')
     .describe(
-      'How often Flux or Fleet looks for new commits. With Argo CD, which does so every two to three minutes, it is refused.',
+      'How often Flux or Fleet polls for new commits. Not supported with Argo CD, which polls every two to three minutes.',
     ),
   secrets: z
     .strictObject({
       sops: z
         .boolean()
         .default(false)
-        .describe('Decrypt SOPS files in the cluster with an age key that is made on the LAN and never leaves it.'),
+        .describe('Decrypt SOPS files in the cluster. The age key is generated on the LAN and never leaves it.'),
     })
     .prefault({})
     .describe('How secrets in the repository reach the cluster.'),
   version: version
     .optional()
     .describe(
-      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+      'An exact patch of a supported minor version. With only a minor, or no version, an existing cluster stays on its running version and a new cluster gets the default.',
     ),
 }
 
@@ -64,12 +64,12 @@ const argocd = z.strictObject({
     .string()
     .regex(/^[a-z0-9][-a-z0-9]{0,62}$/)
     .optional()
-    .describe('AppProject for the applications; made when absent.'),
-  domain: z.string().max(253).optional().describe('Host name of the web interface.'),
+    .describe('The AppProject for the applications. Created if it does not exist.'),
+  domain: z.string().max(253).optional().describe('The hostname of the web UI.'),
 })
 
 const fleet = z.strictObject({ engine: z.literal('fleet').describe('Rancher Fleet.'), ...common })
 
 export const gitops = z
   .discriminatedUnion('engine', [flux, argocd, fleet])
-  .describe('The GitOps engine that keeps what runs on the cluster equal to the repository.')
+  .describe('The GitOps engine that syncs the cluster with the repository.')

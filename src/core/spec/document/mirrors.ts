@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { httpUrl, withoutCredentials } from '../notation.ts'
 
-/** No site mirrors more places than this. */
+/** Far more than any site needs. */
 const MAX_MIRRORS = 100
 
 const prefixes = (what: string) =>
@@ -15,22 +15,22 @@ const prefixes = (what: string) =>
     )
     .refine((entries) => Object.keys(entries).length <= MAX_MIRRORS, `must have at most ${MAX_MIRRORS} entries`)
     .default({})
-    .describe(`${what}: upstream URL prefix → URL prefix of the mirror. The longest matching prefix counts.`)
+    .describe(`${what}: maps an upstream URL prefix to a mirror URL prefix. The longest matching prefix wins.`)
 
 export const mirrors = z
   .strictObject({
     packages: prefixes('apt repositories and their keys'),
-    binaries: prefixes('Programs'),
+    binaries: prefixes('Binaries'),
     charts: prefixes('Helm chart repositories'),
-    manifests: prefixes('Manifests that upstream publishes as files'),
+    manifests: prefixes('Upstream manifest files'),
     containerImages: z
       .record(z.string().regex(/^[a-z0-9.-]+(?::[0-9]+)?$/, 'is not a registry host'), httpUrl)
       .refine((entries) => Object.keys(entries).length <= MAX_MIRRORS, `must have at most ${MAX_MIRRORS} entries`)
       .default({})
       .describe(
-        'Container images: registry host such as `docker.io` → URL of the mirror. A path is a project (`/hub`) or, with a `v2` segment, the API root (`/v2/hub`).',
+        "Container images: maps a registry host such as `docker.io` to a mirror URL. The URL's path is a project (`/hub`) or, if it has a `v2` segment, the API root (`/v2/hub`).",
       ),
     osImages: prefixes('Operating system images'),
   })
   .prefault({})
-  .describe('Where to fetch instead of upstream, for sites with a cache or without Internet.')
+  .describe('Mirrors to download from instead of upstream, for sites with a cache or without Internet access.')

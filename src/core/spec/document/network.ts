@@ -2,21 +2,21 @@ import * as z from 'zod'
 import { addressRange, cidr, hostName, hostOrAddress, port, version } from '../notation.ts'
 
 const interfaceName = z.string().regex(/^[A-Za-z0-9._-]{1,15}$/, 'must be the name of a network interface')
-/** Go regular expressions, as Cilium takes them: `^eth[0-9]+`. Bounded, since they only name interfaces. */
+/** A Go regular expression for Cilium, such as `^eth[0-9]+`. Interface names are short, so its length is limited. */
 const interfacePattern = z.string().min(1).max(60)
 const mtu = z
   .int()
   .min(1280)
   .max(9216)
   .optional()
-  .describe('MTU of the network below, in bytes; found out when left out. 1280 over Tailscale.')
+  .describe('The MTU of the underlying network, in bytes. Detected by default. Tailscale uses 1280.')
 
 const cilium = z.strictObject({
-  kind: z.literal('cilium').describe('Cilium; replaces kube-proxy.'),
+  kind: z.literal('cilium').describe('Cilium, which also replaces kube-proxy.'),
   version: version
     .optional()
     .describe(
-      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+      'An exact patch of a supported minor version. With only a minor, or no version, an existing cluster stays on its running version and a new cluster gets the default.',
     ),
   encryption: z.enum(['none', 'wireguard']).default('none').describe('Encrypt pod traffic between nodes.'),
   routing: z
@@ -25,7 +25,10 @@ const cilium = z.strictObject({
     .describe('`tunnel` (VXLAN) works everywhere; `native` needs all nodes in one layer-2 network.'),
   loadBalancer: z
     .strictObject({
-      announce: z.literal('l2').default('l2').describe('Answer ARP for the addresses from a node.'),
+      announce: z
+        .literal('l2')
+        .default('l2')
+        .describe('How addresses are announced. With `l2`, one node replies to ARP requests.'),
       addresses: z
         .array(addressRange)
         .min(1)
@@ -35,32 +38,35 @@ const cilium = z.strictObject({
         .array(interfacePattern)
         .max(16)
         .default([])
-        .describe('Interfaces to announce on, as regular expressions; all when empty.'),
+        .describe('The interfaces to announce on, as regular expressions. Empty means all.'),
     })
     .optional()
-    .describe('Give Services of type LoadBalancer addresses of the LAN.'),
-  gatewayApi: z.boolean().default(false).describe('Gateway API: its CRDs and a GatewayClass `cilium`.'),
-  ingress: z.boolean().default(false).describe("Cilium's ingress controller, all Ingresses on one shared address."),
+    .describe('Assign LAN addresses to Services of type LoadBalancer.'),
+  gatewayApi: z.boolean().default(false).describe('Install the Gateway API CRDs and the GatewayClass `cilium`.'),
+  ingress: z.boolean().default(false).describe("Enable Cilium's ingress controller. All Ingresses share one address."),
   hubble: z
     .strictObject({
-      relay: z.boolean().optional().describe('Collect flows of all nodes; on when `ui` is on.'),
-      ui: z.boolean().default(false).describe('Web page that shows flows.'),
+      relay: z
+        .boolean()
+        .optional()
+        .describe('Run Hubble Relay, which collects flows from all nodes. Defaults to the value of `ui`.'),
+      ui: z.boolean().default(false).describe('Run the Hubble web UI.'),
       metrics: z
         .array(z.string().regex(/^[a-z-]+$/))
         .default([])
-        .describe('Flow metrics, e.g. `dns`, `drop`, `http`.'),
+        .describe('Flow metrics, such as `dns`, `drop` or `http`.'),
     })
     .prefault({})
-    .describe('Observe network flows.'),
+    .describe('Network observability with Hubble.'),
   mtu,
 })
 
 const flannel = z.strictObject({
-  kind: z.literal('flannel').describe('Flannel: small, no network policies.'),
+  kind: z.literal('flannel').describe('Flannel, a simple CNI without network policies.'),
   version: version
     .optional()
     .describe(
-      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+      'An exact patch of a supported minor version. With only a minor, or no version, an existing cluster stays on its running version and a new cluster gets the default.',
     ),
   backend: z.enum(['vxlan', 'host-gw', 'wireguard']).default('vxlan').describe('How packets travel between nodes.'),
   interface: interfaceName.optional().describe('Interface to use on machines that have several.'),
@@ -71,7 +77,7 @@ const calico = z.strictObject({
   version: version
     .optional()
     .describe(
-      'Any exact patch of a supported minor. A minor or no version keeps the running version; a new cluster gets the default.',
+      'An exact patch of a supported minor version. With only a minor, or no version, an existing cluster stays on its running version and a new cluster gets the default.',
     ),
   encapsulation: z
     .enum(['VXLAN', 'VXLANCrossSubnet', 'IPIP', 'None'])
@@ -83,29 +89,29 @@ const calico = z.strictObject({
 
 export const network = z
   .strictObject({
-    pods: cidr
-      .default('10.244.0.0/16')
-      .describe('Addresses of pods; must overlap nothing else and cannot change later.'),
-    services: cidr.default('10.96.0.0/16').describe('Addresses of Services; likewise.'),
-    dnsDomain: hostName.default('cluster.local').describe("The cluster's DNS domain; cannot change later."),
-    cni: z.discriminatedUnion('kind', [cilium, flannel, calico]).describe('The pod network.'),
+    pods: cidr.default('10.244.0.0/16').describe('The pod CIDR. Must not overlap any other network. Immutable.'),
+    services: cidr.default('10.96.0.0/16').describe('The Service CIDR. Must not overlap any other network. Immutable.'),
+    dnsDomain: hostName.default('cluster.local').describe("The cluster's DNS domain. Immutable."),
+    cni: z.discriminatedUnion('kind', [cilium, flannel, calico]).describe('The CNI plugin.'),
   })
-  .describe("The cluster's own networks.")
+  .describe('Cluster networking.')
+
+const endpointManager = z.enum(['control-plane', 'kube-vip', 'external'])
 
 export const endpoint = z
   .strictObject({
-    address: hostOrAddress.describe('IP address or DNS name that clients and workers dial.'),
-    port: port.default(6443).describe('Its TCP port.'),
-    keptBy: z
-      .enum(['control-plane', 'kube-vip', 'external'])
+    address: hostOrAddress.describe('The IP address or DNS name that clients and workers connect to.'),
+    port: port.default(6443).describe('The TCP port.'),
+    managedBy: endpointManager
       .optional()
       .describe(
-        'Who answers there: the only control plane, kube-vip on all of them, or a balancer that the site runs. Without it: `control-plane` for a single one, else `kube-vip`.',
+        'What serves the address: the only control plane, kube-vip on all control planes, or your own load balancer (`external`). Defaults to `control-plane` if there is one control plane and `address` is its address or a DNS name, and to `kube-vip` otherwise.',
       ),
+    keptBy: endpointManager.optional().meta({ deprecated: true, description: 'Deprecated alias of `managedBy`.' }),
     certSANs: z
       .array(hostOrAddress)
       .max(32)
       .default([])
-      .describe('Further names and addresses in the serving certificate.'),
+      .describe("Additional names and addresses for the API server's certificate."),
   })
-  .describe('Where the Kubernetes API is reached. May be left out with a single control plane: then its address.')
+  .describe("The Kubernetes API endpoint. With a single control plane, it defaults to that machine's address.")

@@ -5,8 +5,8 @@ const cron = z.string().regex(/^[-0-9*/,]+(?: [-0-9*/,A-Za-z]+){4}$/, 'must be f
 
 const bucket = z.strictObject({
   endpoint: httpUrl.describe('S3 endpoint.'),
-  bucket: z.string().min(3).max(63).describe('Bucket.'),
-  secret: secretName.describe('Name of the Secret with the access key.'),
+  bucket: z.string().min(3).max(63).describe('The bucket name.'),
+  secret: secretName.describe('The name of the Secret that holds the access key.'),
 })
 
 export const access = z
@@ -15,62 +15,68 @@ export const access = z
       .array(cidr)
       .max(32)
       .default([])
-      .describe('Networks that may reach SSH; any when empty. Needs the managed firewall.'),
+      .describe('The networks that can connect over SSH. Empty means all. Needs `kubernetes.firewall: managed`.'),
     kubeconfig: z
-      .enum(['runner', 'sealed'])
+      .enum(['runner', 'encrypted', 'sealed'])
       .default('runner')
-      .describe('`runner`: the admin kubeconfig stays there. `sealed`: also put sealed into the repository.'),
+      .describe(
+        'Where the admin kubeconfig is stored: only on the runner (`runner`), or also encrypted in the repository (`encrypted`). `sealed` is a deprecated alias of `encrypted`.',
+      ),
     oidc: z
       .strictObject({
         issuer: httpUrl.describe('Issuer URL.'),
-        clientId: z.string().min(1).max(200).describe('Client id.'),
-        groupsClaim: z.string().max(60).default('groups').describe('Claim that holds groups.'),
+        clientId: z.string().min(1).max(200).describe('The client ID.'),
+        groupsClaim: z.string().max(60).default('groups').describe("The claim that lists a user's groups."),
       })
       .optional()
-      .describe('Log people in to the Kubernetes API with an OpenID provider.'),
+      .describe('Authenticate users to the Kubernetes API with OpenID Connect.'),
     admins: z.array(z.string().min(1).max(200)).max(50).default([]).describe('OIDC groups with cluster-admin.'),
   })
   .optional()
-  .describe('Who reaches the machines and the API.')
+  .describe('Access to the machines and the Kubernetes API.')
 
 export const backup = z
   .strictObject({
     etcd: z
       .strictObject({
-        schedule: cron.default('0 */12 * * *').describe('When, as cron in UTC.'),
-        keep: z.int().min(1).max(500).default(14).describe('Snapshots to keep.'),
+        schedule: cron.default('0 */12 * * *').describe('A cron schedule, in UTC.'),
+        keep: z.int().min(1).max(500).default(14).describe('The number of snapshots to retain.'),
         recipients: z
           .array(ageRecipient)
           .max(20)
           .default([])
           .describe(
-            'age recipients of the people who may restore: every backup is sealed to them before it is written. Needed.',
+            'The age recipients who can restore. Every backup is encrypted to them before it is written. At minimum one is required.',
           ),
         s3: bucket
           .optional()
           .describe(
-            'Bucket that the runner copies every sealed backup to. `secret` is one in kube-system with the fields `etcd-s3-access-key`, `etcd-s3-secret-key` and, where needed, `etcd-s3-region`.',
+            'A bucket that the runner copies every encrypted backup to. `secret` names a Secret in kube-system with the keys `etcd-s3-access-key`, `etcd-s3-secret-key` and, optionally, `etcd-s3-region`.',
           ),
       })
       .optional()
       .describe('Snapshots of the datastore (etcd, or the SQLite file of K3s).'),
     volumes: z
       .strictObject({
-        schedule: cron.default('0 3 * * *').describe('When, as cron in UTC.'),
-        keepFor: duration.default('720h').describe('How long.'),
-        s3: bucket.describe('Where to.'),
-        namespaces: z.array(z.string().max(63)).max(200).default([]).describe('Which namespaces; all when empty.'),
+        schedule: cron.default('0 3 * * *').describe('A cron schedule, in UTC.'),
+        keepFor: duration.default('720h').describe('How long to retain backups.'),
+        s3: bucket.describe('The destination bucket.'),
+        namespaces: z
+          .array(z.string().max(63))
+          .max(200)
+          .default([])
+          .describe('The namespaces to back up. Empty means all.'),
       })
       .optional()
       .describe('Backups of namespaces and volumes with Velero.'),
   })
   .optional()
-  .describe('What is saved, when and where to.')
+  .describe('Scheduled backups.')
 
-/** Pods with a long goodbye get theirs. */
+/** Long enough for pods with a long termination grace period. */
 export const DRAIN_TIMEOUT = '10m'
-/** A node that is being emptied takes nothing new: longer than this it is better to stop and ask. */
-const LONGEST_DRAIN_S = 3_600
+/** A draining node is unschedulable. After this long, it is better to stop and let the user decide. */
+const MAX_DRAIN_SECONDS = 3_600
 
 export const upgrades = z
   .strictObject({
@@ -79,35 +85,37 @@ export const upgrades = z
       .min(1)
       .max(10)
       .default(1)
-      .describe('Workers upgraded at a time; control planes always one by one.'),
+      .describe('The number of workers to upgrade at a time. Control controlPlanes are always upgraded one at a time.'),
     drainTimeout: duration
-      .refine((text) => durationSeconds(text) <= LONGEST_DRAIN_S, 'must be an hour or less')
+      .refine((text) => durationSeconds(text) <= MAX_DRAIN_SECONDS, 'must be an hour or less')
       .default(DRAIN_TIMEOUT)
-      .describe('How long pods may take to leave a node; an hour at most.'),
+      .describe('How long to wait for a node to drain. At most one hour.'),
     window: z
       .strictObject({
         days: z
           .array(z.enum(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']))
           .min(1)
           .default(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'])
-          .describe('On which days it begins; on each when left out.'),
+          .describe('The days on which the window opens.'),
         from: z
           .string()
           .regex(/^(?:[01][0-9]|2[0-3]):[0-5][0-9]$/, 'must be a time such as "22:30"')
-          .describe('From, UTC.'),
+          .describe('The start time, in UTC.'),
         to: z
           .string()
           .regex(/^(?:[01][0-9]|2[0-3]):[0-5][0-9]$/, 'must be a time such as "04:00"')
-          .describe('Until, UTC.'),
+          .describe('The end time, in UTC.'),
       })
       .optional()
-      .describe('When merges alone may begin to restart or drain machines that work; at any time when left out.'),
+      .describe(
+        'The maintenance window in which a merge can start restarting or draining running machines. Without it, a merge can do so at any time.',
+      ),
     osPackages: z
       .enum(['never', 'security', 'all'])
       .default('never')
       .describe(
-        'Updates of the operating system, as planned steps; `security`: from its security archive. With `never` they are yours to install: machines no longer do it by themselves, since that restarts the container runtime under running pods.',
+        'Which OS package updates Slipway plans. `security` installs only those from the security archive. With `never`, install them yourself: unattended upgrades are disabled, because they restart the container runtime under running pods.',
       ),
   })
   .optional()
-  .describe('How changes of version are rolled out.')
+  .describe('How upgrades are rolled out.')

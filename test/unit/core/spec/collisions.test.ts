@@ -8,7 +8,7 @@ const vm = (id: number, address: string): string =>
 const host = (address: string, key = KEY): string =>
   `{ name: cp-1, role: control-plane, host: ${address}, user: ada, hostKey: ${key} }`
 
-/** A cluster of one machine, which is its only line of `machines`. */
+/** A cluster with a single machine. */
 function cluster(cluster: string, machine: string, more = ''): Parameters<typeof collisions>[0][number] {
   const file = `clusters/${cluster}/cluster.yaml`
   const text = `apiVersion: slipway.dev/v1alpha1
@@ -26,26 +26,40 @@ ${machine.includes('provider') ? '  providers: { pve: { kind: proxmox, connectio
   return { cluster, file, text, ...(spec && { spec }) }
 }
 const pool = (addresses: string): string => `  components: { metallb: { addresses: [${addresses}] } }\n`
-const vip = '  endpoint: { address: 10.4.0.10, port: 6443, keptBy: kube-vip }\n'
+const vip = '  endpoint: { address: 10.4.0.10, port: 6443, managedBy: kube-vip }\n'
 
 test.each([
-  ['a VM id', vm(401, '10.4.0.11'), vm(401, '10.4.0.12'), '', '', '"cp-1" has the VM id 401, already that of "cp-1"'],
+  [
+    'a VM id',
+    vm(401, '10.4.0.11'),
+    vm(401, '10.4.0.12'),
+    '',
+    '',
+    'VM ID 401 of "cp-1" conflicts with VM ID 401 of "cp-1"',
+  ],
   [
     'an address',
     vm(401, '10.4.0.11'),
     vm(402, '10.4.0.11'),
     '',
     '',
-    '"cp-1" has the address 10.4.0.11, already that of "cp-1"',
+    'address 10.4.0.11 of "cp-1" conflicts with address 10.4.0.11 of "cp-1"',
   ],
-  ['a host', host('10.4.0.11'), host('10.4.0.11'), '', '', '"cp-1" has the address 10.4.0.11, already that of "cp-1"'],
+  [
+    'a host',
+    host('10.4.0.11'),
+    host('10.4.0.11'),
+    '',
+    '',
+    'address 10.4.0.11 of "cp-1" conflicts with address 10.4.0.11 of "cp-1"',
+  ],
   [
     'an endpoint',
     vm(401, '10.4.0.11'),
     vm(402, '10.4.0.12'),
     vip,
     vip,
-    'the endpoint has the address 10.4.0.10, already that of the endpoint',
+    'address 10.4.0.10 of the API endpoint conflicts with address 10.4.0.10 of the API endpoint',
   ],
   [
     'a pool over a machine',
@@ -53,7 +67,7 @@ test.each([
     vm(402, '10.4.0.12'),
     '',
     pool('10.4.0.20-10.4.0.40'),
-    'Services get 10.4.0.20-10.4.0.40, among them that of "cp-1"',
+    'LoadBalancer range 10.4.0.20-10.4.0.40 conflicts with address 10.4.0.31 of "cp-1"',
   ],
   [
     'a machine in a pool',
@@ -61,33 +75,33 @@ test.each([
     vm(402, '10.4.0.31'),
     pool('10.4.0.30-10.4.0.40'),
     '',
-    '"cp-1" has the address 10.4.0.31, already one for Services',
+    'address 10.4.0.31 of "cp-1" conflicts with LoadBalancer range 10.4.0.30-10.4.0.40',
   ],
-])('%s of another cluster is taken', (_name, first, second, before, after, what) => {
+])('reports a conflict between clusters: %s', (_name, first, second, before, after, what) => {
   const [home, lab] = [cluster('home', first, before), cluster('lab', second, after)]
-  const told = [{ file: lab.file, what: `${what} in the cluster "home"` }]
-  expect(collisions([home, lab])).toMatchObject(told)
-  expect(collisions([lab], [home])).toMatchObject(told)
+  const expected = [{ file: lab.file, what: `${what} in cluster "home"` }]
+  expect(collisions([home, lab])).toMatchObject(expected)
+  expect(collisions([lab], [home])).toMatchObject(expected)
   expect(collisions([], [home, lab])).toEqual([])
   expect(collisions([home])).toEqual([])
 })
 
-test('another host at the same address is in another network', () => {
+test('allows the same address for hosts with different keys', () => {
   const other = KEY.replace('AAAAIOMqqn', 'AAAAIOMqqm')
   expect(collisions([cluster('home', host('192.168.1.20')), cluster('away', host('192.168.1.20', other))])).toEqual([])
 })
 
-test('a cluster that is to be destroyed is told of none, and another one how it gets what that leaves', () => {
+test('reports no conflict on a cluster marked for destruction, and tells the other cluster to wait for it', () => {
   const [home, lab] = [cluster('home', vm(401, '10.4.0.11')), cluster('lab', vm(401, '10.4.0.12'))]
   const end = cluster('home', vm(401, '10.4.0.11'), '  lifecycle: destroy\n')
   expect(collisions([end], [lab])).toEqual([])
   expect(collisions([lab], [end])).toMatchObject([
-    { file: lab.file, remedy: 'Once "home" is destroyed, delete its folder clusters/home.' },
+    { file: lab.file, remedy: 'After "home" is destroyed, delete the directory clusters/home.' },
   ])
   expect(collisions([lab], [home])).toMatchObject([{ remedy: expect.stringContaining('its own machines') as string }])
 })
 
-test('what a cluster has already it takes from nobody', () => {
+test('ignores the claims of machines that already exist', () => {
   const [home, lab] = [cluster('home', vm(401, '10.4.0.11'), vip), cluster('lab', vm(401, '10.4.0.12'), vip)]
   expect(collisions([lab], [home])).toHaveLength(2)
   expect(collisions([{ ...lab, has: new Set(['cp-1']) }], [home])).toEqual([])

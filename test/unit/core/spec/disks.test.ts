@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { home, parse } from './home.ts'
 
-/** The home cluster, whose workers have further disks, with these components. */
+/** The home cluster, with additional worker disks and the given components. */
 const withDisks = (purposes: readonly string[], components: string): string =>
   home(
     [
@@ -12,8 +12,13 @@ const withDisks = (purposes: readonly string[], components: string): string =>
   )
 
 test.each([
-  ['two disks of one purpose', ['a', 'a'], 'scratch: { purpose: a }', '"w-1" has two disks for "a"'],
-  ['a class on disks that nobody has', ['a'], 'scratch: { purpose: b }', 'no worker has an extra disk for "b"'],
+  ['two disks with the same purpose', ['a', 'a'], 'scratch: { purpose: a }', '"w-1" has two disks for "a"'],
+  [
+    'a storage class for a disk that no worker has',
+    ['a'],
+    'scratch: { purpose: b }',
+    'no worker has an extra disk for "b"',
+  ],
   [
     'a path that /etc/fstab cannot name',
     ['a'],
@@ -26,7 +31,7 @@ test.each([
     'scratch: { purpose: a }, local-path: { purpose: a }',
     'local-path and scratch have the same purpose, "a"',
   ],
-] as const)('%s is refused', (_name, purposes, components, what) => {
+] as const)('rejects %s', (_name, purposes, components, what) => {
   const { problems, spec } = parse(withDisks(purposes, components))
   expect(problems).toMatchObject([{ code: 'spec.extra-disk', what, remedy: expect.any(String) }])
   expect(spec).toBeUndefined()

@@ -16,7 +16,7 @@ interface Written {
   readonly spec: Readonly<Record<'kubernetes' | 'endpoint' | 'upgrades' | 'backup', Readonly<Record<string, unknown>>>>
 }
 
-/** What is left of a file without the fields that this release refuses. */
+/** A file without its unsupported fields. */
 function supported(value: unknown, path: readonly (string | number)[]): unknown {
   if (Array.isArray(value)) return value.map((item: unknown, at) => supported(item, [...path, at]))
   if (typeof value !== 'object' || value === null) return value
@@ -29,7 +29,7 @@ function supported(value: unknown, path: readonly (string | number)[]): unknown 
   )
 }
 
-test('home can be planned', () => {
+test('the home example is valid', () => {
   const { path, text } = example('home')
   const { spec, problems } = parse(text, path)
   expect(problems).toEqual([])
@@ -40,14 +40,14 @@ describe.each(REFERENCE)('%s', (name) => {
   const { path, text } = example(name)
   const { spec, problems } = parse(text, path)
 
-  test('has no fault, only what cannot be planned yet', () => {
+  test('has no problems other than unsupported fields', () => {
     expect(problems.filter(({ code }) => code !== 'spec.not-yet-supported')).toEqual([])
     expect(problems.length).toBeGreaterThan(0)
     expect(spec).toBeUndefined()
     expect(text).toMatch(/^# Some fields are not supported yet\./m)
   })
 
-  test('every field that is refused is named at its place', () => {
+  test('reports each unsupported field at its position', () => {
     const lines = text.split('\n')
     for (const { what, line, column } of problems) {
       const rest = lines[line - 1]?.slice(column - 1) ?? ''
@@ -62,12 +62,12 @@ describe.each(REFERENCE)('%s', (name) => {
 describe('the JSON schema', () => {
   const validate = new Ajv2020({ strict: false, validateFormats: false }).compile(clusterJsonSchema())
 
-  test.each([...REFERENCE, 'home'])('takes %s', (name) => {
+  test.each([...REFERENCE, 'home'])('accepts %s', (name) => {
     validate(parseYaml(example(name).text))
     expect(validate.errors).toBeNull()
   })
 
-  test('refuses an unknown field', () => {
+  test('rejects an unknown field', () => {
     expect(validate(parseYaml(example('home').text.replace('storage:', 'storrage:')))).toBe(false)
   })
 
@@ -91,7 +91,7 @@ test.each([...specPages()])('%s is up to date; `npm run docs` writes it', (path,
   expect(readFileSync(join(ROOT, path), 'utf8')).toBe(text)
 })
 
-test('the reference marks what cannot be planned yet, and nothing else', () => {
+test('the reference marks exactly the unsupported fields', () => {
   const page = specPages().get('docs/reference/spec.md') ?? ''
   const isMarked = (start: string): boolean => {
     const at = page.indexOf(start)
@@ -114,10 +114,10 @@ test('the reference marks what cannot be planned yet, and nothing else', () => {
   expect([refused.filter((start) => !isMarked(start)), planned.filter(isMarked)]).toEqual([[], []])
 })
 
-/** An example without what is refused today. */
+/** An example without its unsupported fields. */
 function plannable(name: string): ReturnType<typeof parse> {
   const { path, text } = example(name)
-  // Rancher is refused beside Fleet.
+  // Rancher is incompatible with Fleet.
   const alone = text.replace(/^ +rancher: .*\n/m, '')
   return parse(stringify(supported(parseYaml(alone), [])), path)
 }
@@ -132,7 +132,7 @@ test.each([
     expect([...bundle.keys()].some((file) => file.includes(`/components/${component}`))).toBe(true)
 })
 
-// Kubespray is another way to make a cluster, and is refused as a whole.
+// Kubespray is not supported at all.
 test.each(REFERENCE.filter((name) => name !== 'c-kubespray-hosts'))(
   '%s makes a plan with its distribution, addresses and backups',
   (name) => {

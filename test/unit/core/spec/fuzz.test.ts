@@ -6,10 +6,10 @@ import { MAX_FILE_BYTES } from '../../../../src/core/spec/source-text.ts'
 import { MAX_DEPTH } from '../../../../src/core/spec/yaml-value.ts'
 import { example, home, parse } from './home.ts'
 
-/** Enough to meet every branch of the readers in a few seconds; failures print their seed. */
+/** Enough to cover every branch of the parser in a few seconds. Failures print their seed. */
 const RUNS = { numRuns: 150 }
 
-/** What is wrong with the answer to a text. Right is: a spec or problems, bounded, whose places are in the text. */
+/** Violations of the parser's contract: a spec, or a bounded list of problems with positions in the text. */
 function flaws(text: string): readonly string[] {
   const { spec, problems } = parse(text)
   const lines = text.split('\n')
@@ -37,7 +37,7 @@ const PIECES = [
 const OTHERS = ['null', '[]', '{}', '"x"', '7', '-1', 'true', '1.5', '[[[]]]', '{a: {b: 1}}', '10.4.0.1', '*a', '&a b']
 const anExample = fc.constantFrom(...texts)
 
-describe('for any text the reader answers, within bounds, at places that exist', () => {
+describe('returns a bounded result with valid positions for any input', () => {
   test.each<readonly [string, fc.Arbitrary<string>]>([
     ['noise', fc.string({ unit: 'binary', maxLength: 400 })],
     ['YAML noise', fc.array(fc.constantFrom(...PIECES), { maxLength: 60 }).map((pieces) => pieces.join(''))],
@@ -76,18 +76,18 @@ function replaced([text, nth, value]: readonly [string, number, string]): string
 }
 
 describe('bounds', () => {
-  test('an alias bomb is refused before it unfolds', () => {
+  test('rejects an alias bomb before expanding it', () => {
     const levels = Array.from({ length: 30 }, (_, i) => `l${i + 1}: &l${i + 1} [*l${i}, *l${i}, *l${i}, *l${i}]`)
     const { problems } = parse(`l0: &l0 [a]\n${levels.join('\n')}\n`)
     expect(problems.map(({ code }) => code)).toContain('spec.too-many-values')
   })
 
-  test('an alias to itself is refused', () => {
+  test('rejects a recursive alias', () => {
     const { problems } = parse('a: &a [*a]\n')
     expect(problems.length).toBeGreaterThan(0)
   })
 
-  test('an alias means the last anchor of its name before it', () => {
+  test('resolves an alias to the most recent anchor', () => {
     const text = home(
       ['bridge: vmbr0', 'bridge: &a vmbr1'],
       ['storage: local-lvm', 'storage: &a tank'],
@@ -98,44 +98,44 @@ describe('bounds', () => {
     expect(parse(later).spec?.providers['pve']?.bridge).toBe('tank')
   })
 
-  test('twenty thousand aliases are followed at once', () => {
+  test('handles twenty thousand aliases', () => {
     const { problems } = parse(`a: &a 1\nb: [${'*a,'.repeat(25_000)}]\n`)
     expect(problems.map(({ code }) => code)).toEqual(['spec.too-many-values'])
   })
 
-  test('thirty thousand names are not each compared with every other, nor kept once for each value below', () => {
+  test('handles thirty thousand keys without quadratic work', () => {
     const names = Array.from({ length: 30_000 }, (_, i) => `x${i}`)
     expect(parse(`{${names.join(',')}}`).problems.map(({ code }) => code)).toEqual(['spec.too-many-values'])
     expect(parse(`? ${'x'.repeat(200_000)}\n: [${'1,'.repeat(19_000)}]\n`).problems[0]?.code).toBe('spec.missing-field')
   })
 
-  test('deep nesting is refused', () => {
+  test('rejects deep nesting', () => {
     expect(flaws(`a: ${'['.repeat(MAX_DEPTH + 5)}${']'.repeat(MAX_DEPTH + 5)}`)).toEqual([])
     expect(parse(`a: ${'['.repeat(MAX_DEPTH + 5)}${']'.repeat(MAX_DEPTH + 5)}`).problems[0]?.code).toBe('spec.too-deep')
   })
 
-  test('brackets without end are answered', () => {
+  test('rejects unclosed nested brackets', () => {
     expect(flaws('['.repeat(20_000))).toEqual([])
     expect(flaws('{a: '.repeat(20_000))).toEqual([])
   })
 
-  test('a large file is refused unread', () => {
+  test('rejects a large file without parsing it', () => {
     expect(parse(`# ${'x'.repeat(MAX_FILE_BYTES)}`).problems.map(({ code }) => code)).toEqual(['spec.file-too-large'])
   })
 
-  test('a thousand mistakes are not a thousand problems', () => {
+  test('limits the number of problems', () => {
     const noise = Array.from({ length: 1000 }, (_, i) => `      x${i}: 1`).join('\n')
     const { problems } = parse(home(['      kind: proxmox', `${noise}\n      kind: proxmox`]))
     expect(problems).toHaveLength(MAX_PROBLEMS)
-    expect(problems.at(-1)?.what).toMatch(/^90[0-9] more problems follow$/)
+    expect(problems.at(-1)?.what).toMatch(/^90[0-9] more problems are not shown$/)
   })
 
-  test('a range of thousands is refused', () => {
+  test('rejects a range of thousands of machines', () => {
     const { problems } = parse(home(['w-{1..2}', 'w-{1..9999}']))
     expect(problems.map(({ code }) => code)).toEqual(['spec.range'])
   })
 
-  test('a name that JavaScript knows is only a name', () => {
+  test('treats JavaScript property names as ordinary keys', () => {
     expect(flaws(home(['      kind: proxmox', '      __proto__: { a: 1 }\n      kind: proxmox']))).toEqual([])
     expect(
       flaws(home(['      kind: proxmox', '      constructor: { prototype: { a: 1 } }\n      kind: proxmox'])),

@@ -6,9 +6,9 @@ const box = (name: string, gpus: string): string =>
   `    - { name: ${name}, role: worker, host: 10.4.0.${name.length + 50}, hostKey: '${HOST_KEY}', gpus: ${gpus} }\n`
 const withBoxes = (boxes: readonly string[], components = 'gpu-operator: {}'): string =>
   home(['  gitops:', `${boxes.join('')}  components: { ${components} }\n  gitops:`])
-const said = (text: string) => parse(text).problems.map(({ code, what }) => `${code} ${what}`)
+const messages = (text: string) => parse(text).problems.map(({ code, what }) => `${code} ${what}`)
 
-test('machines with GPUs can be planned, each sharing them in its own way', () => {
+test('accepts GPU machines with different sharing settings', () => {
   const { problems, spec } = parse(
     withBoxes([
       box('a', '{ nvidia: all, sharing: { timeSlicing: 4 } }'),
@@ -20,17 +20,21 @@ test('machines with GPUs can be planned, each sharing them in its own way', () =
 })
 
 test.each([
-  ['GPUs that nobody hands out', withBoxes([box('a', '{ nvidia: all }')], ''), 'nothing hands them to pods'],
+  [
+    'GPUs without a device plugin',
+    withBoxes([box('a', '{ nvidia: all }')], ''),
+    'no component makes them available to pods',
+  ],
   ['an operator without GPUs', withBoxes([]), 'no machine has GPUs'],
   [
-    'a driver that nobody has',
+    'an unknown driver branch',
     withBoxes([box('a', "{ nvidia: all, driverBranch: '470' }")]),
-    'no container of driver branch 470',
+    'no image for driver branch 470',
   ],
   [
     'two drivers',
     withBoxes([box('a', "{ nvidia: all, driverBranch: '580' }"), box('bb', '{ nvidia: all }')]),
-    'the GPU operator has one driver for all',
+    'the GPU operator installs the same driver on all nodes',
   ],
   [
     'a VM with Debian',
@@ -38,13 +42,13 @@ test.each([
       ['disk: 40GiB }', 'disk: 40GiB, passthrough: [gpu], gpus: { nvidia: all } }'],
       ['  gitops:', '  components: { gpu-operator: {} }\n  gitops:'],
     ),
-    'NVIDIA has no driver for the GPU operator on Debian',
+    'runs Debian, for which NVIDIA has no GPU operator driver',
   ],
-])('%s are refused', (_name, text, what) => {
-  expect(said(text)).toEqual([expect.stringContaining(what)])
+])('rejects %s', (_name, text, what) => {
+  expect(messages(text)).toEqual([expect.stringContaining(what)])
 })
 
-test('two words for one branch are one driver', () => {
+test('treats a branch number and its alias as the same driver', () => {
   const boxes = [box('a', "{ nvidia: all, driverBranch: '595' }"), box('bb', '{ nvidia: all }')]
-  expect(said(withBoxes(boxes))).toEqual([])
+  expect(messages(withBoxes(boxes))).toEqual([])
 })

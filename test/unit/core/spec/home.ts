@@ -19,7 +19,7 @@ export const example = (name: string) => {
   return { path, text: readFileSync(join(ROOT, path), 'utf8') }
 }
 
-/** The home example with texts replaced; every text must be there. */
+/** The home example with replacements applied. Throws if a string is not found. */
 export function home(...changes: readonly (readonly [from: string, to: string])[]): string {
   return changes.reduce((text, [from, to]) => {
     if (!text.includes(from)) throw new Error(`the home example does not contain ${JSON.stringify(from)}`)

@@ -21,7 +21,7 @@ import { gibibytes, mebibytes } from '../../../../src/core/spec/quantity.ts'
 const number = fc.integer({ min: 0, max: 2 ** 32 - 1 })
 
 describe('addresses', () => {
-  test('every number is one address', () => {
+  test('formats and parses every address', () => {
     fc.assert(
       fc.property(number, (one) => {
         expect(parseAddress(formatAddress(one))).toBe(one)
@@ -40,7 +40,7 @@ describe('addresses', () => {
     '1.2.3.4\n',
     '1e1.2.3.4',
     '٣.2.3.4',
-  ])('%j is none', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseAddress(text)).toBeUndefined()
   })
 
@@ -52,7 +52,7 @@ describe('addresses', () => {
     )
   })
 
-  test('a range may be written in three ways', () => {
+  test('parses a range, a CIDR and a single address', () => {
     expect(parseRange('10.0.4.200-10.0.4.220')).toEqual({ from: '10.0.4.200', to: '10.0.4.220' })
     expect(parseRange('10.0.4.200')).toEqual({ from: '10.0.4.200', to: '10.0.4.200' })
     expect(parseRange('10.0.4.192/28')).toEqual({ from: '10.0.4.192', to: '10.0.4.207' })
@@ -77,7 +77,7 @@ describe('ranges of machines', () => {
     expect(expandName(text)).toEqual(names)
   })
 
-  test('ids and addresses count up, lists give one each, single values are for the first', () => {
+  test('resolves IDs and addresses from counters, lists and single values', () => {
     expect([0, 1, 2].map((i) => nthId('411..', i))).toEqual([411, 412, 413])
     expect([0, 1].map((i) => nthId(411, i))).toEqual([411, undefined])
     expect([0, 1, 2].map((i) => nthId([7, 9], i))).toEqual([7, 9, undefined])
@@ -87,7 +87,7 @@ describe('ranges of machines', () => {
   })
 })
 
-test('sizes', () => {
+test('parses sizes', () => {
   expect(mebibytes('8GiB')).toBe(8192)
   expect(gibibytes('1TiB')).toBe(1024)
   expect(gibibytes('1500MiB')).toBe(2)

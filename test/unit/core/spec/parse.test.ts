@@ -9,7 +9,7 @@ const machine = (text: string) => [MACHINES, `    - ${text}\n${MACHINES}`] as co
 const worker = (id: number, address: string, rest = '') =>
   machine(`{ name: x-${id}, role: worker, provider: pve, node: pve1, id: ${id}, address: ${address}/24${rest} }`)
 
-/** Code and the text at the place of each problem. */
+/** Each problem's code and the source text at its position. */
 function at(text: string): readonly string[] {
   const lines = text.split('\n')
   return parse(text).problems.map(({ code, line, column }) => {
@@ -18,7 +18,7 @@ function at(text: string): readonly string[] {
   })
 }
 
-test('the home example is a spec', () => {
+test('parses the home example', () => {
   const { spec, problems } = parse(home())
   expect(problems).toEqual([])
   expect(spec?.kubernetes).toMatchObject({ distribution: 'kubeadm', version: expect.stringMatching(/^1\.36\.\d+$/) })
@@ -32,23 +32,23 @@ test('the home example is a spec', () => {
   expect(spec?.gitops).toMatchObject({ engine: 'flux', apps: 'clusters/home/apps', interval: '1m' })
 })
 
-describe('a mistake hides no other one', () => {
+describe('one error does not hide others', () => {
   const OLD = ['version: 1.36', 'version: 1.20'] as const
   const ENGINE = ['engine: flux', 'engine: flax'] as const
   const old = at(home(OLD))
 
-  test('a field that stands twice, or a leading zero', () => {
+  test('with a duplicate field or a leading zero', () => {
     expect(
       at(home(OLD, ['bridge: vmbr0', 'bridge: vmbr0\n      bridge: vmbr1'], ['cores: 2', 'cores: 02'], ENGINE)),
     ).toEqual([...old, 'spec.duplicate-field @ bridge', 'spec.ambiguous-number @ 02', 'spec.unknown-value @ flax'])
   })
 
-  test('nor do many of them hide what makes a file unreadable', () => {
+  test('many recoverable errors do not hide a fatal one', () => {
     const codes = parse(`a: [${'01, '.repeat(20)}*none]`).problems.map(({ code }) => code)
     expect(new Set(codes)).toEqual(new Set(['spec.ambiguous-number', 'spec.unknown-alias']))
   })
 
-  test('machines of which none can be read', () => {
+  test('with no valid machine', () => {
     expect(old).toHaveLength(1)
     expect(at(home(OLD, ['  machines:', '  machine:']))).toEqual([
       'spec.missing-field @ spec',
@@ -63,7 +63,7 @@ describe('a mistake hides no other one', () => {
   })
 
   test.each(['a-proxmox-cilium', 'b-k3s-gpu-lab', 'c-kubespray-hosts', 'd-k3s-tailnet'])(
-    'nor is one made up for %s without its machines',
+    'reports no spurious errors for %s without machines',
     (name) => {
       const { path, text } = example(name)
       const codes = parse(text.replace('  machines:', '  machine:'), path).problems.map(({ code }) => code)
@@ -74,7 +74,7 @@ describe('a mistake hides no other one', () => {
     },
   )
 
-  test('a misspelt choice, beside which other fields stand', () => {
+  test('with a misspelled discriminator', () => {
     const cni = ['kind: flannel', 'kind: flanel, backend: vxlam, foo: 1'] as const
     expect(at(home(['distribution: kubeadm', 'distribution: kubadm'], OLD, cni))).toEqual([
       'spec.unknown-value @ kubadm',
@@ -86,7 +86,7 @@ describe('a mistake hides no other one', () => {
   })
 })
 
-test('a file is read once for each text and repository, whoever asks', () => {
+test('caches results by text and repository', () => {
   const text = home()
   const at = (sshUrl: string) =>
     parseClusterSpec(text, FILE, { repository: { sshUrl, branch: 'main', knownHosts: [] } }).spec
@@ -109,7 +109,7 @@ test('control planes come first, whatever the order of the file', () => {
   expect(parse(text).spec?.machines.map(({ name }) => name)).toEqual(['cp-2', 'cp-1'])
 })
 
-test('lists deal machines out over nodes, and give one id and address each', () => {
+test('assigns nodes round-robin, and one ID and address per machine from lists', () => {
   const text = home([
     'node: pve1, id: 411.., address: 10.4.0.21../24',
     'node: [pve1, pve2], id: [900, 905], address: [10.4.0.50/24, 10.4.0.40/24]',
@@ -121,7 +121,7 @@ test('lists deal machines out over nodes, and give one id and address each', () 
   ])
 })
 
-test('the machines of all entries together are limited, and the entry that goes too far is named', () => {
+test('limits the total number of machines and reports the entry that exceeds it', () => {
   const range = (i: number, count: number) =>
     `    - { name: 'x${i}-{1..${count}}', role: worker, provider: pve, node: pve1, id: ${i + 1}000.., address: 10.${i + 10}.0.1../16 }`
   const ranges = (...counts: readonly number[]) =>
@@ -135,59 +135,63 @@ test('the machines of all entries together are limited, and the entry that goes 
   expect(over.problems[0]?.line).toBeGreaterThan(line)
 })
 
-test('a version with a trailing zero stays what was written', () => {
+test('preserves a trailing zero in a version', () => {
   expect(parse(home(['version: 1.36', 'version: 1.30'])).problems[0]?.what).toContain('Kubernetes 1.30 ')
 })
 
-describe('form', () => {
+describe('syntax and schema errors', () => {
   const cases: readonly (readonly [name: string, text: string, problems: readonly string[]])[] = [
     [
       'an unknown field, at its name',
       home(['storage:', 'storrage: a\n      storage:']),
       ['spec.unknown-field @ storrage'],
     ],
-    [
-      'a missing field, at the map it is missing from',
-      home(['      gateway: 10.4.0.1\n', '']),
-      ['spec.missing-field @ pve'],
-    ],
+    ['a missing field, at its parent', home(['      gateway: 10.4.0.1\n', '']), ['spec.missing-field @ pve']],
     ['a wrong type', home(['cores: 2', 'cores: two']), ['spec.wrong-type @ two']],
     [
-      'a boolean of YAML 1.1',
+      'a YAML 1.1 boolean',
       home(['{ engine: flux }', '{ engine: flux, secrets: { sops: yes } }']),
       ['spec.wrong-type @ yes'],
     ],
     ['a value out of range', home(['id: 401', 'id: 99']), ['spec.invalid-value @ 99']],
     [
-      'a package with a sign that apt takes for an order, and a pattern',
+      'package names that apt would read as an instruction or a pattern',
       home(['distribution: kubeadm\n', 'distribution: kubeadm\n    packages: [open-iscsi, kubelet-, kube.+]\n']),
       ['spec.invalid-value @ kubelet-', 'spec.invalid-value @ kube.+'],
     ],
-    ['a choice that does not exist', home(['kind: flannel', 'kind: flanel']), ['spec.unknown-value @ flanel']],
+    ['an unknown enum value', home(['kind: flannel', 'kind: flanel']), ['spec.unknown-value @ flanel']],
     ['a leading zero', home(['cores: 2', 'cores: 02']), ['spec.ambiguous-number @ 02']],
     [
       'a name that is not a label',
       home(['metadata: { name: home }', 'metadata: { name: Home }']),
       ['spec.invalid-value @ Home'],
     ],
-    ['a leading zero in a text, once', home(['bridge: vmbr0', 'bridge: 010']), ['spec.ambiguous-number @ 010']],
-    ['an interval of no time', home(['engine: flux', 'engine: flux, interval: 0s']), ['spec.invalid-value @ 0s']],
-    ['less than no CPU', home(['cores: 2', 'cores: 2, reserved: { cpu: -2 }']), ['spec.invalid-value @ -2']],
-    ['a field twice', home(['bridge: vmbr0', 'bridge: vmbr0\n      bridge: vmbr1']), ['spec.duplicate-field @ bridge']],
-    ['a tab, once for the lines after it as well', home(['      storage:', '\tstorage:']), ['spec.yaml-syntax @ \t']],
-    ['an image that there is not', home(['debian-13', 'debian-14']), ['spec.unknown-value @ debian-14']],
     [
-      'a text instead of a list',
+      'a leading zero in a string, reported once',
+      home(['bridge: vmbr0', 'bridge: 010']),
+      ['spec.ambiguous-number @ 010'],
+    ],
+    ['a zero interval', home(['engine: flux', 'engine: flux, interval: 0s']), ['spec.invalid-value @ 0s']],
+    ['negative CPU', home(['cores: 2', 'cores: 2, reserved: { cpu: -2 }']), ['spec.invalid-value @ -2']],
+    [
+      'a duplicate field',
+      home(['bridge: vmbr0', 'bridge: vmbr0\n      bridge: vmbr1']),
+      ['spec.duplicate-field @ bridge'],
+    ],
+    ['a tab, without follow-on errors', home(['      storage:', '\tstorage:']), ['spec.yaml-syntax @ \t']],
+    ['an unknown image', home(['debian-13', 'debian-14']), ['spec.unknown-value @ debian-14']],
+    [
+      'a string instead of a list',
       home(['bridge: vmbr0', 'bridge: vmbr0\n      nameservers: 1.1.1.1']),
       ['spec.wrong-type @ 1.1.1.1'],
     ],
-    ['no space behind a name', home(['bridge: ', 'bridge:']), ['spec.yaml-syntax @ bridge:vmbr0']],
+    ['no space after a colon', home(['bridge: ', 'bridge:']), ['spec.yaml-syntax @ bridge:vmbr0']],
     [
-      'two mistakes far from each other',
+      'two distant syntax errors',
       home(['version: 1.36', 'version:1.36'], ['bridge: ', 'bridge:']),
       ['spec.yaml-syntax @ version:1.36', 'spec.yaml-syntax @ bridge:vmbr0'],
     ],
-    ['a text that is not closed, where it begins', home(['vmbr0', '"vmbr0']), ['spec.yaml-syntax @ "vmbr0']],
+    ['an unclosed string, at its start', home(['vmbr0', '"vmbr0']), ['spec.yaml-syntax @ "vmbr0']],
     ['UTF-16', home().replaceAll(/./g, '$&\0'), ['spec.not-utf8 @ #\0']],
     ['two documents', `${home()}---\na: 1\n`, ['spec.several-documents @ ---']],
     [
@@ -196,7 +200,7 @@ describe('form', () => {
       ["spec.invalid-value @ 'https://me:hunter2@cache.lan'"],
     ],
     ['an empty file', '', ['spec.empty-file @ ']],
-    ['a text instead of a map', 'cluster', ['spec.wrong-type @ cluster']],
+    ['a string instead of a map', 'cluster', ['spec.wrong-type @ cluster']],
     [
       'a merge key',
       home(['      kind: proxmox', '      <<: { a: 1 }\n      kind: proxmox']),
@@ -207,7 +211,7 @@ describe('form', () => {
     expect(at(text)).toEqual(problems)
   })
 
-  test('a value that carries credentials is not repeated', () => {
+  test('does not quote a value that contains credentials', () => {
     const text = home([
       MACHINES,
       `  mirrors: { containerImages: { docker.io: 'https://me:hunter2@cache.lan' } }\n${MACHINES}`,
@@ -215,44 +219,44 @@ describe('form', () => {
     expect(JSON.stringify(parse(text).problems)).not.toContain('hunter2')
   })
 
-  test('a number without its unit is told the unit, not quotes', () => {
+  test('suggests a unit, not quotes, for a bare number', () => {
     expect(parse(home(['disk: 40GiB', 'disk: 40'])).problems).toMatchObject([
-      { code: 'spec.invalid-value', remedy: 'It must be a size such as 8GiB (MiB, GiB or TiB).' },
+      { code: 'spec.invalid-value', remedy: 'The value of "disk" must be a size such as 8GiB (MiB, GiB or TiB).' },
     ])
   })
 
-  test('what was probably meant is said', () => {
+  test('suggests the closest field or value', () => {
     expect(parse(home(['storage:', 'storrage: a\n      storage:'])).problems[0]?.what).toContain(
       'did you mean "storage"',
     )
     expect(parse(home(['kind: flannel', 'kind: flanel'])).problems[0]?.what).toContain('did you mean "flannel"')
     expect(parse(home(['engine: flux', 'engine: argo-cd'])).problems[0]?.what).toContain('did you mean "argocd"')
-    expect(parse(home(['cores: 2', 'cpus: 2'])).problems[0]?.remedy).toBe('Write "cores".')
+    expect(parse(home(['cores: 2', 'cpus: 2'])).problems[0]?.remedy).toBe('Rename it to "cores".')
   })
 
-  test('a missing space is told in the same words, wherever the line is', () => {
+  test('reports a missing space the same way on any line', () => {
     for (const field of ['bridge: vmbr0', 'gateway: 10.4.0.1'])
       expect(parse(home([field, field.replace(' ', '')])).problems).toMatchObject([
-        { what: 'this line is no "name: value"', remedy: 'Write a colon and a space behind the name.' },
+        { what: 'this line is not a "key: value" pair', remedy: 'Add a colon and a space after the key.' },
       ])
   })
 })
 
-describe('contradictions', () => {
-  const apps = (folder: string) => ['engine: flux', `engine: flux, apps: ${folder}`] as const
+describe('validation errors', () => {
+  const apps = (directory: string) => ['engine: flux', `engine: flux, apps: ${directory}`] as const
   const cases: readonly (readonly [name: string, text: string, problems: readonly string[]])[] = [
     [
-      'a name that is not the folder',
+      'a name that differs from the directory',
       home(['metadata: { name: home }', 'metadata: { name: hoem }']),
       ['spec.name-differs @ hoem'],
     ],
-    ['a machine name twice', home(['cp-1', 'w-1']), ["spec.name-taken @ 'w-{1..2}'"]],
-    ['an address twice', home(['10.4.0.11/24', '10.4.0.21/24']), ['spec.address-taken @ 10.4.0.21../24']],
+    ['a duplicate machine name', home(['cp-1', 'w-1']), ["spec.name-taken @ 'w-{1..2}'"]],
+    ['a duplicate address', home(['10.4.0.11/24', '10.4.0.21/24']), ['spec.address-taken @ 10.4.0.21../24']],
     ['the address of the gateway', home(worker(420, '10.4.0.1')), ['spec.address-taken @ 10.4.0.1/24']],
-    ['an id twice', home(['id: 401', 'id: 412']), ['spec.id-taken @ 411..']],
+    ['a duplicate VM ID', home(['id: 401', 'id: 412']), ['spec.id-taken @ 411..']],
     ['a range with too few ids', home(['id: 411..', 'id: 411']), ['spec.range @ 411']],
-    ['a list of another length', home(['id: 411..', 'id: [411, 412, 413]']), ['spec.range @ [411']],
-    ['a range that runs backwards', home(['w-{1..2}', 'w-{2..1}']), ["spec.range @ 'w-{2..1}'"]],
+    ['a list of the wrong length', home(['id: 411..', 'id: [411, 412, 413]']), ['spec.range @ [411']],
+    ['a descending range', home(['w-{1..2}', 'w-{2..1}']), ["spec.range @ 'w-{2..1}'"]],
     ['an unknown provider', home(['provider: pve', 'provider: pev']), ['spec.unknown-provider @ pev']],
     [
       'an address outside the LAN of its gateway',
@@ -266,17 +270,29 @@ describe('contradictions', () => {
     ],
     [
       'the endpoint at the broadcast address',
-      home(['  network:', '  endpoint: { address: 10.4.0.255, keptBy: external }\n  network:']),
+      home(['  network:', '  endpoint: { address: 10.4.0.255, managedBy: external }\n  network:']),
       ['spec.address-reserved @ 10.4.0.255'],
     ],
     ['the broadcast address', home(worker(420, '10.4.0.255')), ['spec.address-reserved @ 10.4.0.255/24']],
     ['too little memory for a control plane', home(['memory: 4GiB', 'memory: 1GiB']), ['spec.too-small @ 1GiB']],
     ['one core for a control plane', home(['cores: 2', 'cores: 1']), ['spec.too-small @ 1']],
     ['too small a disk', home(['disk: 40GiB', 'disk: 10GiB']), ['spec.too-small @ 10GiB']],
-    ['pods over the LAN', home(['10.244.0.0/16', '10.4.0.0/16']), ['spec.ranges-overlap @ 10.4.0.0/16']],
-    ['services over pods', home(['10.96.0.0/16', '10.244.128.0/17']), ['spec.ranges-overlap @ 10.244.128.0/17']],
-    ['pods over the tailnet', home(['10.244.0.0/16', '100.100.0.0/16']), ['spec.ranges-overlap @ 100.100.0.0/16']],
-    ['services over Docker', home(['10.96.0.0/16', '172.17.0.0/16']), ['spec.ranges-overlap @ 172.17.0.0/16']],
+    ['a pod CIDR that overlaps the LAN', home(['10.244.0.0/16', '10.4.0.0/16']), ['spec.ranges-overlap @ 10.4.0.0/16']],
+    [
+      'a Service CIDR that overlaps the pod CIDR',
+      home(['10.96.0.0/16', '10.244.128.0/17']),
+      ['spec.ranges-overlap @ 10.244.128.0/17'],
+    ],
+    [
+      'a pod CIDR that overlaps the tailnet',
+      home(['10.244.0.0/16', '100.100.0.0/16']),
+      ['spec.ranges-overlap @ 100.100.0.0/16'],
+    ],
+    [
+      'a Service CIDR that overlaps Docker',
+      home(['10.96.0.0/16', '172.17.0.0/16']),
+      ['spec.ranges-overlap @ 172.17.0.0/16'],
+    ],
     [
       'a pod network for too few nodes',
       home(['10.244.0.0/16', '10.244.0.0/23']),
@@ -287,14 +303,14 @@ describe('contradictions', () => {
       home(
         worker(420, '10.4.0.12'),
         ['x-420, role: worker', 'x-420, role: control-plane'],
-        ['  network:', '  endpoint: { address: api.example.org, keptBy: external }\n  network:'],
+        ['  network:', '  endpoint: { address: api.example.org, managedBy: external }\n  network:'],
       ),
       ['spec.even-control-planes @ control-plane'],
     ],
     ['no control plane', home(['role: control-plane', 'role: worker']), ['spec.no-control-plane @ machines']],
     [
-      'an endpoint that nobody keeps',
-      home(['  network:', '  endpoint: { address: 10.4.0.10, keptBy: control-plane }\n  network:']),
+      'an endpoint that nothing serves',
+      home(['  network:', '  endpoint: { address: 10.4.0.10, managedBy: control-plane }\n  network:']),
       ['spec.endpoint-elsewhere @ 10.4.0.10'],
     ],
     ['an unknown Kubernetes', home(['version: 1.36', 'version: 1.28.0']), ['spec.unknown-version @ 1.28.0']],
@@ -305,12 +321,12 @@ describe('contradictions', () => {
       ['compat.runtime @ 1.7.28'],
     ],
     [
-      'a containerd by its minor only',
+      'a containerd version without a patch',
       home(['version: 1.36', 'version: 1.36\n    runtime: { kind: containerd, version: 2.3 }']),
       ['spec.inexact-version @ 2.3'],
     ],
     [
-      'a mode for the kube-proxy that Cilium replaces',
+      'proxyMode with Cilium',
       home(['version: 1.36', 'version: 1.36\n    proxyMode: ipvs'], ['kind: flannel', 'kind: cilium']),
       ['spec.unused-field @ proxyMode'],
     ],
@@ -320,12 +336,12 @@ describe('contradictions', () => {
       ['spec.unknown-version @ 2.8.0'],
     ],
     [
-      'a feature gate that is gone',
+      'a removed feature gate',
       home(['version: 1.36', 'version: 1.36\n    kubelet: { featureGates: { CSIMigrationAWS: true } }']),
       ['compat.feature-gate @ CSIMigrationAWS'],
     ],
     [
-      'a feature gate that never was',
+      'an unknown feature gate',
       home(['version: 1.36', 'version: 1.36\n    kubelet: { featureGates: { GracefulNodeShutdwon: true } }']),
       ['compat.feature-gate @ GracefulNodeShutdwon'],
     ],
@@ -335,17 +351,17 @@ describe('contradictions', () => {
       ['spec.pool-outside-lan @ 10.9.0.1-10.9.0.5'],
     ],
     [
-      'a pool over a machine',
+      'a pool that contains a machine',
       home(['kind: flannel', 'kind: cilium, loadBalancer: { addresses: [10.4.0.20-10.4.0.30] }']),
       ['spec.pool-overlaps @ 10.4.0.20-10.4.0.30'],
     ],
     [
-      'a label of Kubernetes',
+      'a reserved label',
       home(worker(420, '10.4.0.30', ", labels: { 'kubernetes.io/os': linux }")),
       ["spec.protected-label @ 'kubernetes.io/os'"],
     ],
     [
-      'a taint twice',
+      'a duplicate taint',
       home(worker(420, '10.4.0.30', ", taints: ['a=1:NoSchedule', 'a=2:NoSchedule']")),
       ["spec.taint-twice @ 'a=2:NoSchedule'"],
     ],
@@ -355,7 +371,7 @@ describe('contradictions', () => {
       ["spec.protected-taint @ 'node.kubernetes.io/not-ready:NoExecute'"],
     ],
     [
-      'taints that leave no machine to pods',
+      'taints that leave no schedulable machine',
       home(['disk: 60GiB', "disk: 60GiB, taints: ['nvidia.com/gpu=present:NoSchedule']"]),
       ['spec.nowhere-for-pods @ machines'],
     ],
@@ -381,7 +397,7 @@ describe('contradictions', () => {
       ["spec.raw-pci-address @ '0000:01:00.0'"],
     ],
     ...['clusters', 'clusters/home', 'clusters/home/gitops', 'clusters/home/gitops/apps'].map(
-      (folder) => [`apps in ${folder}`, home(apps(folder)), [`spec.apps-in-bundle @ ${folder}`]] as const,
+      (directory) => [`apps in ${directory}`, home(apps(directory)), [`spec.apps-in-bundle @ ${directory}`]] as const,
     ),
   ]
   test.each(cases)('%s', (_name, text, problems) => {
@@ -389,22 +405,22 @@ describe('contradictions', () => {
     expect(parse(text).spec).toBeUndefined()
   })
 
-  test.each(['apps', 'clusters/shared/apps', 'clusters/home/gitops-apps'])('apps in %s are fine', (folder) => {
-    expect(parse(home(apps(folder))).problems).toEqual([])
+  test.each(['apps', 'clusters/shared/apps', 'clusters/home/gitops-apps'])('accepts apps in %s', (directory) => {
+    expect(parse(home(apps(directory))).problems).toEqual([])
   })
 
-  test('an existing host with its key is fine', () => {
+  test('accepts an existing host with its key', () => {
     expect(
       parse(home(machine(`{ name: nas, role: worker, host: 10.4.0.60, hostKey: '${HOST_KEY}' }`))).problems,
     ).toEqual([])
   })
 
-  test.each(['api.example.org', '10.4.0.1'])('three control planes behind a balancer at %s are fine', (address) => {
+  test.each(['api.example.org', '10.4.0.1'])('accepts three control planes behind a load balancer at %s', (address) => {
     const text = home(
       ['{ name: cp-1', "{ name: 'cp-{1..3}'"],
       ['id: 401', 'id: 401..'],
       ['10.4.0.11/24', '10.4.0.11../24'],
-      ['  network:', `  endpoint: { address: ${address}, keptBy: external }\n  network:`],
+      ['  network:', `  endpoint: { address: ${address}, managedBy: external }\n  network:`],
     )
     expect(parse(text).problems).toEqual([])
   })
@@ -415,7 +431,7 @@ describe('contradictions', () => {
   })
 })
 
-describe('parts that do not work together, also where they cannot be planned yet', () => {
+describe('incompatible settings, including unsupported ones', () => {
   const compat = (text: string) => at(text).filter((one) => one.startsWith('compat.'))
   const components = (text: string) => ['  gitops:', `  components: { ${text} }\n  gitops:`] as const
   const gpu = ['disk: 40GiB }', 'disk: 40GiB, passthrough: [gpu], gpus: { nvidia: all, driver: none } }'] as const
@@ -425,7 +441,7 @@ describe('parts that do not work together, also where they cannot be planned yet
     ['two device plugins', home(components('gpu-operator: {}, gpu-device-plugin: {}'), gpu), 'gpu-device-plugin'],
     ['GPU metrics twice', home(components('gpu-operator: {}, dcgm: {}'), gpu), 'dcgm'],
     [
-      'two givers of addresses',
+      'two load balancer implementations',
       home(
         ['kind: flannel', 'kind: cilium, loadBalancer: { addresses: [10.4.0.200] }'],
         components('metallb: { addresses: [10.4.0.201] }'),
@@ -460,7 +476,7 @@ describe('parts that do not work together, also where they cannot be planned yet
     expect(compat(text)).toEqual([expect.stringContaining(` @ ${place}`)])
   })
 
-  test('a network without a tunnel between machines that are no neighbours', () => {
+  test('direct routing between different subnets', () => {
     const far = machine(
       '{ name: far, role: worker, host: 192.168.7.4, hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB3Q0mWbE5lq6v7oYkq1m4l1s8sV2yq3JkXo2c8n0a1B }',
     )
@@ -474,7 +490,7 @@ describe('parts that do not work together, also where they cannot be planned yet
     ])
   })
 
-  test('another interface for Flannel than that of the tailnet', () => {
+  test('a Flannel interface that differs from the tailnet interface', () => {
     const over = (name: string) =>
       home(k3s('\n    tailnet: { connection: home-tailnet }'), ['kind: flannel', `kind: flannel, interface: ${name}`])
     expect(compat(over('eth1'))).toEqual(['compat.tailnet @ eth1'])
@@ -487,7 +503,7 @@ describe('parts that do not work together, also where they cannot be planned yet
   })
 })
 
-test('a message cannot steer a terminal, turn text around or grow without end', () => {
+test('removes control characters from messages and limits their length', () => {
   const nasty = '"\\e[31m\\u202Eevil\\u200B"'
   for (const text of [
     home(['kind: flannel', `kind: ${nasty}`]),
@@ -502,12 +518,12 @@ test('a message cannot steer a terminal, turn text around or grow without end', 
   expect(Math.max(...long.map(({ what }) => what.length))).toBeLessThan(700)
 })
 
-test('a folder that no cluster can be called like is to be renamed', () => {
+test('a directory with an invalid cluster name must be renamed', () => {
   const { problems } = parse(home(), 'clusters/my home/cluster.yaml')
   expect(problems).toMatchObject([
     {
       code: 'spec.name-differs',
-      remedy: 'Rename the folder to clusters/home/: lower-case letters, digits and hyphens.',
+      remedy: 'Rename the directory to clusters/home/. It can contain only lowercase letters, digits and hyphens.',
     },
   ])
 })
@@ -521,24 +537,24 @@ test('a broken engine does not hide the other problems', () => {
   ])
 })
 
-test('a broken machine is not counted', () => {
+test('skips machine counts if an entry is invalid', () => {
   const text = home(['role: control-plane', 'role: boss'])
   expect(parse(text).problems.map(({ code }) => code)).toEqual(['spec.unknown-value'])
 })
 
-test('a problem says where, as an editor understands it', () => {
+test('reports positions as file:line:column', () => {
   const [problem] = parse(home(['cores: 2', 'cores: two'])).problems
   expect(problem).toMatchObject({ file: FILE, where: `${FILE}:${problem?.line}:${problem?.column}`, retry: 'never' })
 })
 
-test('no password stands in the address of a mirror', () => {
+test('rejects a password in a mirror URL', () => {
   const mirror = (url: string) =>
     parse(home(['  gitops:', `  mirrors: { packages: { 'https://pkgs.k8s.io': '${url}' } }\n  gitops:`]))
   expect(mirror('https://mirror.example').problems).toEqual([])
   expect(mirror('https://bob:hunter22@mirror.example').problems[0]?.remedy).toContain('user name or password')
 })
 
-test('a file that follows another repository still belongs to the one that it lies in', () => {
+test('the repository that contains the file owns the machines, even if it syncs another', () => {
   const elsewhere = `gitops: { repository: { url: 'ssh://git@git.example.org/john/other.git', knownHosts: ['git.example.org ${HOST_KEY}'] }, `
   const spec = parse(home(['gitops: { ', elsewhere])).spec!
   expect(spec.gitops.repository.sshUrl).toContain('john/other')

@@ -1,6 +1,6 @@
 import type { JsonSchema } from '../../../../src/core/spec/json-schema.ts'
 
-/** The schema at a path of words such as `spec.machines.gpus.sharing`; lists, names and alternatives are passed through. */
+/** The schema at a dotted path such as `spec.machines.gpus.sharing`. Lists, maps and unions are traversed. */
 export function schemaAt(schema: JsonSchema, path: string): JsonSchema | undefined {
   let found: readonly JsonSchema[] = alternatives(schema)
   for (const word of path.split('.')) {
@@ -13,7 +13,7 @@ export function schemaAt(schema: JsonSchema, path: string): JsonSchema | undefin
   return found[0]
 }
 
-/** A schema and everything that it may be instead or contain as list entry or named entry. */
+/** A schema with its union alternatives, list items and map values, recursively. */
 function alternatives(schema: JsonSchema): readonly JsonSchema[] {
   return [
     schema,

@@ -17,12 +17,12 @@ function pathsOf(schema: JsonSchema, path: readonly string[]): readonly (readonl
   ]
 }
 
-test('every field of the schema is either planned or refused', () => {
+test('every field of the schema is either supported or rejected', () => {
   const paths = new Map(pathsOf(clusterJsonSchema(), []).map((path) => [path.join('.'), path]))
   const refused = [...paths.values()]
     .filter((path) => supportOf(path, 'some text') === 'no')
     .map((path) => path.join('.'))
-  // Sections of which parts are planned do not take a text: those are maps.
+  // Partly supported sections are maps, so they do not accept a string.
   const sections = [...paths.values()].filter((path) => supportOf(path, {}) === 'deeper')
   expect(paths.size).toBeGreaterThan(250)
   expect(refused).toEqual(
@@ -37,7 +37,7 @@ test('every field of the schema is either planned or refused', () => {
   expect(sections.map((path) => path.join('.'))).toContain('spec.kubernetes')
 })
 
-test.each(['gpu-device-plugin', 'longhorn', 'snapshots'])('component %s is refused, even without settings', (name) => {
+test.each(['gpu-device-plugin', 'longhorn', 'snapshots'])('rejects component %s, even without settings', (name) => {
   expect(schemaAt(clusterJsonSchema(), `spec.components.${name}`)).toBeDefined()
   const { problems, spec } = parse(home(['  gitops:', `  components: { ${name}: {} }\n  gitops:`]))
   expect(problems.map(({ code, what }) => [code, what])).toEqual([
@@ -57,26 +57,26 @@ test.each([
   expect(problems[0]?.what).toContain(what)
 })
 
-test('backups of volumes are refused with what saves them today', () => {
+test('rejects volume backups and suggests a workaround', () => {
   const bucket = "{ endpoint: 'https://s3.example.org', bucket: volumes, secret: s3 }"
   const { problems } = parse(home(['  gitops:', `  backup: { volumes: { s3: ${bucket} } }\n  gitops:`]))
   expect(problems).toMatchObject([
-    { code: 'spec.not-yet-supported', remedy: expect.stringContaining('install Velero yourself') },
+    { code: 'spec.not-yet-supported', remedy: expect.stringContaining('install Velero from') },
   ])
 })
 
 test.each([
   ['CRI-O', ['version: 1.36', 'version: 1.36\n    runtime: crio']],
   ['K3s', ['distribution: kubeadm', 'distribution: k3s\n    disable: [traefik, servicelb]']],
-] as const)('%s can be planned', (_name, change) => {
+] as const)('supports %s', (_name, change) => {
   expect(parse(home(change)).problems).toEqual([])
 })
 
-test.each(['flux', 'argocd', 'fleet'])('%s can be planned', (engine) => {
+test.each(['flux', 'argocd', 'fleet'])('supports %s', (engine) => {
   expect(parse(home(['engine: flux', `engine: ${engine}, secrets: { sops: true }`])).spec?.gitops.engine).toBe(engine)
 })
 
-test('what says the same as the default is not refused', () => {
+test('accepts an unsupported field at its default value', () => {
   const text = home(['disk: 40GiB }', 'disk: 40GiB, optional: false, performance: { hugePages: false } }'])
   expect(parse(text).problems).toEqual([])
 })
@@ -84,9 +84,13 @@ test('what says the same as the default is not refused', () => {
 test.each([
   ['a word for the pod network', ['cni: { kind: flannel }', 'cni: flannel'], '`cni: { kind: flannel }`'],
   ['a word for the engine', ['gitops: { engine: flux }', 'gitops: flux'], '`gitops: { engine: flux }`'],
-  ['a list of components', ['  gitops:', '  components: [metallb, traefik]\n  gitops:'], 'with `{}` as the value'],
+  [
+    'a list of components',
+    ['  gitops:', '  components: [metallb, traefik]\n  gitops:'],
+    'Use `{}` for an entry without settings',
+  ],
   ['a component that is true', ['  gitops:', '  components: { traefik: true }\n  gitops:'], '`traefik: {}`'],
-] as const)('%s is of the wrong form, and not unsupported', (_name, change, remedy) => {
+] as const)('%s is a type error, not an unsupported field', (_name, change, remedy) => {
   const { problems } = parse(home(change))
   expect(problems.map(({ code }) => code)).toEqual(['spec.wrong-type'])
   expect(problems[0]?.remedy).toContain(remedy)

@@ -1,25 +1,25 @@
 import type { FileProblem } from '../../model/problem.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
-import { podHosts } from '../pod-hosts.ts'
+import { schedulableMachines } from '../schedulable-machines.ts'
 import { valueAt } from '../schema-problem.ts'
 import type { Path } from '../source-text.ts'
 
-/** Labels that other programs keep on nodes; Slipway neither sets nor removes them. */
-const KEPT_BY_OTHERS = [
+/** Label prefixes that other software manages. The spec cannot set or remove these labels. */
+const RESERVED_PREFIXES = [
   { suffix: 'kubernetes.io', owner: 'Kubernetes' },
   { suffix: 'k8s.io', owner: 'Kubernetes' },
   { suffix: 'nvidia.com', owner: "NVIDIA's components" },
   { suffix: 'slipway.dev', owner: 'Slipway' },
 ] as const
-/** Set by the GPU parts of the cluster. */
-const KEPT_NAMES = new Set(['accelerator', 'gpu-type'])
-/** The one key below these domains that people commonly set, by kubectl; it is only a name for listings. */
+/** Labels that the GPU components set. */
+const GPU_LABELS = new Set(['accelerator', 'gpu-type'])
+/** Role labels are allowed. Users commonly set them with kubectl, and they only affect how nodes are listed. */
 const ALLOWED = /^node-role\.kubernetes\.io\/[a-z0-9-]+$/
 
-/** Labels and taints of nodes that are not the spec's to set, and taints that leave no node to pods. */
-export const nodeMarks: Check = (draft) => [...foreign(draft), ...everywhere(draft)]
+/** Rejects reserved labels and taints, and taints that leave no schedulable node. */
+export const labelsAndTaints: Check = (draft) => [...reservedKeys(draft), ...noSchedulableNode(draft)]
 
-const foreign: Check = (draft) =>
+const reservedKeys: Check = (draft) =>
   entriesOf(draft).flatMap(({ path, name, labels, taints }) => [
     ...Object.keys(labels).flatMap((key): readonly FileProblem[] => {
       const owner = ownerOfLabel(key)
@@ -30,8 +30,8 @@ const foreign: Check = (draft) =>
           [...path, 'labels', key],
           [
             'spec.protected-label',
-            `label "${key}" on "${name}" belongs to ${owner}`,
-            'Use a prefix of your own, or none.',
+            `label "${key}" on "${name}" is reserved for ${owner}`,
+            'Rename the label. Use your own prefix, or no prefix.',
           ],
           'key',
         ),
@@ -44,34 +44,34 @@ const foreign: Check = (draft) =>
         return [
           problemAt(draft, place, [
             'spec.taint-twice',
-            `taint "${text}" on "${name}" stands there twice`,
-            'Keep one of the two.',
+            `taint "${text}" on "${name}" repeats the key and effect of an earlier taint`,
+            'Remove one of them from `taints`.',
           ]),
         ]
       if (!key.startsWith('node.kubernetes.io/') && !key.startsWith('slipway.dev/')) return []
       return [
         problemAt(draft, place, [
           'spec.protected-taint',
-          `taint "${key}" on "${name}" is set by ${key.startsWith('slipway') ? 'Slipway' : 'Kubernetes'} when a node has trouble`,
-          'Use a key of your own.',
+          `taint "${key}" on "${name}" is reserved: ${key.startsWith('slipway') ? 'Slipway' : 'Kubernetes'} sets it on unhealthy nodes`,
+          'Use a different key in `taints`.',
         ]),
       ]
     }),
   ])
 
-/** The GitOps engine tolerates no taint: a run would build the whole cluster, and stop there. */
-function everywhere(draft: Draft): readonly FileProblem[] {
+/** The GitOps engine has no tolerations, so a run would build the whole cluster and then fail to install it. */
+function noSchedulableNode(draft: Draft): readonly FileProblem[] {
   const { machines, gitops } = draft.spec
   if (!draft.complete || draft.assumed.has('kubernetes') || machines.length === 0) return []
-  if (podHosts(draft.spec).length > 0) return []
+  if (schedulableMachines(draft.spec).length > 0) return []
   return [
     problemAt(
       draft,
       ['spec', 'machines'],
       [
         'spec.nowhere-for-pods',
-        `every machine has a taint that keeps pods away, so ${gitops.engine} could run nowhere`,
-        'Leave it off one of them, or write `PreferNoSchedule` there.',
+        `every machine is tainted, so ${gitops.engine} cannot be scheduled`,
+        'Remove `taints` from one machine, or change their effect to `PreferNoSchedule`.',
       ],
       'key',
     ),
@@ -79,13 +79,13 @@ function everywhere(draft: Draft): readonly FileProblem[] {
 }
 
 function ownerOfLabel(key: string): string | undefined {
-  if (KEPT_NAMES.has(key)) return 'the GPU components'
+  if (GPU_LABELS.has(key)) return 'the GPU components'
   const [prefix, name] = key.split('/')
   if (name === undefined || prefix === undefined || ALLOWED.test(key)) return undefined
-  return KEPT_BY_OTHERS.find(({ suffix }) => prefix === suffix || prefix.endsWith(`.${suffix}`))?.owner
+  return RESERVED_PREFIXES.find(({ suffix }) => prefix === suffix || prefix.endsWith(`.${suffix}`))?.owner
 }
 
-/** Same key and effect: the API server takes only one value for them. */
+/** The API server rejects two taints with the same key and effect. */
 function sameTaint(a: string, b: string): boolean {
   const parts = (text: string) => [text.split(/[=:]/)[0], text.split(':').at(-1)].join(':')
   return parts(a) === parts(b)

@@ -1,0 +1,16 @@
+import type { FileProblem } from '../model/problem.ts'
+import type { Draft, SupportedFields } from '../spec/draft.ts'
+import type { Kubernetes, KubernetesDocument } from './schemas.ts'
+
+/** How the spec parser resolves and validates a distribution's `kubernetes` section. */
+export interface DistributionSpec<K extends Kubernetes = Kubernetes> {
+  /** The distribution's own fields that this release supports. Absent if the distribution itself is unsupported. */
+  readonly supportedFields?: SupportedFields
+  /** True if control planes do not run ordinary pods in a cluster that has workers. */
+  readonly taintsControlPlanes: boolean
+  /** An unsupported version is left as written, for `validate` to report. */
+  resolve(document: KubernetesDocument & { readonly distribution: K['distribution'] }): K
+  validate(draft: Draft, kubernetes: K): readonly FileProblem[]
+  /** The layer-3 overlay network that connects the nodes, if they do not use the LAN directly. */
+  nodeOverlay(kubernetes: K): { readonly name: string; readonly cidr: string } | undefined
+}

@@ -1,0 +1,31 @@
+import * as z from 'zod'
+import { kubelet, packages, proxyMode, runtime } from '../../spec/document/kubernetes.ts'
+import type { KubeletSettings, Runtime } from '../../spec/node-settings.ts'
+import { version } from '../../spec/notation.ts'
+
+export const kubeadmSchema = z.strictObject({
+  distribution: z.literal('kubeadm').describe('Upstream Kubernetes, installed with kubeadm.'),
+  version: version.describe(
+    'The Kubernetes version: an exact patch such as `1.36.3`, or a minor such as `1.36`, which stays on the running patch.',
+  ),
+  runtime,
+  kubelet,
+  proxyMode,
+  firewall: z
+    .enum(['none', 'managed'])
+    .default('none')
+    .describe('With `managed`, each machine opens only the ports that its role and the CNI need.'),
+  packages,
+})
+
+export interface Kubeadm {
+  readonly distribution: 'kubeadm'
+  /** Exact, without `v`: `1.36.3`. */
+  readonly version: string
+  readonly runtime: Runtime
+  readonly kubelet: KubeletSettings
+  readonly proxyMode: 'iptables' | 'nftables' | 'ipvs'
+  readonly firewall: 'none' | 'managed'
+  /** Additional OS packages for every machine. */
+  readonly packages: readonly string[]
+}
