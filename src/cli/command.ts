@@ -1,33 +1,6 @@
 import { Command, Option } from 'commander'
-import { createCall, type ParsedGlobals } from './call.ts'
+import { type Call, createCall, type ParsedGlobals } from './call.ts'
 import type { Terminal } from './output/terminal.ts'
-
-/** Options that every command takes. */
-export interface Globals {
-  readonly json: boolean
-  /** The working directory, if not the current one. */
-  readonly C?: string
-  readonly config?: string
-  readonly knownHosts?: string
-  readonly debug: boolean
-}
-
-/** One invocation of a command. */
-export interface Call<Options> {
-  readonly options: Options
-  /** Positional arguments in order. */
-  readonly args: readonly string[]
-  readonly globals: Globals
-  readonly terminal: Terminal
-  /** The prefix for suggested commands, such as `slipway` or `npx slipway -C ~/home`. */
-  readonly invocation: string
-  /** Prints text to standard output. Suppressed by `--json`. */
-  readonly print: (text: string) => void
-  /** Prints warnings, prompts and hints to standard error, even with `--json`. */
-  readonly printError: (text: string) => void
-  /** Prints one JSON document, only with `--json`. */
-  readonly json: (value: Readonly<Record<string, unknown>>) => void
-}
 
 /** A row of the command registry: enough to list the command without loading its code. */
 export interface CommandEntry {

@@ -1,5 +1,5 @@
 import { Problem } from '../../core/model/problem.ts'
-import type { Call } from '../command.ts'
+import type { Call } from '../call.ts'
 import type { Terminal } from './terminal.ts'
 
 /** Asks a yes-or-no question. The default is no. */

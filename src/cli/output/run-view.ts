@@ -1,5 +1,5 @@
 import type { Plan } from '../../core/model/plan.ts'
-import type { Call } from '../command.ts'
+import type { Call } from '../call.ts'
 import { type Progress, progress } from './progress.ts'
 
 /** Displays a run as progress lines or, with `--json`, as one document per event. */

@@ -18,11 +18,18 @@ import { ageRecipient } from '../../secrets/age.ts'
 import { encryptFile } from '../../secrets/sops/encrypted-file.ts'
 import { openWorkspace, readClusters } from '../workspace/clusters.ts'
 import { shellQuote } from '../call.ts'
-import type { Call } from '../command.ts'
-import type { NewFlags } from '../commands/secrets/new.ts'
+import type { Call } from '../call.ts'
 import { commaList, encryptionSettings } from './recipients.ts'
-import { Keys, workingDirectory, optionError } from './process-files.ts'
+import { Keys, optionError } from './process-files.ts'
+import { workingDirectory } from './working-directory.ts'
 import { writeFileAtomic } from './file-io.ts'
+
+export interface NewFlags {
+  readonly namespace?: string
+  readonly ask?: string
+  readonly generate?: string
+  readonly sopsConfig?: string
+}
 
 /** Random bytes in a generated value. */
 const GENERATED_BYTES = 32

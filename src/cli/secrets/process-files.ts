@@ -4,12 +4,13 @@ import { Problem, type ProblemFields } from '../../core/model/problem.ts'
 import { formatOf, type SopsFormat } from '../../secrets/sops/formats/index.ts'
 import { inspectFile } from '../../secrets/sops/encrypted-file.ts'
 import type { Identity } from '../../secrets/sops/recipient.ts'
-import type { Call } from '../command.ts'
+import type { Call } from '../call.ts'
 import { removeAbandoned } from './edit-directory.ts'
 import { exitStatus } from './exit-status.ts'
 import { readIdentities } from './identities.ts'
 import { SopsConfigs } from './sops-config.ts'
 import { readFileLimited, writeFileAtomic } from './file-io.ts'
+import { workingDirectory } from './working-directory.ts'
 
 /** Flags that control how files are read and where output goes. */
 export interface FileFlags {
@@ -29,7 +30,7 @@ export const CONFIG_OPTION: OptionRow = [
   '`.sops.yaml` to use instead of the nearest one above each file',
 ]
 export const READ_OPTIONS: readonly OptionRow[] = [
-  ['--input-type <format>', '`yaml`, `json`, `dotenv`, `ini` or `binary`; default: detected from the file name'],
+  ['--input-type <format>', '`yaml`, `json`, `dotenv`, `ini` or `binary` (default: detected from the file name)'],
   [
     '--filename-override <path>',
     'Path used to detect the format and find the creation rule, for example when reading `-`',
@@ -226,10 +227,6 @@ function contentOf(
 ): Promise<Uint8Array> | Uint8Array {
   if (path === undefined) return terminal.inputBytes()
   return mayBeNew && !existsSync(path) ? new Uint8Array() : readFileLimited(path, shown)
-}
-
-export function workingDirectory({ globals, terminal }: Pick<Call<unknown>, 'globals' | 'terminal'>): string {
-  return globals.C === undefined ? terminal.cwd : resolve(terminal.cwd, globals.C)
 }
 
 function indentFromConfig(keys: Keys, name: string | undefined, format: SopsFormat): number | undefined {

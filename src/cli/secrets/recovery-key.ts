@@ -4,8 +4,8 @@ import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import { ageRecipient } from '../../secrets/age.ts'
 import { parseIdentities } from '../../secrets/sops/recipient.ts'
 import { shellQuote } from '../call.ts'
-import type { Call } from '../command.ts'
-import { workingDirectory } from './process-files.ts'
+import type { Call } from '../call.ts'
+import { workingDirectory } from './working-directory.ts'
 
 /** Where `slipway init` stores the private recovery key until the user moves it somewhere safe. Git ignores it. */
 export const RECOVERY_FILE = '.slipway/recovery.agekey'

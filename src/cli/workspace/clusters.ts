@@ -9,7 +9,7 @@ import { parseClusterSpec } from '../../blueprint/spec.ts'
 import { localForge, LOCAL } from '../../forge/local/index.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import { openWorkingCopy, pathsOnDisk, type WorkingCopy } from '../../forge/local/working-copy.ts'
-import type { Globals } from '../command.ts'
+import type { Globals } from '../call.ts'
 import type { Terminal } from '../output/terminal.ts'
 
 /** The repository that a command works on: its working tree or one commit. */

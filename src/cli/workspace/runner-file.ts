@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import type { RunnerConfig } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { gitLine } from '../../forge/local/git.ts'
-import type { Globals } from '../command.ts'
+import type { Globals } from '../call.ts'
 import type { Terminal } from '../output/terminal.ts'
 
 /** The default location of the runner configuration in a repository. */

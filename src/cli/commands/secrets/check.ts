@@ -22,7 +22,8 @@ import { installHook } from '../../secrets/commit-hook.ts'
 import { codeQuality, workflowCommand } from '../../secrets/ci-report.ts'
 import { readIdentities } from '../../secrets/identities.ts'
 import { deletedAmong, filesOnDisk, stagedFiles, type RepositoryFiles } from '../../secrets/repository-files.ts'
-import { hasSopsBlock, workingDirectory } from '../../secrets/process-files.ts'
+import { hasSopsBlock } from '../../secrets/process-files.ts'
+import { workingDirectory } from '../../secrets/working-directory.ts'
 import { writeFileAtomic } from '../../secrets/file-io.ts'
 
 interface CheckFlags {

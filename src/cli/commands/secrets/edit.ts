@@ -7,13 +7,8 @@ import { problemText } from '../../output/failure.ts'
 import { editText } from '../../secrets/edit-text.ts'
 import { SOPS_EXITS } from '../../secrets/exit-status.ts'
 import { encryptionSettings, type RecipientFlags } from '../../secrets/recipients.ts'
-import {
-  processFiles,
-  READ_OPTIONS,
-  workingDirectory,
-  type FileFlags,
-  type InputFile,
-} from '../../secrets/process-files.ts'
+import { processFiles, READ_OPTIONS, type FileFlags, type InputFile } from '../../secrets/process-files.ts'
+import { workingDirectory } from '../../secrets/working-directory.ts'
 import { readFileLimited, writeFileAtomic } from '../../secrets/file-io.ts'
 
 interface EditFlags extends FileFlags, RecipientFlags {

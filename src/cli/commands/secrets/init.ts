@@ -7,7 +7,8 @@ import { parseIdentities, parseConfigFile } from '../../../secrets/sops/index.ts
 import type { CommandSpec } from '../../command.ts'
 import { identityFile, isExposed } from '../../secrets/identities.ts'
 import { recoveryCommand } from '../../secrets/recovery-key.ts'
-import { optionError, workingDirectory } from '../../secrets/process-files.ts'
+import { optionError } from '../../secrets/process-files.ts'
+import { workingDirectory } from '../../secrets/working-directory.ts'
 import { writeFileAtomic } from '../../secrets/file-io.ts'
 
 interface InitFlags {

@@ -1,11 +1,5 @@
 import type { CommandSpec } from '../../command.ts'
-
-export interface NewFlags {
-  readonly namespace?: string
-  readonly ask?: string
-  readonly generate?: string
-  readonly sopsConfig?: string
-}
+import type { NewFlags } from '../../secrets/new-secret.ts'
 
 export const secretsNew: CommandSpec<NewFlags> = {
   arguments: '<cluster> [name]',

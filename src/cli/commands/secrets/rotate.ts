@@ -6,10 +6,10 @@ import {
   processFiles,
   READ_OPTIONS,
   expandDirectories,
-  workingDirectory,
   WRITE_OPTIONS,
   type FileFlags,
 } from '../../secrets/process-files.ts'
+import { workingDirectory } from '../../secrets/working-directory.ts'
 
 interface RotateFlags extends FileFlags {
   readonly addAge?: string

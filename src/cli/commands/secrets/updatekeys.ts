@@ -3,13 +3,8 @@ import { updateKeys } from '../../../secrets/sops/encrypted-file.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import type { CommandSpec } from '../../command.ts'
 import { SOPS_EXITS } from '../../secrets/exit-status.ts'
-import {
-  processFiles,
-  READ_OPTIONS,
-  expandDirectories,
-  workingDirectory,
-  type FileFlags,
-} from '../../secrets/process-files.ts'
+import { processFiles, READ_OPTIONS, expandDirectories, type FileFlags } from '../../secrets/process-files.ts'
+import { workingDirectory } from '../../secrets/working-directory.ts'
 
 export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }> = {
   arguments: '<file...>',
