@@ -4,7 +4,7 @@ import * as z from 'zod'
 import { FileProblems, Problem } from '../src/core/model/problem.ts'
 import { readBySchema } from '../src/core/spec/schema-problem.ts'
 import { readSource } from '../src/core/spec/source-text.ts'
-import { IMPACTS, type StepKind } from '../src/core/model/step.ts'
+import { IMPACTS, STEP_KINDS } from '../src/core/model/step.ts'
 
 /** How a server's certificate is verified. A leaf fingerprint changes on renewal; a CA does not. */
 const Tls = z.discriminatedUnion('check', [
@@ -49,39 +49,6 @@ export type TailnetConnection = z.infer<typeof TailnetConnection>
 type Connection = ProxmoxConnection | TailnetConnection
 
 const VmidRange = z.string().regex(/^\d+(-\d+)?$/, 'must be an id or a range of ids such as 400-449')
-const STEP_KINDS = [
-  'fetch-image',
-  'create-vm',
-  'resize-vm',
-  'attach-disks',
-  'start-vm',
-  'destroy-vm',
-  'await-host',
-  'prepare-host',
-  'mount-disks',
-  'update-packages',
-  'init-control-plane',
-  'join-node',
-  'init-k3s',
-  'join-tailnet',
-  'join-k3s',
-  'upgrade-node',
-  'uncordon-node',
-  'drain-node',
-  'remove-node',
-  'label-node',
-  'await-cluster',
-  'snapshot-etcd',
-  'renew-certificates',
-  'update-kube-vip',
-  'apply-component',
-  'remove-component',
-  'register-deploy-key',
-  'install-engine',
-  'point-engine',
-  'reset-host',
-  'remove-deploy-key',
-] as const satisfies readonly StepKind[]
 
 const Allow = z
   .strictObject({

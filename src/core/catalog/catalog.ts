@@ -54,7 +54,7 @@ function exactVersion(requested: string, defaultVersion: string | undefined, exa
 
 function kubernetesRelease(version: string): KubernetesRelease {
   const release = KUBERNETES[minorOf(version)]
-  if (release === undefined) throw new RangeError(`Kubernetes ${version} is not in the catalogue`)
+  if (release === undefined) throw new RangeError(`Kubernetes ${version} is not in the catalog`)
   return release
 }
 
@@ -137,15 +137,15 @@ export function runsOn({ kubernetes: tested, untested = [] }: AddonRelease, kube
   return [...tested, ...untested].includes(minorOf(kubernetes))
 }
 
-/** Kubespray releases: what each accepts at least and installs by default. */
+/** Kubespray releases, with the oldest Kubernetes that each accepts and the one that it installs by default. */
 export const KUBESPRAY: Readonly<Record<string, { readonly oldest: string; readonly newest: string }>> = {
   'v2.31.0': { oldest: '1.33.0', newest: '1.35.4' },
   'v2.30.0': { oldest: '1.32.0', newest: '1.34.3' },
 }
 
 /**
- * Operating system images by name, for amd64. They are the publishers' moving `latest`: no checksum can be given here,
- * so a site that wants one fixed build writes `url`, `file` and `checksum` itself.
+ * OS images for amd64, by name. The URLs are the publishers' moving `latest`, so they have no checksum. To pin a build,
+ * set `url`, `file` and `checksum` in the spec.
  */
 export const IMAGES: Readonly<Record<string, Image>> = {
   'debian-13': {
@@ -166,13 +166,13 @@ export const IMAGES: Readonly<Record<string, Image>> = {
 }
 
 /**
- * Drivers that the GPU operator of this release has containers of, newest first. 580 is the last branch for Maxwell, Pascal and
- * Volta.
+ * Driver versions that the supported GPU operator has images for, newest first. 580 is the last branch for Maxwell,
+ * Pascal and Volta.
  * @see https://docs.nvidia.com/datacenter/cloud-native/gpu-operator/latest/platform-support.html
  */
 export const GPU_DRIVERS = ['610.57.04', '595.91.07', '580.173.02', '535.309.01'] as const
 
-/** `second-latest` or `595` → `595.91.07`; `undefined` for a branch that there is no container of. */
+/** `second-latest` or `595` → `595.91.07`. Returns `undefined` for a branch without a driver image. */
 export function gpuDriver(branch: string): string | undefined {
   if (branch === 'latest') return GPU_DRIVERS[0]
   if (branch === 'second-latest') return GPU_DRIVERS[1]

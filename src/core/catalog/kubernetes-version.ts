@@ -4,13 +4,13 @@ export interface KubernetesVersion {
   readonly patch: number
 }
 
-/** `undefined` for anything that is no release of Kubernetes 1. */
+/** Returns `undefined` unless the text is a Kubernetes 1.x release. */
 export function readVersion(text: string): KubernetesVersion | undefined {
   const match = /^v?1\.([0-9]{1,3})\.([0-9]{1,3})(?:[-+].*)?$/.exec(text)
   return match === null ? undefined : { minor: Number(match[1]), patch: Number(match[2]) }
 }
 
-/** Below zero when `a` is older than `b`. */
+/** Negative if `a` is older than `b`. */
 export function compareVersions(a: KubernetesVersion, b: KubernetesVersion): number {
   return a.minor - b.minor || a.patch - b.patch
 }

@@ -1,4 +1,5 @@
-import { type Addon, addonRelease, k3sVersion, kubernetesVersion, minorOf, runsOn } from './catalog.ts'
+import { type Addon, addonRelease, minorOf, runsOn } from './catalog.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import type { Facts, KubernetesFacts, RunningVersions } from '../model/facts.ts'
 import { newestVersion } from './kubernetes-version.ts'
 import type { ClusterSpec, Floating } from '../spec/cluster-spec.ts'
@@ -26,7 +27,7 @@ function newestControlPlaneVersion({ version, nodes }: KubernetesFacts): string 
 }
 
 /**
- * Replaces the catalogue's defaults for bare and omitted versions with the running ones, so that only a spec edit
+ * Replaces the catalog's defaults for bare and omitted versions with the running ones, so that only a spec edit
  * upgrades a cluster. Returns the same object if nothing differs.
  */
 export function withRunningVersions(spec: ClusterSpec, running: RunningVersions): ClusterSpec {
@@ -56,7 +57,7 @@ export function withRunningVersions(spec: ClusterSpec, running: RunningVersions)
 function runningPatch({ kubernetes, floatingVersions }: ClusterSpec, running: string | undefined): string | undefined {
   if (floatingVersions?.kubernetes === undefined || running === undefined) return undefined
   if (minorOf(running) !== minorOf(kubernetes.version)) return undefined
-  return kubernetes.distribution === 'k3s' ? k3sVersion(running) : kubernetesVersion(running)
+  return distributionOf({ kubernetes }).resolveVersion(running)
 }
 
 /**

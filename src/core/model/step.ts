@@ -1,44 +1,70 @@
-import type { BackupSteps } from './steps/backup.ts'
-import type { DestroySteps } from './steps/destroy.ts'
-import type { GitopsSteps } from './steps/gitops.ts'
-import type { HostSteps } from './steps/host.ts'
-import type { K3sSteps } from './steps/k3s.ts'
-import type { KubeadmSteps } from './steps/kubeadm.ts'
-import type { ProxmoxSteps } from './steps/proxmox.ts'
-import type { UpgradeSteps } from './steps/upgrade.ts'
+import { backupSteps } from './steps/backup.ts'
+import type { StepDefinition, StepRole } from './steps/definition.ts'
+import { destroySteps } from './steps/destroy.ts'
+import { gitopsSteps } from './steps/gitops.ts'
+import { hostSteps } from './steps/host.ts'
+import { k3sSteps } from './steps/k3s.ts'
+import { kubeadmSteps } from './steps/kubeadm.ts'
+import { nodeSteps } from './steps/node.ts'
+import { proxmoxSteps } from './steps/proxmox.ts'
 
-/** Every kind of step with its fields; one file per family under `steps/`. */
-export interface StepFields
-  extends ProxmoxSteps, HostSteps, KubeadmSteps, K3sSteps, UpgradeSteps, DestroySteps, GitopsSteps, BackupSteps {}
+const STEPS = {
+  ...proxmoxSteps,
+  ...hostSteps,
+  ...kubeadmSteps,
+  ...k3sSteps,
+  ...nodeSteps,
+  ...gitopsSteps,
+  ...backupSteps,
+  ...destroySteps,
+}
 
-export type StepKind = keyof StepFields
+export type StepKind = keyof typeof STEPS
 
-/** One thing a runner can be asked to do, as data. */
+/** Every kind of step, in lifecycle order. */
+export const STEP_KINDS = Object.keys(STEPS) as readonly StepKind[]
+
+/** The fields of each kind of step. */
+export type StepFields = { readonly [K in StepKind]: NonNullable<(typeof STEPS)[K]['fields']> }
+
+/** One operation for a runner, as data. */
 export type Step<K extends StepKind = StepKind> = { [P in K]: { readonly kind: P } & Readonly<StepFields[P]> }[K]
 
 /** `kind/target`, stable across plans: `join-node/w-2`, `fetch-image/pve1:local:debian-13….qcow2`. */
 export type StepId = string
 
-/** What a step does to the machine or cluster it touches, from nothing to the worst. */
+/** Returns `undefined` for a kind that only a newer release knows. */
+export function stepDefinition(kind: string): StepDefinition | undefined {
+  return Object.hasOwn(STEPS, kind) ? STEPS[kind as StepKind] : undefined
+}
+
+export function hasRole(kind: StepKind, role: StepRole): boolean {
+  return STEPS[kind].role === role
+}
+
+export function kindsWithRole(role: StepRole): readonly StepKind[] {
+  return STEP_KINDS.filter((kind) => hasRole(kind, role))
+}
+
+/** A step's effect on its machine or cluster, from least to most disruptive. */
 export const IMPACTS = ['nothing', 'live', 'restart', 'drain', 'reboot', 'replace', 'data-loss'] as const
 export type Impact = (typeof IMPACTS)[number]
 
-/** A step in its place: what it waits for, what it does to whom, and what a reader is told about it. */
+/** A step with its dependencies, its impact and its description. */
 export interface PlannedStep {
   readonly id: StepId
   readonly step: Step
-  /** Ids of steps that must be done first; always earlier in the plan's list. */
+  /** Steps that must complete first. They always come earlier in the plan. */
   readonly after: readonly StepId[]
-  /** Machine that it touches; absent for the cluster as a whole. */
+  /** Absent for a cluster-wide step. */
   readonly machine?: string
   readonly impact: Impact
-  /** One line for people, e.g. `new on pve2: 8 cores, 32 GiB, 100 GiB`. */
+  /** One human-readable line, such as `new on pve2: 8 cores, 32 GiB, 100 GiB disk`. */
   readonly summary: string
-  /** Resources that steps share and that bound how many run at once, e.g. `storage:pve1/local-zfs`. */
+  /** Shared resources that limit how many steps run at once, such as `storage:pve1/local-zfs`. */
   readonly uses: readonly string[]
 }
 
-/** The graver of two impacts. */
 export function moreDisruptive(a: Impact, b: Impact): Impact {
   return IMPACTS.indexOf(a) >= IMPACTS.indexOf(b) ? a : b
 }

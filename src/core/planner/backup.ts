@@ -3,10 +3,9 @@ import type { PlanDraft } from './draft.ts'
 import { isMember, type PlanContext } from './context.ts'
 
 /**
- * A backup before something that could go wrong. Nothing when there is no cluster, or when the spec asks for no backups.
- * @param reason - What follows, as the end of a sentence: `before the upgrade to 1.36.3`.
- * @param after - Steps that have to be done first.
- * @returns what the dangerous steps have to wait for.
+ * Takes a backup before a risky change. Does nothing if there is no cluster or the spec has no `backup`.
+ * @param reason - Completes the summary: `before the upgrade to 1.36.3`.
+ * @returns the steps that the risky change must wait for.
  */
 export function planSnapshot(
   { spec, facts, machines }: PlanContext,

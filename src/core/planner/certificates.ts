@@ -1,139 +1,113 @@
 import { CA_EXPIRY_WARNING_DAYS, daysUntil, RENEW_BEFORE_DAYS } from '../certificates.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import type { Step } from '../model/step.ts'
-import { needsUpgrade } from './needs-upgrade.ts'
-import type { PlanDraft } from './draft.ts'
 import { isMember, type MachineView, type PlanContext } from './context.ts'
+import type { PlanDraft } from './draft.ts'
+import { needsUpgrade } from './needs-upgrade.ts'
 
 /**
- * Machines whose certificates end soon, one after another, control planes first, and before any node is drained. Those of
- * workers are kubeadm's own business, and ours with K3s. An upgrade renews them anyway. Soon is counted from when they were
- * looked at, so that the same facts give the same plan.
+ * Renews certificates that expire soon: one machine at a time, control planes first, before any drain. An upgrade renews
+ * them anyway. Days are counted from when the facts were gathered, so the same facts give the same plan.
  */
-export function planCertificates(situation: PlanContext, draft: PlanDraft): void {
-  const { spec, facts, machines } = situation
-  const ofRole = (role: MachineView['machine']['role']) => machines.filter(({ machine }) => machine.role === role)
-  const workers = spec.kubernetes.distribution === 'k3s' ? ofRole('worker') : []
-  for (const view of [...ofRole('control-plane'), ...workers]) {
+export function planCertificates(context: PlanContext, draft: PlanDraft): void {
+  const { spec, facts, machines } = context
+  const { certificates } = distributionOf(spec)
+  const views = certificates.renewedRoles.flatMap((role) => machines.filter(({ machine }) => machine.role === role))
+  for (const view of views) {
+    const { name, role } = view.machine
     const until = view.host?.certificatesUntil
     if (!isMember(view) || view.skipped || until === undefined) continue
     const days = daysUntil(until, Date.parse(facts.takenAt))
-    if (days > RENEW_BEFORE_DAYS || needsUpgrade(situation, view)) continue
+    if (days > RENEW_BEFORE_DAYS || needsUpgrade(context, view)) continue
     draft.add({
-      id: `renew-certificates/${view.machine.name}`,
-      step: renewal(situation, view),
+      id: `renew-certificates/${name}`,
+      step: renewalStep(context, view),
       after: draft.ids('renew-certificates').slice(-1),
-      machine: view.machine.name,
+      machine: name,
       impact: 'restart',
-      summary: `its certificates ${days < 0 ? 'ended' : 'end'} on ${until}: ${consequence(situation, view)}`,
-      uses: view.machine.role === 'control-plane' ? [`etcd:${spec.name}`] : [],
+      summary: `certificates ${days < 0 ? 'expired' : 'expire'} on ${until}: ${certificates.describeRenewal(role)}`,
+      uses: role === 'control-plane' ? [`etcd:${spec.name}`] : [],
     })
   }
 }
 
-function renewal({ spec }: PlanContext, { machine, target, mark }: MachineView): Step<'renew-certificates'> {
-  const k3s = machine.role === 'control-plane' ? 'server' : 'agent'
-  return {
-    kind: 'renew-certificates',
-    target,
-    mark,
-    cluster: spec.name,
-    ...(spec.kubernetes.distribution === 'k3s' ? { k3s } : {}),
-  }
-}
-
-/** What a renewal means for the machine. */
-function consequence({ spec }: PlanContext, { machine }: MachineView): string {
-  if (spec.kubernetes.distribution !== 'k3s') return 'renewed, and its control plane restarts'
-  return machine.role === 'control-plane'
-    ? 'K3s restarts and renews them; its API server is away for a moment, its pods run on'
-    : 'K3s restarts and renews them; its pods run on'
+function renewalStep({ spec }: PlanContext, { machine, target, mark }: MachineView): Step<'renew-certificates'> {
+  const common = { kind: 'renew-certificates', target, mark, cluster: spec.name } as const
+  return distributionOf(spec).certificates.renewalStep(common, machine.role)
 }
 
 /**
- * Control planes whose certificates have ended: nothing else can be done before they are renewed. Members of etcd refuse one whose
- * certificate has ended, and a server of K3s cannot say that it is well, so that no gate opens for another one, whether the API
- * still answers or not.
+ * Control planes whose certificates have expired. They block all other work, even if the API still responds: etcd peers
+ * reject an expired certificate and a K3s server cannot report its health, so no quorum gate would pass.
  */
 export function expiredControlPlanes({ facts, machines }: PlanContext): readonly MachineView[] {
-  const answers = facts.kubernetes !== undefined
+  const apiResponds = facts.kubernetes !== undefined
   const now = Date.parse(facts.takenAt)
-  return planesOf(machines).filter((view) => {
+  return joinedControlPlanes(machines).filter((view) => {
     const until = view.host?.certificatesUntil
-    if (until === undefined || (answers && (!isMember(view) || view.skipped))) return false
-    // Their last day is known, and not its hour: while the API answers, they may hold until the night.
-    return daysUntil(until, now) < (answers ? -1 : 0)
+    if (until === undefined || (apiResponds && (!isMember(view) || view.skipped))) return false
+    // Only the day of expiry is known. While the API responds, the certificates may be valid until the end of that day.
+    return daysUntil(until, now) < (apiResponds ? -1 : 0)
   })
 }
 
-function planesOf(machines: readonly MachineView[]): readonly MachineView[] {
+function joinedControlPlanes(machines: readonly MachineView[]): readonly MachineView[] {
   return machines.filter(({ machine, host }) => machine.role === 'control-plane' && host?.kubeadm === 'this-cluster')
 }
 
 /**
- * The way back for a cluster whose certificates have ended. Where those of several have, each would wait for the others to be well,
- * so that none is waited for. They still go one after another, since members of etcd that have long met go on together; all at once
- * only where none is left that others would let in, and with K3s, whose servers do not start before they find each other.
+ * Recovers a cluster whose certificates have expired. If several control planes are affected, the health gates are
+ * skipped, because each would wait for the others. They still restart one at a time where the distribution allows it.
  */
-export function planExpiredCertificates(situation: PlanContext, draft: PlanDraft): void {
-  const { spec, machines } = situation
-  const ended = expiredControlPlanes(situation)
-  const all = ended.length === planesOf(machines).length
-  const together = restartTogether(situation)
-  for (const view of ended)
+export function planExpiredCertificates(context: PlanContext, draft: PlanDraft): void {
+  const { spec, machines } = context
+  const expired = expiredControlPlanes(context)
+  const skipsGates = expired.length === joinedControlPlanes(machines).length || expired.length > 1
+  const together = mustRestartTogether(context)
+  const effect = distributionOf(spec).certificates.describeRenewal('control-plane')
+  for (const view of expired)
     draft.add({
       id: `renew-certificates/${view.machine.name}`,
-      step: { ...renewal(situation, view), ...(all || ended.length > 1 ? { silent: true } : {}) },
+      step: { ...renewalStep(context, view), ...(skipsGates ? { silent: true } : {}) },
       after: together ? [] : draft.ids('renew-certificates').slice(-1),
       machine: view.machine.name,
       impact: 'restart',
-      summary: `its certificates ended on ${view.host?.certificatesUntil}: ${consequence(situation, view)}`,
+      summary: `certificates expired on ${view.host?.certificatesUntil}: ${effect}`,
       uses: together ? [] : [`etcd:${spec.name}`],
     })
 }
 
-function restartTogether(situation: PlanContext): boolean {
-  const ended = expiredControlPlanes(situation).length
-  return (
-    ended === planesOf(situation.machines).length || (situation.spec.kubernetes.distribution === 'k3s' && ended > 1)
-  )
+function mustRestartTogether(context: PlanContext): boolean {
+  const total = joinedControlPlanes(context.machines).length
+  return distributionOf(context.spec).certificates.mustRestartTogether(expiredControlPlanes(context).length, total)
 }
 
-/** What a reader has to know of certificates beside the steps. */
-export function certificateNotes(situation: PlanContext): readonly string[] {
-  return [...endedNotes(situation), ...authorityNotes(situation)]
+export function certificateNotes(context: PlanContext): readonly string[] {
+  return [...expiredNotes(context), ...caExpiryNotes(context)]
 }
 
-function endedNotes(situation: PlanContext): readonly string[] {
-  const { spec, facts } = situation
-  if (expiredControlPlanes(situation).length === 0) return []
-  const why =
+function expiredNotes(context: PlanContext): readonly string[] {
+  const { spec, facts } = context
+  const expired = expiredControlPlanes(context).length
+  if (expired === 0) return []
+  const state =
     facts.kubernetes === undefined
-      ? `The API of ${spec.name} does not answer, since certificates of its control plane have ended`
-      : `Certificates of the control plane of ${spec.name} have ended, and nothing else is done before they are renewed`
-  const workers =
-    spec.kubernetes.distribution === 'k3s'
-      ? 'agents get theirs then'
-      : 'a worker that does not get Ready then was off too long: `kubectl delete node NAME`, and the next plan has it join anew'
-  const together =
-    facts.kubernetes !== undefined && restartTogether(situation) && expiredControlPlanes(situation).length > 1
+      ? `The API of ${spec.name} is unreachable because its control plane certificates have expired`
+      : `Control plane certificates of ${spec.name} have expired, so this plan only renews them`
+  const together = facts.kubernetes !== undefined && mustRestartTogether(context) && expired > 1
   return [
     ...(together
-      ? [`Control planes of ${spec.name} restart at the same time: its API may be away until they are back`]
+      ? [`Control planes of ${spec.name} restart at the same time, so its API may be unavailable until they are back`]
       : []),
-    `${why}; comment \`/slipway plan\` when they are renewed, for whatever else there is to do; ${workers}`,
+    `${state}. After the renewal, comment \`/slipway plan\` to plan the remaining changes. ${distributionOf(spec).certificates.workerRecovery}`,
   ]
 }
 
-/** Replacing an authority takes every node and everybody's kubeconfig with it, so a person says when. */
-function authorityNotes({ spec, facts, machines }: PlanContext): readonly string[] {
-  const now = Date.parse(facts.takenAt)
-  const [first] = machines.flatMap(({ host }) => host?.authoritiesUntil ?? []).toSorted()
-  if (first === undefined || daysUntil(first, now) > CA_EXPIRY_WARNING_DAYS) return []
-  const page =
-    spec.kubernetes.distribution === 'k3s'
-      ? 'https://docs.k3s.io/cli/certificate'
-      : 'https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/'
+/** Rotating a CA affects every node and every kubeconfig, so the user decides when to do it. */
+function caExpiryNotes({ spec, facts, machines }: PlanContext): readonly string[] {
+  const [earliest] = machines.flatMap(({ host }) => host?.authoritiesUntil ?? []).toSorted()
+  if (earliest === undefined || daysUntil(earliest, Date.parse(facts.takenAt)) > CA_EXPIRY_WARNING_DAYS) return []
   return [
-    `The certificate authorities of ${spec.name} end on ${first}, and with them every certificate that they signed; nothing renews them by itself: ${page}`,
+    `The CAs of ${spec.name} expire on ${earliest}, and with them every certificate that they signed. They are not renewed automatically: ${distributionOf(spec).certificates.caRotationGuide}`,
   ]
 }

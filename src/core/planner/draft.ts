@@ -1,15 +1,15 @@
 import type { PlannedStep, StepId, StepKind } from '../model/step.ts'
 
 /**
- * A plan while it is being made. Families add their steps in an order in which they could run one by one; a step waits
- * for the one before it on the same machine, and for whatever else it names, as far as that is part of the plan.
+ * A plan under construction. Rules add steps in a valid sequential order. A step waits for the previous step on its
+ * machine, and for the steps in `after` that are part of the plan.
  */
 export class PlanDraft {
   readonly #steps = new Map<StepId, PlannedStep>()
   readonly #last = new Map<string, StepId>()
   readonly #ofKind = new Map<StepKind, StepId[]>()
 
-  /** Adds a step once; naming one that is there already adds nothing. `after` may name steps that are not planned. */
+  /** Adds a step unless its id is already planned. `after` may name steps that are not planned. */
   add(step: Omit<PlannedStep, 'after' | 'uses'> & { after?: readonly StepId[]; uses?: readonly string[] }): void {
     if (this.#steps.has(step.id)) return
     const before = step.machine === undefined ? undefined : this.#last.get(step.machine)
@@ -21,25 +21,25 @@ export class PlanDraft {
     })
     if (step.machine !== undefined) this.#last.set(step.machine, step.id)
     const { kind } = step.step
-    const alike = this.#ofKind.get(kind)
-    if (alike === undefined) this.#ofKind.set(kind, [step.id])
-    else alike.push(step.id)
+    const sameKind = this.#ofKind.get(kind)
+    if (sameKind === undefined) this.#ofKind.set(kind, [step.id])
+    else sameKind.push(step.id)
   }
 
   has(id: StepId): boolean {
     return this.#steps.has(id)
   }
 
-  /** Ids of the steps of some kinds, in plan order. */
+  /** Ids of the steps of the given kinds, in plan order. */
   ids(...kinds: readonly StepKind[]): readonly StepId[] {
-    const [first, ...others] = kinds
-    // Each machine of a thousand asks.
-    if (first !== undefined && others.length === 0) return [...(this.#ofKind.get(first) ?? [])]
+    // Called once per machine, so the common case must not scan every step.
+    const planned = kinds.filter((kind) => this.#ofKind.has(kind))
+    if (planned.length <= 1) return planned.flatMap((kind) => this.#ofKind.get(kind) ?? [])
     return this.steps.filter(({ step }) => kinds.includes(step.kind)).map(({ id }) => id)
   }
 
   /** Steps that nothing waits for yet. */
-  get ends(): readonly StepId[] {
+  get leaves(): readonly StepId[] {
     const waitedFor = new Set(this.steps.flatMap(({ after }) => after))
     return this.steps.map(({ id }) => id).filter((id) => !waitedFor.has(id))
   }
@@ -49,7 +49,7 @@ export class PlanDraft {
   }
 }
 
-/** Order by UTF-16 code unit: the same in every locale. */
+/** Compares by UTF-16 code unit, so the order is the same in every locale. */
 export function byCodeUnit(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }

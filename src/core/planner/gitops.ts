@@ -1,19 +1,19 @@
 import { digest } from '../canonical.ts'
+import { ADDON_NAMES } from '../catalog/catalog.ts'
+import { kindsWithRole, type StepId } from '../model/step.ts'
 import { isMember, type PlanContext } from './context.ts'
 import { runnerComponents, sourceMirrors } from './component.ts'
 import type { PlanDraft } from './draft.ts'
-import { initId, joinId } from './step-ids.ts'
+import { initIds } from './nodes.ts'
 
-const ENGINE_NAMES = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' } as const
-
-/** Deploy key, engine, and the engine's way to the repository. */
-export function planGitops(situation: PlanContext, draft: PlanDraft): void {
-  const { spec, blueprint, facts } = situation
+/** Registers the deploy key, installs the engine and points it at the repository. */
+export function planGitops(context: PlanContext, draft: PlanDraft): void {
+  const { spec, blueprint, facts } = context
   const { gitops } = spec
-  const present = facts.gitops
-  const title = ENGINE_NAMES[gitops.engine]
+  const observed = facts.gitops
+  const title = ADDON_NAMES[gitops.engine]
   const key = `register-deploy-key/${spec.name}`
-  if (present?.deployKey?.registered !== true)
+  if (observed?.deployKey?.registered !== true)
     draft.add({
       id: key,
       step: {
@@ -23,13 +23,13 @@ export function planGitops(situation: PlanContext, draft: PlanDraft): void {
         title: `Slipway cluster ${spec.name} (read-only)`,
       },
       impact: 'nothing',
-      summary: 'read-only deploy key, made on the LAN',
+      summary: 'read-only deploy key, generated on the LAN',
     })
 
   const { install, point } = blueprint.engine
   const componentsDigest = digest(install)
   const engine = `install-engine/${gitops.engine}`
-  if (present?.engine !== gitops.engine || present.installedDigest !== componentsDigest)
+  if (observed?.engine !== gitops.engine || observed.installedDigest !== componentsDigest)
     draft.add({
       id: engine,
       step: {
@@ -43,20 +43,20 @@ export function planGitops(situation: PlanContext, draft: PlanDraft): void {
         kubernetesVersion: spec.kubernetes.version,
       },
       after: [
-        initId(situation),
+        ...initIds(draft),
         ...runnerComponents(blueprint).map(({ name }) => `apply-component/${name}`),
-        ...firstWorker(situation, draft),
+        ...firstWorkerJoin(context, draft),
         ...draft.ids('uncordon-node'),
       ],
-      impact: present?.installedDigest === undefined ? 'nothing' : 'live',
-      summary: `${title} ${gitops.version} ${present?.installedDigest === undefined ? 'installed' : 'updated'}`,
+      impact: observed?.installedDigest === undefined ? 'nothing' : 'live',
+      summary: `${title} ${gitops.version} ${observed?.installedDigest === undefined ? 'installed' : 'updated'}`,
     })
 
-  // What decides is the key too: an engine with an old key would follow nothing.
+  // A new deploy key also triggers this step, because the engine cannot pull with the old one.
   const ageIdentity = gitops.secrets.sops
   const objectsDigest = digest({ objects: point, ageIdentity, repository: gitops.repository })
-  // An engine that is installed anew comes with objects of its own over those that point it.
-  if (present?.pointedDigest !== objectsDigest || draft.has(key) || draft.has(engine))
+  // So does installing the engine, which overwrites the objects that point it at the repository.
+  if (observed?.pointedDigest !== objectsDigest || draft.has(key) || draft.has(engine))
     draft.add({
       id: `point-engine/${gitops.engine}`,
       step: {
@@ -71,22 +71,23 @@ export function planGitops(situation: PlanContext, draft: PlanDraft): void {
       after: [
         engine,
         key,
-        initId(situation),
-        // What decrypts may be new, and has its namespace first; an engine that is installed has waited for it itself.
+        ...initIds(draft),
+        // The decryption operator may be new, and its namespace must exist first. `install-engine` already waits for it.
         ...(draft.has(engine) ? [] : runnerComponents(blueprint).map(({ name }) => `apply-component/${name}`)),
       ],
-      impact: present?.pointedDigest === undefined ? 'nothing' : 'live',
-      summary: `${title} follows ${gitops.repository.branch} of the repository`,
+      impact: observed?.pointedDigest === undefined ? 'nothing' : 'live',
+      summary: `${title} syncs from branch ${gitops.repository.branch}`,
     })
 }
 
-/** Where the engine's pods can run: with tainted control planes only, the first worker has to be there. */
-function firstWorker(situation: PlanContext, draft: PlanDraft): readonly string[] {
-  const { machines } = situation
+/** While the only nodes are tainted control planes, the engine's pods need the first worker to join. */
+function firstWorkerJoin(context: PlanContext, draft: PlanDraft): readonly StepId[] {
+  const { machines } = context
   const workers = machines.filter(({ machine }) => machine.role === 'worker')
   if (workers.length === 0 || workers.some(isMember)) return []
+  const joinKinds = kindsWithRole('join')
   return workers
-    .map(({ machine }) => joinId(situation, machine.name))
+    .flatMap(({ machine }) => joinKinds.map((kind) => `${kind}/${machine.name}`))
     .filter((id) => draft.has(id))
     .slice(0, 1)
 }

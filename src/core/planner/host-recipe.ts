@@ -24,16 +24,16 @@ export function recipeDigest(recipe: HostRecipe): string {
  * Chooses the current recipe, unless a running node would have to restart only to receive fixes from a newer Slipway.
  * Such a node stays on the recipe of the release that prepared it.
  */
-export function chooseRecipe(situation: PlanContext, view: MachineView): RecipeChoice | undefined {
-  const recipe = getOwn(situation.blueprint.recipes, view.machine.name)
+export function chooseRecipe(context: PlanContext, view: MachineView): RecipeChoice | undefined {
+  const recipe = getOwn(context.blueprint.recipes, view.machine.name)
   if (recipe === undefined) return undefined
   const current: EarlierRecipe = { recipe, pendingFixes: [] }
   const observed = view.host?.recipeDigest
   if (observed === recipeDigest(recipe)) return { ...current, change: 'none' }
   if (observed === undefined) return { ...current, change: 'full' }
 
-  const deferrable = runsKubernetes(view) && !needsUpgrade(situation, view)
-  const earlier = deferrable ? situation.blueprint.earlierRecipes(view.machine.name) : []
+  const deferrable = runsKubernetes(view) && !needsUpgrade(context, view)
+  const earlier = deferrable ? context.blueprint.earlierRecipes(view.machine.name) : []
   const unchanged = earlier.find((one) => recipeDigest(one.recipe) === observed)
   if (unchanged !== undefined) return { ...unchanged, change: 'none' }
   const extended = [current, ...earlier].find((one) => isAdditive(one.recipe, observed))
@@ -41,15 +41,15 @@ export function chooseRecipe(situation: PlanContext, view: MachineView): RecipeC
 }
 
 /** Digests that the runner must also accept on a node whose host could not be inspected for this plan. */
-export function acceptableDigests(situation: PlanContext, view: MachineView): readonly string[] {
-  if (!isMember(view) || view.host?.reachable === true || needsUpgrade(situation, view)) return []
-  return situation.blueprint.earlierRecipes(view.machine.name).map(({ recipe }) => recipeDigest(recipe))
+export function acceptableDigests(context: PlanContext, view: MachineView): readonly string[] {
+  if (!isMember(view) || view.host?.reachable === true || needsUpgrade(context, view)) return []
+  return context.blueprint.earlierRecipes(view.machine.name).map(({ recipe }) => recipeDigest(recipe))
 }
 
 /** One note for each set of fixes that nodes are waiting for. */
-export function pendingFixNotes(situation: PlanContext): readonly string[] {
-  const waiting = situation.machines.flatMap((view) => {
-    const fixes = chooseRecipe(situation, view)?.pendingFixes ?? []
+export function pendingFixNotes(context: PlanContext): readonly string[] {
+  const waiting = context.machines.flatMap((view) => {
+    const fixes = chooseRecipe(context, view)?.pendingFixes ?? []
     return fixes.length === 0 ? [] : [{ name: view.machine.name, fixes: fixes.join('; ') }]
   })
   return [...Map.groupBy(waiting, ({ fixes }) => fixes)].map(

@@ -1,31 +1,31 @@
 import { diskMounts } from '../extra-disk.ts'
 import type { PlanDraft } from './draft.ts'
 import { isUnobservedMember } from './host.ts'
-import { awaitHost } from '../providers/proxmox/plan.ts'
+import { planAwaitHost } from './await-host.ts'
 import { isMember, getOwn, type MachineView, type PlanContext } from './context.ts'
 
-/** Further disks that components keep their volumes on, mounted before pods come. */
-export function planMounts(situation: PlanContext, draft: PlanDraft): void {
-  for (const view of situation.machines) {
-    if (view.skipped || isUnobservedMember(situation, view)) continue
+/** Mounts the additional disks that hold components' volumes, before any pod is scheduled. */
+export function planMounts(context: PlanContext, draft: PlanDraft): void {
+  for (const view of context.machines) {
+    if (view.skipped || isUnobservedMember(context, view)) continue
     const { machine, target, mark, host } = view
     const mounted = host?.disks ?? {}
-    const disks = diskMounts(situation.spec, machine).filter(
+    const disks = diskMounts(context.spec, machine).filter(
       ({ purpose, sizeGiB }) => (getOwn(mounted, purpose)?.sizeGiB ?? 0) < sizeGiB,
     )
     if (disks.length === 0) continue
-    if (host?.reachable !== true) awaitHost(draft, view, 'answers SSH')
+    if (host?.reachable !== true) planAwaitHost(draft, view)
     draft.add({
       id: `mount-disks/${machine.name}`,
       step: { kind: 'mount-disks', target, mark, disks },
       machine: machine.name,
       impact: isMember(view) ? 'live' : 'nothing',
-      summary: disks.map((disk) => summary(view, disk)).join(', '),
+      summary: disks.map((disk) => describeMount(view, disk)).join(', '),
     })
   }
 }
 
-function summary(
+function describeMount(
   { host }: MachineView,
   { purpose, path }: { readonly purpose: string; readonly path: string },
 ): string {

@@ -1,157 +1,99 @@
-import { daysUntil } from '../certificates.ts'
-import { agentTokenNotes } from '../distributions/k3s/agent-token.ts'
+import { type Addon, ADDON_NAMES, addonRelease, minorOf } from '../catalog/catalog.ts'
+import { distributionOf } from '../distributions/registry.ts'
+import { infrastructures } from '../providers/registry.ts'
 import { certificateNotes, expiredControlPlanes } from './certificates.ts'
-import { passthroughNotes } from '../providers/proxmox/devices.ts'
-import { extraDiskNotes } from '../providers/proxmox/disks.ts'
-import { immutableSettingNotes } from './preflight/immutable.ts'
+import { isClusterLost, isMember, type MachineView, type PlanContext } from './context.ts'
 import { pendingFixNotes } from './host-recipe.ts'
 import { listNames } from './name-list.ts'
 import { firewallCutoffNotes } from './removal.ts'
-import { isInPlace, isClusterLost, isMember, type PlanContext } from './context.ts'
-import { untestedNotes } from './untested.ts'
-import { updateNotes, updatesOffNotes } from './updates.ts'
+import { unknownUpdateNotes, updatesOffNotes } from './updates.ts'
 
-/** Time for somebody who is on holiday. */
-const LOGIN_ENDS_WITHIN_DAYS = 30
+const CONTROL_PLANE_TAINT = 'node-role.kubernetes.io/control-plane'
 
-const CONTROL_PLANE = 'node-role.kubernetes.io/control-plane'
-
-/** What a reader has to know beside the steps: one sentence each, without an end mark. */
-export function planNotes(situation: PlanContext): readonly string[] {
-  const { foreign } = situation
+/** Warnings that accompany the steps. A note has no final period. */
+export function planNotes(context: PlanContext): readonly string[] {
   return [
-    ...certificateNotes(situation),
-    ...immutableSettingNotes(situation),
-    ...untestedNotes(situation.spec),
-    ...foreign.map(
+    ...certificateNotes(context),
+    ...distributionOf(context.spec).notes(context),
+    ...untestedNotes(context),
+    ...context.unmanagedNodes.map(
       (name) =>
-        `Node \`${name}\` was joined by hand and stays as it is; for Slipway to keep it, take it out of the cluster, reset it and add it to \`machines\``,
+        `Node \`${name}\` was joined by hand and is left alone. To have Slipway manage it, remove it from the cluster, reset it and add it to \`machines\``,
     ),
-    ...silentNotes(situation),
-    ...unansweredNotes(situation),
-    ...heldNotes(situation),
-    ...firewallCutoffNotes(situation),
-    ...pairNotes(situation),
-    ...elsewhereNotes(situation),
-    ...diskNotes(situation),
-    ...extraDiskNotes(situation),
-    ...passthroughNotes(situation),
-    ...unseenNotes(situation),
-    ...copyNotes(situation),
-    ...nowhereNotes(situation),
-    ...loginNotes(situation),
-    ...agentTokenNotes(situation),
-    ...updateNotes(situation),
-    ...updatesOffNotes(situation),
-    ...pendingFixNotes(situation),
+    ...unreachableApiNotes(context),
+    ...unreachableHostNotes(context),
+    ...deferredRemovalNotes(context),
+    ...firewallCutoffNotes(context),
+    ...twoControlPlaneNotes(context),
+    ...infrastructures.flatMap((infrastructure) => infrastructure.notes(context)),
+    ...unschedulableNotes(context),
+    ...unknownUpdateNotes(context),
+    ...updatesOffNotes(context),
+    ...pendingFixNotes(context),
   ]
 }
 
-/** kubeadm keeps pods off control planes of a cluster that has workers, and nobody takes that back when the last one leaves. */
-function nowhereNotes({ spec, machines, foreign }: PlanContext): readonly string[] {
-  const kept = ({ node }: PlanContext['machines'][number]): boolean =>
-    node?.taints.some(({ key, effect }) => key === CONTROL_PLANE && effect === 'NoSchedule') === true
-  const others = foreign.length > 0 || machines.some(({ machine }) => machine.role === 'worker')
-  if (others || machines.length === 0 || !machines.every(kept)) return []
+/** Warns of each CNI or engine whose upstream publishes no pairing with this Kubernetes minor. */
+function untestedNotes({ spec }: PlanContext): readonly string[] {
+  const { kubernetes, network, gitops } = spec
+  const { cni } = network
+  const minor = minorOf(kubernetes.version)
+  const note = (addon: Addon, version: string): readonly string[] =>
+    addonRelease(addon, version)?.untested?.includes(minor) === true
+      ? [`${ADDON_NAMES[addon]} ${version} is untested with Kubernetes ${minor}: upstream publishes no such pairing`]
+      : []
+  const bundled = cni.kind === 'flannel' && distributionOf(spec).bundles(kubernetes, 'flannel')
+  return [...(bundled ? [] : note(cni.kind, cni.version)), ...note(gitops.engine, gitops.version)]
+}
+
+/** Control planes are tainted if the cluster has workers, and the taint stays when the last worker is removed. */
+function unschedulableNotes({ spec, machines, unmanagedNodes }: PlanContext): readonly string[] {
+  const isTainted = ({ node }: MachineView): boolean =>
+    node?.taints.some(({ key, effect }) => key === CONTROL_PLANE_TAINT && effect === 'NoSchedule') === true
+  const hasWorkers = unmanagedNodes.length > 0 || machines.some(({ machine }) => machine.role === 'worker')
+  if (hasWorkers || machines.length === 0 || !machines.every(isTainted)) return []
   return [
-    `No machine of ${spec.name} takes pods without workers; to let control planes take them: \`kubectl taint nodes --all ${CONTROL_PLANE}:NoSchedule-\``,
+    `Without workers, ${spec.name} has no schedulable node. To run pods on the control planes: \`kubectl taint nodes --all ${CONTROL_PLANE_TAINT}:NoSchedule-\``,
   ]
 }
 
-/** The plan is one for a new cluster then, and whoever reads it must not take it for what is left to do. */
-function silentNotes(situation: PlanContext): readonly string[] {
-  const { spec, facts, first } = situation
-  if (facts.apiSilent !== true || expiredControlPlanes(situation).length > 0) return []
-  if (isClusterLost(situation))
+/** Without the API, the plan looks like that of a new cluster. The reader must not mistake it for the remaining work. */
+function unreachableApiNotes(context: PlanContext): readonly string[] {
+  const { spec, facts, firstControlPlane } = context
+  if (facts.apiSilent !== true || expiredControlPlanes(context).length > 0) return []
+  if (isClusterLost(context))
     return [
-      `There was a cluster ${spec.name}, and ${first?.machine.name} has nothing of it: this plan starts an empty one in its place; to have back what was in it, do not run this, but restore a backup: \`slipway backup restore ${spec.name}\``,
+      `Cluster ${spec.name} existed, but ${firstControlPlane?.machine.name} has none of its data, so this plan replaces it with an empty cluster. To recover the data, do not apply this plan; restore a backup instead: \`slipway backup restore ${spec.name}\``,
     ]
   return [
-    `There is a cluster ${spec.name} already, and its API did not answer: machines that are in it keep their settings and their Kubernetes; comment \`/slipway plan\` when it does, for whatever else there is to do; a setting that keeps it silent has to be taken back on the machine itself`,
+    `Cluster ${spec.name} already exists, but its API is unreachable, so its nodes keep their settings and Kubernetes version. When the API is back, comment \`/slipway plan\` to plan the remaining changes. If a setting caused the outage, revert it on the machine itself`,
   ]
 }
 
-/** A machine that nobody could look at may hold anything, another cluster too. */
-function unansweredNotes({ machines }: PlanContext): readonly string[] {
+/** A host that could not be inspected may hold anything, including another cluster. */
+function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
   const names = machines
     .filter(
-      (view) => view.machine.kind === 'host' && !view.skipped && !isMember(view) && view.host?.reachable === false,
+      (view) => view.presence === 'preexisting' && !view.skipped && !isMember(view) && view.host?.reachable === false,
     )
     .map(({ machine }) => `${machine.name} (${machine.address})`)
   if (names.length === 0) return []
   return [
-    `${listNames(names)} did not answer SSH: what is on ${names.length === 1 ? 'it' : 'them'} shows when the run gets there, which stops before it touches another cluster`,
+    `${listNames(names)} did not respond to SSH. The run inspects ${names.length === 1 ? 'it' : 'them'} first and stops if it finds another cluster`,
   ]
 }
 
-function heldNotes({ spec, held }: PlanContext): readonly string[] {
-  if (held.length === 0) return []
+function deferredRemovalNotes({ spec, deferredRemovals }: PlanContext): readonly string[] {
+  if (deferredRemovals.length === 0) return []
   return [
-    `Out of the cluster goes nobody while the API of ${spec.name} does not answer: ${listNames(held)}; comment \`/slipway plan\` when it does`,
+    `Cannot remove ${listNames(deferredRemovals)} while the API of ${spec.name} is unreachable. Comment \`/slipway plan\` when it is back`,
   ]
 }
 
-/** Two members of etcd are no more than one: it stops when either is away. */
-function pairNotes({ spec, machines, leaving }: PlanContext): readonly string[] {
-  const planes = machines.filter(({ machine }) => machine.role === 'control-plane')
-  const changes = planes.some((view) => !isMember(view)) || leaving.some(({ node }) => node?.role === 'control-plane')
-  if (planes.length !== 2 || !changes) return []
-  return [`With two control planes ${spec.name} stops when either of them does; three bear the loss of one`]
-}
-
-function elsewhereNotes({ machines }: PlanContext): readonly string[] {
-  return machines
-    .filter(isInPlace)
-    .flatMap(({ machine, vmFacts }) =>
-      machine.kind === 'vm' && vmFacts !== undefined && vmFacts.node !== machine.node
-        ? [
-            `${machine.name} runs on ${vmFacts.node} and stays there, although the file says ${machine.node}; migrate it in Proxmox VE, or correct the file`,
-          ]
-        : [],
-    )
-}
-
-/** A template may have brought it, or somebody has enlarged it in Proxmox. */
-function diskNotes({ machines }: PlanContext): readonly string[] {
-  return machines.filter(isInPlace).flatMap(({ machine, vmFacts }) => {
-    const has = vmFacts?.disks[0]?.sizeGiB ?? 0
-    return machine.kind === 'vm' && has > machine.diskGiB
-      ? [
-          `The disk of ${machine.name} has ${has} GiB and stays so, although the file says ${machine.diskGiB} GiB; disks only grow`,
-        ]
-      : []
-  })
-}
-
-function unseenNotes({ machines }: PlanContext): readonly string[] {
-  const unseen = machines.filter(({ vm, skipped }) => vm === 'unseen' && !skipped).map(({ machine }) => machine.name)
-  if (unseen.length === 0) return []
-  return [
-    `Proxmox did not tell the size of ${listNames(unseen)}: what the file changes there needs another plan once it does`,
-  ]
-}
-
-/** Machines that were logged in on one day are lost on one day, and with three servers the cluster. */
-function loginNotes({ facts, machines }: PlanContext): readonly string[] {
-  const ends = machines.flatMap(({ machine: { name }, host }) => {
-    const day = host?.tailnetUntil
-    return day === undefined || daysUntil(day, Date.parse(facts.takenAt)) > LOGIN_ENDS_WITHIN_DAYS
-      ? []
-      : [{ name, day }]
-  })
-  const first = ends.map(({ day }) => day).toSorted()[0]
-  if (first === undefined) return []
-  return [
-    `From ${first} on nothing reaches ${listNames(ends.map(({ name }) => name))}, whose login to the tailnet ends; switch off key expiry among the tailnet's machines`,
-  ]
-}
-
-function copyNotes({ facts, machines }: PlanContext): readonly string[] {
-  const inPlace = new Set(machines.filter(isInPlace).map(({ machine }) => machine.name))
-  return facts.strays
-    .filter(({ name }) => inPlace.has(name))
-    .map(
-      ({ name, vmid, node }) =>
-        `VM ${vmid} on ${node} is a copy of ${name} and is left alone; take the line that begins with "slipway:" out of its notes`,
-    )
+function twoControlPlaneNotes({ spec, machines, leaving }: PlanContext): readonly string[] {
+  const controlPlanes = machines.filter(({ machine }) => machine.role === 'control-plane')
+  const changes =
+    controlPlanes.some((view) => !isMember(view)) || leaving.some(({ node }) => node?.role === 'control-plane')
+  if (controlPlanes.length !== 2 || !changes) return []
+  return [`With two control planes, ${spec.name} loses etcd quorum if either fails. Three tolerate one failure`]
 }

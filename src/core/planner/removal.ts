@@ -1,166 +1,132 @@
-import { digest } from '../canonical.ts'
-import type { DiskFacts, LocalVolume } from '../model/facts.ts'
-import { ownerMark } from '../model/owner-mark.ts'
+import { distributionOf } from '../distributions/registry.ts'
+import type { LocalVolume } from '../model/facts.ts'
 import type { Destruction } from '../model/plan.ts'
-import type { ClusterSpec } from '../spec/cluster-spec.ts'
-import type { StepId } from '../model/step.ts'
-import { tailnetAfter } from '../distributions/k3s/tailnet.ts'
+import { kindsWithRole, type StepId } from '../model/step.ts'
+import { isMember, type Instance, type LeavingMachine, type MachineView, type PlanContext } from './context.ts'
 import type { PlanDraft } from './draft.ts'
-import { isMember, type LeavingMachine, type MachineView, type OwnedVm, type PlanContext } from './context.ts'
 
-/** Nodes whose machine is not what they stand for have to leave the cluster before it joins again. */
+const MAX_LISTED_VOLUMES = 10
+
+/** Removes stale Nodes, so that their machines can join again. */
 export function planRebuilds({ spec, machines }: PlanContext, draft: PlanDraft): void {
   for (const view of machines) {
     const { machine, node } = view
     if (!view.rebuilt || node === undefined) continue
-    // What it was in the cluster counts, not what it is to be.
-    const plane = node.role === 'control-plane'
+    // The Node's role counts here, not the role in the spec.
+    const controlPlane = node.role === 'control-plane'
     draft.add({
       id: `remove-node/${machine.name}`,
       step: { kind: 'remove-node', cluster: spec.name, node: machine.name, role: node.role },
       after: draft.ids('remove-node').slice(-1),
       machine: machine.name,
       impact: 'replace',
-      summary: `${rebuiltSince(view)}: ${plane ? 'its etcd member and its node are taken out' : 'the old node is taken out'}`,
-      uses: plane ? [`etcd:${spec.name}`] : [],
+      summary: `${rebuildReason(view)}: ${controlPlane ? 'its etcd member and its node are removed' : 'the old node is removed'}`,
+      uses: controlPlane ? [`etcd:${spec.name}`] : [],
     })
   }
 }
 
-function rebuiltSince({ vm, node }: MachineView): string {
-  if (vm === 'to-make') return 'its VM is gone'
-  return node?.leaving === true ? 'it was on its way out' : 'it was reset or installed anew'
+function rebuildReason({ presence, node }: MachineView): string {
+  if (presence === 'missing') return 'its VM is gone'
+  return node?.leaving === true ? 'its removal was interrupted' : 'it was reset or reinstalled'
 }
 
 /**
- * Machines that the spec no longer has: drained, out of the cluster, and destroyed when they are VMs of ours. They go
- * one at a time, after new ones have come, so that pods have somewhere to go.
- * @param which - `first`: those whose address a new machine takes, control planes that are lost or never got in, since etcd
- *   takes nobody in while one of its members is away, and those that others are about to shut out; `last`: the rest.
+ * Drains and removes the machines that are no longer in the spec, one at a time, and destroys their instances.
+ * @param phase - Most removals are `late`, after new machines have joined and can take the pods. See {@link isEarly}.
  */
-export function planRemovals(situation: PlanContext, draft: PlanDraft, which: 'first' | 'last'): void {
-  for (const leaving of situation.leaving) {
-    if (goesFirst(situation, leaving) === (which === 'first')) remove(situation, draft, leaving)
+export function planRemovals(context: PlanContext, draft: PlanDraft, phase: 'early' | 'late'): void {
+  for (const leaving of context.leaving) {
+    if (isEarly(context, leaving) === (phase === 'early')) planRemoval(context, draft, leaving)
   }
 }
 
-function goesFirst(situation: PlanContext, leaving: LeavingMachine): boolean {
+/**
+ * A machine is removed before others join if a new machine takes its address, if it may be a dead etcd member (etcd
+ * accepts no new member while one is down), or if the other machines' firewalls are about to block it.
+ */
+function isEarly(context: PlanContext, leaving: LeavingMachine): boolean {
   return (
-    reusesAddress(situation, leaving) ||
-    isLostPlane(leaving) ||
-    isWithoutNode(leaving) ||
-    (isShutOut(situation, leaving) && !waitsForOthers(situation, leaving))
+    isAddressReused(context, leaving) ||
+    isFailedControlPlane(leaving) ||
+    isHostWithoutNode(leaving) ||
+    (isBlockedByFirewall(context, leaving) && !waitsForCapacity(context, leaving))
   )
 }
 
-/** Of machines that are cut off while they still have pods. */
-export function firewallCutoffNotes(situation: PlanContext): readonly string[] {
-  return situation.leaving
-    .filter((leaving) => isShutOut(situation, leaving) && !goesFirst(situation, leaving))
+/** Warns of machines that may be blocked while they still run pods. */
+export function firewallCutoffNotes(context: PlanContext): readonly string[] {
+  return context.leaving
+    .filter((leaving) => isBlockedByFirewall(context, leaving) && !isEarly(context, leaving))
     .map(
       ({ name }) =>
-        `The firewalls of the other machines may shut ${name} out before its pods have moved; to avoid that, take it out in a pull of its own`,
+        `The other machines' firewalls may block ${name} before it is drained. To avoid that, remove it in a separate pull request`,
     )
 }
 
-/** What is lost for good with the machines that leave. */
+/** What is permanently lost with the leaving machines. */
 export function destructions({ leaving }: PlanContext): readonly Destruction[] {
-  return leaving.flatMap(({ name, stray, node }) => {
-    if (stray === undefined) return []
-    return [vmLoss({ ...stray, name }, node?.volumes)]
+  return leaving.flatMap(({ instance, node }) => {
+    if (instance === undefined) return []
+    const volumes = node?.volumes ?? []
+    return [{ ...instance.loss, ...(volumes.length === 0 ? {} : { volumes: listVolumes(volumes) }) }]
   })
 }
 
-/** What is lost with a VM, for people. */
-export function vmLoss(vm: OwnedVm, volumes: readonly LocalVolume[] = []): Destruction {
-  const count = vm.disks.length
-  const detail = `VM ${vm.vmid} on ${vm.node}${
-    count === 0 ? '' : ` with ${count === 1 ? 'its disk' : 'its disks'} ${disks(vm.disks)}`
-  }`
-  const fingerprint = digest({ vmid: vm.vmid, node: vm.node, disks: vm.disks })
-  return {
-    kind: 'machine',
-    name: vm.name,
-    fingerprint,
-    detail,
-    ...(volumes.length === 0 ? {} : { volumes: named(volumes) }),
-  }
-}
-
-/**
- * @param after - Steps that it waits for beside the one before it on the same machine.
- * @param uses - What no other step may use meanwhile.
- */
-export function destroyVm(
-  { spec }: PlanContext,
+/** @param after - Steps to wait for, in addition to the machine's previous step. */
+export function planDestroyInstance(
   draft: PlanDraft,
-  vm: OwnedVm,
+  { name, destroyStep: step, destroySummary: summary }: Instance,
   after: readonly StepId[],
   uses: readonly string[] = [],
 ): void {
-  draft.add({
-    id: `destroy-vm/${vm.name}`,
-    step: {
-      kind: 'destroy-vm',
-      connection: vm.connection,
-      machine: vm.name,
-      vmid: vm.vmid,
-      mark: ownerMark(spec, vm.name),
-    },
-    after,
-    machine: vm.name,
-    impact: 'data-loss',
-    summary: `VM ${vm.vmid} on ${vm.node} destroyed with ${disks(vm.disks)}`,
-    uses,
-  })
+  draft.add({ id: `${step.kind}/${name}`, step, after, machine: name, impact: 'data-loss', summary, uses })
 }
 
-/** Of a VM without a node nobody knows the address: it may be that of any machine that comes. */
-function reusesAddress({ machines }: PlanContext, { node }: LeavingMachine): boolean {
+/** The address of an instance without a Node is unknown, so it may be that of any new machine. */
+function isAddressReused({ machines }: PlanContext, { node }: LeavingMachine): boolean {
   return machines.some(
     (view) => view.node === undefined && (node === undefined || view.machine.address === node.address),
   )
 }
 
-/** The firewalls of those that stay let in whom the spec has; of VMs the whole network, but not to etcd. */
-function isShutOut({ spec: { kubernetes } }: PlanContext, { stray, node }: LeavingMachine): boolean {
-  const managed = kubernetes.distribution === 'kubeadm' && kubernetes.firewall === 'managed'
-  return managed && (stray === undefined || node?.role === 'control-plane')
+function isBlockedByFirewall({ spec }: PlanContext, leaving: LeavingMachine): boolean {
+  return distributionOf(spec).removal.isBlockedByFirewall(spec.kubernetes, leaving)
 }
 
 /**
- * The pods of a worker need the machines that come, and a node that takes none just now. A control plane does not wait: etcd
- * counts a member that is shut out, and may have no majority without it.
+ * A worker's pods need the machines that are joining and the nodes that are still cordoned. A control plane never
+ * waits: etcd still counts a blocked member and could lose quorum.
  */
-function waitsForOthers({ machines }: PlanContext, { node }: LeavingMachine): boolean {
-  const whole = machines.every((view) => view.skipped || (isMember(view) && view.node?.drained !== true))
-  return !whole && node?.role !== 'control-plane'
+function waitsForCapacity({ machines }: PlanContext, { node }: LeavingMachine): boolean {
+  const allSchedulable = machines.every((view) => view.skipped || (isMember(view) && view.node?.drained !== true))
+  return !allSchedulable && node?.role !== 'control-plane'
 }
 
-function isLostPlane({ node }: LeavingMachine): boolean {
+function isFailedControlPlane({ node }: LeavingMachine): boolean {
   return node?.role === 'control-plane' && !node.ready
 }
 
-/** An existing machine that has something of the cluster, which has no node of it. */
-function isWithoutNode({ node, stray }: LeavingMachine): boolean {
-  return node === undefined && stray === undefined
+/** An existing host that has the cluster's files but no Node. */
+function isHostWithoutNode({ node, instance }: LeavingMachine): boolean {
+  return node === undefined && instance === undefined
 }
 
-function remove(situation: PlanContext, draft: PlanDraft, leaving: LeavingMachine): void {
-  const { name, node, stray, target } = leaving
-  const { spec } = situation
-  const joins = draft.ids('join-node', 'join-k3s', 'uncordon-node')
-  const earlier = draft.ids('drain-node', 'remove-node', 'destroy-vm').slice(-1)
-  // A VM is destroyed as it is. But a server of K3s whose member has left joins etcd anew before that, unless it is stopped.
-  const goesWhole = stray !== undefined && !(spec.kubernetes.distribution === 'k3s' && node?.role === 'control-plane')
+function planRemoval(context: PlanContext, draft: PlanDraft, leaving: LeavingMachine): void {
+  const { name, node, instance, target } = leaving
+  const { spec } = context
+  const joins = draft.ids(...kindsWithRole('join'), 'uncordon-node')
+  const previous = draft.ids('drain-node', 'remove-node', ...kindsWithRole('destroy')).slice(-1)
   if (node !== undefined) {
+    // An instance is destroyed without a reset, unless the distribution has to be stopped first.
+    const resets = instance === undefined || distributionOf(spec).removal.mustStop(node)
     draft.add({
       id: `drain-node/${name}`,
       step: { kind: 'drain-node', cluster: spec.name, node: name, timeoutSeconds: spec.upgrades.drainTimeoutSeconds },
-      after: [...joins, ...earlier],
+      after: [...joins, ...previous],
       machine: name,
       impact: 'drain',
-      summary: `its pods move elsewhere, what ${node.volumes === undefined ? 'volumes hold' : `they keep in ${named(node.volumes)}`} on its own disk does not`,
+      summary: `its pods move to other nodes; data in local volumes does not${node.volumes === undefined ? '' : `: ${listVolumes(node.volumes)}`}`,
     })
     draft.add({
       id: `remove-node/${name}`,
@@ -169,61 +135,44 @@ function remove(situation: PlanContext, draft: PlanDraft, leaving: LeavingMachin
         cluster: spec.name,
         node: name,
         role: node.role,
-        ...(target === undefined || goesWhole ? {} : { target }),
+        ...(target !== undefined && resets ? { target } : {}),
       },
       machine: name,
       impact: 'drain',
-      summary: leavingSummary({ name, node, stray, target }, spec),
+      summary: removalSummary(context, leaving),
       uses: node.role === 'control-plane' ? [`etcd:${spec.name}`] : [],
     })
   }
-  if (target !== undefined && isWithoutNode(leaving))
+  if (target !== undefined && isHostWithoutNode(leaving))
     draft.add({
       id: `remove-node/${name}`,
       step: { kind: 'remove-node', cluster: spec.name, node: name, role: 'worker', target },
-      after: earlier,
+      after: previous,
       machine: name,
       impact: 'drain',
-      summary: 'was not wholly in the cluster, or lost its node: leaves etcd, if that has it, and is reset',
+      summary:
+        'has no node (its join was interrupted or the node was deleted): leaves etcd if it is a member, and is reset',
       uses: [`etcd:${spec.name}`],
     })
-  // Without a node it may be a member of etcd all the same, and leaves it then.
+  // An instance without a Node may still be an etcd member, in which case the step removes it from etcd.
   const etcd = node === undefined ? [`etcd:${spec.name}`] : []
-  if (stray !== undefined) destroyVm(situation, draft, { ...stray, name }, earlier, etcd)
+  if (instance !== undefined) planDestroyInstance(draft, instance, previous, etcd)
 }
 
-/** Volumes that a sentence names. */
-const MAX_NAMED = 10
-
-function named(volumes: readonly LocalVolume[]): string {
+function listVolumes(volumes: readonly LocalVolume[]): string {
   const names = volumes
-    .slice(0, MAX_NAMED)
+    .slice(0, MAX_LISTED_VOLUMES)
     .map(({ name, claim, size }) => `${claim ?? name}${size === undefined ? '' : ` (${size})`}`)
   const more = volumes.length - names.length
   return `${names.join(', ')}${more === 0 ? '' : ` and ${more} more ${more === 1 ? 'volume' : 'volumes'}`}`
 }
 
-function disks(list: readonly DiskFacts[]): string {
-  if (list.length === 0) return 'its disks'
-  // A detached disk is listed without its size.
-  return list
-    .map(({ volume, sizeGiB, purpose }) => {
-      const about = [...(sizeGiB === 0 ? [] : [`${sizeGiB} GiB`]), ...(purpose === undefined ? [] : [`for ${purpose}`])]
-      return about.length === 0 ? volume : `${volume} (${about.join(' ')})`
-    })
-    .join(', ')
-}
-
-function leavingSummary(
-  { node, stray, target }: { readonly [K in keyof LeavingMachine]: LeavingMachine[K] | undefined },
-  { kubernetes }: ClusterSpec,
-): string {
+function removalSummary({ spec }: PlanContext, { node, instance, target }: LeavingMachine): string {
+  const { title, removal } = distributionOf(spec)
   const what = node?.role === 'control-plane' ? 'leaves etcd and the cluster' : 'leaves the cluster'
-  if (stray !== undefined) return what
-  const serves = kubernetes.distribution === 'k3s' && node?.role === 'control-plane' && node.ready
-  if (target === undefined && serves)
-    return `${what}, once somebody has stopped K3s on the machine, which is not reached`
-  return target === undefined
-    ? `${what}; the machine itself is not reached and stays as it is`
-    : `${what}; ${kubernetes.distribution === 'k3s' ? `K3s is taken off the machine${tailnetAfter(kubernetes)}` : "kubeadm's files on the machine are reset"}`
+  if (instance !== undefined) return what
+  if (target !== undefined) return `${what}; ${removal.describeNodeReset(spec.kubernetes)}`
+  return node?.ready === true && removal.mustStop(node)
+    ? `${what} after you stop ${title} on the host, which the runner cannot reach`
+    : `${what}; the host is unreachable and is not reset`
 }

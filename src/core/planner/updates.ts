@@ -1,32 +1,31 @@
 import type { StepId } from '../model/step.ts'
 import type { PlanDraft } from './draft.ts'
 import { listNames } from './name-list.ts'
-import { isMember, isUnknown, type MachineView, type PlanContext } from './context.ts'
+import { isMember, type MachineView, type PlanContext } from './context.ts'
 
-/** Packages that a summary names. */
-const MAX_PACKAGES = 3
+const MAX_LISTED_PACKAGES = 3
 
 /**
- * Whether a machine lacks updates that the spec wants, or nobody has looked yet. A member that does not answer, or whose
- * apt does not, is left for another time.
+ * True if the machine lacks updates that the spec asks for, or has not been checked yet. A member is skipped while it
+ * is unreachable or its apt fails.
  */
 export function needsOsUpdates({ spec }: PlanContext, view: MachineView): boolean {
   const { osPackages } = spec.upgrades
   const { host, skipped } = view
   if (osPackages === undefined || skipped || (isMember(view) && host?.reachable !== true)) return false
-  const seen = host?.updates
-  return seen?.which !== osPackages || seen.packages.length > 0 || seen.restart === true
+  const observed = host?.updates
+  return observed?.which !== osPackages || observed.packages.length > 0 || observed.restart === true
 }
 
 /**
- * A machine joins with its updates installed, while no pod is on it. One with files of the cluster is a member although
- * nobody sees its Node: its pods run, and it has a say in etcd.
+ * New machines are updated before they join, while they run no pods. A host with the cluster's files is not new, even
+ * if its Node is not visible: it runs pods and may be an etcd member.
  */
-export function planFirstUpdates(situation: PlanContext, draft: PlanDraft): void {
-  if (situation.facts.apiSilent === true) return
-  for (const view of situation.machines) {
+export function planInitialUpdates(context: PlanContext, draft: PlanDraft): void {
+  if (context.facts.apiSilent === true) return
+  for (const view of context.machines) {
     const isNew = !isMember(view) && view.host?.kubeadm !== 'this-cluster'
-    if (isNew && needsOsUpdates(situation, view)) updatePackages(situation, draft, view, [])
+    if (isNew && needsOsUpdates(context, view)) planOsUpdates(context, draft, view, [])
   }
 }
 
@@ -39,23 +38,23 @@ export function updatesOffNotes({ spec, facts, machines }: PlanContext): readonl
   ]
 }
 
-/** Machines of which nobody knows what waits. */
-export function updateNotes({ spec, machines }: PlanContext): readonly string[] {
+/** Lists the machines whose pending updates could not be read. */
+export function unknownUpdateNotes({ spec, machines }: PlanContext): readonly string[] {
   const names = machines.filter(({ host }) => host?.updates?.unknown === true).map(({ machine }) => machine.name)
   if (spec.upgrades.osPackages === undefined || names.length === 0) return []
   return [
-    `apt does not tell which updates wait on ${listNames(names)}: see \`apt-get update\` and \`apt-get --simulate upgrade\` there`,
+    `Cannot list pending updates on ${listNames(names)}. Check \`apt-get update\` and \`apt-get --simulate upgrade\` there`,
   ]
 }
 
-/** @param after - Steps that it waits for beside the one before it on the same machine. */
-export function updatePackages(
-  situation: PlanContext,
+/** @param after - Steps to wait for, in addition to the machine's previous step. */
+export function planOsUpdates(
+  context: PlanContext,
   draft: PlanDraft,
   view: MachineView,
   after: readonly StepId[],
 ): void {
-  const { spec } = situation
+  const { spec } = context
   const { machine, target, mark } = view
   const which = spec.upgrades.osPackages
   if (which === undefined) return
@@ -67,23 +66,23 @@ export function updatePackages(
       target,
       mark,
       which,
-      ...(isUnknown(situation, view) ? { onlyNew: true } : {}),
+      ...(view.unverified ? { onlyNew: true } : {}),
     },
     after,
     machine: machine.name,
-    // Which update needs a restart is known when it is installed.
-    impact: member || machine.kind === 'host' ? 'reboot' : 'nothing',
-    summary: summaryOf(which, view),
+    // Whether an update needs a reboot is known only after it is installed.
+    impact: member || view.presence === 'preexisting' ? 'reboot' : 'nothing',
+    summary: describeUpdates(which, view),
     uses: machine.role === 'control-plane' ? [`etcd:${spec.name}`] : [],
   })
 }
 
-/** Fits after `drained for`. */
-function summaryOf(which: 'security' | 'all', { host }: MachineView): string {
+/** The result must read well after "drained for". */
+function describeUpdates(which: 'security' | 'all', { host }: MachineView): string {
   const kind = which === 'security' ? 'security updates' : 'updates'
-  const seen = host?.updates
-  if (seen?.which !== which) return `${kind}, where any wait`
-  const { packages } = seen
-  if (packages.length === 0) return 'a restart that installed updates ask for'
-  return `${packages.length} ${packages.length === 1 ? kind.replace(/s$/, '') : kind}: ${listNames(packages, MAX_PACKAGES)}`
+  const observed = host?.updates
+  if (observed?.which !== which) return `pending ${kind}, if any`
+  const { packages } = observed
+  if (packages.length === 0) return 'a reboot required by installed updates'
+  return `${packages.length} ${packages.length === 1 ? kind.replace(/s$/, '') : kind}: ${listNames(packages, MAX_LISTED_PACKAGES)}`
 }

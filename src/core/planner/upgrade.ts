@@ -1,54 +1,62 @@
 import { bareVersion } from '../catalog/kubernetes-version.ts'
+import { distributionOf } from '../distributions/registry.ts'
 import { IMPACTS, type StepId } from '../model/step.ts'
+import { providerOf } from '../providers/registry.ts'
+import { planAwaitHost } from './await-host.ts'
 import { planSnapshot } from './backup.ts'
-import { controlPlaneVersion, needsUpgrade } from './needs-upgrade.ts'
+import { isMember, isResponsive, type MachineView, type PlanContext } from './context.ts'
 import type { PlanDraft } from './draft.ts'
 import { planHostPreparation } from './host.ts'
-import { awaitHost, needsResize, planResize } from '../providers/proxmox/plan.ts'
-import { isResponsive, isMember, getOwn, type MachineView, type PlanContext } from './context.ts'
-import { needsOsUpdates, updatePackages } from './updates.ts'
+import { controlPlaneVersion, needsUpgrade } from './needs-upgrade.ts'
+import { needsOsUpdates, planOsUpdates } from './updates.ts'
 
 /**
- * Brings members to the version of the spec: control planes one at a time in the order of the spec, the first with
- * `kubeadm upgrade apply`; when every API server has the new version, their kubelets, since none may be newer than an API
- * server that it could reach; then workers in groups. Everything is read per node, so an upgrade that was cut off goes on
- * where it stopped. Components come before it: a network that knows the new version also knows the one that runs.
- * K3s is one program: a node is drained, and preparation installs the new one and starts it.
- * Updates of a node's system and another size of its VM come while it is drained; each alone is reason enough to drain it.
- * @see https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-upgrade/
+ * Plans rolling maintenance: Kubernetes upgrades, OS updates and resizes. Each is reason enough to drain a node, and a
+ * node is drained only once for all of them. The order is:
+ *
+ * 1. Components, because a CNI that supports the new version also supports the running one.
+ * 2. The control plane components, one machine at a time in spec order.
+ * 3. The control planes' kubelets, because a kubelet must not be newer than any API server that it can reach.
+ * 4. Workers, in batches.
+ *
+ * Versions are read per node, so an interrupted upgrade resumes where it stopped.
  */
-export function planUpgrades(situation: PlanContext, draft: PlanDraft): void {
-  const due = situation.machines.filter(
-    (view) => needsUpgrade(situation, view) || needsResize(view) || (isMember(view) && needsOsUpdates(situation, view)),
+export function planUpgrades(context: PlanContext, draft: PlanDraft): void {
+  const { spec, machines } = context
+  const due = machines.filter(
+    (view) =>
+      needsUpgrade(context, view) || needsReboot(context, view) || (isMember(view) && needsOsUpdates(context, view)),
   )
-  const settled = due.length === 0 ? [] : disturbing(draft)
-  let before: readonly StepId[] = [...settled, ...draft.ids('apply-component')]
-  let applied = situation.machines.some((view) => isApplied(situation, view))
-  const planes = due.filter(({ machine }) => machine.role === 'control-plane')
-  const behind = planes.filter((view) => needsUpgrade(situation, view))
-  if (behind.length > 0) before = [...before, ...planSnapshot(situation, draft, snapshotReason(situation), before)]
-  for (const view of behind) {
-    before = upgradeParts(situation, draft, view, { after: before, command: applied ? 'node' : 'apply' })
-    applied = true
+  const upgrade = (view: MachineView, after: readonly StepId[], isFirst: boolean): readonly StepId[] => {
+    if (view.host?.reachable === false) planAwaitHost(draft, view)
+    return distributionOf(spec).planUpgrade(context, draft, view, { after, isFirst })
   }
-  for (const view of planes) before = [renew(situation, draft, view, before)]
-  for (const group of groups(situation, due))
-    before = group.map((view) => {
-      const parts = needsUpgrade(situation, view)
-        ? upgradeParts(situation, draft, view, { after: before, command: 'node' })
-        : before
-      return renew(situation, draft, view, parts)
+  let previous: readonly StepId[] = [
+    ...(due.length === 0 ? [] : disruptiveSteps(draft)),
+    ...draft.ids('apply-component'),
+  ]
+  const controlPlanes = due.filter(({ machine }) => machine.role === 'control-plane')
+  const outdated = controlPlanes.filter((view) => needsUpgrade(context, view))
+  const reason = `before the upgrade to ${spec.kubernetes.version}`
+  if (outdated.length > 0) previous = [...previous, ...planSnapshot(context, draft, reason, previous)]
+  const started = machines.some((view) => isUpgradedControlPlane(context, view))
+  for (const [index, view] of outdated.entries()) previous = upgrade(view, previous, !started && index === 0)
+  for (const view of controlPlanes) previous = [planMaintenance(context, draft, view, previous)]
+  for (const batch of workerBatches(context, due))
+    previous = batch.map((view) => {
+      const after = needsUpgrade(context, view) ? upgrade(view, previous, false) : previous
+      return planMaintenance(context, draft, view, after)
     })
-  for (const view of situation.machines)
-    if (isMember(view) && !view.skipped && view.node?.drained === true) letBack(situation, draft, view)
+  for (const view of machines)
+    if (isMember(view) && !view.skipped && view.node?.drained === true) planUncordon(context, draft, view)
 }
 
-function snapshotReason({ spec }: PlanContext): string {
-  return `before the upgrade to ${spec.kubernetes.version}`
+function needsReboot(context: PlanContext, view: MachineView): boolean {
+  return isMember(view) && !view.skipped && providerOf(view.machine).needsReboot(context, view)
 }
 
-/** Whether `kubeadm upgrade apply` has been through here, so that the cluster's own version is the wanted one. */
-function isApplied({ spec, facts }: PlanContext, view: MachineView): boolean {
+/** True if this control plane completed its upgrade, so the cluster-wide part of the upgrade is done. */
+function isUpgradedControlPlane({ spec, facts }: PlanContext, view: MachineView): boolean {
   return (
     isMember(view) &&
     view.machine.role === 'control-plane' &&
@@ -57,19 +65,22 @@ function isApplied({ spec, facts }: PlanContext, view: MachineView): boolean {
   )
 }
 
-/** Workers that go side by side; of those that are Ready, one at least stays for the pods of the others. */
-function groups({ spec, machines }: PlanContext, due: readonly MachineView[]): readonly (readonly MachineView[])[] {
+/** The workers of a batch run in parallel. At least one Ready worker stays in service to take their pods. */
+function workerBatches(
+  { spec, machines }: PlanContext,
+  due: readonly MachineView[],
+): readonly (readonly MachineView[])[] {
   const workers = due.filter(({ machine }) => machine.role === 'worker')
   const ready = machines.filter((view) => view.machine.role === 'worker' && isMember(view) && view.node?.ready === true)
   const size = Math.max(1, Math.min(spec.upgrades.parallel, ready.length - 1))
   return Array.from({ length: Math.ceil(workers.length / size) }, (_, at) => workers.slice(at * size, (at + 1) * size))
 }
 
-/** The new kubelet of one node, or its K3s, and what waits for its system; returns the step after which it is whole again. */
-function renew(situation: PlanContext, draft: PlanDraft, view: MachineView, after: readonly StepId[]): StepId {
-  const { spec } = situation
+/** Drains one node, changes it and uncordons it. Returns the uncordon step. */
+function planMaintenance(context: PlanContext, draft: PlanDraft, view: MachineView, after: readonly StepId[]): StepId {
+  const { spec } = context
   const { machine } = view
-  if (hasRefuge(situation, view))
+  if (hasOtherSchedulableNode(context, view))
     draft.add({
       id: `drain-node/${machine.name}`,
       step: {
@@ -81,55 +92,15 @@ function renew(situation: PlanContext, draft: PlanDraft, view: MachineView, afte
       after,
       machine: machine.name,
       impact: 'drain',
-      summary: 'its pods move elsewhere meanwhile',
+      summary: 'its pods move to other nodes',
     })
-  if (needsUpgrade(situation, view)) planHostPreparation(situation, draft, view, after)
-  if (needsOsUpdates(situation, view)) updatePackages(situation, draft, view, after)
-  if (needsResize(view)) planResize(situation, draft, view, after)
-  return letBack(situation, draft, view)
+  if (needsUpgrade(context, view)) planHostPreparation(context, draft, view, after)
+  if (needsOsUpdates(context, view)) planOsUpdates(context, draft, view, after)
+  if (needsReboot(context, view)) providerOf(machine).planReboot(context, draft, view, after)
+  return planUncordon(context, draft, view)
 }
 
-/**
- * kubeadm of the wanted version upgrades what it runs on a node; the kubelet comes with preparation.
- * @returns what the next node has to wait for.
- */
-function upgradeParts(
-  { spec, facts, blueprint }: PlanContext,
-  draft: PlanDraft,
-  view: MachineView,
-  { after, command }: { readonly after: readonly StepId[]; readonly command: 'apply' | 'node' },
-): readonly StepId[] {
-  const { machine, target, mark, node } = view
-  if (view.host?.reachable === false) awaitHost(draft, view, 'answers SSH')
-  if (spec.kubernetes.distribution === 'k3s') return after
-  const { version } = spec.kubernetes
-  const controlPlane = machine.role === 'control-plane'
-  const repository = getOwn(blueprint.recipes, machine.name)?.repositories.find(({ name }) => name === 'kubernetes')
-  if (repository === undefined) throw new Error(`the recipe of ${machine.name} names no repository of Kubernetes`)
-  const from = bareVersion(controlPlane ? controlPlaneVersion(facts, view) : (node?.kubeletVersion ?? ''))
-  const id = `upgrade-node/${machine.name}`
-  draft.add({
-    id,
-    step: {
-      kind: 'upgrade-node',
-      target,
-      mark,
-      cluster: spec.name,
-      role: machine.role,
-      command,
-      kubernetesVersion: version,
-      repository,
-    },
-    after,
-    machine: machine.name,
-    impact: controlPlane ? 'restart' : 'live',
-    summary: from === version ? `Kubernetes ${version}: what was begun is ended` : `Kubernetes ${from} → ${version}`,
-    uses: controlPlane ? [`etcd:${spec.name}`] : [],
-  })
-  return [id]
-}
-
-function letBack({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineView): StepId {
+function planUncordon({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineView): StepId {
   const id = `uncordon-node/${machine.name}`
   draft.add({
     id,
@@ -141,14 +112,14 @@ function letBack({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineVi
     },
     machine: machine.name,
     impact: 'live',
-    summary: 'takes pods again',
+    summary: 'uncordoned',
     uses: machine.role === 'control-plane' ? [`etcd:${spec.name}`] : [],
   })
   return id
 }
 
-/** Whether pods of a node could run elsewhere; where they cannot, draining would only end them, or wait for ever. */
-function hasRefuge({ machines }: PlanContext, view: MachineView): boolean {
+/** Without another schedulable node, a drain would only terminate the pods or wait forever. */
+function hasOtherSchedulableNode({ machines }: PlanContext, view: MachineView): boolean {
   return machines.some(
     (other) =>
       other !== view &&
@@ -160,7 +131,7 @@ function hasRefuge({ machines }: PlanContext, view: MachineView): boolean {
   )
 }
 
-/** Steps that take machines away for a while: nothing else is taken away beside them. */
-function disturbing(draft: PlanDraft): readonly StepId[] {
+/** Steps that take a machine out of service. Maintenance never overlaps with them. */
+function disruptiveSteps(draft: PlanDraft): readonly StepId[] {
   return draft.steps.filter(({ impact }) => IMPACTS.indexOf(impact) >= IMPACTS.indexOf('restart')).map(({ id }) => id)
 }

@@ -1,11 +1,19 @@
-import { existingHostSpec } from './existing-host/spec.ts'
-import type { ProviderSpec } from './provider-spec.ts'
-import { proxmoxSpec } from './proxmox/spec.ts'
-import type { Machine } from './schemas.ts'
+import type { Machine } from '../spec/cluster-spec.ts'
+import { existingHost } from './existing-host/index.ts'
+import type { Infrastructure, Provider } from './provider.ts'
+import { proxmox } from './proxmox/index.ts'
 
 /** By the kind of machine that each one provides. */
-export const providers = { vm: { spec: proxmoxSpec }, host: { spec: existingHostSpec } }
+export const providers: { readonly [Kind in Machine['kind']]: Provider<Extract<Machine, { kind: Kind }>> } = {
+  vm: proxmox,
+  host: existingHost,
+}
 
-export function providerOf(machine: Machine): { readonly spec: ProviderSpec } {
+/** The provider of a machine. Pass its methods only that machine, or its view. */
+export function providerOf(machine: Machine): Provider {
   return providers[machine.kind]
 }
+
+export const infrastructures: readonly Infrastructure[] = Object.values(providers).flatMap(
+  ({ infrastructure }) => infrastructure ?? [],
+)

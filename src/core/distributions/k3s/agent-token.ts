@@ -5,6 +5,6 @@ export function agentTokenNotes({ spec, machines }: PlanContext): readonly strin
   const hasAgents = machines.some(({ machine }) => machine.role === 'worker')
   if (!hasAgents || !machines.some(({ host }) => host?.sharedK3sToken === true)) return []
   return [
-    `The K3s agents of ${spec.name} join with the server token, which grants full administrator access; to change that, follow "Add an agent token to an existing cluster" in docs/how-to/k3s.md`,
+    `The K3s agents of ${spec.name} join with the server token, which grants full administrator access. To change that, follow "Add an agent token to an existing cluster" in docs/how-to/k3s.md`,
   ]
 }

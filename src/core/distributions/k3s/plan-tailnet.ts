@@ -22,7 +22,7 @@ export function planTailnet(context: PlanContext, draft: PlanDraft): void {
       step: { kind: 'join-tailnet', target, mark, connection, interface: device, cidr },
       machine: machine.name,
       // A node that dropped out of the tailnet is already unreachable for the others.
-      impact: isMember(view) || machine.kind === 'host' ? 'live' : 'nothing',
+      impact: isMember(view) || view.presence === 'preexisting' ? 'live' : 'nothing',
       summary: `joins the tailnet with the key of "${connection}"`,
     })
   }

@@ -18,8 +18,8 @@ export const kubeadm: Distribution<Kubeadm> = {
   removal: {
     ...kubeadmLifecycle.removal,
     // A managed firewall admits the machines in the spec. It also admits the VMs' whole subnet, but not to etcd.
-    isBlockedByFirewall: ({ firewall }, { stray, node }) =>
-      firewall === 'managed' && (stray === undefined || node?.role === 'control-plane'),
+    isBlockedByFirewall: ({ firewall }, { instance, node }) =>
+      firewall === 'managed' && (instance === undefined || node?.role === 'control-plane'),
   },
 }
 

@@ -1,6 +1,6 @@
 import { sha256Hex } from '../../canonical.ts'
 
-/** The static pod by which kube-vip keeps the address of a cluster that kubeadm makes. */
+/** The kube-vip static pod, which announces the API endpoint of a kubeadm cluster. */
 export const KUBE_VIP_MANIFEST = '/etc/kubernetes/manifests/kube-vip.yaml'
 
 interface NamedFile {
@@ -8,7 +8,7 @@ interface NamedFile {
   readonly content: string
 }
 
-/** SHA-256 of its manifest among the files of a node, as `sha256sum` prints it; `undefined` where kube-vip does not run. */
+/** SHA-256 of the manifest among a node's files, as `sha256sum` prints it, or `undefined` without kube-vip. */
 export function kubeVipDigest(files: readonly NamedFile[]): string | undefined {
   const manifest = files.find(({ path }) => path === KUBE_VIP_MANIFEST)
   return manifest === undefined ? undefined : sha256Hex(manifest.content)

@@ -1,37 +1,44 @@
 import type { SshTarget } from './host.ts'
+import { defineStep } from './definition.ts'
 
-/** Steps that keep a cluster recoverable. Neither of them changes what is wanted of it. */
-export interface BackupSteps {
+/** Steps that keep a cluster recoverable. They do not change its desired state. */
+export const backupSteps = {
   /**
-   * Saves etcd, the certificates of a control plane and the cluster's keys on the runner, as one archive sealed to the
-   * recovery recipients. Only a backup of this very cluster counts as done that was made for the same
-   * reason and recipients within the last hours.
+   * Stores etcd, a control plane's certificates and the cluster's keys on the runner, in one archive that is encrypted
+   * to the recovery recipients. An existing backup counts only if it is of the same cluster, has the same reason and
+   * recipients, and is at most a few hours old.
    */
-  'snapshot-etcd': {
+  'snapshot-etcd': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly cluster: string
-    /** age recipients of people, `age1…`; whoever has one of their identities can restore the cluster. */
+    /** age recipients (`age1…`). Anyone with a matching identity can restore the cluster. */
     readonly recipients: readonly string[]
-    /** Backups that stay on the runner; older ones are removed. */
+    /** How many backups the runner keeps. Older ones are deleted. */
     readonly keep: number
-    /** What follows, for people: `before the upgrade to 1.36.3`. */
+    /** Human-readable: `before the upgrade to 1.36.3`. */
     readonly reason: string
-  }
+  }>({
+    label: ['being backed up', 'backed up'],
+    seconds: 10,
+  }),
   /**
-   * Renews the certificates that kubeadm made on one control plane, and restarts its four static pods. K3s is restarted on
-   * one machine, and renews them itself.
+   * With kubeadm, renews one control plane's certificates and restarts its four static pods. With K3s, restarts K3s on
+   * one machine, which renews them.
    */
-  'renew-certificates': {
+  'renew-certificates': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly cluster: string
     /**
-     * Those of all control planes have ended, or of several: etcd would not call itself well before, and kube-vip may have lost
-     * the cluster's address.
+     * Set if the certificates of all or several control planes have expired. etcd cannot report healthy before the
+     * renewal, and kube-vip may have lost the virtual IP.
      */
     readonly silent?: true
-    /** What K3s is on the machine; absent for kubeadm. */
+    /** The K3s role of the machine. Absent for kubeadm. */
     readonly k3s?: 'server' | 'agent'
-  }
+  }>({
+    label: ['renewing its certificates', 'certificates renewed'],
+    seconds: 60,
+  }),
 }

@@ -1,12 +1,26 @@
 import type { SshTarget } from './host.ts'
+import { defineStep } from './definition.ts'
 
-/** Steps that end a cluster, beside `destroy-vm`: planned only when its spec says `lifecycle: destroy`. */
-export interface DestroySteps {
+/** Steps that are planned only for `lifecycle: destroy`, together with `destroy-vm`. */
+export const destroySteps = {
   /**
-   * Gives an existing machine back: `kubeadm reset`, and everything that carries Slipway's name is removed. Packages,
-   * container images and what others put there stay. A machine with another cluster's mark is left alone.
+   * Resets an existing host: removes the node's state and all of Slipway's files. Packages, container images and other
+   * files stay. A host with another cluster's owner marker is left alone.
    */
-  'reset-host': { readonly target: SshTarget; readonly mark: string; readonly cluster: string }
-  /** Has the cluster's deploy key removed from the repository, that one and no other. */
-  'remove-deploy-key': { readonly cluster: string; readonly fingerprint: string }
+  'reset-host': defineStep<{
+    readonly target: SshTarget
+    readonly mark: string
+    readonly cluster: string
+  }>({
+    label: ['being reset', 'reset'],
+    seconds: 20,
+  }),
+  /** Has the cluster's deploy key removed from the repository. No other key is touched. */
+  'remove-deploy-key': defineStep<{
+    readonly cluster: string
+    readonly fingerprint: string
+  }>({
+    label: ['removing the deploy key', 'deploy key removed'],
+    seconds: 3,
+  }),
 }

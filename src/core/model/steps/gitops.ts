@@ -1,31 +1,48 @@
 import type { Component, KubeObject } from '../component.ts'
 import type { EngineName, Repository } from '../../spec/cluster-spec.ts'
+import { defineStep } from './definition.ts'
 
-/** Steps that bring network, shared definitions and the GitOps engine onto a cluster, through its API. */
-export interface GitopsSteps {
+/** Steps that install the CNI, shared CRDs and the GitOps engine through the Kubernetes API. */
+export const gitopsSteps = {
   /**
-   * A component that the runner owns for life: the CNI, Gateway API definitions. Server-side apply with our manager; what
-   * an earlier apply made and this one lacks is deleted. Namespaces, definitions and volume claims stay, as does whatever
-   * somebody else applies by now.
+   * Applies a component that the runner owns, such as the CNI or the Gateway API CRDs, with server-side apply. Prunes
+   * objects that an earlier apply created and this one lacks, except namespaces, CRDs, volume claims and objects that
+   * another field manager now applies.
    */
-  'apply-component': {
+  'apply-component': defineStep<{
     readonly cluster: string
     readonly component: Component
     readonly componentDigest: string
     readonly mirrors: SourceMirrors
     readonly kubernetesVersion: string
-  }
+  }>({
+    label: ['being installed', 'installed'],
+    seconds: 60,
+  }),
   /**
-   * Deletes what a component made that the spec no longer has; what `apply-component` leaves stays here too.
+   * Deletes the objects of a component that is no longer in the spec. Keeps the same objects that `apply-component`
+   * never prunes.
    */
-  'remove-component': { readonly cluster: string; readonly component: string }
-  /** Mints the cluster's deploy key on the LAN if there is none, and has it registered read-only. */
-  'register-deploy-key': { readonly cluster: string; readonly repository: Repository; readonly title: string }
+  'remove-component': defineStep<{
+    readonly cluster: string
+    readonly component: string
+  }>({
+    label: ['being removed', 'removed'],
+    seconds: 5,
+  }),
+  /** Generates the cluster's deploy key on the LAN if there is none, and has it registered as read-only. */
+  'register-deploy-key': defineStep<{
+    readonly cluster: string
+    readonly repository: Repository
+    readonly title: string
+  }>({
+    label: ['registering the deploy key', 'read-only deploy key registered'],
+    seconds: 3,
+  }),
   /**
-   * Installs the engine's own manifests or charts, as `apply-component` does, and waits until its controllers are
-   * available.
+   * Installs the engine's manifests or charts like `apply-component`, and waits until its controllers are available.
    */
-  'install-engine': {
+  'install-engine': defineStep<{
     readonly cluster: string
     readonly engine: EngineName
     readonly version: string
@@ -33,22 +50,28 @@ export interface GitopsSteps {
     readonly componentsDigest: string
     readonly mirrors: SourceMirrors
     readonly kubernetesVersion: string
-  }
+  }>({
+    label: ['being installed', 'installed'],
+    seconds: 60,
+  }),
   /**
-   * Gives the engine the deploy key, known hosts and the age identity (made on the LAN), and applies the objects that
-   * make it follow the repository.
+   * Gives the engine the deploy key, the known hosts and the age identity (generated on the LAN), and applies the
+   * objects that make it sync from the repository.
    */
-  'point-engine': {
+  'point-engine': defineStep<{
     readonly cluster: string
     readonly engine: EngineName
     readonly repository: Repository
     readonly objects: readonly KubeObject[]
     readonly objectsDigest: string
     readonly ageIdentity: boolean
-  }
+  }>({
+    label: ['connecting to the repository', 'syncs from the repository'],
+    seconds: 20,
+  }),
 }
 
-/** The parts of the spec's mirrors that matter for manifests and charts: upstream prefix → replacement. */
+/** The spec's mirrors for manifests, charts and binaries, as upstream prefix → replacement. */
 export interface SourceMirrors {
   readonly charts: Readonly<Record<string, string>>
   readonly manifests: Readonly<Record<string, string>>

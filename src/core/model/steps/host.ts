@@ -1,5 +1,6 @@
 import type { DiskMount } from '../../extra-disk.ts'
 import type { Reservation, OsUpdatePolicy } from '../../spec/cluster-spec.ts'
+import { defineStep } from './definition.ts'
 
 /** How to reach a machine by SSH. */
 export interface SshTarget {
@@ -8,8 +9,8 @@ export interface SshTarget {
   readonly port: number
   readonly user: string
   /**
-   * The host key that must answer. `recorded`: a machine that this cluster made; its key was recorded between boot and
-   * first login, and only that one is accepted later.
+   * The expected host key. `recorded`: Slipway created the machine and recorded its key between boot and first login.
+   * No other key is accepted afterwards.
    */
   readonly hostKey: { readonly from: 'spec'; readonly key: string } | { readonly from: 'recorded' }
 }
@@ -40,19 +41,22 @@ export interface HostFile {
   readonly restarts: readonly string[]
 }
 
-/** A program or archive that the host fetches itself and checks against a published list of sums. */
+/** A binary or archive that the host downloads and verifies against a published checksum list. */
 export interface HostDownload {
   readonly path: string
   readonly mode: string
-  /** `$arch` (`amd64`, `arm64`) and `$suffix` (nothing on amd64, `-arm64` there) are filled in on the host. */
+  /** `$arch` (`amd64`, `arm64`) and `$suffix` (empty on amd64, `-arm64` on arm64) are filled in on the host. */
   readonly url: string
-  /** List of `<sha256>  <file>` lines; names the file as the last part of `url`, decoded. Filled in likewise. */
+  /**
+   * URL of a list of `<sha256>  <file>` lines, where the file is the decoded last segment of `url`. Takes the same
+   * variables.
+   */
   readonly sums: string
   /** Units to restart when the content changed. */
   readonly restarts: readonly string[]
 }
 
-/** What runs containers on a host. */
+/** The container runtime of a host. */
 type HostRuntime =
   | {
       readonly kind: 'containerd' | 'crio'
@@ -60,7 +64,7 @@ type HostRuntime =
       readonly sandboxImage: string
       readonly registries: Readonly<Record<string, string>>
     }
-  /** K3s brings a containerd of its own. `version` is with the build and without `v`: `1.36.4+k3s1`. */
+  /** K3s embeds containerd. `version` has the build but no `v`: `1.36.4+k3s1`. */
   | {
       readonly kind: 'k3s'
       readonly role: 'server' | 'agent'
@@ -68,7 +72,7 @@ type HostRuntime =
       readonly datastore: 'etcd' | 'sqlite'
     }
 
-/** Everything that host preparation leaves behind; its digest is kept on the host in `/var/lib/slipway/prepared`. */
+/** The desired state of a prepared host. The host stores its digest in `/var/lib/slipway/prepared`. */
 export interface HostRecipe {
   readonly hostname: string
   readonly repositories: readonly AptRepository[]
@@ -77,14 +81,14 @@ export interface HostRecipe {
   readonly downloads?: readonly HostDownload[]
   readonly modules: readonly string[]
   readonly sysctls: Readonly<Record<string, string>>
-  /** Its files; what an earlier recipe had and this one has not is removed. */
+  /** Files of an earlier recipe that this one lacks are removed. */
   readonly files: readonly HostFile[]
   readonly services: readonly { readonly unit: string; readonly state: 'enabled' | 'masked' }[]
   readonly runtime: HostRuntime
   readonly firewall:
     | { readonly kind: 'none' }
     | { readonly kind: 'managed'; readonly rules: readonly (FirewallRule | MarkRule)[] }
-  /** Kept from pods; a machine that has not more than that is refused. Absent: nothing. */
+  /** Resources reserved for the system. Preparation fails on a machine that has no more than this. */
   readonly reserved?: Reservation
   readonly swap: 'off'
   readonly timeSync: boolean
@@ -99,7 +103,7 @@ export interface FirewallRule {
   readonly why: string
 }
 
-/** Lets in what a program on the machine marked for itself; no packet brings a mark from outside. */
+/** Accepts packets with a mark that a local process set. Packets from outside never carry a mark. */
 export interface MarkRule {
   /** `value/mask` */
   readonly mark: string
@@ -107,43 +111,59 @@ export interface MarkRule {
   readonly why: string
 }
 
-/** Steps on a machine over SSH that need no Kubernetes there. */
-export interface HostSteps {
-  /** Waits until SSH answers and cloud-init is done; records the host key of a machine made by this cluster. */
-  'await-host': {
+/** Steps that run over SSH and do not need Kubernetes on the machine. */
+export const hostSteps = {
+  /**
+   * Waits until the machine accepts SSH and cloud-init has finished. Records the host key of a machine that Slipway
+   * created.
+   */
+  'await-host': defineStep<{
     readonly target: SshTarget
     readonly vm?: { readonly connection: string; readonly vmid: number; readonly mark: string }
-  }
-  /** Makes a host ready for Kubernetes: repositories, packages, kernel settings, container runtime, firewall. Compares first. */
-  'prepare-host': {
+  }>({
+    label: ['booting', 'booted'],
+    seconds: 45,
+    role: 'boot',
+  }),
+  /**
+   * Prepares a host for Kubernetes: repositories, packages, kernel settings, container runtime and firewall. Changes
+   * only what differs.
+   */
+  'prepare-host': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly recipe: HostRecipe
     readonly recipeDigest: string
     /** Digests of the same settings under earlier releases. A node that has one of them is left unchanged. */
     readonly earlierDigests?: readonly string[]
-    /** Planned while nobody saw a cluster that may be there: a machine that turns out to be in it stays as it is. */
+    /** Set if a cluster may exist but was not observed. A machine that turns out to be in it is left unchanged. */
     readonly onlyNew?: true
-  }
-  /**
-   * Mounts further disks of a machine and lets their file systems grow. One is formatted while there is nothing at all on it,
-   * and never again.
-   */
-  'mount-disks': {
+  }>({
+    label: ['being prepared', 'prepared'],
+    seconds: 100,
+  }),
+  /** Mounts additional disks and grows their file systems. A disk is formatted only while it is completely empty. */
+  'mount-disks': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     /** Purpose, path and size of each. */
     readonly disks: readonly DiskMount[]
-  }
+  }>({
+    label: ['mounting additional disks', 'additional disks mounted'],
+    seconds: 10,
+  }),
   /**
-   * Installs the updates of the operating system that wait, then restarts the machine where it has got another kernel or
-   * says that it has to start anew. Packages that are held stay: Kubernetes and the container runtime.
+   * Installs pending OS updates, then reboots if the kernel changed or the OS requires it. Held packages (Kubernetes
+   * and the container runtime) are not updated.
    */
-  'update-packages': {
+  'update-packages': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly which: OsUpdatePolicy
     /** As in `prepare-host`. */
     readonly onlyNew?: true
-  }
+  }>({
+    label: ['installing OS updates', 'OS updated'],
+    seconds: 120,
+  }),
 }

@@ -1,29 +1,35 @@
 import type { SshTarget } from './host.ts'
 import type { ClusterEndpoint } from './kubeadm.ts'
+import { defineStep } from './definition.ts'
 
-/** Keys of K3s' `config.yaml`, which are its flags by name. Never a secret: the token is in a file of its own. */
+/** Settings for K3s's `config.yaml`, keyed by flag name. They hold no secret: the token has its own file. */
 export type K3sConfig = Readonly<Record<string, string | number | boolean | readonly string[]>>
 
 /**
- * Steps that make a K3s cluster. Program, unit and settings come with `prepare-host`; `init-k3s` and `join-k3s` say
- * where a machine belongs and start it. The token is made by the runner, never planned.
+ * Steps for K3s clusters. `prepare-host` installs the binary, the unit and the settings; `init-k3s` and `join-k3s` add
+ * the cluster membership and start K3s. The runner generates the token, which is never part of a plan.
  */
-export interface K3sSteps {
+export const k3sSteps = {
   /**
-   * Has a machine join the tailnet with the runner's auth key, which is never planned. One that is in it already, by
-   * whatever way, is left alone.
+   * Joins a machine to the tailnet with the runner's auth key, which is never part of a plan. A machine that is already
+   * in the tailnet is left alone.
    */
-  'join-tailnet': {
+  'join-tailnet': defineStep<{
     readonly target: SshTarget
     readonly mark: string
-    /** In `runner.yaml`: the key, and whose tailnet it is. */
+    /** The entry in `runner.yaml` that holds the auth key and names the tailnet. */
     readonly connection: string
     readonly interface: string
-    /** The address that it is given has to be one of these. */
+    /** The assigned address must be in this range. */
     readonly cidr: string
-  }
-  /** Starts the cluster on its first server; never on a host where somebody else has run K3s. */
-  'init-k3s': {
+  }>({
+    label: ['joining the tailnet', 'joined the tailnet'],
+    seconds: 10,
+  }),
+  /**
+   * Creates the cluster on its first server. Never runs on a host with a K3s installation that Slipway did not create.
+   */
+  'init-k3s': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly cluster: string
@@ -32,22 +38,30 @@ export interface K3sSteps {
     readonly endpoint: ClusterEndpoint
     /** As in `init-control-plane`. */
     readonly anew?: true
-    /** What only matters when the machine comes to the cluster: `cluster-init`, taints to register with. */
+    /** Settings that matter only on first start: `cluster-init` and initial taints. */
     readonly config: K3sConfig
-    /** Interface whose address the node takes, found on the machine; absent: the machine's own address. */
+    /** The interface whose address the Node uses. If absent, it uses the machine's address. */
     readonly nodeInterface?: string
-  }
-  /** Takes a prepared host into the cluster as server or agent; servers one at a time. */
-  'join-k3s': {
+  }>({
+    label: ['starting the control plane', 'control plane started'],
+    seconds: 45,
+    role: 'init',
+  }),
+  /** Joins a prepared host as a server or an agent. Servers join one at a time. */
+  'join-k3s': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly cluster: string
     readonly role: 'control-plane' | 'worker'
     readonly kubernetesVersion: string
     readonly endpoint: ClusterEndpoint
-    /** `server` to register at, taints to register with. */
+    /** The `server` to register with, and initial taints. */
     readonly config: K3sConfig
     /** As in `init-k3s`. */
     readonly nodeInterface?: string
-  }
+  }>({
+    label: ['joining', 'joined'],
+    seconds: 30,
+    role: 'join',
+  }),
 }

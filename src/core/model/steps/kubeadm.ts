@@ -1,27 +1,32 @@
-import type { SshTarget } from './host.ts'
+import type { AptRepository, SshTarget } from './host.ts'
+import { defineStep } from './definition.ts'
 
 export interface ClusterEndpoint {
   readonly host: string
   readonly port: number
 }
 
-/** Steps that make and change a kubeadm cluster. Tokens and certificate keys are made by the runner, never planned. */
-export interface KubeadmSteps {
-  /** Starts the cluster on its first control plane with `kubeadm init`; never on a host that belongs to another cluster. */
-  'init-control-plane': {
+/** Steps for kubeadm clusters. The runner generates tokens and certificate keys, which are never part of a plan. */
+export const kubeadmSteps = {
+  /** Creates the cluster on its first control plane with `kubeadm init`. Never runs on a host of another cluster. */
+  'init-control-plane': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly cluster: string
     readonly kubernetesVersion: string
     readonly endpoint: ClusterEndpoint
-    /** The cluster that was is lost, and this one takes its place; without it none is started where there was one. */
+    /** Replaces a lost cluster. Without this flag, the step refuses to run where a cluster existed. */
     readonly anew?: true
     /** The documents of `kubeadm init --config`, without secrets. */
     readonly config: readonly KubeadmDocument[]
     readonly files: readonly { readonly path: string; readonly mode: string; readonly content: string }[]
-  }
-  /** Takes a prepared host into the cluster with `kubeadm join`; control planes one at a time. */
-  'join-node': {
+  }>({
+    label: ['starting the control plane', 'control plane started'],
+    seconds: 75,
+    role: 'init',
+  }),
+  /** Joins a prepared host with `kubeadm join`. Control planes join one at a time. */
+  'join-node': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly cluster: string
@@ -31,40 +36,49 @@ export interface KubeadmSteps {
     /** `JoinConfiguration` without its discovery section and certificate key. */
     readonly config: readonly KubeadmDocument[]
     readonly files: readonly { readonly path: string; readonly mode: string; readonly content: string }[]
-  }
+  }>({
+    label: ['joining', 'joined'],
+    seconds: 30,
+    // A joining control plane pulls the same images as the first one.
+    controlPlaneSeconds: 75,
+    role: 'join',
+  }),
   /**
-   * Cordons a node and evicts its pods, within their disruption budgets. What they keep in `emptyDir` volumes goes. A pod
-   * that no controller would make again stops the step before anything is touched.
+   * Installs the new kubeadm and runs `kubeadm upgrade apply` on the first control plane, or `kubeadm upgrade node` on
+   * any other node. On a control plane, the health of every etcd member is checked before and after. The kubelet is
+   * upgraded later, by `prepare-host` on the drained node.
    */
-  'drain-node': { readonly cluster: string; readonly node: string; readonly timeoutSeconds: number }
-  /** Takes a drained node out of the cluster and resets it; `target` is absent for a machine that is gone. */
-  'remove-node': {
+  'upgrade-node': defineStep<{
+    readonly target: SshTarget
+    readonly mark: string
     readonly cluster: string
-    readonly node: string
     readonly role: 'control-plane' | 'worker'
-    readonly target?: SshTarget
-  }
-  /** Makes labels and taints of a node what the spec says; those of others are left alone. */
-  'label-node': {
-    readonly cluster: string
-    readonly node: string
-    readonly labels: Readonly<Record<string, string>>
-    readonly removeLabels: readonly string[]
-    readonly taints: readonly { readonly key: string; readonly value?: string; readonly effect: string }[]
-    readonly removeTaints: readonly { readonly key: string; readonly effect: string }[]
-  }
+    /** `apply` changes the version of the cluster itself and runs once per upgrade. */
+    readonly command: 'apply' | 'node'
+    /** Without `v`. */
+    readonly kubernetesVersion: string
+    /** The apt repository of the new minor. */
+    readonly repository: AptRepository
+  }>({
+    label: ['upgrading Kubernetes', 'Kubernetes upgraded'],
+    seconds: 30,
+    // kubeadm restarts four static pods in turn, which took 173 s on each of three idle machines.
+    controlPlaneSeconds: 180,
+    role: 'upgrade',
+  }),
   /**
-   * Gives one control plane another kube-vip, or takes it away there when `files` is empty. The image is fetched before
-   * anything is touched; one that does not stay up is replaced by the one before it.
+   * Updates kube-vip on one control plane, or removes it if `files` is empty. The image is pulled first. If the new pod
+   * does not stay up, the previous manifest is restored.
    */
-  'update-kube-vip': {
+  'update-kube-vip': defineStep<{
     readonly target: SshTarget
     readonly mark: string
     readonly cluster: string
     readonly files: readonly { readonly path: string; readonly mode: string; readonly content: string }[]
-  }
-  /** Waits until every node is Ready, CoreDNS answers and, where there is one, the engine reports the commit. */
-  'await-cluster': { readonly cluster: string; readonly nodes: readonly string[] }
+  }>({
+    label: ['updating kube-vip', 'kube-vip updated'],
+    seconds: 30,
+  }),
 }
 
 export interface KubeadmDocument {

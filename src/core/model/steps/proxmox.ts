@@ -1,23 +1,33 @@
 import type { ExtraDisk } from '../../spec/cluster-spec.ts'
+import { defineStep } from './definition.ts'
 
-/** Steps that a Proxmox VE carries out. `connection` names an entry of the runner's `runner.yaml`. */
-export interface ProxmoxSteps {
-  /** Downloads an OS image into a storage of one node; nothing to do when the file is there already. */
-  'fetch-image': {
+/** Steps that use the Proxmox VE API. `connection` names an entry in `runner.yaml`. */
+export const proxmoxSteps = {
+  /** Downloads an OS image to a storage on one node, unless the file is already there. */
+  'fetch-image': defineStep<{
     readonly connection: string
     readonly node: string
     readonly storage: string
     readonly url: string
     readonly file: string
     readonly checksum?: { readonly algorithm: 'sha256' | 'sha512'; readonly value: string }
-  }
-  /** Makes a machine from an image or a template: disk, network, cloud-init and our mark in one call; it stays off. */
-  'create-vm': {
+  }>({
+    label(target) {
+      const [, node = '', , ...file] = target.split(':')
+      return { target: file.join(':'), doing: `being downloaded to ${node}`, done: `downloaded to ${node}` }
+    },
+    seconds: 60,
+  }),
+  /**
+   * Creates a VM from an image or a template. One call sets its disk, network, cloud-init settings and owner marker.
+   * The VM stays stopped.
+   */
+  'create-vm': defineStep<{
     readonly connection: string
     readonly machine: string
     readonly node: string
     readonly vmid: number
-    /** Owner mark, written into the VM's description by the call that makes it. */
+    /** The owner marker. The call that creates the VM writes it to the VM's description. */
     readonly mark: string
     readonly pool?: string
     readonly cores: number
@@ -28,7 +38,7 @@ export interface ProxmoxSteps {
       | { readonly kind: 'image'; readonly storage: string; readonly file: string }
       | { readonly kind: 'template'; readonly vmid: number }
     readonly cpuType: string
-    /** Resource mappings whose PCI devices it gets; absent when there are none. */
+    /** Resource mappings of the PCI devices to pass through. Absent if there are none. */
     readonly passthrough?: readonly string[]
     readonly bridge: string
     readonly vlan?: number
@@ -39,9 +49,12 @@ export interface ProxmoxSteps {
     readonly searchDomain?: string
     readonly user: string
     readonly authorizedKeys: readonly string[]
-  }
-  /** Changes the size of a machine that exists. Cores and memory take effect with a restart, a disk only grows. */
-  'resize-vm': {
+  }>({
+    label: ['being created', 'created'],
+    seconds: 30,
+  }),
+  /** Resizes an existing VM. Cores and memory take effect after a restart. A disk can only grow. */
+  'resize-vm': defineStep<{
     readonly connection: string
     readonly machine: string
     readonly vmid: number
@@ -50,18 +63,45 @@ export interface ProxmoxSteps {
     readonly memoryMiB: number
     readonly diskGiB: number
     readonly restart: boolean
-  }
-  /** Gives a machine its further disks, and lets those that it has grow. None is taken away, and none gets smaller. */
-  'attach-disks': {
+  }>({
+    label: ['being resized', 'resized'],
+    seconds: 15,
+  }),
+  /** Attaches additional disks to a VM and grows existing ones. Never removes or shrinks a disk. */
+  'attach-disks': defineStep<{
     readonly connection: string
     readonly machine: string
     readonly vmid: number
     readonly mark: string
     /** Purpose, storage and size of each. */
     readonly disks: readonly ExtraDisk[]
-  }
-  /** Switches a machine on. */
-  'start-vm': { readonly connection: string; readonly machine: string; readonly vmid: number; readonly mark: string }
-  /** Stops and deletes a machine with its disks. Only ever one that carries our mark, and that etcd has let go of. */
-  'destroy-vm': { readonly connection: string; readonly machine: string; readonly vmid: number; readonly mark: string }
+  }>({
+    label: ['attaching additional disks', 'additional disks attached'],
+    seconds: 5,
+  }),
+  /** Starts a VM. */
+  'start-vm': defineStep<{
+    readonly connection: string
+    readonly machine: string
+    readonly vmid: number
+    readonly mark: string
+  }>({
+    label: ['starting', 'started'],
+    seconds: 5,
+    role: 'boot',
+  }),
+  /**
+   * Stops a VM and deletes it with its disks. The VM must have this cluster's owner marker and must no longer be an
+   * etcd member.
+   */
+  'destroy-vm': defineStep<{
+    readonly connection: string
+    readonly machine: string
+    readonly vmid: number
+    readonly mark: string
+  }>({
+    label: ['being destroyed', 'destroyed'],
+    seconds: 15,
+    role: 'destroy',
+  }),
 }

@@ -3,34 +3,34 @@ import { listNames } from '../name-list.ts'
 import { isResponsive, isMember, type MachineView, type PlanContext } from '../context.ts'
 
 /**
- * Workers that leave while none of those that stay or come is there to take their pods. Where the spec has no such machine
- * at all, people want it so, and a note says what becomes of the pods.
+ * Rejects removing workers while every other schedulable machine is unreachable. If the spec has no such machine at
+ * all, the removal is intentional and gets a note instead.
  */
-export function checkRemainingCapacity({ machines, leaving, foreign }: PlanContext): readonly ProblemFields[] {
-  const goes = leaving.filter(({ node }) => node?.role === 'worker').map(({ name }) => name)
-  const others = machines.filter(takesPods)
-  if (goes.length === 0 || foreign.length > 0 || others.length === 0 || others.some(isThere)) return []
+export function checkRemainingCapacity({ machines, leaving, unmanagedNodes }: PlanContext): readonly ProblemFields[] {
+  const removed = leaving.filter(({ node }) => node?.role === 'worker').map(({ name }) => name)
+  const others = machines.filter(isSchedulable)
+  if (removed.length === 0 || unmanagedNodes.length > 0 || others.length === 0 || others.some(isAvailable)) return []
   const names = listNames(others.map(({ machine }) => machine.name))
-  const [silent, whom] = others.length === 1 ? ['does not answer', names] : ['do not answer', 'one of them']
+  const [verb, which] = others.length === 1 ? ['is', names] : ['are', 'one of them']
   return [
     {
       code: 'plan.no-refuge',
-      what: `${listNames(goes)} would leave, and nobody is there to take the pods: ${names} ${silent}`,
-      where: goes[0] ?? '',
-      remedy: `Bring ${whom} back first.`,
+      what: `cannot remove ${listNames(removed)}: no schedulable node would remain (${names} ${verb} unreachable)`,
+      where: removed[0] ?? '',
+      remedy: `Bring ${which} back first.`,
       retry: 'later',
     },
   ]
 }
 
-/** Control planes take pods where nobody keeps pods off them. */
-function takesPods({ machine, node }: MachineView): boolean {
+/** A control plane counts only if it has joined and is not tainted. */
+function isSchedulable({ machine, node }: MachineView): boolean {
   const taints = node === undefined ? machine.taints : node.taints
   if (machine.role === 'control-plane' && node === undefined) return false
   return !taints.some(({ effect }) => effect !== 'PreferNoSchedule')
 }
 
-/** One that is yet to join is waited for; an optional one that is switched off is not. */
-function isThere(view: MachineView): boolean {
+/** The plan waits for a machine that has yet to join, but not for an optional one that is offline. */
+function isAvailable(view: MachineView): boolean {
   return !view.skipped && (!isMember(view) || isResponsive(view))
 }

@@ -7,53 +7,58 @@ import { getOwn, type PlanContext } from '../context.ts'
 const UPGRADE_GUIDE = 'https://docs.cilium.io/en/stable/operations/upgrade/'
 
 /**
- * The minor of Cilium whose Gateway API comes with a policy that refuses the definitions of those before.
+ * From this Cilium minor on, the Gateway API includes an admission policy that rejects older CRDs.
  * @see https://github.com/kubernetes-sigs/gateway-api/releases/tag/v1.5.0
  */
-const NO_WAY_BACK = 20
+const GATEWAY_API_POLICY_MINOR = 20
 
-/** Cilium is tested on the way from one minor to the next and back, and on no other. @see {@link UPGRADE_GUIDE} */
+/** Cilium tests upgrades and rollbacks only between consecutive minors. @see {@link UPGRADE_GUIDE} */
 export function checkCiliumUpgrade({ spec, blueprint, facts }: PlanContext): readonly ProblemFields[] {
   const { cni } = spec.network
   const component = blueprint.components.find(({ name }) => name === 'cilium')
-  // What somebody has changed by hand since it was applied stays as it is.
-  const stays = component !== undefined && getOwn(facts.kubernetes?.components ?? {}, 'cilium') === digest(component)
-  if (cni.kind !== 'cilium' || stays) return []
+  // If the component is not applied again, a manual version change is left as it is.
+  const unchanged =
+    component !== undefined && getOwn(facts.kubernetes?.components ?? {}, 'cilium') === digest(component)
+  if (cni.kind !== 'cilium' || unchanged) return []
   const text = facts.kubernetes?.cilium ?? ''
-  // Its versions are numbered like those of Kubernetes.
-  const [running, wanted] = [readVersion(text), readVersion(cni.version)]
-  if (running === undefined || wanted === undefined) return []
-  if (running.minor >= NO_WAY_BACK && wanted.minor < NO_WAY_BACK && changesGatewayApi(blueprint, facts))
+  // Cilium's versions have the same form as Kubernetes versions.
+  const [running, desired] = [readVersion(text), readVersion(cni.version)]
+  if (running === undefined || desired === undefined) return []
+  if (
+    running.minor >= GATEWAY_API_POLICY_MINOR &&
+    desired.minor < GATEWAY_API_POLICY_MINOR &&
+    changesGatewayApi(blueprint, facts)
+  )
     return [
       {
         code: 'plan.gateway-api-stays',
-        what: `Cilium ${cni.version} needs an older Gateway API than the one that is there, which lets no older one in`,
+        what: `Cilium ${cni.version} needs an older Gateway API than the installed one, which rejects downgrades`,
         where: 'spec.network.cni.version',
-        remedy: `Stay with Cilium 1.${running.minor}, or leave \`gatewayApi\` out as well.`,
+        remedy: `Keep Cilium 1.${running.minor}, or also remove \`gatewayApi\`.`,
         retry: 'never',
       },
     ]
-  if (Math.abs(wanted.minor - running.minor) <= 1) return []
-  const way = Math.sign(wanted.minor - running.minor)
-  const next = `1.${running.minor + way}`
+  if (Math.abs(desired.minor - running.minor) <= 1) return []
+  const direction = Math.sign(desired.minor - running.minor)
+  const next = `1.${running.minor + direction}`
   const kubernetes = minorOf(spec.kubernetes.version)
   const release = addonRelease('cilium', next)
   return [
     {
       code: 'plan.cilium-skips-a-minor',
-      what: `Cilium ${text} runs and the spec asks for ${cni.version}; Cilium goes one minor at a time, up and back`,
+      what: `the cluster runs Cilium ${text}, but the spec sets ${cni.version}; Cilium can be upgraded or rolled back only one minor at a time`,
       where: 'spec.network.cni.version',
       remedy:
         release !== undefined && runsOn(release, kubernetes)
-          ? `Ask for ${release.version} first, and for ${cni.version} when that is done.`
-          : `Cilium ${next} comes next, and this release has none for Kubernetes ${kubernetes}: take Cilium to 1.${wanted.minor - way} yourself, one minor after the other (${UPGRADE_GUIDE}), and then merge this.`,
+          ? `Apply ${release.version} first, then ${cni.version}.`
+          : `The next minor is Cilium ${next}, which Slipway does not support on Kubernetes ${kubernetes}. Move Cilium to 1.${desired.minor - direction} by hand, one minor at a time (${UPGRADE_GUIDE}), then merge this.`,
       retry: 'later',
     },
   ]
 }
 
 function changesGatewayApi(blueprint: PlanContext['blueprint'], facts: PlanContext['facts']): boolean {
-  const wanted = blueprint.components.find(({ name }) => name === 'gateway-api')
-  const there = getOwn(facts.kubernetes?.components ?? {}, 'gateway-api')
-  return wanted !== undefined && there !== undefined && there !== digest(wanted)
+  const desired = blueprint.components.find(({ name }) => name === 'gateway-api')
+  const observed = getOwn(facts.kubernetes?.components ?? {}, 'gateway-api')
+  return desired !== undefined && observed !== undefined && observed !== digest(desired)
 }

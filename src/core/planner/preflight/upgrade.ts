@@ -4,18 +4,21 @@ import type { ProblemFields } from '../../model/problem.ts'
 import { controlPlaneVersion } from '../needs-upgrade.ts'
 import { isMember, type MachineView, type PlanContext } from '../context.ts'
 
-/** Minors that a kubelet may be older than the API servers. @see https://kubernetes.io/releases/version-skew-policy/ */
+/**
+ * How many minors a kubelet may lag behind the API servers.
+ * @see https://kubernetes.io/releases/version-skew-policy/
+ */
 const KUBELET_SKEW = 3
 
-/** Ways from the versions that run to the one that is wanted which Kubernetes does not have. */
+/** Rejects version changes that Kubernetes does not support. */
 export function checkUpgradePath({ spec, facts, machines }: PlanContext): readonly ProblemFields[] {
-  const wanted = readVersion(spec.kubernetes.version)
-  if (facts.kubernetes === undefined || wanted === undefined) return []
+  const desired = readVersion(spec.kubernetes.version)
+  if (facts.kubernetes === undefined || desired === undefined) return []
   const members = machines.filter((view) => isMember(view))
-  const planes = members.filter(({ machine }) => machine.role === 'control-plane')
-  const running = planes.flatMap((view) => known(view, controlPlaneVersion(facts, view)))
-  const kubelets = members.flatMap((view) => known(view, view.node?.kubeletVersion ?? ''))
-  const refuse = (code: string, what: string, remedy: string): ProblemFields => ({
+  const controlPlanes = members.filter(({ machine }) => machine.role === 'control-plane')
+  const running = controlPlanes.flatMap((view) => parseVersion(view, controlPlaneVersion(facts, view)))
+  const kubelets = members.flatMap((view) => parseVersion(view, view.node?.kubeletVersion ?? ''))
+  const problem = (code: string, what: string, remedy: string): ProblemFields => ({
     code,
     what,
     where: 'spec.kubernetes.version',
@@ -23,48 +26,48 @@ export function checkUpgradePath({ spec, facts, machines }: PlanContext): readon
     retry: 'never',
   })
 
-  const newer = [...running, ...kubelets].find(({ version }) => compareVersions(version, wanted) > 0)
+  const newer = [...running, ...kubelets].find(({ version }) => compareVersions(version, desired) > 0)
   if (newer !== undefined) {
-    const part = running.includes(newer) ? 'runs' : 'has a kubelet of'
+    const part = running.includes(newer) ? 'runs Kubernetes' : 'runs kubelet'
     return [
-      refuse(
+      problem(
         'plan.downgrade',
-        `"${newer.name}" ${part} Kubernetes ${newer.text} and the spec asks for the older ${spec.kubernetes.version}`,
-        `Kubernetes does not go back, and no kubelet may be newer than the API: write ${newer.text}.`,
+        `"${newer.name}" ${part} ${newer.text}, but the spec sets the older ${spec.kubernetes.version}`,
+        `Kubernetes cannot be downgraded, and a kubelet must not be newer than the API server. Set the version to ${newer.text}.`,
       ),
     ]
   }
-  const far = running.find(({ version }) => wanted.minor - version.minor > 1)
-  if (far !== undefined)
+  const skipping = running.find(({ version }) => desired.minor - version.minor > 1)
+  if (skipping !== undefined)
     return [
-      refuse(
+      problem(
         'plan.upgrade-skips-a-minor',
-        `control plane "${far.name}" runs Kubernetes ${far.text} and the spec asks for ${spec.kubernetes.version}; control planes go one minor at a time`,
-        `Ask for 1.${far.version.minor + 1} first, and for ${spec.kubernetes.version} when that is done.`,
+        `control plane "${skipping.name}" runs Kubernetes ${skipping.text}, but the spec sets ${spec.kubernetes.version}; control planes can be upgraded only one minor at a time`,
+        `Upgrade to 1.${skipping.version.minor + 1} first, then to ${spec.kubernetes.version}.`,
       ),
     ]
-  const old = kubelets.find(({ version }) => wanted.minor - version.minor > KUBELET_SKEW)
+  const old = kubelets.find(({ version }) => desired.minor - version.minor > KUBELET_SKEW)
   if (old !== undefined)
     return [
-      refuse(
+      problem(
         'plan.kubelet-too-old',
-        `the kubelet of "${old.name}" is ${old.text}: an API server of ${spec.kubernetes.version} works with 1.${wanted.minor - KUBELET_SKEW} and newer`,
-        `Keep the version until "${old.name}" is upgraded, or take that machine out first.`,
+        `the kubelet of "${old.name}" is ${old.text}, but a ${spec.kubernetes.version} API server supports only 1.${desired.minor - KUBELET_SKEW} and newer`,
+        `Keep the version until "${old.name}" is upgraded, or remove that machine first.`,
       ),
     ]
-  // kubeadm gives each node the settings that the cluster was made with, whatever the spec says by now.
+  // An upgrade gives each node the kubelet settings from cluster creation, whatever the spec says now.
   const gates = facts.kubernetes.made?.featureGates ?? {}
-  if (![...running, ...kubelets].some(({ version }) => version.minor < wanted.minor)) return []
-  return invalidGates(`1.${wanted.minor}`, gates).map(({ what }) =>
-    refuse(
+  if (![...running, ...kubelets].some(({ version }) => version.minor < desired.minor)) return []
+  return invalidGates(`1.${desired.minor}`, gates).map(({ what }) =>
+    problem(
       'plan.feature-gate',
-      `${spec.name} was made with \`featureGates\` that upgraded kubelets would not start with: ${what}`,
-      'Mend `featureGates` in `kubectl -n kube-system edit configmap kubelet-config`: the upgrade writes it to each node.',
+      `${spec.name} was created with \`featureGates\` that would prevent upgraded kubelets from starting: ${what}`,
+      'Fix `featureGates` with `kubectl -n kube-system edit configmap kubelet-config`. The upgrade copies it to each node.',
     ),
   )
 }
 
-function known(
+function parseVersion(
   { machine }: MachineView,
   text: string,
 ): readonly { readonly name: string; readonly text: string; readonly version: KubernetesVersion }[] {

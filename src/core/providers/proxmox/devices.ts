@@ -1,101 +1,84 @@
-import { usesOperatorDriver } from '../../gpus.ts'
 import type { ProblemFields } from '../../model/problem.ts'
+import { getOwn, type PlanContext } from '../../planner/context.ts'
 import type { VirtualMachine } from '../../spec/cluster-spec.ts'
-import { isPartiallyCreated } from './plan.ts'
-import { isInPlace, getOwn, type PlanContext } from '../../planner/context.ts'
+import { isInPlace, isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
 
 /** Key of a Proxmox node in `facts.devices`. */
 export function deviceKey(connection: string, node: string): string {
   return `${connection}/${node}`
 }
 
-/** Devices that machines are to have passed through, and would not get. */
-export function checkPassthrough({ facts, machines }: PlanContext): readonly ProblemFields[] {
-  const taken = new Map<string, number>()
-  return machines.flatMap((view): readonly ProblemFields[] => {
-    const { machine, provider, vmFacts } = view
-    if (machine.kind !== 'vm' || provider === undefined) return []
-    if (vmFacts !== undefined && isInPlace(view)) {
-      const has = vmFacts.passthrough ?? []
-      const lacks = without(machine.passthrough, has)
-      if (lacks.length === 0) return []
-      if (!isPartiallyCreated(view)) return [lacking(machine, has, lacks)]
+/** Reports PCI devices that the spec passes through but that a VM cannot get. */
+export function checkPassthrough(context: PlanContext): readonly ProblemFields[] {
+  const claimed = new Map<string, number>()
+  return vmViews(context).flatMap((view): readonly ProblemFields[] => {
+    const { machine, provider } = view
+    if (isInPlace(view)) {
+      const attached = view.vm.passthrough ?? []
+      const missing = subtract(machine.passthrough, attached)
+      if (missing.length === 0) return []
+      if (!isPartiallyCreated(view)) return [passthroughChanged(machine, attached, missing)]
     }
     const key = deviceKey(provider.connection, machine.node)
-    const here = getOwn(facts.devices ?? {}, key)
-    // Nobody looked, or the hypervisor did not answer.
-    if (here === undefined) return []
-    return machine.passthrough.flatMap((name) => {
-      const place = `${key} ${name}`
-      const before = taken.get(place) ?? 0
-      taken.set(place, before + 1)
-      return before < (getOwn(here, name) ?? 0) ? [] : [missing(machine, name, getOwn(here, name) !== undefined)]
+    const free = getOwn(context.facts.devices ?? {}, key)
+    // The node was not inspected, or Proxmox did not respond.
+    if (free === undefined) return []
+    return machine.passthrough.flatMap((mapping) => {
+      const claim = `${key} ${mapping}`
+      const before = claimed.get(claim) ?? 0
+      claimed.set(claim, before + 1)
+      const count = getOwn(free, mapping)
+      return before < (count ?? 0) ? [] : [noDevice(machine, mapping, count !== undefined)]
     })
   })
 }
 
-function missing({ name: machine, node }: VirtualMachine, name: string, isThere: boolean): ProblemFields {
-  const what = isThere
-    ? `all devices that ${node} has under that name are given to others`
-    : `the runner is shown no such resource mapping on ${node}`
+function noDevice({ name, node }: VirtualMachine, mapping: string, mappingExists: boolean): ProblemFields {
+  const reason = mappingExists
+    ? `all of its devices on ${node} are assigned to other VMs`
+    : `the runner sees no such resource mapping on ${node}`
   return {
     code: 'plan.no-device',
-    what: `"${machine}" is to have "${name}" passed through, but ${what}`,
-    where: machine,
-    remedy: isThere
-      ? 'Take it from the machine that has it first, in a pull of its own, or pass another one through.'
-      : `Make it under Datacenter → Resource Mappings, with a device of ${node}, and give the runner's user Mapping.Use on /mapping/pci/${name}.`,
+    what: `cannot pass "${mapping}" through to "${name}": ${reason}`,
+    where: name,
+    remedy: mappingExists
+      ? 'First remove the device from the machine that has it, in a separate pull request, or use another mapping.'
+      : `Create it under Datacenter → Resource Mappings with a device of ${node}, and grant the runner's user Mapping.Use on /mapping/pci/${mapping}.`,
     retry: 'later',
   }
 }
 
-/** Another kind of machine, and another start of it: what that does to a system that is there, only its owner can tell. */
-function lacking({ name, vmid }: VirtualMachine, has: readonly string[], lacks: readonly string[]): ProblemFields {
-  const devices = lacks.map((mapping, at) => ` --hostpci${has.length + at} mapping=${mapping},pcie=1`).join('')
+/** Adding a device changes the machine type and needs a restart. Only the user can judge the effect on the guest. */
+function passthroughChanged(
+  { name, vmid }: VirtualMachine,
+  attached: readonly string[],
+  missing: readonly string[],
+): ProblemFields {
+  const flags = missing.map((mapping, at) => ` --hostpci${attached.length + at} mapping=${mapping},pcie=1`).join('')
   return {
     code: 'plan.passthrough-changed',
-    what: `VM ${vmid} of "${name}" is to have ${lacks.join(' and ')} passed through, and has ${has.length === 0 ? 'nothing' : has.join(' and ')}`,
+    what: `the spec passes ${missing.join(' and ')} through to "${name}", but VM ${vmid} has ${attached.length === 0 ? 'no devices' : attached.join(' and ')}`,
     where: name,
-    remedy: `Slipway passes devices through when it makes a VM. Add a machine under another name, or change this one yourself while it is off: qm set ${vmid} --machine q35${devices}`,
+    remedy: `Slipway adds devices only when it creates a VM. Add a machine under another name, or stop this VM and run: qm set ${vmid} --machine q35${flags}`,
     retry: 'later',
   }
 }
 
-/** Mappings that the spec could name and does not. A device that somebody gave by its address is nobody else's business. */
-export function passthroughNotes({ machines }: PlanContext): readonly string[] {
-  return machines.filter(isInPlace).flatMap(({ machine, vmFacts }) => {
-    if (machine.kind !== 'vm') return []
-    const more = without(vmFacts?.passthrough ?? [], machine.passthrough).filter((name) => !name.includes(':'))
-    if (more.length === 0) return []
-    return [
-      `VM ${machine.vmid} of ${machine.name} keeps ${more.join(' and ')} passed through, which the file does not name; take it out of its hardware in Proxmox if another machine is to have it`,
-    ]
-  })
+/** Reports attached mappings that the spec does not list. Devices that the user attached by PCI address are ignored. */
+export function passthroughNotes({ machine, vm }: VmView): readonly string[] {
+  const extra = subtract(vm?.passthrough ?? [], machine.passthrough).filter((name) => !name.includes(':'))
+  if (extra.length === 0) return []
+  return [
+    `VM ${machine.vmid} of ${machine.name} keeps ${extra.join(' and ')} passed through, which the spec does not list. To use it elsewhere, remove it from the VM's hardware in Proxmox VE`,
+  ]
 }
 
-/** What is left of some names when each of the others has taken one of its kind away. */
-function without(names: readonly string[], others: readonly string[]): readonly string[] {
+/** Multiset difference: each entry of `others` cancels one equal entry of `names`. */
+function subtract(names: readonly string[], others: readonly string[]): readonly string[] {
   const left = [...others]
   return names.filter((name) => {
     const at = left.indexOf(name)
     if (at >= 0) left.splice(at, 1)
     return at < 0
-  })
-}
-
-/** What a VM is made with is known before; what runs on other machines, only when they were looked at. */
-export function checkGpuDrivers({ machines }: PlanContext): readonly ProblemFields[] {
-  return machines.flatMap(({ machine, host }) => {
-    if (!usesOperatorDriver(machine) || host?.os?.id !== 'debian') return []
-    return [
-      {
-        code: 'plan.no-gpu-driver',
-        what: `"${machine.name}" runs Debian, and NVIDIA has no driver for the GPU operator there`,
-        where: machine.name,
-        remedy:
-          "Install the driver there yourself (Debian's package nvidia-driver), and write `gpus: { driver: none }`.",
-        retry: 'later',
-      },
-    ]
   })
 }

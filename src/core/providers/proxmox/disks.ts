@@ -1,22 +1,17 @@
-import { diskMounts, extraDisks } from '../../extra-disk.ts'
+import { diskMounts } from '../../extra-disk.ts'
 import type { DiskFacts } from '../../model/facts.ts'
-import type { ProblemFields } from '../../model/problem.ts'
-import type { ExtraDisk, ProxmoxProvider, VirtualMachine } from '../../spec/cluster-spec.ts'
+import { getOwn, isMember, type PlanContext } from '../../planner/context.ts'
 import type { PlanDraft } from '../../planner/draft.ts'
-import { isInPlace, isMember, getOwn, type MachineView, type PlanContext } from '../../planner/context.ts'
+import type { ExtraDisk } from '../../spec/cluster-spec.ts'
+import type { VmView } from './vm-view.ts'
 
-/** @param isNew - Its VM is made by the same plan, and has none of its disks. */
-export function attachDisks(
-  draft: PlanDraft,
-  view: MachineView & { readonly machine: VirtualMachine; readonly provider: ProxmoxProvider },
-  isNew: boolean,
-): void {
-  const { machine, provider, mark, vmFacts } = view
-  const present = isNew ? [] : vmFacts?.disks
-  if (present === undefined) return
-  const disks = machine.extraDisks.filter(({ purpose, sizeGiB }) => (sizeOf(present, purpose) ?? 0) < sizeGiB)
+/** @param isNew - The same plan creates the VM, so it has no additional disks yet. */
+export function planAttachDisks(draft: PlanDraft, { machine, provider, mark, vm }: VmView, isNew: boolean): void {
+  const attached = isNew ? [] : vm?.disks
+  if (attached === undefined) return
+  const disks = machine.extraDisks.filter(({ purpose, sizeGiB }) => (sizeOf(attached, purpose) ?? 0) < sizeGiB)
   if (disks.length === 0) return
-  const node = vmFacts?.node ?? machine.node
+  const node = vm?.node ?? machine.node
   draft.add({
     id: `attach-disks/${machine.name}`,
     step: {
@@ -29,87 +24,54 @@ export function attachDisks(
     },
     machine: machine.name,
     impact: isNew ? 'nothing' : 'live',
-    summary: disks.map((disk) => change(disk, sizeOf(present, disk.purpose))).join(', '),
+    summary: disks.map((disk) => describeChange(disk, sizeOf(attached, disk.purpose))).join(', '),
     uses: [...new Set(disks.map(({ storage }) => `storage:${provider.connection}/${node}/${storage}`))],
   })
 }
 
-function sizeOf(disks: readonly DiskFacts[], wanted: string): number | undefined {
-  return disks.find(({ purpose }) => purpose === wanted)?.sizeGiB
+function sizeOf(disks: readonly DiskFacts[], purpose: string): number | undefined {
+  return disks.find((disk) => disk.purpose === purpose)?.sizeGiB
 }
 
-function change({ purpose, storage, sizeGiB }: ExtraDisk, before: number | undefined): string {
+function describeChange({ purpose, storage, sizeGiB }: ExtraDisk, before: number | undefined): string {
   return before === undefined
     ? `new disk ${purpose}: ${sizeGiB} GiB on ${storage}`
     : `disk ${purpose} ${before} → ${sizeGiB} GiB`
 }
 
-/** `, 1024 GiB for scratch` */
-export function extraSizes({ extraDisks: disks }: VirtualMachine): string {
-  return disks.map(({ purpose, sizeGiB }) => `, ${sizeGiB} GiB for ${purpose}`).join('')
+/** Additional disks that differ from the spec and stay so, because Slipway never shrinks, moves or removes a disk. */
+export function extraDiskNotes({ spec }: PlanContext, view: VmView): readonly string[] {
+  const { machine, vm, host } = view
+  const willMount =
+    isMember(view) && diskMounts(spec, machine).some(({ purpose }) => getOwn(host?.disks ?? {}, purpose) === undefined)
+  return [
+    ...(vm?.disks ?? []).flatMap((disk) => driftNotes(view, disk)),
+    ...(willMount
+      ? [
+          `Slipway does not mount a disk over existing files: if the mount path on ${machine.name} is not empty, the run stops and leaves it unchanged`,
+        ]
+      : []),
+  ]
 }
 
-/** Volumes are found by their path: a disk stays where it is mounted, and so does what is mounted there. */
-export function checkDisks({ spec, machines }: PlanContext): readonly ProblemFields[] {
-  return machines.flatMap(({ machine, host }): readonly ProblemFields[] =>
-    diskMounts(spec, machine).flatMap(({ purpose, path }): readonly ProblemFields[] => {
-      const mounted = host?.disks ?? {}
-      const at = getOwn(mounted, purpose)?.path
-      const other = Object.keys(mounted).find((name) => name !== purpose && getOwn(mounted, name)?.path === path)
-      if ((at === undefined || at === path) && other === undefined) return []
-      const [disk, where] = other === undefined ? [purpose, at] : [other, path]
-      return [
-        {
-          code: 'plan.disk-mounted',
-          what: `the disk "${disk}" of "${machine.name}" is mounted at ${where}, and the spec wants "${purpose}" at ${path}`,
-          where: machine.name,
-          remedy: `Volumes are found by their path. Keep \`purpose: ${disk}\` with \`path: ${where}\`, and add another component for another disk.`,
-          retry: 'never',
-        },
-      ]
-    }),
-  )
-}
-
-/** Further disks that are not as the file says, and stay so: nothing is ever taken from a disk. */
-export function extraDiskNotes({ spec, machines }: PlanContext): readonly string[] {
-  return machines.filter(isInPlace).flatMap((view) => {
-    const { machine, vmFacts } = view
-    const present = (vmFacts?.disks ?? []).flatMap(({ purpose, ...disk }) =>
-      purpose === undefined ? [] : [{ purpose, ...disk }],
-    )
+function driftNotes({ machine }: VmView, { purpose, volume, sizeGiB }: DiskFacts): readonly string[] {
+  if (purpose === undefined) return []
+  const desired = machine.extraDisks.find((disk) => disk.purpose === purpose)
+  if (desired === undefined)
     return [
-      ...present.flatMap((disk) => staysNotes(view, disk)),
-      ...(isMember(view) &&
-      diskMounts(spec, machine).some(({ purpose }) => getOwn(view.host?.disks ?? {}, purpose) === undefined)
-        ? [
-            `A disk that ${machine.name} is to mount hides no files: where there are some at its path already, the run stops and changes nothing there`,
-          ]
-        : []),
-    ]
-  })
-}
-
-function staysNotes(
-  { machine }: MachineView,
-  { purpose, volume, sizeGiB }: DiskFacts & { readonly purpose: string },
-): readonly string[] {
-  const wanted = extraDisks(machine).find((disk) => disk.purpose === purpose)
-  if (wanted === undefined)
-    return [
-      `${machine.name} keeps its disk ${purpose} (${volume}, ${sizeGiB} GiB), which the file does not name; if nobody needs what is on it, unmount it there and remove it in Proxmox VE`,
+      `${machine.name} keeps its disk ${purpose} (${volume}, ${sizeGiB} GiB), which the spec does not list. If its data is no longer needed, unmount it and remove it in Proxmox VE`,
     ]
   const storage = volume.split(':')[0]
   return [
-    ...(sizeGiB > wanted.sizeGiB
+    ...(sizeGiB > desired.sizeGiB
       ? [
-          `The disk ${purpose} of ${machine.name} has ${sizeGiB} GiB and stays so, although the file says ${wanted.sizeGiB} GiB; disks only grow`,
+          `The disk ${purpose} of ${machine.name} stays at ${sizeGiB} GiB, although the spec says ${desired.sizeGiB} GiB: disks cannot shrink`,
         ]
       : []),
-    ...(storage === wanted.storage
+    ...(storage === desired.storage
       ? []
       : [
-          `The disk ${purpose} of ${machine.name} lies on ${storage} and stays there, although the file says ${wanted.storage}; move it in Proxmox VE, or correct the file`,
+          `The disk ${purpose} of ${machine.name} stays on ${storage}, although the spec says ${desired.storage}. Move it in Proxmox VE, or update the spec`,
         ]),
   ]
 }

@@ -1,53 +1,35 @@
-import type { VmFacts } from '../../model/facts.ts'
 import { mirrored } from '../../mirror.ts'
-import type { ProxmoxProvider, VirtualMachine } from '../../spec/cluster-spec.ts'
+import type { VmFacts } from '../../model/facts.ts'
 import type { StepId } from '../../model/step.ts'
-import { attachDisks, extraSizes } from './disks.ts'
+import { planAwaitHost } from '../../planner/await-host.ts'
+import { getOwn, isMember, type PlanContext } from '../../planner/context.ts'
 import type { PlanDraft } from '../../planner/draft.ts'
-import { isMember, getOwn, type MachineView, type PlanContext } from '../../planner/context.ts'
+import type { VirtualMachine } from '../../spec/cluster-spec.ts'
+import { planAttachDisks } from './disks.ts'
+import { isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
 
-type VmView = MachineView & { readonly machine: VirtualMachine; readonly provider: ProxmoxProvider }
-
-function isVm(view: MachineView): view is VmView {
-  return view.machine.kind === 'vm' && view.provider !== undefined
+/** Downloads images, then creates, resizes and starts VMs. A resize that reboots a node is planned with the upgrades. */
+export function planProxmox(context: PlanContext, draft: PlanDraft): void {
+  const vms = vmViews(context).filter(({ skipped }) => !skipped)
+  const isNew = (view: VmView) => view.presence === 'missing' || isPartiallyCreated(view)
+  for (const view of vms) if (view.presence === 'missing') planFetchImage(context, draft, view)
+  for (const view of vms) if (isNew(view)) planCreate(draft, view)
+  for (const view of vms) if (!rebootsNode(context, view)) planResize(context, draft, view, [])
+  for (const view of vms) planAttachDisks(draft, view, isNew(view))
+  for (const view of vms) planStart(context, draft, view)
 }
 
-/** Images, then machines that are missing, too small, or switched off. Nodes that have to restart get their turn later. */
-export function planProxmox(situation: PlanContext, draft: PlanDraft): void {
-  const vms = situation.machines.filter(isVm).filter(({ skipped }) => !skipped)
-  const missing = vms.filter(({ vm }) => vm === 'to-make')
-  for (const view of missing) fetchImage(situation, draft, view)
-  const isNew = (view: VmView) => view.vm === 'to-make' || isPartiallyCreated(view)
-  for (const view of vms) if (isNew(view)) create(draft, view)
-  for (const view of vms) if (!restartsNode(situation, view)) planResize(situation, draft, view, [])
-  for (const view of vms) attachDisks(draft, view, isNew(view))
-  for (const view of vms) start(situation, draft, view)
+/** While the API is unreachable, any running VM may be a node. */
+function rebootsNode({ facts }: PlanContext, view: VmView): boolean {
+  return needsRestart(view) && (isMember(view) || facts.apiSilent === true)
 }
 
-/**
- * A VM of ours that is off and never answered: it was cut off before it had its settings, or was given ones that it cannot be
- * reached by. Whoever answered once has a recorded host key, and facts about its host with it.
- */
-export function isPartiallyCreated(view: MachineView): boolean {
-  const { vmFacts, host } = view
-  return vmFacts?.owner === 'this-cluster' && !vmFacts.running && host === undefined && !isMember(view)
+/** A change of cores or memory takes effect only after a restart. */
+export function needsRestart({ machine, vm }: VmView): boolean {
+  return vm?.running === true && computeDiffers(machine, vm)
 }
 
-/** Whether another number of cores or another memory makes a node restart, or a machine that may be one. */
-function restartsNode({ facts }: PlanContext, view: MachineView): boolean {
-  return restarts(view) && (isMember(view) || facts.apiSilent === true)
-}
-
-/** Whether a node is to be drained and restarted for its size. */
-export function needsResize(view: MachineView): boolean {
-  return isMember(view) && !view.skipped && restarts(view)
-}
-
-function restarts(view: MachineView): boolean {
-  return isVm(view) && view.vmFacts?.running === true && computesOtherwise(view, view.vmFacts)
-}
-
-function computesOtherwise({ machine }: VmView, { cores, memoryMiB }: VmFacts): boolean {
+function computeDiffers(machine: VirtualMachine, { cores, memoryMiB }: VmFacts): boolean {
   return cores !== machine.cores || memoryMiB !== machine.memoryMiB
 }
 
@@ -56,12 +38,11 @@ export function imageKey(connection: string, node: string, storage: string): str
   return `${connection}/${node}/${storage}`
 }
 
-function fetchImageId(view: VmView): string {
-  const { connection, imageStorage, image } = view.provider
-  return `fetch-image/${connection}:${view.machine.node}:${imageStorage}:${image.file}`
+function fetchImageId({ machine, provider: { connection, imageStorage, image } }: VmView): StepId {
+  return `fetch-image/${connection}:${machine.node}:${imageStorage}:${image.file}`
 }
 
-function fetchImage({ spec, facts }: PlanContext, draft: PlanDraft, view: VmView): void {
+function planFetchImage({ spec, facts }: PlanContext, draft: PlanDraft, view: VmView): void {
   const { connection, imageStorage: storage, image, template } = view.provider
   const { node } = view.machine
   const key = imageKey(connection, node, storage)
@@ -83,8 +64,9 @@ function fetchImage({ spec, facts }: PlanContext, draft: PlanDraft, view: VmView
   })
 }
 
-function create(draft: PlanDraft, view: VmView): void {
+function planCreate(draft: PlanDraft, view: VmView): void {
   const { machine, provider, mark } = view
+  const action = view.rebuilt ? 'recreated' : view.presence === 'observed' ? 'first-boot settings applied' : 'new'
   draft.add({
     id: `create-vm/${machine.name}`,
     step: {
@@ -117,19 +99,18 @@ function create(draft: PlanDraft, view: VmView): void {
     after: [fetchImageId(view), `remove-node/${machine.name}`],
     machine: machine.name,
     impact: view.rebuilt ? 'replace' : 'nothing',
-    summary: `${view.rebuilt ? 'made anew' : view.vm === 'there' ? 'settings of its first start' : 'new'} on ${machine.node}: ${describeSize(machine)}`,
+    summary: `${action} on ${machine.node}: ${describeSize(machine)}`,
     uses: [`storage:${provider.connection}/${machine.node}/${provider.storage}`],
   })
 }
 
-/** @param after - Steps that it waits for beside the one before it on the same machine. */
-export function planResize({ spec }: PlanContext, draft: PlanDraft, view: MachineView, after: readonly StepId[]): void {
-  if (!isVm(view) || view.vmFacts === undefined) return
-  const { machine, provider, mark, vmFacts } = view
-  const disk = vmFacts.disks[0]?.sizeGiB
-  const grows = disk !== undefined && disk < machine.diskGiB
-  if (!computesOtherwise(view, vmFacts) && !grows) return
-  const restart = restarts(view)
+/** @param after - Steps to wait for, in addition to the machine's previous step. */
+export function planResize({ spec }: PlanContext, draft: PlanDraft, view: VmView, after: readonly StepId[]): void {
+  const { machine, provider, mark, vm } = view
+  if (vm === undefined) return
+  const changes = describeResize(machine, vm)
+  if (changes.length === 0) return
+  const restart = needsRestart(view)
   draft.add({
     id: `resize-vm/${machine.name}`,
     step: {
@@ -146,62 +127,47 @@ export function planResize({ spec }: PlanContext, draft: PlanDraft, view: Machin
     after,
     machine: machine.name,
     impact: restart ? 'reboot' : 'live',
-    summary: changes(view, disk),
+    summary: changes.join(', '),
     uses: restart && machine.role === 'control-plane' ? [`etcd:${spec.name}`] : [],
   })
-  if (restart) awaitHost(draft, view, 'answers SSH again')
+  if (restart) planAwaitHost(draft, view, 'accepts SSH again')
 }
 
-function start({ leaving }: PlanContext, draft: PlanDraft, view: VmView): void {
-  const { machine, provider, mark, vmFacts } = view
-  if (view.vm !== 'to-make' && vmFacts?.running !== false) return
+/** One phrase for each of cores, memory and disk that has to change. */
+function describeResize(machine: VirtualMachine, { cores, memoryMiB, disks }: VmFacts): readonly string[] {
+  const disk = disks[0]?.sizeGiB
+  return [
+    ...(cores === machine.cores ? [] : [`${cores} → ${machine.cores} cores`]),
+    ...(memoryMiB === machine.memoryMiB
+      ? []
+      : [`memory ${formatMemory(memoryMiB)} → ${formatMemory(machine.memoryMiB)}`]),
+    ...(disk !== undefined && disk < machine.diskGiB ? [`disk ${disk} → ${machine.diskGiB} GiB`] : []),
+  ]
+}
+
+function planStart({ leaving }: PlanContext, draft: PlanDraft, view: VmView): void {
+  const { machine, provider, mark, vm } = view
+  if (view.presence !== 'missing' && vm?.running !== false) return
   draft.add({
     id: `start-vm/${machine.name}`,
     step: { kind: 'start-vm', connection: provider.connection, machine: machine.name, vmid: machine.vmid, mark },
-    // Whoever has its address until then, or may have it, is gone first.
+    // Any leaving machine that has, or may have, the same address goes first.
     after: leaving
       .filter(({ node }) => node === undefined || node.address === machine.address)
       .flatMap(({ name }) => [`remove-node/${name}`, `destroy-vm/${name}`]),
     machine: machine.name,
     impact: 'nothing',
-    summary: 'switched on',
+    summary: 'started',
   })
-  awaitHost(draft, view, 'boots and answers SSH')
+  planAwaitHost(draft, view, 'boots and accepts SSH')
 }
 
-/** Waits for a machine to answer; once in a plan. */
-export function awaitHost(draft: PlanDraft, view: MachineView, summary: string): void {
-  const { machine, target, mark } = view
-  draft.add({
-    id: `await-host/${machine.name}`,
-    step: {
-      kind: 'await-host',
-      target,
-      ...(isVm(view) ? { vm: { connection: view.provider.connection, vmid: view.machine.vmid, mark } } : {}),
-    },
-    machine: machine.name,
-    impact: 'nothing',
-    summary,
-  })
+export function describeSize({ cores, memoryMiB, diskGiB, extraDisks, passthrough }: VirtualMachine): string {
+  const disks = extraDisks.map(({ purpose, sizeGiB }) => `${sizeGiB} GiB for ${purpose}`)
+  return [`${cores} cores`, formatMemory(memoryMiB), `${diskGiB} GiB disk`, ...disks, ...passthrough].join(', ')
 }
 
-export function describeSize(machine: VirtualMachine): string {
-  const devices = machine.passthrough.map((name) => `, ${name}`).join('')
-  return `${machine.cores} cores, ${gib(machine.memoryMiB)}, ${machine.diskGiB} GiB disk${extraSizes(machine)}${devices}`
-}
-
-function changes({ machine, vmFacts }: VmView, disk: number | undefined): string {
-  const parts = [
-    vmFacts !== undefined && vmFacts.cores !== machine.cores ? `${vmFacts.cores} → ${machine.cores} cores` : '',
-    vmFacts !== undefined && vmFacts.memoryMiB !== machine.memoryMiB
-      ? `memory ${gib(vmFacts.memoryMiB)} → ${gib(machine.memoryMiB)}`
-      : '',
-    disk !== undefined && disk < machine.diskGiB ? `disk ${disk} → ${machine.diskGiB} GiB` : '',
-  ]
-  return parts.filter((part) => part !== '').join(', ')
-}
-
-/** `8 GiB`, or `1,536 MiB` where it is no whole number of GiB. */
-function gib(memoryMiB: number): string {
+/** `8 GiB`, or `1536 MiB` if it is not a whole number of GiB. */
+function formatMemory(memoryMiB: number): string {
   return memoryMiB % 1024 === 0 ? `${memoryMiB / 1024} GiB` : `${memoryMiB} MiB`
 }

@@ -1,24 +1,138 @@
-import type { Facts } from '../../model/facts.ts'
+import type { Facts, VmFacts } from '../../model/facts.ts'
 import type { ProblemFields } from '../../model/problem.ts'
-import { listNames } from '../../planner/name-list.ts'
 import { getOwn, type MachineView, type PlanContext } from '../../planner/context.ts'
+import { listNames } from '../../planner/name-list.ts'
+import { checkPassthrough } from './devices.ts'
+import { ownedVms, removedVms, type OwnedVm } from './instances.ts'
+import { isInPlace, vmView, vmViews, type VmView } from './vm-view.ts'
 
 /** Key of a template in `facts.templates`. */
 export function templateKey(connection: string, vmid: number): string {
   return `${connection}/${vmid}`
 }
 
-/** Reasons why Proxmox cannot create the VMs that are missing. */
-export function proxmoxPreflight({ facts, machines }: PlanContext): readonly ProblemFields[] {
-  const missing = machines.filter(({ vm, skipped }) => vm === 'to-make' && !skipped)
-  return [...unreadableProviders(facts, missing), ...missing.flatMap((view) => crossNodeClone(facts, view))]
+export function proxmoxPreflight(context: PlanContext): readonly ProblemFields[] {
+  const { spec, facts, leaving } = context
+  const missing = vmViews(context).filter(({ presence, skipped }) => presence === 'missing' && !skipped)
+  // Removals are deferred while the API is unreachable.
+  const destroyed = leaving.length === 0 ? [] : removedVms(spec, facts)
+  return [
+    ...checkCopies(destroyed),
+    ...checkConnections(facts, missing),
+    ...missing.flatMap((view) => checkCrossNodeClone(facts, view)),
+    ...checkPassthrough(context),
+  ]
+}
+
+/** Checks that the machine and the VM with its ID belong together. */
+export function checkMachine(context: PlanContext, view: MachineView): readonly ProblemFields[] {
+  const { spec, facts } = context
+  const { machine } = view
+  const stray = facts.strays.find(({ name }) => name === machine.name)
+  if (machine.kind !== 'vm')
+    return stray === undefined ? [] : [idChanged(machine.name, stray, 'makes it an existing host')]
+  const own = vmView(context, view)
+  if (own === undefined)
+    return [
+      {
+        code: 'plan.unknown-provider',
+        what: `machine "${machine.name}" uses provider "${machine.provider}", which is not in \`spec.providers\``,
+        retry: 'never',
+      },
+    ]
+  const { vm } = own
+  const problems = vm !== undefined && vm.owner !== 'this-cluster' ? [notOwned(spec.name, own, vm)] : []
+  const renumbered = vm?.owner === 'this-cluster' && vm.vmid !== machine.vmid ? vm : undefined
+  const actual = isInPlace(own) ? undefined : (renumbered ?? stray)
+  if (actual !== undefined) return [...problems, idChanged(machine.name, actual, `gives it ID ${machine.vmid}`)]
+  return getOwn(facts.machines, machine.name)?.hidden === true ? [...problems, hiddenVm(own)] : problems
+}
+
+/** Every VM must be observed first. Otherwise it would be left behind unnoticed. */
+export function preflightDestroy(context: PlanContext): readonly ProblemFields[] {
+  const unobserved = vmViews(context).flatMap((view): readonly ProblemFields[] => {
+    const { name } = view.machine
+    const observed = getOwn(context.facts.machines, name)
+    if (observed !== undefined && view.presence !== 'unobserved') return []
+    if (observed?.hidden === true) return [hiddenVm(view)]
+    return [
+      {
+        code: 'plan.destroy-unseen',
+        what: `Proxmox did not report whether the VM of "${name}" exists`,
+        where: name,
+        remedy:
+          "Restore the runner's access to Proxmox, then comment `/slipway plan`. If the VM is gone for good, remove the machine from the spec.",
+        retry: 'later',
+      },
+    ]
+  })
+  return [...unobserved, ...checkCopies(ownedVms(context))]
+}
+
+function notOwned(cluster: string, { machine: { name, vmid } }: VmView, vm: VmFacts): ProblemFields {
+  const reason = vm.owner === 'nobody' ? "does not have Slipway's owner marker" : 'belongs to another cluster'
+  return {
+    code: 'plan.vm-not-ours',
+    what: `VM ID ${vmid} of "${name}" is taken on ${vm.node} by "${vm.name}", which ${reason}`,
+    where: name,
+    // A VM with the machine's name may be the machine despite its marker.
+    remedy:
+      vm.name === name
+        ? `If this is the same machine and the repository was renamed or the VM's notes were edited, run \`slipway adopt ${cluster}\`. Otherwise give "${name}" a free VM ID.`
+        : `Give "${name}" a free VM ID, or remove that VM yourself.`,
+    retry: 'later',
+  }
+}
+
+function idChanged(name: string, { vmid, node }: Pick<VmFacts, 'vmid' | 'node'>, change: string): ProblemFields {
+  return {
+    code: 'plan.id-changed',
+    what: `"${name}" exists as VM ${vmid} on ${node}, but the spec ${change}`,
+    where: name,
+    remedy: `Keep VM ID ${vmid}, or add the new machine under another name and remove "${name}" later.`,
+    retry: 'never',
+  }
+}
+
+/**
+ * The VM exists but the runner cannot see it. Treating it as missing would remove its Node and create the machine a
+ * second time, and creation would fail if the ID belongs to another VM.
+ */
+function hiddenVm({ machine: { name, vmid }, provider: { pool } }: VmView): ProblemFields {
+  const fix =
+    pool === undefined
+      ? `grant the runner's token VM.Audit on /vms/${vmid} (deleting a VM drops its permissions, and a restore does not bring them back)`
+      : `add it to its pool again (deleting a VM removes it from the pool, and a restore does not add it back): \`pveum pool modify ${pool} --vms ${vmid}\``
+  return {
+    code: 'plan.vm-hidden',
+    what: `VM ${vmid}, the ID of "${name}", exists, but Proxmox does not show it to the runner`,
+    where: name,
+    remedy: `If it is ${name}, ${fix}. If it is another VM, give ${name} a free VM ID.`,
+    retry: 'later',
+  }
+}
+
+/** A clone inherits the VM's notes, owner marker included, so the marker cannot tell the original from its copies. */
+function checkCopies(destroyed: readonly OwnedVm[]): readonly ProblemFields[] {
+  return [...Map.groupBy(destroyed, ({ name }) => name)].flatMap(([name, vms]): readonly ProblemFields[] => {
+    if (vms.length < 2) return []
+    return [
+      {
+        code: 'plan.vm-copied',
+        what: `cannot destroy "${name}": VMs ${vms.map(({ vmid }) => vmid).join(' and ')} all have its owner marker`,
+        where: name,
+        remedy: 'Remove the line that starts with "slipway:" from the notes of the VMs that you want to keep.',
+        retry: 'later',
+      },
+    ]
+  })
 }
 
 /** A VM that could not be looked up is not known to be missing, so it must not be planned as new. */
-function unreadableProviders(facts: Facts, missing: readonly MachineView[]): readonly ProblemFields[] {
+function checkConnections(facts: Facts, missing: readonly VmView[]): readonly ProblemFields[] {
   return Object.entries(facts.providerErrors ?? {}).flatMap(([connection, error]): readonly ProblemFields[] => {
     const names = missing
-      .filter(({ provider }) => provider?.connection === connection)
+      .filter(({ provider }) => provider.connection === connection)
       .map(({ machine }) => machine.name)
     if (names.length === 0) return []
     return [
@@ -36,8 +150,8 @@ function unreadableProviders(facts: Facts, missing: readonly MachineView[]): rea
  * Proxmox clones to another node only if all of the template's drives and the target storage are shared.
  * @see clone_vm in PVE/API2/Qemu.pm
  */
-function crossNodeClone(facts: Facts, { machine, provider }: MachineView): readonly ProblemFields[] {
-  if (machine.kind !== 'vm' || provider?.template === undefined) return []
+function checkCrossNodeClone(facts: Facts, { machine, provider }: VmView): readonly ProblemFields[] {
+  if (provider.template === undefined) return []
   const template = getOwn(facts.templates ?? {}, templateKey(provider.connection, provider.template))
   if (template === undefined || template.node === machine.node) return []
   const local = [...template.storages, provider.storage].find((storage) => template.localStorages.includes(storage))

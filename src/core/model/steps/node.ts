@@ -1,0 +1,57 @@
+import type { SshTarget } from './host.ts'
+import { defineStep } from './definition.ts'
+
+/** Steps on the nodes of any distribution. */
+export const nodeSteps = {
+  /**
+   * Cordons a node and evicts its pods, respecting PodDisruptionBudgets. Data in `emptyDir` volumes is lost. A pod
+   * without a controller stops the step before anything changes.
+   */
+  'drain-node': defineStep<{
+    readonly cluster: string
+    readonly node: string
+    readonly timeoutSeconds: number
+  }>({
+    label: ['draining', 'drained'],
+    seconds: 60,
+  }),
+  /** Waits until the node is Ready with the desired kubelet version, then uncordons it if Slipway drained it. */
+  'uncordon-node': defineStep<{
+    readonly cluster: string
+    readonly node: string
+    readonly kubernetesVersion: string
+  }>({
+    label: ['returning to service', 'uncordoned'],
+    seconds: 20,
+  }),
+  /** Removes a drained node from the cluster and resets its host. `target` is absent if the machine is gone. */
+  'remove-node': defineStep<{
+    readonly cluster: string
+    readonly node: string
+    readonly role: 'control-plane' | 'worker'
+    readonly target?: SshTarget
+  }>({
+    label: ['leaving the cluster', 'left the cluster'],
+    seconds: 10,
+  }),
+  /** Sets the labels and taints from the spec. Those that Slipway did not set are left alone. */
+  'label-node': defineStep<{
+    readonly cluster: string
+    readonly node: string
+    readonly labels: Readonly<Record<string, string>>
+    readonly removeLabels: readonly string[]
+    readonly taints: readonly { readonly key: string; readonly value?: string; readonly effect: string }[]
+    readonly removeTaints: readonly { readonly key: string; readonly effect: string }[]
+  }>({
+    label: ['setting labels and taints', 'labels and taints set'],
+    seconds: 2,
+  }),
+  /** Waits until every node is Ready, CoreDNS responds and the GitOps engine, if there is one, reports the commit. */
+  'await-cluster': defineStep<{
+    readonly cluster: string
+    readonly nodes: readonly string[]
+  }>({
+    label: ['waiting for everything to be ready', 'everything ready'],
+    seconds: 30,
+  }),
+}

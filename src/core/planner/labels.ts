@@ -1,0 +1,91 @@
+import { labelsOf, SHARING_LABEL } from '../gpus.ts'
+import type { NodeFacts } from '../model/facts.ts'
+import type { Taint } from '../spec/cluster-spec.ts'
+import { getOwn, isMember, type MachineView, type PlanContext } from './context.ts'
+import { byCodeUnit, type PlanDraft } from './draft.ts'
+
+/** Reconciles labels and taints. Those that Slipway did not set are left alone. */
+export function planLabels(context: PlanContext, draft: PlanDraft): void {
+  for (const view of context.machines) {
+    if (view.skipped && !isMember(view)) continue
+    const { machine } = view
+    const node = isMember(view) ? view.node : undefined
+    const { removeLabels, removeTaints } = obsolete(view, node)
+    const { taints } = machine
+    const labels = labelsOf(machine)
+    if (isUpToDate(view, node) && removeLabels.length === 0 && removeTaints.length === 0) continue
+    draft.add({
+      id: `label-node/${machine.name}`,
+      step: {
+        kind: 'label-node',
+        cluster: context.spec.name,
+        node: machine.name,
+        labels,
+        removeLabels,
+        taints,
+        removeTaints,
+      },
+      machine: machine.name,
+      impact: node === undefined ? 'nothing' : evicts(taints, node) ? 'drain' : 'live',
+      summary: labelSummary(view, node, removeLabels, removeTaints),
+    })
+  }
+}
+
+/** Keys of Kubernetes or a vendor's operator. They are never removed, even if the Node lists them as managed. */
+const PROTECTED_LABELS = /(^|\.)(kubernetes\.io|k8s\.io|nvidia\.com)\//
+const PROTECTED_TAINTS = /(^|\.)(kubernetes\.io|k8s\.io)\//
+
+function obsolete({ machine }: MachineView, node: NodeFacts | undefined) {
+  if (node === undefined) return { removeLabels: [], removeTaints: [] }
+  return {
+    removeLabels: node.managedLabels
+      .filter((key) => !Object.hasOwn(labelsOf(machine), key) && Object.hasOwn(node.labels, key))
+      .filter((key) => key === SHARING_LABEL || !PROTECTED_LABELS.test(key))
+      .sort(byCodeUnit),
+    removeTaints: node.taints
+      .filter(({ key }) => node.managedTaints.includes(key) && !PROTECTED_TAINTS.test(key))
+      .filter(
+        (taint) => !machine.taints.some((desired) => desired.key === taint.key && desired.effect === taint.effect),
+      )
+      .map(({ key, effect }) => ({ key, effect }))
+      .sort((a, b) => byCodeUnit(`${a.key}:${a.effect}`, `${b.key}:${b.effect}`)),
+  }
+}
+
+function isUpToDate({ machine }: MachineView, node: NodeFacts | undefined): boolean {
+  const labels = Object.entries(labelsOf(machine))
+  if (node === undefined) return labels.length === 0 && machine.taints.length === 0
+  return (
+    labels.every(([key, value]) => getOwn(node.labels, key) === value && node.managedLabels.includes(key)) &&
+    machine.taints.every((taint) => hasTaint(node, taint) && node.managedTaints.includes(taint.key))
+  )
+}
+
+function hasTaint(node: NodeFacts, { key, value, effect }: Taint): boolean {
+  return node.taints.some((t) => t.key === key && (t.value ?? '') === (value ?? '') && t.effect === effect)
+}
+
+/** A new `NoExecute` taint evicts the pods that do not tolerate it. */
+function evicts(taints: readonly Taint[], node: NodeFacts): boolean {
+  return taints.some((taint) => taint.effect === 'NoExecute' && !hasTaint(node, taint))
+}
+
+function labelSummary(
+  { machine }: MachineView,
+  node: NodeFacts | undefined,
+  removeLabels: readonly string[],
+  removeTaints: readonly { readonly key: string; readonly effect: string }[],
+): string {
+  const labels = Object.entries(labelsOf(machine))
+    .filter(([key, value]) => node === undefined || getOwn(node.labels, key) !== value)
+    .sort(([a], [b]) => byCodeUnit(a, b))
+  const taints = machine.taints.filter((taint) => node === undefined || !hasTaint(node, taint))
+  const parts = [
+    ...labels.map(([key, value]) => `label ${key}=${value}`),
+    ...removeLabels.map((key) => `label ${key} removed`),
+    ...taints.map(({ key, value, effect }) => `taint ${key}${value === undefined ? '' : `=${value}`}:${effect}`),
+    ...removeTaints.map(({ key, effect }) => `taint ${key}:${effect} removed`),
+  ]
+  return parts.length === 0 ? 'existing labels and taints adopted' : parts.join(', ')
+}

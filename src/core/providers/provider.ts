@@ -1,0 +1,55 @@
+import type { Facts } from '../model/facts.ts'
+import type { ProblemFields } from '../model/problem.ts'
+import type { StepFields, StepId } from '../model/step.ts'
+import type { Instance, LeavingMachine, MachineView, PlanContext, Presence } from '../planner/context.ts'
+import type { PlanDraft } from '../planner/draft.ts'
+import type { ClusterSpec, Machine } from '../spec/cluster-spec.ts'
+import type { ProviderSpec } from './provider-spec.ts'
+
+/**
+ * Where machines come from. A provider delivers machines that accept SSH; everything after that is the planner's and the
+ * distribution's job. `M` is the provider's kind of machine in the spec.
+ */
+export interface Provider<M extends Machine = Machine> {
+  /** Resolution and validation of the provider's part of the spec. */
+  readonly spec: ProviderSpec
+  /** How the runner reaches the machine. */
+  access(spec: ClusterSpec, machine: M): StepFields['await-host']
+  presence(facts: Facts, machine: M): Presence
+  /** What identifies the machine apart from its name, for messages: `id 401`. */
+  describeIdentity(machine: M): string
+  /** True if a machine that left the spec is this machine under another name. */
+  isSameMachine(context: PlanContext, view: MachineView<M>, leaving: LeavingMachine): boolean
+  /** The machine's row in a plan that joins it to the cluster. */
+  describeJoin(view: MachineView<M>): string
+  /** True if a member must be drained and rebooted to match the spec. */
+  needsReboot(context: PlanContext, view: MachineView<M>): boolean
+  /** Plans the change for which {@link needsReboot} is true. The planner adds the drain and the uncordon. */
+  planReboot(context: PlanContext, draft: PlanDraft, view: MachineView<M>, after: readonly StepId[]): void
+
+  /** Absent if the provider creates nothing. */
+  readonly infrastructure?: Infrastructure
+}
+
+/**
+ * The resources that a provider creates and destroys. These methods see the whole cluster, because an instance can
+ * outlive its machine's entry in the spec, and a machine can be moved to another provider.
+ */
+export interface Infrastructure {
+  /** State of the instance that was observed under a machine's name. `foreign`: it lacks this cluster's owner marker. */
+  instanceState(facts: Facts, machine: string): 'running' | 'stopped' | 'foreign' | undefined
+  /** Instances with this cluster's owner marker. */
+  ownedInstances(context: PlanContext): readonly Instance[]
+  /** Owned instances whose machine is no longer in the spec. */
+  removedInstances(spec: ClusterSpec, facts: Facts): readonly Instance[]
+  /** Preflight errors for one machine, of any provider. */
+  checkMachine(context: PlanContext, view: MachineView): readonly ProblemFields[]
+  /** Preflight errors that concern several machines. */
+  preflight(context: PlanContext): readonly ProblemFields[]
+  /** Errors that prevent destroying the cluster. */
+  preflightDestroy(context: PlanContext): readonly ProblemFields[]
+  /** Creates and starts instances, and plans every change that needs no drain. */
+  plan(context: PlanContext, draft: PlanDraft): void
+  /** Notes for the plan: one sentence each, without a final period. */
+  notes(context: PlanContext): readonly string[]
+}

@@ -1,0 +1,63 @@
+import { digest } from '../../canonical.ts'
+import type { DiskFacts, Facts } from '../../model/facts.ts'
+import { ownerMark } from '../../model/owner-mark.ts'
+import type { Instance, PlanContext } from '../../planner/context.ts'
+import { byCodeUnit } from '../../planner/draft.ts'
+import type { ClusterSpec } from '../../spec/cluster-spec.ts'
+import { vmViews } from './vm-view.ts'
+
+/** An observed VM with this cluster's owner marker. */
+export type OwnedVm = Facts['strays'][number]
+
+/** Every owned VM once, whether or not its machine is in the spec. */
+export function ownedVms(context: PlanContext): readonly OwnedVm[] {
+  const { spec, facts } = context
+  const desired = vmViews(context).flatMap(({ vm, provider }): readonly OwnedVm[] => {
+    if (vm?.owner !== 'this-cluster') return []
+    const { connection = provider.connection, node, vmid, name, disks } = vm
+    return [{ connection, node, vmid, name, disks }]
+  })
+  const all = [...desired, ...facts.strays, ...removedVms(spec, facts)]
+  return [...new Map(all.map((vm) => [`${vm.connection}/${vm.vmid}`, vm])).values()]
+}
+
+/** Owned VMs whose machine is not in the spec, by name and ID. */
+export function removedVms(spec: ClusterSpec, facts: Facts): readonly OwnedVm[] {
+  const desired = new Set(spec.machines.map(({ name }) => name))
+  // The facts may have been gathered for an earlier spec, which still had the machine.
+  const former = Object.entries(facts.machines).flatMap(([name, { vm }]) => {
+    if (desired.has(name) || vm?.owner !== 'this-cluster' || vm.connection === undefined) return []
+    const { connection, node, vmid, disks } = vm
+    const listed = facts.strays.some((stray) => stray.connection === connection && stray.vmid === vmid)
+    return listed ? [] : [{ connection, node, vmid, name, disks }]
+  })
+  return [...facts.strays.filter(({ name }) => !desired.has(name)), ...former].sort(
+    (a, b) => byCodeUnit(a.name, b.name) || a.vmid - b.vmid,
+  )
+}
+
+export function toInstance(spec: ClusterSpec, { connection, node, vmid, name, disks }: OwnedVm): Instance {
+  const vm = `VM ${vmid} on ${node}`
+  const list = describeDisks(disks)
+  return {
+    name,
+    destroyStep: { kind: 'destroy-vm', connection, machine: name, vmid, mark: ownerMark(spec, name) },
+    destroySummary: `${vm} destroyed with ${disks.length === 0 ? 'its disks' : list}`,
+    loss: {
+      kind: 'machine',
+      name,
+      fingerprint: digest({ vmid, node, disks }),
+      detail: disks.length === 0 ? vm : `${vm} with its ${disks.length === 1 ? 'disk' : 'disks'} ${list}`,
+    },
+  }
+}
+
+function describeDisks(disks: readonly DiskFacts[]): string {
+  return disks
+    .map(({ volume, sizeGiB, purpose }) => {
+      // Proxmox lists a detached disk without its size.
+      const about = [...(sizeGiB === 0 ? [] : [`${sizeGiB} GiB`]), ...(purpose === undefined ? [] : [`for ${purpose}`])]
+      return about.length === 0 ? volume : `${volume} (${about.join(' ')})`
+    })
+    .join(', ')
+}

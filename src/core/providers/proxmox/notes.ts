@@ -1,0 +1,51 @@
+import type { PlanContext } from '../../planner/context.ts'
+import { listNames } from '../../planner/name-list.ts'
+import { passthroughNotes } from './devices.ts'
+import { extraDiskNotes } from './disks.ts'
+import { isInPlace, vmViews, type VmView } from './vm-view.ts'
+
+/** Differences between the spec and Proxmox that the plan leaves as they are. */
+export function proxmoxNotes(context: PlanContext): readonly string[] {
+  const views = vmViews(context)
+  const inPlace = views.filter(isInPlace)
+  return [
+    ...inPlace.flatMap(({ machine, vm }) =>
+      vm.node === machine.node
+        ? []
+        : [
+            `${machine.name} runs on ${vm.node} and stays there, although the spec says ${machine.node}. Migrate it in Proxmox VE, or update the spec`,
+          ],
+    ),
+    // A template may bring a larger disk, or the user may have resized it in Proxmox.
+    ...inPlace.flatMap(({ machine, vm }) => {
+      const size = vm.disks[0]?.sizeGiB ?? 0
+      return size > machine.diskGiB
+        ? [
+            `The disk of ${machine.name} stays at ${size} GiB, although the spec says ${machine.diskGiB} GiB: disks cannot shrink`,
+          ]
+        : []
+    }),
+    ...inPlace.flatMap((view) => extraDiskNotes(context, view)),
+    ...inPlace.flatMap(passthroughNotes),
+    ...unobservedNotes(views),
+    ...copyNotes(context, inPlace),
+  ]
+}
+
+function unobservedNotes(views: readonly VmView[]): readonly string[] {
+  const names = views
+    .filter(({ presence, skipped }) => presence === 'unobserved' && !skipped)
+    .map(({ machine }) => machine.name)
+  if (names.length === 0) return []
+  return [`Proxmox did not report the size of ${listNames(names)}. Plan again when it does, to apply any size change`]
+}
+
+function copyNotes({ facts }: PlanContext, inPlace: readonly VmView[]): readonly string[] {
+  const names = new Set(inPlace.map(({ machine }) => machine.name))
+  return facts.strays
+    .filter(({ name }) => names.has(name))
+    .map(
+      ({ name, vmid, node }) =>
+        `VM ${vmid} on ${node} is a copy of ${name} and is ignored. Remove the line that starts with "slipway:" from its notes`,
+    )
+}
