@@ -1,57 +1,47 @@
-import type { Blueprint, EarlierRecipe, NodeFile } from '../../src/core/model/blueprint.ts'
-import { KUBE_VIP_MANIFEST } from '../../src/core/distributions/kubeadm/kube-vip.ts'
-import { manifest } from '../../src/core/manifest.ts'
+import type { DistributionName } from '../../src/core/distributions/registry.ts'
+import type { Blueprint, EarlierRecipe } from '../../src/core/model/blueprint.ts'
 import { Problem } from '../../src/core/model/problem.ts'
-import type { ClusterSpec, K3s, Kubeadm, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { HostRecipe } from '../../src/core/model/steps/host.ts'
+import type { ClusterSpec, Kubernetes, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { ALL_HOST_FIXES, earlierRecipes, type HostFixes } from './host-fixes.ts'
 import { k3sMembership, k3sRecipe } from './k3s/recipe.ts'
-import { kubeVipPod } from './common/kube-vip.ts'
-import { initDocuments, joinDocuments } from './kubeadm/config.ts'
+import { nodeDocuments } from './kubeadm/config.ts'
 import { hostRecipe } from './kubeadm/recipe.ts'
 
-type Machines = Pick<Blueprint, 'recipes' | 'earlierRecipes' | 'kubeadm' | 'k3s'>
+type Membership = Pick<Blueprint, 'kubeadm' | 'k3s'>
+
+/** The templates of one distribution. `K` is its section of the spec. */
+interface MachineTemplates<K extends Kubernetes = Kubernetes> {
+  recipe(spec: ClusterSpec, kubernetes: K, machine: Machine, fixes: HostFixes): HostRecipe
+  /** What each machine needs to create or join the cluster. */
+  membership(spec: ClusterSpec, kubernetes: K): Membership
+}
+
+const TEMPLATES: {
+  readonly [Name in DistributionName]: MachineTemplates<Extract<Kubernetes, { distribution: Name }>> | undefined
+} = {
+  kubeadm: { recipe: hostRecipe, membership: (spec, kubernetes) => ({ kubeadm: nodeDocuments(spec, kubernetes) }) },
+  k3s: { recipe: k3sRecipe, membership: (spec, kubernetes) => ({ kubeadm: {}, k3s: k3sMembership(spec, kubernetes) }) },
+  kubespray: undefined,
+}
 
 /**
- * What the machines of a spec need: a recipe for each, and what kubeadm or K3s is given there.
- * @throws Problem `spec.not-yet-supported` for another distribution than these two.
+ * The host recipe and the cluster membership settings of each machine.
+ * @throws Problem `spec.not-yet-supported` if the distribution has no templates.
  */
-export function machinesOf(spec: ClusterSpec): Machines {
+export function machinesOf(spec: ClusterSpec): Pick<Blueprint, 'recipes' | 'earlierRecipes'> & Membership {
   const { kubernetes } = spec
-  switch (kubernetes.distribution) {
-    case 'kubeadm':
-      return kubeadmMachines(spec, kubernetes)
-    case 'k3s':
-      return k3sMachines(spec, kubernetes)
-    case 'kubespray':
-      throw new Problem({
-        code: 'spec.not-yet-supported',
-        what: 'kubernetes.distribution "kubespray" cannot be planned yet',
-        remedy: 'Use "kubeadm" or "k3s".',
-        retry: 'never',
-      })
-    default:
-      return kubernetes satisfies never
-  }
-}
-
-function kubeadmMachines(spec: ClusterSpec, kubernetes: Kubeadm): Machines {
-  const first = spec.machines.find(({ role }) => role === 'control-plane')
+  const templates: MachineTemplates | undefined = TEMPLATES[kubernetes.distribution]
+  if (templates === undefined)
+    throw new Problem({
+      code: 'spec.not-yet-supported',
+      what: `kubernetes.distribution "${kubernetes.distribution}" cannot be planned yet`,
+      remedy: 'Use "kubeadm" or "k3s".',
+      retry: 'never',
+    })
   return {
-    ...recipesOf(spec, (machine, fixes) => hostRecipe(spec, kubernetes, machine, fixes)),
-    kubeadm: byName(spec, (machine) => ({
-      config: machine === first ? initDocuments(spec, kubernetes, machine) : joinDocuments(spec, kubernetes, machine),
-      ...(machine === first ? { join: joinDocuments(spec, kubernetes, machine) } : {}),
-      files: staticPods(spec, machine),
-    })),
-  }
-}
-
-function k3sMachines(spec: ClusterSpec, kubernetes: K3s): Machines {
-  return {
-    ...recipesOf(spec, (machine, fixes) => k3sRecipe(spec, kubernetes, machine, fixes)),
-    kubeadm: {},
-    k3s: k3sMembership(spec, kubernetes),
+    ...recipesOf(spec, (machine, fixes) => templates.recipe(spec, kubernetes, machine, fixes)),
+    ...templates.membership(spec, kubernetes),
   }
 }
 
@@ -62,7 +52,7 @@ function recipesOf(
   const machines = new Map(spec.machines.map((machine) => [machine.name, machine]))
   const cache = new Map<string, readonly EarlierRecipe[]>()
   return {
-    recipes: byName(spec, (machine) => build(machine, ALL_HOST_FIXES)),
+    recipes: Object.fromEntries(spec.machines.map((machine) => [machine.name, build(machine, ALL_HOST_FIXES)])),
     earlierRecipes(name) {
       const machine = machines.get(name)
       if (machine === undefined) return []
@@ -71,13 +61,4 @@ function recipesOf(
       return recipes
     },
   }
-}
-
-function staticPods({ endpoint }: ClusterSpec, machine: Machine): readonly NodeFile[] {
-  if (machine.role !== 'control-plane' || endpoint.keptBy !== 'kube-vip') return []
-  return [{ path: KUBE_VIP_MANIFEST, mode: '0600', content: manifest([kubeVipPod(endpoint)]) }]
-}
-
-function byName<T>({ machines }: ClusterSpec, of: (machine: Machine) => T): Readonly<Record<string, T>> {
-  return Object.fromEntries(machines.map((machine) => [machine.name, of(machine)]))
 }

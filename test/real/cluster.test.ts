@@ -241,7 +241,7 @@ describe.skipIf(missing !== undefined)(
         await site.on(spec, 'w-2', 'touch /run/reboot-required')
         const before = await started()
         const { plan, run } = await change(spec)
-        expect(plan).toContain('drained for updates, where any wait')
+        expect(plan).toContain('drained for pending updates, if any')
         expect(run).toContain('### `home`: done')
         const after = await started()
         expect(after.map((time, at) => time !== before[at])).toEqual([false, false, true, false])

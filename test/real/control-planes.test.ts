@@ -88,7 +88,7 @@ describe.skipIf(missing !== undefined)(
       const took = seconds(start)
       const seen = await watch.end()
       console.log(`${run}\n${stepTimings(site)}\nReplaced in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
-      expect(plan).toContain('cp-2: made anew on pve1')
+      expect(plan).toContain('cp-2: recreated on pve1')
       expect(run).toContain('### `home`: done')
       expect(seen.least).toBeGreaterThanOrEqual(1)
       expect(seen.silentSeconds).toBeLessThan(MOST_SILENCE_S)

@@ -107,7 +107,7 @@ describe.skipIf(missing !== undefined)(
     })
 
     test('rejects an unsupported version change in the plan', async () => {
-      expect(await site.plan(await site.openPull({ [FILE]: at(FROM) }))).toContain('Kubernetes does not go back')
+      expect(await site.plan(await site.openPull({ [FILE]: at(FROM) }))).toContain('Kubernetes cannot be downgraded')
     })
 
     test('shows and renews expiring certificates, and the control plane serves the new ones', async () => {
@@ -123,7 +123,7 @@ describe.skipIf(missing !== undefined)(
       expect(await site.stepsLeft(spec)).toEqual(['renew-certificates/cp-1', 'await-cluster/home'])
       const start = performance.now()
       const { plan, run } = await applyAgain(site, pull)
-      expect(plan).toContain(`its certificates end on ${soon}`)
+      expect(plan).toContain(`certificates expire on ${soon}`)
       expect(run).toContain('### `home`: done')
       console.log(`Certificates: until ${soon}, renewed in ${seconds(start)} s, until ${await shown()}`)
       expect((await shown()) >= far).toBe(true)
@@ -146,7 +146,7 @@ describe.skipIf(missing !== undefined)(
       expect(await site.stepsLeft(spec)).toEqual(['renew-certificates/cp-1'])
       const start = performance.now()
       const { plan, run } = await applyAgain(site, pull)
-      expect(plan).toContain('its certificates ended on')
+      expect(plan).toContain('certificates expired on')
       expect(run).toContain('### `home`: done')
       console.log(`Back in ${seconds(start)} s`)
       await expect.poll(() => site.stepsLeft(spec), { timeout: 120_000, interval: 2_000 }).toEqual([])
@@ -160,7 +160,7 @@ describe.skipIf(missing !== undefined)(
       expect(await checkout.run(look)).toContain('→ slipway plan home')
       const start = performance.now()
       const { plan, run } = await applyAgain(site, pull)
-      expect(plan).toContain('w-1: made anew on pve1')
+      expect(plan).toContain('w-1: recreated on pve1')
       expect(run).toContain('### `home`: done')
       console.log(`A lost worker was replaced in ${seconds(start)} s\n${stepTimings(site)}`)
       expect(await checkout.run(look)).toContain('matches the spec, no changes')

@@ -1,12 +1,12 @@
 import { didYouMean } from '../spec/edit-distance.ts'
 
-/** The feature gates of one minor by what they are without a word; those that are locked take no other value. */
+/** The feature gates of one minor, grouped by default value. A locked gate accepts no other value. */
 interface FeatureGates {
   readonly on: string
   readonly off: string
   readonly lockedOn: string
   readonly lockedOff: string
-  /** What has to be on for a gate to be on; where it always is, nothing is said. */
+  /** The gates that each gate depends on. Dependencies that are always enabled are omitted. */
   readonly needs: Readonly<Record<string, readonly string[]>>
 }
 
@@ -388,45 +388,49 @@ const GATES: Readonly<Record<string, FeatureGates>> = {
   },
 }
 
-/** Each stands for all gates of a stage. */
+/** Each of these sets all gates of one stage. */
 const GROUPS = ['AllAlpha', 'AllBeta']
 
 export interface InvalidGate {
-  /** The one that the spec names. */
+  /** The gate as the spec names it. */
   readonly gate: string
   readonly what: string
   readonly remedy: string
 }
 
-/** Gates with which a kubelet of this minor would not start; of a minor that has no list here nothing is known. */
-export function invalidGates(minor: string, wanted: Readonly<Record<string, boolean>>): readonly InvalidGate[] {
+/**
+ * Returns the gates that would stop a kubelet of this minor from starting. A minor without a list here is not checked.
+ */
+export function invalidGates(minor: string, desired: Readonly<Record<string, boolean>>): readonly InvalidGate[] {
   const gates = GATES[minor]
   if (gates === undefined) return []
   const [on, off, lockedOn, lockedOff] = [gates.on, gates.off, gates.lockedOn, gates.lockedOff].map((text) =>
     text.trim().split(/\s+/),
   ) as [string[], string[], string[], string[]]
   const all = [...on, ...off, ...lockedOn, ...lockedOff, ...GROUPS]
-  const single = Object.entries(wanted).flatMap(([gate, value]): readonly InvalidGate[] => {
+  const single = Object.entries(desired).flatMap(([gate, value]): readonly InvalidGate[] => {
     if (!all.includes(gate)) {
-      const meant = didYouMean(gate, all)
+      const suggestion = didYouMean(gate, all)
       const what = `Kubernetes ${minor} has no feature gate "${gate}"`
-      return [{ gate, what, remedy: meant === undefined ? 'Leave it out.' : `Leave it out, or write ${meant}.` }]
+      return [
+        { gate, what, remedy: suggestion === undefined ? 'Leave it out.' : `Leave it out, or write ${suggestion}.` },
+      ]
     }
     if (!(value ? lockedOff : lockedOn).includes(gate)) return []
     const what = `feature gate ${gate} is always ${value ? 'off' : 'on'} in Kubernetes ${minor}`
     return [{ gate, what, remedy: 'Leave it out.' }]
   })
-  // They change what the others are without a word.
-  if (GROUPS.some((group) => group in wanted)) return single
-  const isOn = (gate: string) => wanted[gate] ?? (on.includes(gate) || lockedOn.includes(gate))
-  const together = Object.entries(gates.needs).flatMap(([gate, needs]) =>
+  // A group changes the defaults of the other gates, so dependencies cannot be checked.
+  if (GROUPS.some((group) => group in desired)) return single
+  const isOn = (gate: string) => desired[gate] ?? (on.includes(gate) || lockedOn.includes(gate))
+  const dependencies = Object.entries(gates.needs).flatMap(([gate, needs]) =>
     needs
       .filter((need) => isOn(gate) && !isOn(need))
       .map((need) => ({
-        gate: gate in wanted ? gate : need,
+        gate: gate in desired ? gate : need,
         what: `feature gate ${gate} is on and needs ${need}, which is off`,
         remedy: `Write ${need}: true, or ${gate}: false.`,
       })),
   )
-  return [...single, ...together]
+  return [...single, ...dependencies]
 }

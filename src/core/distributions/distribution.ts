@@ -23,6 +23,8 @@ export interface Distribution<K extends Kubernetes = Kubernetes> {
   matchesKubelet(kubeletVersion: string): boolean
   /** True if the distribution ships the add-on and the spec does not disable it. */
   bundles(kubernetes: K, addon: BundledAddon): boolean
+  /** True if traffic between nodes goes through a VPN, not through the machines' own network. */
+  usesNodeVpn(kubernetes: K): boolean
   /** Properties of the cluster that components adapt to. */
   environment(kubernetes: K): ClusterEnvironment
 

@@ -79,7 +79,7 @@ function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
     .map(({ machine }) => `${machine.name} (${machine.address})`)
   if (names.length === 0) return []
   return [
-    `${listNames(names)} did not respond to SSH. The run inspects ${names.length === 1 ? 'it' : 'them'} first and stops if it finds another cluster`,
+    `${listNames(names)} did not respond to SSH. The run inspects each host before changing it, and stops if it finds another cluster`,
   ]
 }
 

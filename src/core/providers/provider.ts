@@ -15,6 +15,10 @@ export interface Provider<M extends Machine = Machine> {
   readonly spec: ProviderSpec
   /** How the runner reaches the machine. */
   access(spec: ClusterSpec, machine: M): StepFields['await-host']
+  /** The CIDR from which other nodes' firewalls admit the machine. */
+  nodeNetwork(machine: M): string
+  /** What the provider's machines have, and need, inside the operating system. */
+  readonly guest: { readonly cloudInit: boolean; readonly packages: readonly string[] }
   presence(facts: Facts, machine: M): Presence
   /** What identifies the machine apart from its name, for messages: `id 401`. */
   describeIdentity(machine: M): string

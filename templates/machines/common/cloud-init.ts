@@ -1,15 +1,16 @@
+import { providerOf } from '../../../src/core/providers/registry.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostFile } from '../../../src/core/model/steps/host.ts'
 
 /**
- * Lets a VM that is prepared stay what it is. Proxmox writes the drive for cloud-init anew at each start, and the id on it
- * changes with the VM's name, the search domain of the hypervisor and Proxmox's own updates. cloud-init would take the
- * machine for a new one, and replace its host keys first of all. It forgets what it knows when Python changes: the keys
- * stay then too.
+ * Stops cloud-init from reinitializing a prepared VM. Proxmox regenerates the cloud-init drive at each start, and its
+ * instance ID changes with the VM's name, the hypervisor's search domain and Proxmox updates. cloud-init would treat
+ * the VM as new and replace its host keys. It also drops its cache when Python is upgraded; `ssh_deletekeys` keeps the
+ * keys then.
  * @see https://cloudinit.readthedocs.io/en/latest/explanation/first_boot.html
  */
-export function cloudInitFiles({ kind }: Machine): readonly HostFile[] {
-  if (kind !== 'vm') return []
+export function cloudInitFiles(machine: Machine): readonly HostFile[] {
+  if (!providerOf(machine).guest.cloudInit) return []
   return [
     {
       path: '/etc/cloud/cloud.cfg.d/99-slipway.cfg',

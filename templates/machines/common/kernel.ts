@@ -1,8 +1,8 @@
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 
 /**
- * `overlay` for containerd, `br_netfilter` for bridged pods; WireGuard where the network encrypts with it. `ceph` for its
- * volumes: ceph-csi would load it from its container, whose modprobe does not read modules as Ubuntu packs them.
+ * `overlay` is for containerd and `br_netfilter` for bridged pod traffic. `ceph` is loaded on the host because the
+ * modprobe in ceph-csi's container cannot read Ubuntu's compressed modules.
  * @see https://github.com/ceph/ceph-csi/issues/4679
  */
 export function modules({ network, components }: Pick<ClusterSpec, 'network' | 'components'>): readonly string[] {
@@ -21,8 +21,9 @@ export function modules({ network, components }: Pick<ClusterSpec, 'network' | '
 export const IPVS_MODULES = ['ip_vs', 'ip_vs_rr', 'ip_vs_sh', 'ip_vs_wrr', 'nf_conntrack']
 
 /**
- * Forwarding and bridge filtering are kubeadm's own demands; the inotify limits keep log collectors and GitOps
- * controllers from running out; the last four are what the kubelet sets otherwise (`protectKernelDefaults`).
+ * kubeadm requires forwarding and bridge filtering. The inotify limits are raised for log collectors and GitOps
+ * controllers. The panic and overcommit settings are those that the kubelet would otherwise set
+ * (`protectKernelDefaults`).
  */
 export const SYSCTLS: Readonly<Record<string, string>> = {
   'fs.inotify.max_user_instances': '8192',

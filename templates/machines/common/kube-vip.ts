@@ -1,12 +1,14 @@
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import type { Endpoint } from '../../../src/core/spec/cluster-spec.ts'
 
-/** Older ones than 1.1 can stall in their election (kube-vip#1377). */
+/** Versions before 1.1 can stall in leader election (kube-vip#1377). */
 const IMAGE = 'ghcr.io/kube-vip/kube-vip:v1.2.3'
 const CREDENTIALS = '/etc/kubernetes/admin.conf'
 const NAMESPACE = 'kube-system'
 
-/** What kube-vip runs as, wherever it runs. `kubeconfig` is a file of the node with an administrator's rights. */
+/**
+ * The pod spec for both the static pod and the DaemonSet. `kubeconfig` is the path of an admin kubeconfig on the node.
+ */
 function podSpec({ host, port }: Endpoint, kubeconfig: string): object {
   const env: Readonly<Record<string, string>> = {
     address: host,
@@ -18,7 +20,7 @@ function podSpec({ host, port }: Endpoint, kubeconfig: string): object {
     svc_enable: 'false',
     vip_leaderelection: 'true',
     vip_leasename: 'plndr-cp-lock',
-    // A slow disk delays leases: with the usual 5, 3 and 1 seconds the address would flap (kube-vip#282).
+    // A slow disk delays lease renewal. With the default 5, 3 and 1 seconds the virtual IP would flap (kube-vip#282).
     vip_leaseduration: '15',
     vip_renewdeadline: '10',
     vip_retryperiod: '2',
@@ -26,7 +28,7 @@ function podSpec({ host, port }: Endpoint, kubeconfig: string): object {
   }
   return {
     hostNetwork: true,
-    // kube-vip asks the API server of its own node by this name, which its certificate has.
+    // kube-vip reaches the local API server under this name, which is in its certificate.
     hostAliases: [{ ip: '127.0.0.1', hostnames: ['kubernetes'] }],
     priorityClassName: 'system-node-critical',
     containers: [
@@ -45,8 +47,8 @@ function podSpec({ host, port }: Endpoint, kubeconfig: string): object {
 }
 
 /**
- * kube-vip as a static pod of a control plane that kubeadm makes. Until `kubeadm init` has given `admin.conf` its rights
- * it can take no lease with it; the runner lends it `super-admin.conf` for that time (kube-vip#684).
+ * kube-vip as a static pod on a kubeadm control plane. `admin.conf` cannot acquire a lease until `kubeadm init` has
+ * granted its permissions, so the runner substitutes `super-admin.conf` until then (kube-vip#684).
  * @see https://kube-vip.io/docs/installation/static/
  */
 export function kubeVipPod(endpoint: Endpoint): KubeObject {
@@ -59,8 +61,8 @@ export function kubeVipPod(endpoint: Endpoint): KubeObject {
 }
 
 /**
- * kube-vip on every K3s server. It asks the server on its own node, so that it needs neither the address that it is about
- * to take nor Services, which Cilium would bring later.
+ * kube-vip on every K3s server. It uses the local API server, so it needs neither the virtual IP nor Services, which do
+ * not work until Cilium is installed.
  * @see https://kube-vip.io/docs/usage/k3s/
  */
 export function kubeVipDaemonSet(endpoint: Endpoint): KubeObject {

@@ -2,21 +2,21 @@ import { manifest } from '../../../src/core/manifest.ts'
 import type { KubeletSettings, Machine, Reservation } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostFile } from '../../../src/core/model/steps/host.ts'
 
-/** Beside `/etc/kubernetes`, which kubeadm and restores write to. */
-const FOLDER = '/etc/slipway/kubelet.conf.d'
+/** Outside `/etc/kubernetes`, which kubeadm and restores overwrite. */
+const DROP_IN_DIRECTORY = '/etc/slipway/kubelet.conf.d'
 
-/** What is kept from pods on a machine; `undefined` when it is nothing. */
+/** The resources reserved for the system on a machine, or `undefined` if there are none. */
 export function reservationOf(
   { systemReserved }: KubeletSettings,
   { reserved }: Pick<Machine, 'reserved'>,
 ): Reservation | undefined {
-  const both = { ...systemReserved, ...reserved }
-  return both.cpu === undefined && both.memory === undefined ? undefined : both
+  const merged = { ...systemReserved, ...reserved }
+  return merged.cpu === undefined && merged.memory === undefined ? undefined : merged
 }
 
 /**
- * For a kubelet that kubeadm configures: its configuration is one for the whole cluster, so what belongs to one machine is
- * a file beside it, and a drop-in that tells the kubelet to look there.
+ * kubeadm's kubelet configuration is cluster-wide, so a per-machine reservation goes in a drop-in directory, and a
+ * systemd drop-in points the kubelet at it.
  * @see https://kubernetes.io/docs/tasks/administer-cluster/kubelet-config-file/#kubelet-configuration-drop-in-directory
  */
 export function reservationFiles(reserved: Reservation | undefined): readonly HostFile[] {
@@ -24,7 +24,7 @@ export function reservationFiles(reserved: Reservation | undefined): readonly Ho
   const restarts = ['kubelet.service']
   return [
     {
-      path: `${FOLDER}/50-reserved.conf`,
+      path: `${DROP_IN_DIRECTORY}/50-reserved.conf`,
       mode: '0644',
       content: manifest([
         {
@@ -36,16 +36,19 @@ export function reservationFiles(reserved: Reservation | undefined): readonly Ho
       restarts,
     },
     {
-      // The packages' own drop-in, 10-kubeadm.conf, sets the same variable before.
+      // Overrides the same variable in the package's 10-kubeadm.conf.
       path: '/etc/systemd/system/kubelet.service.d/50-slipway.conf',
       mode: '0644',
-      content: `[Service]\nEnvironment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml --config-dir=${FOLDER}"\n`,
+      content: `[Service]\nEnvironment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml --config-dir=${DROP_IN_DIRECTORY}"\n`,
       restarts,
     },
   ]
 }
 
-/** The same as flags, for the kubelet inside K3s. That one evicts by disk alone, so memory gets its bound too. */
+/**
+ * The reservation as flags for the kubelet in K3s. By default it evicts only on disk pressure, so this adds a memory
+ * threshold.
+ */
 export function reservationFlags(reserved: Reservation | undefined): readonly string[] {
   if (reserved === undefined) return []
   const amounts = [

@@ -15,21 +15,21 @@ import type { HostFixes } from '../host-fixes.ts'
 import { k3sUnit, tailnetDropIn } from './unit.ts'
 import { modules, SYSCTLS } from '../common/kernel.ts'
 import { kubeVipDaemonSet } from '../common/kube-vip.ts'
-import { ofDistribution } from '../common/packages.ts'
+import { osPackages } from '../common/packages.ts'
 import { reservationFlags, reservationOf } from '../common/reserved.ts'
 
 const RELEASES = 'https://github.com/k3s-io/k3s/releases/download/'
-const FOLDER = '/etc/rancher/k3s'
-/** Servers and agents reach the cluster's supervisor where its API is. */
+const CONFIG_DIRECTORY = '/etc/rancher/k3s'
+/** The K3s supervisor shares this port with the API. */
 const API_PORT = 6443
-/** K3s' own default; more would fill the servers' disks, and the runner keeps as many as the file says. */
-const OWN_SNAPSHOTS = 5
-/** First line of the settings: by it preparation tells ours from those of somebody else. */
+/** The K3s default. More would fill the servers' disks; the runner keeps as many backups as the spec asks for. */
+const MAX_LOCAL_SNAPSHOTS = 5
+/** The first line of `config.yaml`, by which host preparation recognizes a file that Slipway wrote. */
 const HEADING = 'Slipway'
 
 /**
- * Everything that preparation leaves on a machine that is to run K3s: the program, its unit and its settings. Where the
- * machine belongs comes with the step that starts it ({@link k3sMembership}), so a change of that restarts nobody.
+ * The host recipe for K3s: the binary, its unit and its settings. Cluster membership comes with the init or join step
+ * ({@link k3sMembership}), so changing it restarts nothing.
  */
 export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): HostRecipe {
   const server = machine.role === 'control-plane'
@@ -37,13 +37,13 @@ export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, 
   return {
     hostname: machine.name,
     repositories: [],
-    packages: ofDistribution(
+    packages: osPackages(
       'ca-certificates',
       'chrony',
-      // Fetches K3s itself.
+      // Downloads K3s.
       'curl',
       'iptables',
-      // K3s has no program that copies its file while it runs.
+      // K3s cannot copy its SQLite database while it runs.
       ...(server && kubernetes.datastore === 'sqlite' && spec.backup !== undefined ? ['sqlite3'] : []),
       ...kubernetes.packages,
       ...guestAgentPackages(machine, fixes),
@@ -73,8 +73,8 @@ export function k3sRecipe(spec: ClusterSpec, kubernetes: K3s, machine: Machine, 
 }
 
 /**
- * What a machine is told when it comes to the cluster. Taints are registered once, by the kubelet; what the spec says of
- * them later is kept through the API, like labels.
+ * The settings that a machine needs to create or join the cluster. The kubelet registers taints only once; later
+ * changes go through the API, like labels.
  */
 export function k3sMembership(spec: ClusterSpec, kubernetes: K3s): Readonly<Record<string, K3sMembership>> {
   const first = spec.machines.find(({ role }) => role === 'control-plane')
@@ -98,24 +98,24 @@ export function k3sMembership(spec: ClusterSpec, kubernetes: K3s): Readonly<Reco
 }
 
 /**
- * The program, checked against the sums of its release. A site that mirrors K3s' releases gets its images from there too,
- * since it can be expected to reach no registry; everybody else pulls them.
+ * The K3s binary, verified against the release's checksums. A site that mirrors K3s releases probably cannot reach a
+ * registry, so it also gets the air-gap images from the mirror.
  * @see https://docs.k3s.io/installation/airgap
  */
 function downloads({ mirrors }: ClusterSpec, { version }: K3s, server: boolean): readonly HostDownload[] {
   const upstream = `${RELEASES}v${version.replace('+', '%2B')}`
   const release = mirrored(upstream, mirrors.binaries)
   const sums = `${release}/sha256sum-$arch.txt`
-  const program: HostDownload = {
+  const binary: HostDownload = {
     path: '/usr/local/bin/k3s',
     mode: '0755',
     url: `${release}/k3s$suffix`,
     sums,
     restarts: [unitOf(server)],
   }
-  if (release === upstream) return [program]
+  if (release === upstream) return [binary]
   return [
-    // Before the program: what is started with the new one finds its images.
+    // The images come first, so they are present when the new binary starts.
     {
       path: '/var/lib/rancher/k3s/agent/images/k3s-airgap-images.tar.zst',
       mode: '0644',
@@ -123,7 +123,7 @@ function downloads({ mirrors }: ClusterSpec, { version }: K3s, server: boolean):
       sums,
       restarts: [],
     },
-    program,
+    binary,
   ]
 }
 
@@ -134,18 +134,18 @@ function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: Host
   const registries = registriesOf(spec, embeddedRegistry, fixes)
   return [
     {
-      path: `${FOLDER}/config.yaml`,
+      path: `${CONFIG_DIRECTORY}/config.yaml`,
       mode: '0600',
       content: manifest([k3sConfig(spec, kubernetes, machine, fixes)], HEADING),
       restarts: [unit],
     },
     ...(registries === undefined
       ? []
-      : [{ path: `${FOLDER}/registries.yaml`, mode: '0600', content: registries, restarts: [unit] }]),
+      : [{ path: `${CONFIG_DIRECTORY}/registries.yaml`, mode: '0600', content: registries, restarts: [unit] }]),
     ...(server && spec.endpoint.keptBy === 'kube-vip'
       ? [
           {
-            // K3s applies what lies there, and again when it changes.
+            // K3s applies the manifests in this directory, and reapplies them when they change.
             path: '/var/lib/rancher/k3s/server/manifests/slipway-kube-vip.yaml',
             mode: '0600',
             content: manifest([kubeVipDaemonSet(spec.endpoint)]),
@@ -177,8 +177,8 @@ function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: Host
 }
 
 /**
- * `config.yaml` of a machine, without what only matters when it joins. What has to be the same on all servers comes from
- * the cluster's fields alone.
+ * A machine's `config.yaml`, without the settings for joining. Values that must match on all servers derive only from
+ * cluster-wide fields.
  * @see https://docs.k3s.io/cli/server and https://docs.k3s.io/cli/agent
  */
 function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
@@ -187,9 +187,9 @@ function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: 
   const iface = tailnet?.interface ?? (cni.kind === 'flannel' ? cni.interface : undefined)
   return {
     'node-name': machine.name,
-    // A machine with two networks would pick one by itself. That of a tailnet is written when it is known.
+    // Otherwise a machine with two networks picks an address itself. A tailnet address is written once it is assigned.
     ...(joinedTailnet(spec, machine) === undefined ? { 'node-ip': [machine.address] } : {}),
-    'token-file': `${FOLDER}/token`,
+    'token-file': `${CONFIG_DIRECTORY}/token`,
     ...(cni.kind === 'flannel' && iface !== undefined ? { 'flannel-iface': iface } : {}),
     ...kubeletArguments(kubernetes, machine),
     ...(machine.role === 'control-plane' ? serverConfig(spec, kubernetes, machine, fixes) : {}),
@@ -217,21 +217,21 @@ function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixe
     ...(cni.kind === 'cilium' ? { 'disable-kube-proxy': true } : {}),
     ...(disable.length === 0 ? {} : { disable: [...disable].sort() }),
     ...(embeddedRegistry ? { 'embedded-registry': true } : {}),
-    ...ownSnapshots(spec, kubernetes, fixes),
+    ...localSnapshots(spec, kubernetes, fixes),
   }
 }
 
 /**
- * Snapshots that K3s itself keeps on the disk of every server, readable by root: what is left when the runner is lost too.
- * Those that the runner seals and keeps come beside them.
+ * Snapshots that K3s stores on each server, readable by root. They complement the runner's encrypted backups and
+ * survive the loss of the runner.
  */
-function ownSnapshots({ backup }: ClusterSpec, { datastore }: K3s, fixes: HostFixes): K3sConfig {
+function localSnapshots({ backup }: ClusterSpec, { datastore }: K3s, fixes: HostFixes): K3sConfig {
   if (backup === undefined || datastore !== 'etcd') return {}
   const { schedule } = backup.etcd
   return {
     // K3s's cron takes the days 0 to 6. It drops the error for a 7, and then takes no snapshots.
     'etcd-snapshot-schedule-cron': fixes.has('snapshot-sunday') ? withSundayAsZero(schedule) : schedule,
-    'etcd-snapshot-retention': Math.min(backup.etcd.keep, OWN_SNAPSHOTS),
+    'etcd-snapshot-retention': Math.min(backup.etcd.keep, MAX_LOCAL_SNAPSHOTS),
   }
 }
 
@@ -245,7 +245,7 @@ function kubeletArguments({ kubelet }: K3s, machine: Machine): K3sConfig {
   return list.length === 0 ? {} : { 'kubelet-arg': list }
 }
 
-/** With the embedded registry every name may come from another node. */
+/** With the embedded registry, images of any registry may come from another node. */
 function registriesOf({ mirrors }: ClusterSpec, embedded: boolean, fixes: HostFixes): string | undefined {
   const entries = Object.entries(mirrors.containerImages)
     .sort(([a], [b]) => (a < b ? -1 : 1))

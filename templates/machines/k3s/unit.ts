@@ -2,8 +2,8 @@ import { NODE_ADDRESS_FILE } from '../../../src/core/distributions/k3s/tailnet.t
 import type { HostFixes } from '../host-fixes.ts'
 
 /**
- * The unit of K3s as upstream's installer writes it. Everything is said in `config.yaml`: an option on the command line
- * would replace whole lists of the file.
+ * The K3s unit as upstream's installer writes it. All settings are in `config.yaml`, because a command-line flag would
+ * replace a whole list from the file.
  * @see https://github.com/k3s-io/k3s/blob/master/install.sh (create_systemd_service_file)
  */
 export function k3sUnit(role: 'server' | 'agent', fixes: HostFixes): string {
@@ -38,22 +38,22 @@ ExecStart=/usr/local/bin/k3s ${role}
 `
 }
 
-/** Looks, two seconds apart, before a start without the address of the tailnet fails and systemd tries anew. */
-const LOOKS = 60
+/** How often the unit checks for the tailnet address, two seconds apart, before it fails and systemd retries. */
+const ADDRESS_ATTEMPTS = 60
 
 /**
- * Over a tailnet K3s starts after Tailscale has its address, and starts anew with Tailscale: a restart of that makes its
- * interface anew, and Flannel's is lost with it (k3s#14142).
- * @param address - `undefined`: the one that was found when the machine came to the cluster.
+ * On a tailnet, K3s starts once Tailscale has its address and restarts with Tailscale. A Tailscale restart recreates
+ * its interface, which deletes Flannel's (k3s#14142).
+ * @param address - If `undefined`, the address that was recorded when the machine joined the cluster.
  */
 export function tailnetDropIn(address: string | undefined, interfaceName: string): string {
-  const wanted = address === undefined ? `$$(sed -n "s/^node-ip: //p" ${NODE_ADDRESS_FILE})` : address
-  const has = `ip -4 -o address show dev ${interfaceName} | grep -qF " ${wanted}/"`
+  const expected = address === undefined ? `$$(sed -n "s/^node-ip: //p" ${NODE_ADDRESS_FILE})` : address
+  const hasAddress = `ip -4 -o address show dev ${interfaceName} | grep -qF " ${expected}/"`
   return `[Unit]
 After=tailscaled.service
 PartOf=tailscaled.service
 
 [Service]
-ExecStartPre=/bin/sh -c 'for look in $$(seq ${LOOKS}); do ${has} && exit 0; sleep 2; done; exit 1'
+ExecStartPre=/bin/sh -c 'for look in $$(seq ${ADDRESS_ATTEMPTS}); do ${hasAddress} && exit 0; sleep 2; done; exit 1'
 `
 }

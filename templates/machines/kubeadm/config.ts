@@ -1,18 +1,40 @@
+import { KUBE_VIP_MANIFEST } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
+import { manifest } from '../../../src/core/manifest.ts'
+import type { NodeDocuments, NodeFile } from '../../../src/core/model/blueprint.ts'
 import type { ClusterSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
+import { kubeVipPod } from '../common/kube-vip.ts'
 import { runtimeSocket } from './recipe.ts'
 
 const API = 'kubeadm.k8s.io/v1beta4'
 const API_PORT = 6443
-/** Pulls at a time on one node; the kubelet's own default is one after another. */
+/** Concurrent image pulls per node. The kubelet's default is one. */
 const PARALLEL_PULLS = 5
+
+/** kubeadm's input for each machine. The first control plane has documents for both init and join. */
+export function nodeDocuments(spec: ClusterSpec, kubernetes: Kubeadm): Readonly<Record<string, NodeDocuments>> {
+  const first = spec.machines.find(({ role }) => role === 'control-plane')
+  return Object.fromEntries(
+    spec.machines.map((machine) => {
+      const join = joinDocuments(spec, kubernetes, machine)
+      const documents =
+        machine === first ? { config: initDocuments(spec, kubernetes, machine), join } : { config: join }
+      return [machine.name, { ...documents, files: staticPods(spec, machine) }]
+    }),
+  )
+}
+
+function staticPods({ endpoint }: ClusterSpec, machine: Machine): readonly NodeFile[] {
+  if (machine.role !== 'control-plane' || endpoint.keptBy !== 'kube-vip') return []
+  return [{ path: KUBE_VIP_MANIFEST, mode: '0600', content: manifest([kubeVipPod(endpoint)]) }]
+}
 
 /**
  * The documents of `kubeadm init --config` for the first control plane. Bootstrap token and certificate key are added
  * by the runner on the LAN.
  * @see https://kubernetes.io/docs/reference/config-api/kubeadm-config.v1beta4/
  */
-export function initDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
+function initDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
   return [
     {
       apiVersion: API,
@@ -37,7 +59,7 @@ export function initDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: M
 }
 
 /** `JoinConfiguration` without discovery and certificate key, which the runner adds. */
-export function joinDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
+function joinDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
   return [
     {
       apiVersion: API,
@@ -50,14 +72,14 @@ export function joinDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: M
   ]
 }
 
-/** Cilium does kube-proxy's work; recorded in the cluster's configuration too, or an upgrade would bring it back. */
+/** Cilium replaces kube-proxy. The ClusterConfiguration must say so too, or an upgrade would reinstall it. */
 function withoutProxy(spec: ClusterSpec): boolean {
   return spec.network.cni.kind === 'cilium'
 }
 
 /**
- * The address is given, since a machine with two networks would pick one by itself. Taints are those of the spec from
- * the first moment; a cluster of control planes alone has no other place for pods, so the usual one is left out.
+ * The address is explicit, because a machine with two networks would pick one itself. The spec's taints apply from
+ * registration. Without workers the control plane taint is omitted, so that pods can be scheduled.
  */
 function registration(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): object {
   const taints = [
@@ -83,7 +105,7 @@ function clusterConfiguration(spec: ClusterSpec, kubernetes: Kubeadm): KubeadmDo
     kind: 'ClusterConfiguration',
     clusterName: spec.name,
     kubernetesVersion: `v${kubernetes.version}`,
-    // Even for one control plane: it cannot be added later without new certificates.
+    // Set even for a single control plane, because adding it later requires new certificates.
     controlPlaneEndpoint: `${bracketed(spec.endpoint.host)}:${spec.endpoint.port}`,
     networking: {
       dnsDomain: spec.network.dnsDomain,

@@ -6,9 +6,9 @@ import type { HostFixes } from '../host-fixes.ts'
 export const CONTAINERD_SOCKET = 'unix:///run/containerd/containerd.sock'
 
 /**
- * containerd's configuration, written whole: the packaged one switches the CRI plugin off. Version 3 of the format is
- * that of containerd 2.x; `imports` leaves room for drop-ins such as NVIDIA's.
- * @param registries - Registry host → endpoint to ask first; upstream stays as the fallback.
+ * Replaces containerd's packaged configuration, which disables the CRI plugin. containerd 2.x uses format version 3.
+ * `imports` allows drop-ins such as NVIDIA's.
+ * @param registries - Registry host → mirror to try first. Upstream remains the fallback.
  * @see https://github.com/containerd/containerd/blob/main/docs/cri/config.md and docs/hosts.md
  */
 export function containerdFiles(
@@ -26,7 +26,7 @@ export function containerdFiles(
         : version3(kubernetesVersion, containerd),
       restarts: ['containerd.service'],
     },
-    // Read anew at every pull: no restart.
+    // containerd reads these on every pull, so they need no restart.
     ...Object.entries(registries)
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([host, endpoint]) => ({
@@ -45,9 +45,8 @@ export function containerdFiles(
 }
 
 /**
- * From 2.3 on containerd asks every container for its processor time once a second, for a kubelet that wants it from
- * there; that is an alpha feature, off by default, and the asking costs more than all else that an idle node does for
- * its containers.
+ * From 2.3 on, containerd samples every container's CPU time once a second, for an alpha kubelet feature that is off by
+ * default. On an idle node, that costs more than all other container overhead together.
  */
 const STATISTICS = `
 [plugins.'io.containerd.cri.v1.runtime']
@@ -90,7 +89,7 @@ imports = ["/etc/containerd/conf.d/*.toml"]
 `
 }
 
-/** docker.io's registry lives at another name than the one people write. */
+/** docker.io is served from registry-1.docker.io. */
 function hostsToml(host: string, endpoint: string, fixes: HostFixes): string {
   const server = host === 'docker.io' ? 'https://registry-1.docker.io' : `https://${host}`
   // Without `override_path`, containerd appends `/v2` to a path that does not end with it.

@@ -3,13 +3,13 @@ import { pauseImage } from '../../../src/core/catalog/catalog.ts'
 import { mirrorPrefix } from '../../../src/core/registry-mirror.ts'
 import type { HostFixes } from '../host-fixes.ts'
 
-/** As kubeadm spells it; `/run` is the same place. */
+/** kubeadm's spelling. `/var/run` is a link to `/run`. */
 export const CRIO_SOCKET = 'unix:///var/run/crio/crio.sock'
 
 /**
- * CRI-O's settings as drop-ins, so that the packaged files stay as they are. Names without a registry are looked up at
- * Docker Hub, as containerd does: CRI-O by itself refuses them.
- * @param registries - Registry host → endpoint to ask first; upstream stays as the fallback.
+ * CRI-O's settings as drop-ins, which leave the packaged files unchanged. Unqualified image names resolve to Docker
+ * Hub, as with containerd; CRI-O rejects them by default.
+ * @param registries - Registry host → mirror to try first. Upstream remains the fallback.
  * @see https://github.com/cri-o/cri-o/blob/main/docs/crio.conf.d.5.md and containers-registries.conf(5)
  */
 export function crioFiles(
@@ -49,7 +49,7 @@ function registriesConf(registries: Readonly<Record<string, string>>, fixes: Hos
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([host, endpoint]) => {
       const { protocol, host: at, pathname } = new URL(endpoint)
-      // A mirror is named as part of an image's name: without scheme, `/v2` or trailing slash.
+      // A mirror location is an image name prefix, so it has no scheme, `/v2` or trailing slash.
       const prefix = fixes.has('mirror-path') ? mirrorPrefix(endpoint) : undefined
       const location = `${at}${prefix ?? pathname.replace(/\/$/, '')}`
       return `

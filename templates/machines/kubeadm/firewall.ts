@@ -1,10 +1,11 @@
 import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
-import { formatSubnet, parseAddress, subnetOf } from '../../../src/core/spec/ipv4.ts'
+import { distributionOf } from '../../../src/core/distributions/registry.ts'
+import { providerOf } from '../../../src/core/providers/registry.ts'
 import type { FirewallRule, MarkRule } from '../../../src/core/model/steps/host.ts'
 
 /**
- * What has to reach a machine, by its role and the network. Anything not named is for the nodes and pods of the
- * cluster alone, or closed.
+ * The inbound rules for a machine's role and the cluster's CNI. Any other port is closed, or open only to the cluster's
+ * nodes and pods.
  */
 export function firewallRules(spec: ClusterSpec, machine: Machine): readonly (FirewallRule | MarkRule)[] {
   const nodes = nodeNetworks(spec.machines)
@@ -13,7 +14,7 @@ export function firewallRules(spec: ClusterSpec, machine: Machine): readonly (Fi
     .map(({ address }) => `${address}/32`)
     .sort()
   const inside = [...nodes, spec.network.pods]
-  const ssh = machine.kind === 'host' ? machine.port : SSH_PORT
+  const ssh = providerOf(machine).access(spec, machine).target.port
   return [
     { protocol: 'tcp', ports: String(ssh), from: [], why: 'SSH, by which the runner reaches the machine' },
     ...(machine.role === 'control-plane'
@@ -30,7 +31,7 @@ export function firewallRules(spec: ClusterSpec, machine: Machine): readonly (Fi
     { protocol: 'udp', ports: '30000-32767', from: [], why: 'node ports' },
     { protocol: 'tcp', ports: '9100', from: inside, why: 'node metrics' },
     ...network(spec, nodes, inside),
-    // By which the speakers agree on who announces an address: those that do not hear of each other all do.
+    // The speakers use this port to elect who announces an address. If they cannot reach each other, they all do.
     ...(spec.components.metallb === undefined
       ? []
       : (['tcp', 'udp'] as const).map((protocol) => ({
@@ -42,12 +43,12 @@ export function firewallRules(spec: ClusterSpec, machine: Machine): readonly (Fi
   ]
 }
 
-/** Without these no cluster comes up: pods and nodes reach the API, and pods those of other nodes. */
+/** The rules that a cluster cannot start without: API access for pods and nodes, and pod traffic between nodes. */
 export function vitalRules(spec: ClusterSpec, machine: Machine): readonly FirewallRule[] {
   const { kubernetes } = spec
-  // Over a tailnet, which has its own way in.
-  const apart = kubernetes.distribution === 'k3s' && kubernetes.tailnet !== undefined
-  const others = apart ? [] : nodeNetworks(spec.machines.filter(({ name }) => name !== machine.name))
+  // A VPN such as Tailscale manages the rules for traffic between its nodes.
+  const overVpn = distributionOf(spec).usesNodeVpn(kubernetes)
+  const others = overVpn ? [] : nodeNetworks(spec.machines.filter(({ name }) => name !== machine.name))
   const api: FirewallRule = {
     protocol: 'tcp',
     ports: '6443',
@@ -58,26 +59,13 @@ export function vitalRules(spec: ClusterSpec, machine: Machine): readonly Firewa
   return [...(machine.role === 'control-plane' ? [api] : []), ...network(spec, others, others).filter(isTunnel)]
 }
 
-const SSH_PORT = 22
-
-/**
- * Where nodes are: the subnets of virtual machines, and each existing host by its address. Subnets, so that a machine
- * that joins later changes nothing on those that are there.
- */
+/** The CIDRs from which the nodes connect. */
 function nodeNetworks(machines: readonly Machine[]): readonly string[] {
-  const networks = machines.map((machine) =>
-    machine.kind === 'vm' ? subnet(machine.address, machine.prefixLength) : `${machine.address}/32`,
-  )
+  const networks = machines.map((machine) => providerOf(machine).nodeNetwork(machine))
   return [...new Set(networks)].sort()
 }
 
-/** `10.4.0.21`, 24 → `10.4.0.0/24` */
-function subnet(address: string, prefixLength: number): string {
-  const number = parseAddress(address)
-  return number === undefined ? `${address}/32` : formatSubnet(subnetOf(number, prefixLength))
-}
-
-/** @see notes of each project: flannel backends, Cilium system requirements, Calico network requirements. */
+/** @see the Flannel backends, Cilium system requirements and Calico network requirements pages. */
 function network(
   spec: ClusterSpec,
   nodes: readonly string[],
@@ -96,13 +84,13 @@ function network(
           ? ([{ protocol: 'udp', ports: '8472', from: nodes, why: 'Cilium VXLAN' }] as const)
           : []),
         { protocol: 'tcp', ports: '4240', from: nodes, why: 'Cilium health' },
-        // Asked by the relay, which is a pod and begins with the machine that it is on.
+        // The Hubble relay is a pod, and it first connects to its own node.
         { protocol: 'tcp', ports: '4244', from: inside, why: 'Hubble peers' },
         ...(cni.encryption === 'wireguard'
           ? ([{ protocol: 'udp', ports: '51871', from: nodes, why: 'Cilium WireGuard' }] as const)
           : []),
-        // Gateways, Ingresses and policies for HTTP and DNS: it hands their packets to its proxy on the machine, past
-        // the tracking of connections. Its own rule for them does not help, since one table cannot open another.
+        // For Gateways, Ingresses and HTTP or DNS policies, Cilium redirects packets to its local proxy, bypassing
+        // conntrack. Its own accept rule is not enough, because one nftables table cannot override another's drop.
         { mark: '0x200/0xf00', why: 'Cilium proxy' },
       ]
     case 'calico':

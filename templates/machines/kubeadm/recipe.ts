@@ -8,10 +8,10 @@ import { firewallRules } from './firewall.ts'
 import { guestAgentPackages } from '../common/guest-agent.ts'
 import type { HostFixes } from '../host-fixes.ts'
 import { IPVS_MODULES, modules, SYSCTLS } from '../common/kernel.ts'
-import { packages, repositories } from '../common/packages.ts'
+import { packages, repositories } from './packages.ts'
 import { reservationFiles, reservationOf } from '../common/reserved.ts'
 
-/** Everything that preparation leaves on a Debian or Ubuntu machine that is to run kubeadm's Kubernetes. */
+/** The host recipe for a kubeadm node on Debian or Ubuntu. */
 export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine, fixes: HostFixes): HostRecipe {
   const { mirrors } = spec
   const { runtime, version } = kubernetes
@@ -34,13 +34,13 @@ export function hostRecipe(spec: ClusterSpec, kubernetes: Kubeadm, machine: Mach
       { unit: crio ? 'crio.service' : 'containerd.service', state: 'enabled' },
       { unit: 'kubelet.service', state: 'enabled' },
       { unit: 'chrony.service', state: 'enabled' },
-      // They take the package lock at their own time, and restart containerd and the kubelet under running pods.
+      // Automatic updates take the dpkg lock at any time, and restart containerd and the kubelet under running pods.
       ...['apt-daily.timer', 'apt-daily-upgrade.timer', 'unattended-upgrades.service'].map((unit) => ({
         unit,
         state: 'masked' as const,
       })),
-      // The kubelet does not start with swap on, and a boot finds more of it than /etc/fstab names: partitions by their
-      // type, and compressed memory.
+      // The kubelet does not start with swap enabled, and systemd activates more swap than /etc/fstab lists: partitions
+      // found by type, and zram.
       { unit: 'swap.target', state: 'masked' },
     ],
     runtime: {

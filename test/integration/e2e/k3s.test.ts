@@ -71,9 +71,9 @@ describe.each(['gitlab', 'github'] as const)('K3s, three servers and two agents,
     const pull = await site.openPull({ [FILE]: k3s(site, NEW) })
     expect(await site.plan(pull)).toContain(`K3s ${OLD} → ${NEW}`)
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
-    expect(
-      await ended(pull, ...['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `\`${name}\` takes pods again`)),
-    ).toContain('### `home`: done')
+    expect(await ended(pull, ...['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `\`${name}\` uncordoned`))).toContain(
+      '### `home`: done',
+    )
     expect(await versions()).toBe(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `${name} v${NEW}`).join('\n'))
     expect(await site.kubectl('get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
     expect(await site.stepsLeft(k3s(site, NEW))).toEqual([])

@@ -24,7 +24,7 @@ describe.each(['github', 'gitlab'] as const)('a Kubernetes upgrade on %s', (forg
   test('an unsupported version change is rejected with the version to use instead', async () => {
     const pull = await site.openPull({ [FILE]: at('1.35.3') })
     const plan = await site.plan(pull)
-    expect(plan).toContain('Kubernetes does not go back')
+    expect(plan).toContain('Kubernetes cannot be downgraded')
     expect(plan).toContain('write 1.35.4')
   })
 

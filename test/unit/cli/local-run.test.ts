@@ -100,8 +100,8 @@ describe('progress', () => {
     const total = plan.steps.length
     const lines = show(false, events).split('\n')
     expect(lines[0]).toMatch(new RegExp(`^✔  1/${total}  w-1      created +4\\.2 s$`))
-    expect(lines[1]).toMatch(new RegExp(`^✔  2/${total}  w-1      switched on \\(unchanged\\) +1 min 05 s$`))
-    expect(lines[0]!.indexOf('created')).toBe(lines[1]!.indexOf('switched'))
+    expect(lines[1]).toMatch(new RegExp(`^✔  2/${total}  w-1      started \\(unchanged\\) +1 min 05 s$`))
+    expect(lines[0]!.indexOf('created')).toBe(lines[1]!.indexOf('started'))
     expect(lines.slice(2)).toEqual([
       expect.stringMatching(/^✖ .*w-1 .*join-node\/w-1 failed/),
       '    swap is on (kubeadm.preflight)',

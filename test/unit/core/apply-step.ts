@@ -18,8 +18,8 @@ import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 const RENEWED_FOR_MS = 365 * 86_400_000
 
 /**
- * What would be seen after a step: the meaning of each kind, as planning understands it. It carries the law that a plan
- * which was applied leaves nothing to plan, and lets a simulator or a dry run go on without machines.
+ * The facts after a step, as the planner understands each kind. Tests use it to check that an applied plan leaves an
+ * empty plan, without any machine.
  */
 export function factsAfter(step: Step, facts: Facts): Facts {
   switch (step.kind) {
@@ -261,7 +261,7 @@ function withKubeVip(host: HostFacts, files: Step<'join-node'>['files']): HostFa
   return kubeVip === undefined ? rest : { ...rest, kubeVip }
 }
 
-/** A member restarts its kubelet, or K3s, when preparation has installed another one. */
+/** A member restarts its kubelet, or K3s, when preparation installs another version. */
 function withKubelet(facts: Facts, { target, recipe }: Step<'prepare-host'>): Facts {
   if (recipe.runtime.kind === 'k3s') {
     const { version, role } = recipe.runtime
@@ -341,7 +341,7 @@ function withMachine(facts: Facts, name: string, change: (machine: MachineFacts)
   return { ...facts, machines: { ...facts.machines, [name]: change(getOwn(facts.machines, name) ?? {}) } }
 }
 
-/** Its machine was looked at and is not there. */
+/** Its machine was looked up and not found. */
 function withoutVm(facts: Facts, connection: string, vmid: number): Facts['machines'] {
   return Object.fromEntries(
     Object.entries(facts.machines).map(([name, machine]) => [
@@ -365,7 +365,7 @@ function withHost(
   return withMachine(facts, name, (machine) => ({ ...machine, host: change(machine.host) }))
 }
 
-/** What a reset takes from a machine. */
+/** Removes from the facts what a reset removes from the host. */
 const OF_THE_CLUSTER = [
   'recipeDigest',
   'certificatesUntil',

@@ -29,7 +29,7 @@ test('a minor resolves to its default patch, and any patch of it is accepted', (
     expect(kubernetesVersion(text)).toBeUndefined()
 })
 
-test('everything that a Kubernetes version needs is in the catalogue', () => {
+test('has everything that each Kubernetes version needs', () => {
   expect(Object.keys(KUBERNETES)).toContain(DEFAULT_KUBERNETES)
   for (const minor of Object.keys(KUBERNETES)) {
     expect(containerdFits(containerdSeries(minor), minor)).toBe(true)
@@ -38,29 +38,29 @@ test('everything that a Kubernetes version needs is in the catalogue', () => {
   }
 })
 
-test('the pause image is the one that kubeadm of the minor names', () => {
+test("names the pause image that each minor's kubeadm uses", () => {
   const tags = ['1.34.4', '1.35.4', '1.36.3', '1.37.3'].map((version) => pauseImage(version).split(':')[1])
   expect(tags).toEqual(['3.10.1', '3.10.1', '3.10.2', '3.10.2'])
 })
 
-test('containerd 1.7 is no longer for Kubernetes 1.36', () => {
+test('rejects containerd 1.7 for Kubernetes 1.36', () => {
   expect(containerdFits('1.7.28', '1.35.2')).toBe(true)
   expect(containerdFits('1.7.28', '1.36.4')).toBe(false)
 })
 
-test("CRI-O's minor is that of Kubernetes", () => {
+test("requires CRI-O's minor to match Kubernetes", () => {
   expect(crioFits('1.36.1', '1.36.4')).toBe(true)
   expect(crioFits('1.35.1', '1.36.4')).toBe(false)
 })
 
-test('a CNI or an engine is named by a known minor or by any patch of it', () => {
+test('accepts a known minor of a CNI or engine, or any patch of it', () => {
   expect(addonRelease('cilium', '1.20')).toEqual(ADDONS.cilium[0])
   expect(addonRelease('cilium', '1.19.11')).toEqual({ ...ADDONS.cilium[1], version: '1.19.11' })
   expect(addonRelease('flux', '2.9.5')?.version).toBe('2.9.5')
   for (const text of ['9.9', '1.21.0', '1.20.01', '1.20.1+x']) expect(addonRelease('cilium', text)).toBeUndefined()
 })
 
-test('images are fetched over https, into names that Proxmox takes for import', () => {
+test('images use HTTPS and file names that Proxmox can import', () => {
   for (const [name, image] of Object.entries(IMAGES)) {
     expect(image.name).toBe(name)
     expect(image.url).toMatch(/^https:\/\//)

@@ -15,7 +15,7 @@ const spec = homeSpec({
 const whole: Facts = { ...applied(planOf(spec), noFacts('home')), takenAt: TAKEN_AT }
 const k3s = { ...spec, kubernetes: k3sOf('1.36.4') }
 const running: Facts = { ...applied(planOf(k3s), noFacts('home')), takenAt: TAKEN_AT }
-/** The same cluster, with certificates that end on these days. */
+/** The same cluster, with certificates that expire on these days. */
 const ending = (days: Readonly<Record<string, string>>, cluster = whole): Facts => ({
   ...cluster,
   machines: Object.fromEntries(
@@ -28,7 +28,7 @@ const ending = (days: Readonly<Record<string, string>>, cluster = whole): Facts 
 })
 const ids = (facts: Facts) => planOf(spec, facts).steps.map(({ id, after }) => [id, after])
 
-test('certificates are renewed from thirty days before their end, one control plane after another', () => {
+test('renews certificates from 30 days before expiry, one control plane at a time', () => {
   expect(planOf(spec, ending({})).steps).toEqual([])
   expect(planOf(spec, ending({ 'cp-1': '2026-12-23' })).steps).toEqual([])
   expect(ids(ending({ 'cp-1': '2026-12-22', 'cp-2': '2026-12-01', 'cp-3': '2027-11-01' }))).toEqual([
@@ -38,7 +38,7 @@ test('certificates are renewed from thirty days before their end, one control pl
   ])
 })
 
-test('what was renewed is not renewed again, and a worker never is', () => {
+test('does not renew twice, and never renews a worker', () => {
   const facts = ending({ 'cp-1': '2026-12-01', 'w-1': '2026-12-01' })
   const plan = planOf(spec, facts)
   expect(plan.machines.find(({ machine }) => machine === 'cp-1')).toMatchObject({
@@ -50,7 +50,7 @@ test('what was renewed is not renewed again, and a worker never is', () => {
   expect(planOf(spec, applied(plan, facts)).steps).toEqual([])
 })
 
-test('once they have ended nothing else is planned, least of all a new cluster', () => {
+test('plans only the renewal after expiry, never a new cluster', () => {
   const silent = (days: Readonly<Record<string, string>>): Facts => {
     const { kubernetes: _, ...facts } = ending(days)
     return { ...facts, apiSilent: true }
@@ -61,13 +61,13 @@ test('once they have ended nothing else is planned, least of all a new cluster',
   )
   expect(plan.steps[0]?.step).toMatchObject({ silent: true })
   expect(plan.machines.map(({ change }) => change)).toEqual(['changes', 'changes', 'changes', 'untouched'])
-  expect(plan.notes).toEqual([expect.stringContaining('comment `/slipway plan` when they are renewed')])
+  expect(plan.notes).toEqual([expect.stringContaining('After the renewal, comment `/slipway plan`')])
   // The others still hold etcd.
   const one = planOf(spec, silent({ 'cp-1': '2026-11-10', 'cp-2': '2027-11-10', 'cp-3': '2027-11-10' }))
   expect(one.steps.map(({ step }) => step)).toEqual([expect.not.objectContaining({ silent: true })])
 })
 
-test('a control plane alone is renewed and updated to its end, and no other machine drained for it', () => {
+test('renews and updates a sole control plane without draining another machine', () => {
   const updating = { ...spec, upgrades: { ...spec.upgrades, osPackages: 'security' as const } }
   const part = limitedPlan(planOf(updating, ending({ 'cp-1': '2026-12-01' })), ['cp-1'])
   expect(part.steps.map(({ id }) => id)).toEqual(
@@ -75,8 +75,8 @@ test('a control plane alone is renewed and updated to its end, and no other mach
   )
 })
 
-describe('those of K3s', () => {
-  test('are renewed by restarts, one server after another, then the agents; the plan says what runs on', () => {
+describe('K3s certificates', () => {
+  test('are renewed by restarting servers one at a time, then agents', () => {
     const facts = ending({ 'cp-1': '2026-12-01', 'cp-3': '2026-12-22', 'w-1': '2026-11-01' }, running)
     const plan = planOf(k3s, facts)
     expect(plan.steps.map(({ id, after }) => [id, after])).toEqual([
@@ -95,11 +95,11 @@ describe('those of K3s', () => {
       [
         'cp-1',
         'restart',
-        'its certificates end on 2026-12-01: K3s restarts and renews them; its API server is away for a moment, its pods run on',
+        'certificates expire on 2026-12-01: K3s restarts to renew them; its API server is briefly unavailable, and pods keep running',
       ],
       ['cp-2', 'nothing', ''],
-      ['cp-3', 'restart', expect.stringContaining('its pods run on')],
-      ['w-1', 'restart', 'its certificates ended on 2026-11-01: K3s restarts and renews them; its pods run on'],
+      ['cp-3', 'restart', expect.stringContaining('pods keep running')],
+      ['w-1', 'restart', 'certificates expired on 2026-11-01: K3s restarts to renew them; pods keep running'],
     ])
     expect(planOf(k3s, applied(plan, facts)).steps).toEqual([])
     expect(planOf(k3s, ending({ 'cp-1': '2026-12-23', 'w-1': '2026-12-23' }, running)).steps).toEqual([])
@@ -107,7 +107,7 @@ describe('those of K3s', () => {
     expect(planOf(k3s, running).steps).toEqual([])
   })
 
-  test('are renewed by an upgrade, and nothing restarts a second time', () => {
+  test('are renewed by an upgrade without a second restart', () => {
     const later = { ...k3s, kubernetes: k3sOf('1.36.5') }
     const facts = ending(
       { 'cp-1': '2026-12-01', 'cp-2': '2026-12-01', 'cp-3': '2026-12-01', 'w-1': '2026-12-01' },
@@ -118,7 +118,7 @@ describe('those of K3s', () => {
     expect(planOf(later, applied(plan, facts)).steps).toEqual([])
   })
 
-  test('once they have ended all servers restart at once, and agents follow in the next plan', () => {
+  test('restart all servers at once after expiry, and agents in the next plan', () => {
     const ended = ending(
       { 'cp-1': '2026-11-10', 'cp-2': '2026-11-10', 'cp-3': '2026-11-10', 'w-1': '2026-11-10' },
       running,
@@ -128,7 +128,7 @@ describe('those of K3s', () => {
     expect(plan.steps.map(({ id, after, step }) => [id, after, 'silent' in step && step.silent])).toEqual(
       [1, 2, 3].map((n) => [`renew-certificates/cp-${n}`, [], true]),
     )
-    expect(plan.notes).toEqual([expect.stringContaining('agents get theirs then')])
+    expect(plan.notes).toEqual([expect.stringContaining('That plan renews the agents')])
     const back = { ...applied(plan, facts), kubernetes: kubernetes! }
     const next = planOf(k3s, back)
     expect(next.steps.map(({ id }) => id)).toEqual(['renew-certificates/w-1', 'await-cluster/home'])
@@ -164,7 +164,7 @@ test.each([
   },
 )
 
-test('authorities that end within a year are said and never renewed', () => {
+test('warns of CAs that expire within a year and never renews them', () => {
   const until = (day: string): Facts => {
     const cp = whole.machines['cp-1']!
     const host = { reachable: true, kubeadm: 'this-cluster' as const, ...cp.host, authoritiesUntil: day }
@@ -174,11 +174,11 @@ test('authorities that end within a year are said and never renewed', () => {
   expect(planOf(spec, until('2027-11-23')).notes).toBeUndefined()
   expect(planOf(spec, until('2027-11-22'))).toMatchObject({
     steps: [],
-    notes: [expect.stringContaining('The certificate authorities of home end on 2027-11-22')],
+    notes: [expect.stringContaining('The CAs of home expire on 2027-11-22')],
   })
 })
 
-test('an upgrade renews them anyway', () => {
+test('plans no renewal when an upgrade renews the certificates', () => {
   const facts = ending({ 'cp-1': '2026-12-01', 'cp-2': '2026-12-01', 'cp-3': '2026-12-01' })
   const later = { ...spec, kubernetes: { ...spec.kubernetes, version: '1.36.4' } }
   const kinds = planOf(later, facts).steps.map(({ step }) => step.kind)
@@ -186,7 +186,7 @@ test('an upgrade renews them anyway', () => {
   expect(kinds).not.toContain('renew-certificates')
 })
 
-test('an upgrade is backed up first when somebody may open the backup, and nothing else waits for one', () => {
+test('takes a backup before an upgrade if backups are configured, and before nothing else', () => {
   const later = {
     ...spec,
     kubernetes: { ...spec.kubernetes, version: '1.36.4' },

@@ -17,35 +17,35 @@ const running = (version: string, kubernetes?: string): Facts =>
   applied(planOf(cilium(version, kubernetes)), noFacts('home'))
 const problems = (spec: ClusterSpec, facts: Facts) => planCluster(spec, blueprint(spec), facts).problems
 
-test('Cilium goes to the next minor and to the one before, and within its own', () => {
+test('accepts the same, the next or the previous Cilium minor', () => {
   for (const wanted of ['1.18.6', '1.19.0', '1.19.9', '1.20.0'])
     expect(planOf(cilium(wanted), running('1.19.3')).steps[0]?.id).toBe('apply-component/cilium')
 })
 
-test('a way that leaves out a minor is refused, with the version that comes next', () => {
+test('rejects skipping a minor and names the next version', () => {
   expect(problems(cilium('1.20.0'), running('1.18.6'))).toEqual([
     {
       code: 'plan.cilium-skips-a-minor',
-      what: 'Cilium 1.18.6 runs and the spec asks for 1.20.0; Cilium goes one minor at a time, up and back',
+      what: 'the cluster runs Cilium 1.18.6, but the spec sets 1.20.0; Cilium can be upgraded or rolled back only one minor at a time',
       where: 'spec.network.cni.version',
-      remedy: 'Ask for 1.19.3 first, and for 1.20.0 when that is done.',
+      remedy: 'Apply 1.19.3 first, then 1.20.0.',
       retry: 'later',
     },
   ])
   expect(problems(cilium('1.18.6'), running('1.20.0'))).toMatchObject([
-    { remedy: expect.stringMatching(/^Ask for 1\.19\.3 first/) },
+    { remedy: expect.stringMatching(/^Apply 1\.19\.3 first/) },
   ])
 })
 
-test('where this release does not have the version that comes next, a person takes Cilium there', () => {
+test('asks for a manual upgrade if the next minor is unsupported', () => {
   const remedy = (spec: ClusterSpec, facts: Facts) => problems(spec, facts)[0]?.remedy
   expect(remedy(cilium('1.20.0', '1.36.3'), running('1.18.6', '1.36.3'))).toMatch(
-    /^Cilium 1\.19 comes next, and this release has none for Kubernetes 1\.36: take Cilium to 1\.19 yourself/,
+    /^The next minor is Cilium 1\.19, which Slipway does not support on Kubernetes 1\.36\. Move Cilium to 1\.19 by hand/,
   )
-  expect(remedy(cilium('1.20.0'), running('1.16.1'))).toContain('take Cilium to 1.19 yourself')
+  expect(remedy(cilium('1.20.0'), running('1.16.1'))).toContain('Move Cilium to 1.19 by hand')
 })
 
-test('a version that is not known refuses nothing, nor does one that the plan would leave alone', () => {
+test('accepts an unknown running version, or one that the plan does not change', () => {
   const facts = running('1.18.6')
   const { cilium: _, ...kubernetes } = facts.kubernetes!
   expect(problems(cilium('1.20.0'), { ...facts, kubernetes })).toEqual([])
@@ -53,7 +53,7 @@ test('a version that is not known refuses nothing, nor does one that the plan wo
   expect(planOf(cilium('1.18.6'), changedByHand).steps).toEqual([])
 })
 
-test('the Gateway API is the one that this Cilium looks for, and its operator starts anew when that one changes', () => {
+test('installs the Gateway API that Cilium expects, and restarts the operator when it changes', () => {
   const about = (version: string) =>
     planOf(cilium(version, '1.35.4', true)).steps.flatMap(({ step }) =>
       step.kind === 'apply-component' && ['gateway-api', 'cilium'].includes(step.component.name)
@@ -67,10 +67,10 @@ test('the Gateway API is the one that this Cilium looks for, and its operator st
   expect(about('1.19.3')).toMatchObject([{ version: 'v1.4.1' }, restarted('v1.4.1')])
 })
 
-test('a newer Gateway API lets no older one in, so that Cilium goes back only without it', () => {
+test('rejects a Cilium rollback that would downgrade the Gateway API', () => {
   const facts = applied(planOf(cilium('1.20.0', '1.35.4', true)), noFacts('home'))
   expect(problems(cilium('1.19.3', '1.35.4', true), facts)).toMatchObject([
-    { code: 'plan.gateway-api-stays', remedy: 'Stay with Cilium 1.20, or leave `gatewayApi` out as well.' },
+    { code: 'plan.gateway-api-stays', remedy: 'Keep Cilium 1.20, or also remove `gatewayApi`.' },
   ])
   expect(problems(cilium('1.19.3'), facts)).toEqual([])
   expect(problems(cilium('1.19.3', '1.35.4', true), running('1.20.0'))).toEqual([])

@@ -31,7 +31,7 @@ const ids = (plan: Plan) => plan.steps.map(({ id }) => id)
 const codes = (spec: ClusterSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code }) => code)
 
-test('a control plane joins when the firewall of those that are in lets it to their etcd', () => {
+test("a control plane joins after the members' firewalls admit it to etcd", () => {
   const { kubernetes } = homeSpec()
   const managed = { kubernetes: { ...kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes'] }
   const plan = planOf(ha([1, 2, 3], managed), running(ha([1], managed)))
@@ -41,10 +41,10 @@ test('a control plane joins when the firewall of those that are in lets it to th
   ])
 })
 
-describe('a control plane that is taken out', () => {
+describe('removing a control plane', () => {
   const facts = running(ha([1, 2, 3]))
 
-  test('goes one at a time, each after the one before has left etcd', () => {
+  test('removes one at a time, each after the previous one has left etcd', () => {
     const plan = planOf(ha([2]), facts)
     expect(ids(plan)).toEqual([
       'drain-node/cp-1',
@@ -60,13 +60,13 @@ describe('a control plane that is taken out', () => {
     expect(planOf(ha([2]), applied(plan, facts)).steps).toEqual([])
   })
 
-  test('makes room for another one, which joins first', () => {
+  test('joins its replacement first', () => {
     const plan = planOf(ha([2, 3, 4]), facts)
     expect(ids(plan).indexOf('join-node/cp-4')).toBeLessThan(ids(plan).indexOf('remove-node/cp-1'))
     expect(plan.steps.find(({ id }) => id === 'drain-node/cp-1')?.after).toContain('join-node/cp-4')
   })
 
-  test('goes before another one joins when it is lost: etcd takes nobody in while a member is away', () => {
+  test('removes a failed one first, because etcd accepts no member while one is down', () => {
     const lost = unready(facts, 'cp-1')
     const plan = planOf(ha([2, 3, 4]), lost)
     const after = (id: string) => plan.steps.find((step) => step.id === id)?.after
@@ -75,7 +75,7 @@ describe('a control plane that is taken out', () => {
     expect(planOf(ha([2, 3, 4]), applied(plan, lost)).steps).toEqual([])
   })
 
-  test('stays when it is the only one, when the address goes with it, or when the others are no majority', () => {
+  test('is rejected for the only one, for the endpoint, or without a majority', () => {
     expect(codes(ha([4]), facts)).toEqual(['plan.no-control-plane-stays'])
     const endpoint = { host: '10.4.0.12', port: 6443, keptBy: 'control-plane', certSANs: [] } as const
     expect(codes(ha([1], { endpoint }), facts)).toEqual(['plan.endpoint-leaves'])
@@ -84,7 +84,7 @@ describe('a control plane that is taken out', () => {
     expect(codes(ha([1, 3, 4]), unready(facts, 'cp-2'))).toEqual([])
   })
 
-  test('an existing machine is reset, as long as it is known how to log in to it', () => {
+  test('resets an existing host if its login is known', () => {
     const spec = ha([1], { machines: [plane(1), W_1, host('nuc')] })
     const seen = running(spec)
     const nuc = seen.machines['nuc']!
@@ -93,7 +93,7 @@ describe('a control plane that is taken out', () => {
     const plan = planOf(ha([1]), { ...seen, machines: { ...seen.machines, nuc: known } })
     expect(plan.steps.find(({ id }) => id === 'remove-node/nuc')).toMatchObject({
       step: { target: { machine: 'nuc', ...login, hostKey: { from: 'spec', key: 'ssh-ed25519 AAAA' } } },
-      summary: "leaves the cluster; kubeadm's files on the machine are reset",
+      summary: 'leaves the cluster; kubeadm is reset on the host',
     })
   })
 })
@@ -102,7 +102,7 @@ describe('a control plane whose VM is gone', () => {
   const facts = running(ha([1, 2, 3]))
   const lost = (name: string): Facts => ({ ...facts, machines: { ...facts.machines, [name]: {} } })
 
-  test('is taken out of etcd, made anew, and joins as any other: the first one too', () => {
+  test('is removed from etcd, recreated and joined, even if it is the first', () => {
     const plan = planOf(ha([1, 2, 3]), unready(lost('cp-1'), 'cp-1'))
     expect(ids(plan)).toEqual([
       'remove-node/cp-1',
@@ -118,16 +118,16 @@ describe('a control plane whose VM is gone', () => {
     expect(planOf(ha([1, 2, 3]), applied(plan, lost('cp-1'))).steps).toEqual([])
   })
 
-  test('leaves etcd although the spec makes a worker of it', () => {
+  test('leaves etcd even if the spec makes it a worker', () => {
     const machines = [plane(1), plane(2), { ...plane(3), role: 'worker' as const }, plane(4), W_1]
     const plan = planOf(ha([], { machines }), unready(lost('cp-3'), 'cp-3'))
     expect(plan.steps[0]).toMatchObject({
       step: { kind: 'remove-node', node: 'cp-3', role: 'control-plane' },
-      summary: 'its VM is gone: its etcd member and its node are taken out',
+      summary: 'its VM is gone: its etcd member and its node are removed',
     })
   })
 
-  test('is a matter of backups when it was the only one', () => {
+  test('needs a restore if it was the only one', () => {
     const single = running(homeSpec())
     const { problems } = planCluster(homeSpec(), blueprint(homeSpec()), {
       ...single,
@@ -142,15 +142,15 @@ describe('a control plane whose VM is gone', () => {
   })
 })
 
-test('a control plane whose removal was begun joins anew when it stays, also as the second of two', () => {
+test('a control plane whose removal was interrupted rejoins, even as the second of two', () => {
   const facts = running(ha([1, 2]))
   const plan = planOf(ha([1, 2]), withNode(facts, 'cp-2', { leaving: true, drained: true, unschedulable: true }))
   expect(ids(plan)).toEqual(['remove-node/cp-2', 'join-node/cp-2', 'await-cluster/home'])
-  expect(plan.steps[0]?.summary).toBe('it was on its way out: its etcd member and its node are taken out')
+  expect(plan.steps[0]?.summary).toBe('its removal was interrupted: its etcd member and its node are removed')
   expect(plan.machines[1]).toMatchObject({ machine: 'cp-2', change: 'joins', impact: 'replace' })
 })
 
-test('two of three control planes that were reset by hand join again: the API answers without them', () => {
+test('two of three control planes that were reset by hand rejoin while the API responds', () => {
   const reset = (facts: Facts, name: string): Facts => ({
     ...withNode(facts, name, { ready: false }),
     machines: { ...facts.machines, [name]: { ...facts.machines[name], host: { reachable: true, kubeadm: 'none' } } },

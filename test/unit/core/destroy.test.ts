@@ -12,10 +12,10 @@ const keep = homeSpec({ machines: [...homeSpec().machines, host('nuc')] })
 const end: ClusterSpec = { ...keep, lifecycle: 'destroy' }
 const facts: Facts = { ...applied(planOf(keep), noFacts('home')), runner: 'closet' }
 
-describe('the end of a cluster', () => {
+describe('destroying a cluster', () => {
   const plan = planOf(end, facts)
 
-  test('gives machines back, takes the key away, destroys our VMs, and says so first', () => {
+  test('resets hosts, removes the deploy key, destroys owned VMs and lists the losses first', () => {
     expect(plan.steps.map(({ id }) => id)).toEqual([
       'reset-host/nuc',
       'remove-deploy-key/home',
@@ -32,14 +32,14 @@ describe('the end of a cluster', () => {
     expect(plan.destroys[0]).toMatchObject({
       fingerprint: expect.stringMatching(/^[0-9a-f]{64}$/),
       detail: 'everything in it and on its volumes, 4 nodes',
-      copies: 'nothing of it is backed up by Slipway',
+      copies: 'Slipway has no backup of it',
     })
     expect(plan.machines.map(({ machine, change, impact }) => [machine, change, impact])).toEqual(
       ['cp-1', 'w-1', 'w-2', 'nuc'].map((name) => [name, 'leaves', 'data-loss']),
     )
   })
 
-  test('says which backups there are, and one more changes nothing that was agreed to', () => {
+  test('lists the backups, and a new backup does not invalidate the approval', () => {
     const backup = { etcd: { schedule: '0 3 * * *', keep: 14, recipients: ['age1…'] } }
     const ends: ClusterSpec = { ...end, backup }
     const kept = (count: number, takenAt: string): Facts => ({
@@ -50,16 +50,16 @@ describe('the end of a cluster', () => {
     expect(copies(facts)).toBe('there is no backup on runner closet')
     expect(copies({ ...facts, backup: { kept: 0 } })).toBe('there is no backup on runner closet')
     expect(copies(kept(1, '2026-11-20T03:00:12.345Z'))).toBe(
-      '1 backup of etcd stays on runner closet, the newest of 2026-11-20 03:00 UTC',
+      '1 etcd backup remains on runner closet, the newest from 2026-11-20 03:00 UTC',
     )
     const reviewed = planOf(ends, kept(1, '2026-11-20T03:00:12.345Z'))
     const later = planOf(ends, kept(2, '2026-11-21T03:00:12.345Z'))
-    expect(later.destroys[0]?.copies).toContain('2 backups of etcd stay')
+    expect(later.destroys[0]?.copies).toContain('2 etcd backups remain')
     expect(addedRisk(reviewed, later)).toEqual([])
-    expect(terminalPlan(later, { steps: false })).toContain('4 nodes; 2 backups of etcd stay on runner closet')
+    expect(terminalPlan(later, { steps: false })).toContain('4 nodes; 2 etcd backups remain on runner closet')
   })
 
-  test('names nothing that does not carry our mark', () => {
+  test('ignores everything without the owner marker', () => {
     const vms = { ...facts.machines['w-1']!.vm!, owner: 'other-cluster' as const }
     const other = { ...facts, machines: { ...facts.machines, 'w-1': { vm: vms } } }
     expect(planOf(end, other).steps.map(({ id }) => id)).not.toContain('destroy-vm/w-1')
@@ -68,7 +68,7 @@ describe('the end of a cluster', () => {
     expect(planOf(end, taken).steps.map(({ id }) => id)).not.toContain('reset-host/nuc')
   })
 
-  test('takes strays with it: VMs of ours that the file no longer has', () => {
+  test('includes owned VMs that are no longer in the spec', () => {
     const stray = { connection: 'lab', node: 'pve2', vmid: 440, name: 'w-9', disks: [] }
     expect(planOf(end, { ...facts, strays: [stray] }).steps.at(-1)).toMatchObject({
       id: 'destroy-vm/w-9',
@@ -76,7 +76,7 @@ describe('the end of a cluster', () => {
     })
   })
 
-  test('goes on where it stopped, and leaves nothing to plan', () => {
+  test('resumes after an interruption and leaves an empty plan', () => {
     let now = facts
     for (const { step } of plan.steps) {
       now = factsAfter(step, now)
@@ -85,7 +85,7 @@ describe('the end of a cluster', () => {
     expect(planOf(end, now)).toMatchObject({ steps: [], destroys: [] })
   })
 
-  test('is not planned from nothing: who has not looked does not know what is there', () => {
+  test('is rejected until the cluster has been inspected', () => {
     const unseen = planCluster(end, blueprint(end), noFacts('home'))
     expect(unseen.problems.map(({ code }) => code)).toEqual(['plan.destroy-unseen'])
     const { 'w-1': gone, ...machines } = facts.machines

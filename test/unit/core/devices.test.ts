@@ -16,30 +16,30 @@ const refusalsOf = (spec: ClusterSpec, facts: Facts) =>
 
 const seeing = (gpu: number): Facts => ({ ...noFacts('home'), devices: { 'lab/pve1': { gpu } } })
 
-test('as many machines get a device as there are', () => {
+test('assigns no more devices than a node has', () => {
   const two = withMachines(gpuBox('gpu-1', 421), gpuBox('gpu-2', 422))
   expect(refusalsOf(two, seeing(2))).toEqual([])
   expect(refusalsOf(two, seeing(1))).toEqual([
-    'plan.no-device gpu-2: "gpu-2" is to have "gpu" passed through, but all devices that pve1 has under that name are given to others',
+    'plan.no-device gpu-2: cannot pass "gpu" through to "gpu-2": all of its devices on pve1 are assigned to other VMs',
   ])
 })
 
-test('a device that nobody knows is refused before anything is made, unless nobody looked', () => {
+test('rejects an unknown device, unless the node was not inspected', () => {
   const spec = withMachines(gpuBox('gpu-1', 421, { passthrough: ['gpu', 'constructor'] }))
   expect(refusalsOf(spec, seeing(1))).toEqual([
-    expect.stringContaining('"constructor" passed through, but the runner is shown no such resource mapping on pve1'),
+    expect.stringContaining('"constructor" through to "gpu-1": the runner sees no such resource mapping on pve1'),
   ])
   expect(refusalsOf(spec, noFacts('home'))).toEqual([])
 })
 
-test('a machine that was cut off while it was made has its device already', () => {
+test('a partially created VM already has its device', () => {
   const spec = withMachines(gpuBox('gpu-1', 421))
   const making = planOf(spec, seeing(1)).steps.filter(({ id }) => id === 'create-vm/gpu-1')
   const facts = making.reduce((seen, { step }) => factsAfter(step, seen), seeing(0))
   expect(planOf(spec, facts).steps.map(({ id }) => id)).toContain('start-vm/gpu-1')
 })
 
-test('what a machine was made with stays, and its owner is told how to change it', () => {
+test('rejects adding a device to an existing VM and shows the manual command', () => {
   const made = withMachines(gpuBox('gpu-1', 421))
   const facts = applied(planOf(made, seeing(1)), seeing(0))
   expect(refusalsOf(made, facts)).toEqual([])
@@ -52,7 +52,7 @@ test('what a machine was made with stays, and its owner is told how to change it
   ])
 })
 
-test('what a machine has beside what the file names stays, and a mapping among it is told', () => {
+test('keeps devices that the spec does not list, and notes the mappings among them', () => {
   const made = withMachines(gpuBox('gpu-1', 421))
   const facts = applied(planOf(made, seeing(1)), seeing(0))
   const seen = facts.machines['gpu-1']!
@@ -68,7 +68,7 @@ test('what a machine has beside what the file names stays, and a mapping among i
   })
 })
 
-test('the GPU operator has no driver for a machine that runs Debian', () => {
+test("rejects the GPU operator's driver on Debian", () => {
   const gpus = { vendor: 'nvidia', count: 'all', driver: 'operator', driverBranch: 'latest' } as const
   const spec = withMachines(host('box', { gpus }))
   const running = (id: string): Facts => ({
@@ -79,7 +79,7 @@ test('the GPU operator has no driver for a machine that runs Debian', () => {
   expect(refusalsOf(spec, running('debian'))).toEqual([expect.stringContaining('plan.no-gpu-driver box')])
 })
 
-test('a node takes turns by a label that goes when the file no longer says so', () => {
+test('sets the time-slicing label, and removes it with the setting', () => {
   const gpus = { vendor: 'nvidia', count: 1, driver: 'none', driverBranch: 'latest' } as const
   const shared = withMachines(gpuBox('gpu-1', 421, { gpus: { ...gpus, sharing: { timeSlicing: 4 } } }))
   const facts = applied(planOf(shared, seeing(1)), seeing(0))

@@ -7,7 +7,7 @@ import { applied, homeSpec, planOf, vm } from './plan-spec.ts'
 
 const [plane] = homeSpec().machines
 const disk = (purpose: string, sizeGiB = 100): ExtraDisk => ({ purpose, storage: 'nvme', sizeGiB })
-/** A control plane, and a worker with these further disks; volumes lie on the one for scratch. */
+/** A control plane, and a worker with these additional disks. Volumes are on the scratch disk. */
 const withDisks = (extraDisks: readonly ExtraDisk[], path = '/var/lib/scratch'): ClusterSpec =>
   homeSpec({
     machines: [plane!, vm('w-1', { extraDisks })],
@@ -19,7 +19,7 @@ const stepsOf = (spec: ClusterSpec, facts: Facts) =>
 const refusalsOf = (spec: ClusterSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code, where, what }) => `${code} ${where}: ${what}`)
 
-test('a node gets further disks while it runs, and its own disk is none of them', () => {
+test('attaches additional disks to a running node without changing its system disk', () => {
   const facts = running(withDisks([]))
   const spec = withDisks([disk('models'), disk('scratch')])
   expect(stepsOf(spec, facts).slice(0, 2)).toEqual([
@@ -34,11 +34,11 @@ test('a node gets further disks while it runs, and its own disk is none of them'
   ])
 })
 
-test('nothing is taken from a disk: neither its size, nor the path of its volumes', () => {
+test('never shrinks a disk or moves its mount path', () => {
   const facts = running(withDisks([disk('scratch', 200)]))
   expect(planOf(withDisks([disk('scratch')]), facts)).toMatchObject({
     steps: [],
-    notes: ['The disk scratch of w-1 has 200 GiB and stays so, although the file says 100 GiB; disks only grow'],
+    notes: ['The disk scratch of w-1 stays at 200 GiB, although the spec says 100 GiB: disks cannot shrink'],
   })
   expect(refusalsOf(withDisks([disk('scratch', 200)], '/srv/scratch'), facts)).toEqual([
     expect.stringContaining('plan.disk-mounted w-1: the disk "scratch" of "w-1" is mounted at /var/lib/scratch'),
@@ -48,7 +48,7 @@ test('nothing is taken from a disk: neither its size, nor the path of its volume
   expect(without.notes).toEqual([expect.stringContaining('w-1 keeps its disk scratch (nvme:vm-419-disk-1, 200 GiB)')])
 })
 
-test('who destroys a machine is told what its further disks were for', () => {
+test('lists the purpose of each additional disk of a destroyed machine', () => {
   const facts = running(withDisks([disk('scratch')]))
   expect(planOf(homeSpec({ machines: [plane!] }), facts).destroys).toMatchObject([
     {

@@ -4,7 +4,7 @@ import { homeSpec, planOf, vm } from './plan-spec.ts'
 
 const step = (id: string, after: readonly string[] = [], uses: readonly string[] = []) => ({ id, after, uses })
 
-test('independent steps run side by side, dependent ones and those that share a resource do not', () => {
+test('runs steps in parallel unless they depend on each other or share a resource', () => {
   const one = estimate({ steps: [step('drain-node/a')] }).seconds
   expect(estimate({ steps: [step('drain-node/a'), step('drain-node/b')] })).toMatchObject({ seconds: one, widest: 2 })
   expect(estimate({ steps: [step('drain-node/a'), step('drain-node/b', ['drain-node/a'])] }).seconds).toBe(2 * one)
@@ -12,12 +12,12 @@ test('independent steps run side by side, dependent ones and those that share a 
   expect(shared).toMatchObject({ seconds: 2 * one, widest: 1, criticalPath: ['drain-node/a', 'drain-node/b'] })
 })
 
-test('an upgrade takes longer on a control plane, which starts its static pods anew', () => {
+test('an upgrade takes longer on a control plane', () => {
   const worker = estimate({ steps: [step('upgrade-node/w-1')] }).seconds
   expect(estimate({ steps: [step('upgrade-node/cp-1', [], ['etcd:home'])] }).seconds).toBeGreaterThan(3 * worker)
 })
 
-test('more workers take hardly longer than one, and what is done counts no more', () => {
+test('more workers add little time, and completed steps do not count', () => {
   const small = planOf(homeSpec())
   const large = planOf(
     homeSpec({
@@ -35,7 +35,7 @@ test('more workers take hardly longer than one, and what is done counts no more'
   expect(estimateRemaining(small.steps, new Set(ids.slice(0, 11)))).toBeLessThan(estimate(small).seconds)
 })
 
-test('durations are told no more exactly than they are known', () => {
+test('rounds durations coarsely', () => {
   expect([5, 62, 840, 9000].map(formatEstimate)).toEqual([
     'less than a minute',
     'about 1 minute',

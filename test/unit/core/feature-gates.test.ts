@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { KUBERNETES } from '../../../src/core/catalog/catalog.ts'
 import { invalidGates } from '../../../src/core/catalog/feature-gates.ts'
 
-test('a gate is refused where the kubelet of that minor would not start with it', () => {
+test("rejects a gate that would stop that minor's kubelet from starting", () => {
   const whats = (minor: string, wanted: Readonly<Record<string, boolean>>) =>
     invalidGates(minor, wanted).map(({ gate, what }) => `${gate}: ${what}`)
   expect(whats('1.34', { InPlacePodVerticalScaling: false })).toEqual([])
@@ -26,7 +26,7 @@ test('a gate is refused where the kubelet of that minor would not start with it'
   expect(invalidGates('1.36', { GracefulNodeShutdwon: true })[0]?.remedy).toContain('GracefulNodeShutdown')
 })
 
-test('the gates of every minor that a spec may ask for are known', () => {
+test('lists the gates of every supported minor', () => {
   for (const minor of Object.keys(KUBERNETES))
     expect(invalidGates(minor, { Nonsense: true }).map(({ gate }) => gate)).toEqual(['Nonsense'])
 })

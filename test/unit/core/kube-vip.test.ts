@@ -10,7 +10,7 @@ const spec = homeSpec({
   ],
 })
 const whole = applied(planOf(spec), noFacts('home'))
-/** Made by a release that had another kube-vip. */
+/** Created by a release with a different kube-vip. */
 const older: Facts = {
   ...whole,
   machines: Object.fromEntries(
@@ -21,7 +21,7 @@ const older: Facts = {
   ),
 }
 
-test('another kube-vip reaches one control plane after another, and says what it does to the address', () => {
+test('updates kube-vip on one control plane at a time and warns about the virtual IP', () => {
   expect(planOf(spec, whole).steps).toEqual([])
   const plan = planOf(spec, older)
   expect(plan.steps.map(({ id, after, impact }) => [id, after, impact])).toEqual([
@@ -30,6 +30,8 @@ test('another kube-vip reaches one control plane after another, and says what it
     ['update-kube-vip/cp-3', ['update-kube-vip/cp-2'], 'restart'],
     ['await-cluster/home', ['update-kube-vip/cp-3'], 'nothing'],
   ])
-  expect(plan.steps[0]?.summary).toBe('kube-vip changed: it restarts, and 10.4.0.10 may not answer for some seconds')
+  expect(plan.steps[0]?.summary).toBe(
+    'kube-vip changed: it restarts, and 10.4.0.10 may be unreachable for a few seconds',
+  )
   expect(planOf(spec, applied(plan, older)).steps).toEqual([])
 })

@@ -15,7 +15,7 @@ function cluster(...machines: readonly Machine[]): ClusterSpec {
   return homeSpec({ machines, endpoint: BALANCED })
 }
 
-/** What is seen of a cluster that was made from one file when another one is planned: VMs that it lacks are strays. */
+/** The facts of a cluster created from one spec, as gathered for another: VMs that it lacks are strays. */
 function seenFrom(made: ClusterSpec, wanted: ClusterSpec): Facts {
   const facts = applied(planOf(made), noFacts('home'))
   const left = Object.entries(facts.machines).filter(([name]) => !wanted.machines.some((one) => one.name === name))
@@ -32,7 +32,7 @@ function seenFrom(made: ClusterSpec, wanted: ClusterSpec): Facts {
   }
 }
 
-/** As when the API of a cluster that is there does not answer; its machines do. */
+/** The API of an existing cluster is unreachable, but its machines respond. */
 function silent(seen: Facts): Facts {
   const { kubernetes: _, gitops: __, ...facts } = seen
   return { ...facts, apiSilent: true }
@@ -47,8 +47,8 @@ const unready = (facts: Facts, name: string): Facts => ({
   },
 })
 
-describe('machines that the file no longer has', () => {
-  test('stay while the API is silent: a control plane would be destroyed without having left etcd', () => {
+describe('machines that are no longer in the spec', () => {
+  test('stay while the API is unreachable', () => {
     const made = cluster(first!, plane(2), plane(3), ...workers)
     const wanted = cluster(first!, plane(2), ...workers)
     const facts = seenFrom(made, wanted)
@@ -59,7 +59,7 @@ describe('machines that the file no longer has', () => {
     expect(plan.notes).toContainEqual(expect.stringContaining('cp-3; comment `/slipway plan` when it does'))
   })
 
-  test('are gone before another machine starts with their address', () => {
+  test('are removed before another machine starts with their address', () => {
     const wanted = cluster(first!, workers[0]!, vm('w-9', { vmid: 419, address: '10.4.0.22' }))
     const facts = seenFrom(cluster(first!, ...workers), wanted)
     // One that never joined: its address is not known.
@@ -70,7 +70,7 @@ describe('machines that the file no longer has', () => {
     }
   })
 
-  test('are gone before the firewalls of the others shut them out, unless these have to let somebody in', () => {
+  test('are removed before firewalls block them, unless new machines must join first', () => {
     const managed = { ...homeSpec().kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes']
     const withHosts = (...names: readonly string[]): ClusterSpec => ({
       ...cluster(first!, ...names.map((name) => host(name, { address: `10.4.0.3${name.at(-1)}` }))),
@@ -84,7 +84,7 @@ describe('machines that the file no longer has', () => {
     expect(replaced.find(({ id }) => id === 'drain-node/desk-2')?.after).toContain('join-node/desk-3')
     const notes = (wanted: ClusterSpec) => planOf(wanted, seenFrom(made, wanted)).notes
     expect(notes(withHosts('desk-1', 'desk-3'))).toEqual([
-      expect.stringContaining('may shut desk-2 out'),
+      expect.stringContaining('may block desk-2 before it is drained'),
       expect.stringContaining('osPackages'),
     ])
     expect(notes(withHosts('desk-1'))).toBeUndefined()
@@ -94,7 +94,7 @@ describe('machines that the file no longer has', () => {
     ['nobody', []],
     ['a worker', [workers[1]!]],
     ['a control plane', [plane(3)]],
-  ])('have left etcd before firewalls close it to them, when %s joins', (_, added) => {
+  ])('leave etcd before firewalls block it, when %s joins', (_, added) => {
     const kubernetes = { ...homeSpec().kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes']
     const made = { ...cluster(first!, plane(2), workers[0]!), kubernetes }
     const wanted = { ...cluster(first!, workers[0]!, ...added), kubernetes }
@@ -102,7 +102,7 @@ describe('machines that the file no longer has', () => {
     expect(steps.find(({ id }) => id === 'prepare-host/cp-1')?.after).toContain('remove-node/cp-2')
   })
 
-  test('do not go while nobody is there to take their pods', () => {
+  test('are not removed if no schedulable node would remain', () => {
     const made = cluster(first!, ...workers)
     const wanted = cluster(first!, workers[0]!)
     const facts = seenFrom(made, wanted)
@@ -117,10 +117,10 @@ describe('machines that the file no longer has', () => {
     expect(codes(replaced(true), { ...seenFrom(made, replaced(true)), machines: off })).toEqual(['plan.no-refuge'])
   })
 
-  test('leave two control planes with a warning: they are no more than one', () => {
+  test('cause a warning if two control planes remain', () => {
     const three = cluster(first!, plane(2), plane(3), ...workers)
     const two = cluster(first!, plane(2), ...workers)
-    const warning = [expect.stringContaining('With two control planes home stops when either of them does')]
+    const warning = [expect.stringContaining('With two control planes, home loses etcd quorum if either fails')]
     expect(planOf(two, seenFrom(three, two)).notes).toEqual(warning)
     const one = cluster(first!, ...workers)
     expect(planOf(two, seenFrom(one, two)).notes).toEqual([...warning, expect.stringContaining('osPackages')])
@@ -129,7 +129,7 @@ describe('machines that the file no longer has', () => {
   })
 })
 
-test('a server of K3s is taken off its VM before that goes, or it would join etcd again; other VMs go as they are', () => {
+test('stops a K3s server before destroying its VM, and destroys other VMs without a reset', () => {
   const login = { address: '10.4.0.13', port: 22, user: 'slipway' }
   const targets = (kubernetes: ClusterSpec['kubernetes']) => {
     const made = { ...cluster(first!, plane(2), plane(3), ...workers), kubernetes }

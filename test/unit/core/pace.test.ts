@@ -8,8 +8,8 @@ const controlPlane = (id: string) => ({ id, uses: ['etcd:home'] })
 const run = (...done: Progress['done']): Progress => ({ lastSeq: 9, total: done.length, running: [], failed: [], done })
 const took = (step: string, tookMs: number, outcome: 'applied' | 'already' = 'applied') => ({ step, outcome, tookMs })
 
-describe('how long steps take here', () => {
-  test('is the median of the newest of each kind, in seconds', () => {
+describe('step durations', () => {
+  test('are the median of the newest samples of each kind, in seconds', () => {
     const first = updateDurations(
       {},
       run(took('join-node/w-1', 3_000), took('join-node/w-2', 50_000), took('join-node/w-3', 4_040)),
@@ -20,7 +20,7 @@ describe('how long steps take here', () => {
     expect(medianSeconds(first, worker('drain-node/w-9'))).toBeUndefined()
   })
 
-  test('is another matter on control planes', () => {
+  test('are tracked separately for control planes', () => {
     const steps = [controlPlane('upgrade-node/cp-1'), worker('upgrade-node/w-1'), worker('upgrade-node/w-2')]
     const ended = run(
       took('upgrade-node/cp-1', 173_000),
@@ -32,7 +32,7 @@ describe('how long steps take here', () => {
     expect(medianSeconds(pace, worker('upgrade-node/w-3'))).toBe(7)
   })
 
-  test('follows a change within a few runs, and stays small', () => {
+  test('follow a change within a few runs and stay bounded', () => {
     let pace = {}
     const step = worker('prepare-host/w-1')
     for (let n = 0; n < 50; n++) pace = updateDurations(pace, run(took(step.id, 100_000)), [step])
@@ -41,7 +41,7 @@ describe('how long steps take here', () => {
     expect(JSON.stringify(pace).length).toBeLessThan(100)
   })
 
-  test('says nothing of steps that had nothing to do, or of names that objects have anyway', () => {
+  test('ignore unchanged steps and inherited property names', () => {
     const idle = worker('prepare-host/w-1')
     expect(updateDurations({}, run(took(idle.id, 10, 'already')), [idle])).toEqual({})
     expect(medianSeconds({}, worker('toString/x'))).toBeUndefined()
@@ -49,7 +49,7 @@ describe('how long steps take here', () => {
     expect(medianSeconds(updateDurations({}, run(took(odd.id, 1_000)), [odd]), worker('constructor/y'))).toBe(1)
   })
 
-  test('is what a plan is estimated by, and the planning values for the rest', () => {
+  test('drive the estimate, with defaults for unmeasured steps', () => {
     const steps = [
       { id: 'join-node/w-1', after: [], uses: [] },
       { id: 'drain-node/w-2', after: ['join-node/w-1'], uses: [] },

@@ -22,7 +22,7 @@ const after = (plan: Plan, id: string) => plan.steps.find((step) => step.id === 
 describe('a new cluster', () => {
   const plan = planOf(homeSpec())
 
-  test('comes up in this order', () => {
+  test('is created in this order', () => {
     expect(ids(plan)).toMatchInlineSnapshot(`
       [
         "fetch-image/lab:pve1:local:debian-13-generic-amd64.qcow2",
@@ -51,22 +51,22 @@ describe('a new cluster', () => {
     `)
   })
 
-  test('says what becomes of a machine that exists already', () => {
+  test('describes the changes to an existing host', () => {
     const { machines } = planOf(homeSpec({ machines: [...homeSpec().machines, host('desk')] }))
     expect(machines.find(({ machine }) => machine === 'desk')?.summary).toBe(
-      'existing machine at 10.4.0.31: takes this name; swap and automatic updates are switched off',
+      'existing machine at 10.4.0.31: hostname is set; swap and automatic updates are disabled',
     )
   })
 
-  test('says that pods have no place when its last worker leaves', () => {
+  test('warns that no node is schedulable when the last worker leaves', () => {
     const alone = homeSpec({ machines: homeSpec().machines.slice(0, 1) })
     expect(planOf(alone, applied(plan, noFacts('home'))).notes).toEqual([
-      expect.stringMatching(/^No machine of home takes pods without workers; .*control-plane:NoSchedule-`$/),
+      expect.stringMatching(/^Without workers, home has no schedulable node\. .*control-plane:NoSchedule-`$/),
     ])
     expect(planOf(alone, running(alone)).notes).toBeUndefined()
   })
 
-  test('an engine that is updated is pointed anew: it comes with objects of its own', () => {
+  test('points the engine at the repository again after updating it', () => {
     const done = applied(plan, noFacts('home'))
     const older = { ...done, gitops: { ...done.gitops!, installedDigest: '0'.repeat(64) } }
     expect(planOf(homeSpec(), older).steps.map(({ id }) => id)).toEqual([
@@ -76,7 +76,7 @@ describe('a new cluster', () => {
     ])
   })
 
-  test('workers join side by side once the API answers; the engine waits for network and a place to run', () => {
+  test('joins workers in parallel, and installs the engine after the CNI and a worker', () => {
     expect(after(plan, 'join-node/w-1')).toEqual(['init-control-plane/cp-1', 'prepare-host/w-1'])
     expect(after(plan, 'join-node/w-2')).toEqual(['init-control-plane/cp-1', 'prepare-host/w-2'])
     expect(after(plan, 'install-engine/flux')).toEqual([
@@ -87,7 +87,7 @@ describe('a new cluster', () => {
     expect(after(plan, 'register-deploy-key/home')).toEqual([])
   })
 
-  test('disturbs nothing and destroys nothing', () => {
+  test('disrupts and destroys nothing', () => {
     expect(plan.destroys).toEqual([])
     expect(plan.machines.map(({ machine, change, impact }) => [machine, change, impact])).toEqual([
       ['cp-1', 'joins', 'nothing'],
@@ -107,7 +107,7 @@ describe('a running cluster', () => {
   const with3 = (change = {}) =>
     homeSpec({ machines: [...spec.machines, vm('w-3', { node: 'pve2', vmid: 413, address: '10.4.0.23', ...change })] })
 
-  test('a worker that is added touches nothing else', () => {
+  test('adding a worker changes nothing else', () => {
     const plan = planOf(with3(), facts)
     expect(ids(plan)).toEqual([
       'create-vm/w-3',
@@ -120,7 +120,7 @@ describe('a running cluster', () => {
     expect(plan.machines.filter(({ change }) => change !== 'untouched').map(({ machine }) => machine)).toEqual(['w-3'])
   })
 
-  test("Flannel's pods come anew with its settings, and the plan says what that may do", () => {
+  test("warns that changing Flannel's settings may interrupt the pod network", () => {
     const cni = { kind: 'flannel', version: '0.28.9', backend: 'vxlan' } as const
     const stepOf = (backend: 'vxlan' | 'host-gw', from = facts) =>
       planOf(homeSpec({ network: { ...spec.network, cni: { ...cni, backend } } }), from).steps.find(
@@ -136,17 +136,17 @@ describe('a running cluster', () => {
     expect(podsOf(change)).not.toEqual(podsOf(stepOf('vxlan', noFacts('home'))))
   })
 
-  test('a component that the spec no longer has is removed, once', () => {
+  test('removes a component that left the spec, once', () => {
     const { kubernetes } = facts
     const components = { ...kubernetes!.components, 'gateway-api': 'a'.repeat(64) }
     const seen = { ...facts, kubernetes: { ...kubernetes!, components } }
     const plan = planOf(spec, seen)
     expect(ids(plan)).toEqual(['remove-component/gateway-api', 'await-cluster/home'])
-    expect(plan.steps[0]?.summary).toBe('gateway-api removed, but for its definitions and namespaces')
+    expect(plan.steps[0]?.summary).toBe('gateway-api removed, except for its CRDs and namespaces')
     expect(planOf(spec, applied(plan, seen)).steps).toEqual([])
   })
 
-  test('a label that changes is one live step', () => {
+  test('changes a label in one live step', () => {
     const labelled = homeSpec({
       machines: spec.machines.map((m) => (m.name === 'w-1' ? { ...m, labels: { 'home/disk': 'ssd' } } : m)),
     })
@@ -162,7 +162,7 @@ describe('a running cluster', () => {
     expect(taken.steps[0]?.step).toMatchObject({ kind: 'label-node', removeLabels: ['home/disk'] })
   })
 
-  test('labels and taints of others stay, and so do those of Kubernetes and of vendors', () => {
+  test('keeps labels and taints of users, Kubernetes and vendors', () => {
     const seen = nodeOf(facts, 'w-1', {
       labels: { 'other/label': 'x', 'nvidia.com/gpu.count': '2', 'kubernetes.io/hostname': 'w-1' },
       taints: [{ key: 'node.kubernetes.io/unreachable', effect: 'NoExecute' }],
@@ -172,7 +172,7 @@ describe('a running cluster', () => {
     expect(planOf(spec, seen).steps).toEqual([])
   })
 
-  test('a taint whose effect changes is taken away and set', () => {
+  test('replaces a taint whose effect changes', () => {
     const tainted = (effect: 'NoSchedule' | 'NoExecute') =>
       homeSpec({
         machines: spec.machines.map((m) => (m.name === 'w-1' ? { ...m, taints: [{ key: 'home/gpu', effect }] } : m)),
@@ -184,7 +184,7 @@ describe('a running cluster', () => {
     expect(planOf(tainted('NoExecute'), applied(plan, before)).steps).toEqual([])
   })
 
-  test('more memory reboots, one drained machine at a time; a larger disk does not', () => {
+  test('reboots one drained machine at a time for more memory, but not for a larger disk', () => {
     const larger = homeSpec({
       machines: spec.machines.map((m) => (m.role === 'worker' && m.kind === 'vm' ? { ...m, memoryMiB: 16_384 } : m)),
     })
@@ -201,13 +201,13 @@ describe('a running cluster', () => {
       'await-cluster/home',
     ])
     expect(after(plan, 'drain-node/w-2')).toEqual(['uncordon-node/w-1'])
-    expect(plan.machines[1]).toMatchObject({ impact: 'reboot', summary: 'memory 8 GiB → 16 GiB, drained meanwhile' })
+    expect(plan.machines[1]).toMatchObject({ impact: 'reboot', summary: 'memory 8 GiB → 16 GiB, drained first' })
 
     const disk = homeSpec({ machines: spec.machines.map((m) => (m.kind === 'vm' ? { ...m, diskGiB: 120 } : m)) })
     expect(planOf(disk, facts).machines.map(({ impact }) => impact)).toEqual(['live', 'live', 'live'])
   })
 
-  test('a mirror that is added restarts the runtime of members one after another', () => {
+  test('restarts runtimes one at a time for a new mirror', () => {
     const mirrors = { ...spec.mirrors, containerImages: { 'docker.io': 'http://10.4.0.5:5000' } }
     const plan = planOf(homeSpec({ mirrors }), facts)
     expect(plan.steps.filter(({ impact }) => impact === 'restart').map(({ id, after: waits }) => [id, waits])).toEqual([
@@ -217,7 +217,7 @@ describe('a running cluster', () => {
     ])
   })
 
-  test('a file that an earlier Slipway did not write comes without a restart, unless it is read by what runs', () => {
+  test('adds a new file without a restart, unless a running service reads it', () => {
     const recipe = blueprint(spec).recipes['w-1']!
     const before = (path: string): Facts =>
       machineOf(facts, 'w-1', ({ host: seen }) => ({
@@ -229,13 +229,13 @@ describe('a running cluster', () => {
     expect(impact('/etc/containerd/config.toml')).toBe('restart')
   })
 
-  test('a kernel module, as CephFS asks for, comes without a restart', () => {
+  test('adds a kernel module without a restart', () => {
     const cephfs = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41'] }
     const plan = planOf(homeSpec({ components: componentSettings.parse({ cephfs }) }), facts)
     expect(plan.machines.map(({ impact }) => impact)).toEqual(['live', 'live', 'live'])
   })
 
-  test('a worker that is taken out is drained, removed and destroyed, by name', () => {
+  test('drains, removes and destroys a worker that left the spec', () => {
     const grown = running(with3())
     const stray = {
       connection: 'lab',
@@ -259,7 +259,7 @@ describe('a running cluster', () => {
     expect(planOf(spec, applied(plan, { ...grown, machines, strays: [stray] })).steps).toEqual([])
   })
 
-  test('a node that somebody joined by hand stays, and the plan says so', () => {
+  test('keeps a node that was joined by hand, with a note', () => {
     const { ours: _, ...node } = facts.kubernetes!.nodes['w-1']!
     const { kubernetes } = facts
     const joined = { ...facts, kubernetes: { ...kubernetes!, nodes: { ...kubernetes!.nodes, pi: node } } }
@@ -275,7 +275,7 @@ describe('a running cluster', () => {
     expect(planOf(spec, seen('another')).steps).toEqual([])
   })
 
-  test('a worker whose VM is gone is taken out and made anew', () => {
+  test('removes and recreates a worker whose VM is gone', () => {
     const { 'w-1': gone, ...machines } = facts.machines
     expect(gone).toBeDefined()
     const plan = planOf(spec, { ...facts, machines: { ...machines, 'w-1': {} } })
@@ -283,21 +283,21 @@ describe('a running cluster', () => {
     expect(plan.machines[1]).toMatchObject({ change: 'joins', impact: 'replace' })
   })
 
-  test('a VM that was moved to another Proxmox node is left where it is, and the plan says so', () => {
+  test('leaves a migrated VM on its Proxmox node, with a note', () => {
     const moved = machineOf(facts, 'w-1', ({ vm: seen, ...rest }) => ({ ...rest, vm: { ...seen!, node: 'pve2' } }))
     expect(planOf(spec, moved).steps).toEqual([])
     expect(planOf(spec, moved).notes).toEqual([expect.stringContaining('w-1 runs on pve2 and stays there')])
   })
 
-  test('a disk that is larger than the file says stays, and the plan says so', () => {
+  test('keeps a disk that is larger than the spec, with a note', () => {
     const smaller = spec.machines.map((one) => (one.name === 'w-1' ? { ...one, diskGiB: 20 } : one))
     expect(planOf(homeSpec({ machines: smaller }), facts)).toMatchObject({
       steps: [],
-      notes: ['The disk of w-1 has 100 GiB and stays so, although the file says 20 GiB; disks only grow'],
+      notes: ['The disk of w-1 stays at 100 GiB, although the spec says 20 GiB: disks cannot shrink'],
     })
   })
 
-  test('a size that the hypervisor did not tell is said to be left open, also where nothing else is to be done', () => {
+  test('notes a size that Proxmox did not report, even in an empty plan', () => {
     const { 'w-1': silent, 'w-2': off, ...machines } = facts.machines
     expect(off).toBeDefined()
     const unseen = { ...facts, machines: { ...machines, 'w-1': { host: silent!.host! }, 'w-2': { host: off!.host! } } }
@@ -306,12 +306,12 @@ describe('a running cluster', () => {
     })
     const plan = planOf(larger, unseen)
     expect(plan.steps).toEqual([])
-    expect(plan.notes).toEqual([expect.stringContaining('did not tell the size of w-1, w-2')])
-    expect(terminalPlan(plan, { steps: false })).toContain('did not tell the size')
+    expect(plan.notes).toEqual([expect.stringContaining('did not report the size of w-1, w-2')])
+    expect(terminalPlan(plan, { steps: false })).toContain('did not report the size')
     expect(planOf(larger, facts).notes).toBeUndefined()
   })
 
-  test('a copy of a VM, which has our mark in its notes, is told and left alone', () => {
+  test('ignores a VM copy that has the owner marker, with a note', () => {
     const copy = { connection: 'lab', node: 'pve1', vmid: 900, name: 'w-1', disks: [] }
     const plan = planOf(spec, { ...facts, strays: [copy] })
     expect(plan.steps).toEqual([])
@@ -327,7 +327,7 @@ describe('a running cluster', () => {
     expect(planCluster(end, blueprint(end), { ...facts, runner: 'closet', strays: [copy] }).problems).toEqual(which)
   })
 
-  test('a copy does not take the place of the machine that answers', () => {
+  test('does not let a copy replace the machine that responds', () => {
     const original = { connection: 'lab', node: 'pve1', vmid: 411, name: 'w-1', disks: [] }
     const copied = homeSpec({
       machines: spec.machines.map((m) => (m.name === 'w-1' && m.kind === 'vm' ? { ...m, vmid: 900 } : m)),
@@ -335,36 +335,36 @@ describe('a running cluster', () => {
     const remedies = (seen: Facts) =>
       planCluster(copied, blueprint(copied), seen).problems.map(({ remedy }) => remedy?.split(',')[0])
     // As it is when the pull is planned, and as a runner sees it after the merge.
-    expect(remedies({ ...facts, strays: [{ ...original, vmid: 900 }] })).toEqual(['Keep id 411'])
+    expect(remedies({ ...facts, strays: [{ ...original, vmid: 900 }] })).toEqual(['Keep VM ID 411'])
     const off = machineOf(facts, 'w-1', ({ vm: seen, ...rest }) => ({
       ...rest,
       vm: { ...seen!, vmid: 900, running: false },
     }))
-    expect(remedies({ ...off, strays: [original] })).toEqual(['Keep id 411'])
+    expect(remedies({ ...off, strays: [original] })).toEqual(['Keep VM ID 411'])
   })
 
-  test('a VM that is off is switched on', () => {
+  test('starts a stopped VM', () => {
     const off = machineOf(facts, 'w-1', ({ vm: seen, ...rest }) => ({ ...rest, vm: { ...seen!, running: false } }))
     expect(ids(planOf(spec, off))).toEqual(['start-vm/w-1', 'await-host/w-1', 'await-cluster/home'])
   })
 
-  test('a member that did not answer is asked again, and not said to have changed', () => {
+  test('checks an unreachable member again without reporting a change', () => {
     const away = machineOf(facts, 'w-1', ({ vm: seen }) => ({ vm: seen!, host: { reachable: false, kubeadm: 'none' } }))
     const plan = planOf(spec, away)
     expect(ids(plan)).toEqual(['await-host/w-1', 'prepare-host/w-1', 'await-cluster/home'])
-    expect(plan.machines[1]?.summary).toMatch(/^did not answer when last asked/)
+    expect(plan.machines[1]?.summary).toMatch(/^unreachable at the last refresh/)
   })
 
-  test('an existing machine that nobody could look at is named', () => {
+  test('names an existing host that could not be inspected', () => {
     const grown = homeSpec({ machines: [...spec.machines, host('desk')] })
     const away = { ...facts.machines, desk: { host: { reachable: false, kubeadm: 'none' as const } } }
     expect(planOf(grown, { ...facts, machines: away }).notes).toEqual([
-      expect.stringContaining('desk (10.4.0.31) did not answer SSH'),
+      expect.stringContaining('desk (10.4.0.31) did not respond to SSH'),
       expect.stringContaining('spec.upgrades.osPackages'),
     ])
   })
 
-  test('an optional machine that is away stops nobody', () => {
+  test('skips an unreachable optional machine', () => {
     const laptop = homeSpec({ machines: [...spec.machines, host('laptop', { optional: true })] })
     const away = {
       ...facts,
@@ -372,11 +372,11 @@ describe('a running cluster', () => {
     }
     const plan = planOf(laptop, away)
     expect(plan.steps).toEqual([])
-    expect(plan.machines.at(-1)?.summary).toBe('not reachable; optional, so left for another time')
+    expect(plan.machines.at(-1)?.summary).toBe('unreachable and optional, so skipped')
   })
 })
 
-test('a machine that did not get wholly into its cluster joins, whether or not its Node shows', () => {
+test('resumes an interrupted join, with or without a Node', () => {
   const spec = homeSpec()
   const cutOff = machineOf(running(spec), 'w-1', ({ host: seen, ...rest }) => ({
     ...rest,
@@ -397,7 +397,7 @@ test('a machine that did not get wholly into its cluster joins, whether or not i
   expect(addedRisk(planOf(spec), second)).toEqual([])
 })
 
-test('the only control plane is never joined to itself', () => {
+test('never joins a sole control plane to itself', () => {
   const spec = homeSpec()
   const cutOff = machineOf(running(spec), 'cp-1', ({ host: seen, ...rest }) => ({
     ...rest,
@@ -406,18 +406,18 @@ test('the only control plane is never joined to itself', () => {
   expect(planOf(spec, cutOff).steps).toEqual([])
 })
 
-describe('what is refused', () => {
+describe('preflight', () => {
   const spec = homeSpec()
   const facts = running(spec)
   const foreign = (change: object) =>
     machineOf(facts, 'w-1', ({ vm: seen, ...rest }) => ({ ...rest, vm: { ...seen!, ...change } }))
 
-  test('a VM of somebody else on our id', () => {
+  test('rejects a VM ID that a foreign VM has', () => {
     expect(codes(spec, foreign({ owner: 'nobody', name: 'nas' }))).toEqual(['plan.vm-not-ours'])
     expect(codes(spec, foreign({ owner: 'other-cluster' }))).toEqual(['plan.vm-not-ours'])
   })
 
-  test('a control plane that would leave, an id that is taken, an id that moved: all at once', () => {
+  test('reports a leaving control plane, a taken ID and a changed ID together', () => {
     const changed = homeSpec({
       machines: [vm('cp-9', { role: 'control-plane', vmid: 409, address: '10.4.0.19' }), ...spec.machines.slice(1)],
     })
@@ -427,7 +427,7 @@ describe('what is refused', () => {
     expect(codes(spec, { ...moved, strays: [stray] })).toEqual(['plan.id-changed'])
   })
 
-  test('another name for a machine that is there, on the pull and when the machines are looked at again', () => {
+  test('rejects renaming a machine, with cached and with fresh facts', () => {
     const desk = host('desk')
     const made = homeSpec({ machines: [...spec.machines, desk] })
     const before = running(made)
@@ -451,15 +451,15 @@ describe('what is refused', () => {
         ['plan.machine-renamed', 'web'],
         ['plan.machine-renamed', 'office'],
       ])
-      expect(problems[1]?.remedy).toContain('call it "desk" again')
+      expect(problems[1]?.remedy).toContain('Restore the name "desk"')
     }
   })
 
-  test('nothing, where somebody calls a VM otherwise in Proxmox: its mark says which machine it is', () => {
+  test('accepts a VM that was renamed in Proxmox, because its marker identifies it', () => {
     expect(planOf(spec, foreign({ name: 'nextcloud' }))).toEqual(planOf(spec, facts))
   })
 
-  test('a second machine in the place of one that answers, whose VM the runner is not shown', () => {
+  test('rejects recreating a responding machine whose VM is hidden from the runner', () => {
     const hidden = machineOf(facts, 'w-1', ({ host: seen }) => ({ host: seen!, hidden: true }))
     expect(codes(spec, hidden)).toEqual(['plan.vm-hidden'])
     const pooled = { ...spec, providers: { pve: { ...spec.providers['pve']!, pool: 'slipway' } } }
@@ -470,32 +470,40 @@ describe('what is refused', () => {
     expect(codes(spec, { ...hidden, strays: [moved] })).toEqual(['plan.id-changed'])
   })
 
-  test('a node of another cluster, and an address where something answers already', () => {
+  test('rejects turning a hidden VM into an existing host', () => {
+    const spec = homeSpec()
+    const facts = applied(planOf(spec), noFacts('home'))
+    const hidden = { ...facts, machines: { ...facts.machines, 'w-2': { hidden: true as const } } }
+    const next = homeSpec({ machines: [...spec.machines.slice(0, 2), host('w-2', { address: '10.4.0.22' })] })
+    expect(planCluster(next, blueprint(next), hidden).problems.map(({ code }) => code)).toEqual(['plan.vm-hidden'])
+  })
+
+  test('rejects a node of another cluster, and an address that is in use', () => {
     const other = machineOf(facts, 'w-1', (seen) => ({ ...seen, host: { reachable: true, kubeadm: 'another' } }))
     expect(codes(spec, other)).toEqual(['plan.host-not-ours'])
     const taken = { ...noFacts('home'), machines: { 'w-1': { host: { reachable: true, kubeadm: 'none' as const } } } }
     expect(codes(spec, taken)).toEqual(['plan.address-in-use'])
   })
 
-  test('what a cluster was made with, named with both values', () => {
+  test('rejects changing an immutable setting and names both values', () => {
     const { kubernetes } = facts
     const made = { pods: '10.244.0.0/16', services: '10.96.0.0/16', dnsDomain: 'cluster.local' }
     const seen: Facts = { ...facts, kubernetes: { ...kubernetes!, made } }
     expect(planOf(spec, seen).steps).toEqual([])
     const moved = homeSpec({ network: { ...spec.network, pods: '10.42.0.0/16', dnsDomain: 'home.lan' } })
     expect(planCluster(moved, blueprint(moved), seen).problems).toMatchObject([
-      { what: 'home was made with `network.pods` 10.244.0.0/16, and the spec asks for 10.42.0.0/16' },
-      { what: 'home was made with `network.dnsDomain` cluster.local, and the spec asks for home.lan' },
+      { what: 'home was created with `network.pods` 10.244.0.0/16, but the spec sets 10.42.0.0/16' },
+      { what: 'home was created with `network.dnsDomain` cluster.local, but the spec sets home.lan' },
     ])
   })
 
-  test('another engine or network than the one that is there', () => {
+  test('rejects changing the engine or the CNI', () => {
     expect(codes(homeSpec({ gitops: { ...spec.gitops, engine: 'argocd', version: '3.4.4' } }), facts)).toEqual([
       'plan.not-yet-supported',
     ])
   })
 
-  test('making a cluster over one whose API does not answer', () => {
+  test('rejects creating a cluster over one whose API is unreachable', () => {
     const ha = homeSpec({
       endpoint: { host: '10.4.0.10', port: 6443, keptBy: 'external', certSANs: [] },
       machines: [
@@ -511,7 +519,7 @@ describe('what is refused', () => {
     expect(codes(ha, seen)).toContain('plan.cluster-not-seen')
     const silent = { ...noFacts('home'), apiSilent: true as const }
     expect(codes(ha, silent)).toContain('plan.cluster-not-seen')
-    expect(planOf(spec, silent).notes?.[0]).toContain('There is a cluster home already')
+    expect(planOf(spec, silent).notes?.[0]).toContain('Cluster home already exists')
     // The first of them is known to be of this cluster, or all others are known to be gone or empty.
     expect(
       codes(

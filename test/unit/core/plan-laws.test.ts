@@ -89,7 +89,7 @@ const specs: fc.Arbitrary<ClusterSpec> = fc
     })
   })
 
-/** The same cluster with machines resized, relabelled, added or taken out, or another version: what a pull request does. */
+/** A spec before and after a pull request that resizes, relabels, adds or removes machines, or upgrades. */
 const pairs: fc.Arbitrary<readonly [before: ClusterSpec, after: ClusterSpec]> = fc
   .tuple(specs, machines(), fc.boolean(), fc.boolean(), fc.boolean(), fc.integer({ min: 1, max: 3 }), fc.boolean())
   .map(([before, others, keepMachines, rises, shrinks, parallel, balanced]) => {
@@ -110,7 +110,7 @@ const pairs: fc.Arbitrary<readonly [before: ClusterSpec, after: ClusterSpec]> = 
     return [before, { ...before, endpoint, kubernetes, upgrades, machines: [...kept.filter(stays), ...added] }] as const
   })
 
-/** What would be seen of a cluster whose spec no longer has some machines: their VMs are strays. */
+/** The facts gathered for a spec that lacks some machines: their VMs are strays. */
 function seenFor(spec: ClusterSpec, facts: Facts): Facts {
   const wanted = new Set(spec.machines.map(({ name }) => name))
   return {
@@ -124,7 +124,7 @@ function seenFor(spec: ClusterSpec, facts: Facts): Facts {
   }
 }
 
-/** Facts after some of the plan's steps ran, none before those it waits for: where a crash can leave a cluster. */
+/** The facts after a crash: some steps ran, each after its dependencies. */
 function partly(plan: Plan, facts: Facts, choices: readonly boolean[]): Facts {
   const done = new Set<string>()
   let seen = facts
@@ -139,8 +139,8 @@ function partly(plan: Plan, facts: Facts, choices: readonly boolean[]): Facts {
 const choices = fc.array(fc.boolean(), { minLength: 1, maxLength: 40 })
 const RUNS = { numRuns: 60 }
 
-describe('laws of planning', () => {
-  test('a plan that was applied leaves nothing to plan, from wherever it began', () => {
+describe('planner properties', () => {
+  test('applying a plan leaves an empty plan, from any starting point', () => {
     fc.assert(
       fc.property(pairs, choices, choices, ([before, after], first, second) => {
         const begun = partly(planOf(before), noFacts('home'), first)
@@ -155,7 +155,7 @@ describe('laws of planning', () => {
     )
   })
 
-  test('what is left of a plan that was cut off is no worse than the whole of it', () => {
+  test('the rest of an interrupted plan is no riskier than the whole', () => {
     fc.assert(
       fc.property(pairs, ([before, after]) => {
         const seen = seenFor(after, applied(planOf(before), noFacts('home')))
@@ -172,7 +172,7 @@ describe('laws of planning', () => {
     )
   })
 
-  test('every step waits only for earlier ones, ids are unique, and everything has an end in await-cluster', () => {
+  test('steps have unique ids, wait only for earlier steps and lead to await-cluster', () => {
     fc.assert(
       fc.property(pairs, choices, ([before, after], stop) => {
         const facts = seenFor(after, partly(planOf(before), noFacts('home'), stop))
@@ -191,7 +191,7 @@ describe('laws of planning', () => {
     )
   })
 
-  test('the order of keys does not matter, and facts that no step depends on leave the digest alone', () => {
+  test('key order and irrelevant facts do not change the digest', () => {
     fc.assert(
       fc.property(specs, choices, (spec, stop) => {
         const facts = partly(planOf(spec), noFacts('home'), stop)

@@ -53,7 +53,7 @@ describe('the plan comment', () => {
     const unseen = { ...running, machines: { ...machines, 'w-1': { host: silent!.host! } } }
     const text = report([section(spec, unseen, spec)])
     expect(text).toContain('Everything that could be inspected matches the spec.')
-    expect(text).toContain('⚠ Proxmox did not tell the size of w-1: ')
+    expect(text).toContain('⚠ Proxmox did not report the size of w-1. ')
   })
 
   test('shows a new K3s cluster and its upgrade', async () => {

@@ -7,7 +7,7 @@ import { applied, homeSpec, host, k3sOf, planOf } from './plan-spec.ts'
 
 const OFF: HostFacts = { reachable: false, kubeadm: 'none' }
 
-/** A cluster that ran and whose API does not answer now. */
+/** A cluster whose API has become unreachable. */
 function silent(spec: ClusterSpec, machines: Readonly<Record<string, MachineFacts>> = {}): Facts {
   const { kubernetes: _, gitops: __, ...facts } = applied(planOf(spec), noFacts('home'))
   return { ...facts, machines: { ...facts.machines, ...machines }, apiSilent: true }
@@ -26,7 +26,7 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
     test.each([
       ['its VM is gone', {}],
       ['it was installed anew', { host: { reachable: true, kubeadm: 'none' } }],
-    ] as const)('gets no empty one in its place by a merge: %s', (_, found) => {
+    ] as const)('is not replaced with an empty one by a merge: %s', (_, found) => {
       const reviewed = planOf(labelled, applied(planOf(spec), noFacts('home')))
       const bare = host('cp-1', { role: 'control-plane', address: '10.4.0.11' })
       const machines = 'host' in found ? [bare, ...labelled.machines.slice(1)] : labelled.machines
@@ -38,8 +38,8 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
     })
   })
 
-  describe(`${kubernetes.distribution}: a cluster that is silent`, () => {
-    test('goes on by itself where a power cut ended its first build', () => {
+  describe(`${kubernetes.distribution}: a cluster whose API is unreachable`, () => {
+    test('resumes a first build that a power cut interrupted', () => {
       const off = silent(spec, { 'cp-1': { ...silent(spec).machines['cp-1'], host: OFF }, 'w-2': {} })
       const plan = planOf(spec, off)
       expect(addedRisk(planOf(spec), plan)).toEqual([])
@@ -48,13 +48,13 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
       expect(ids(spec, off)).toEqual(expect.arrayContaining(['create-vm/w-2', 'prepare-host/w-2']))
     })
 
-    test('gets no other Kubernetes: which one its machines run is not known', () => {
+    test('is not upgraded, because the versions of its nodes are unknown', () => {
       const later = homeSpec({ kubernetes: { ...kubernetes, version: kubernetes.version.replace('1.36.3', '1.36.4') } })
       expect(ids(later, silent(spec)).filter((id) => id.startsWith('prepare-host/'))).toEqual([])
       // Of one that is off nobody knows whether it is in: it tells when it answers.
       const plan = planOf(later, silent(spec, { 'w-1': { ...silent(spec).machines['w-1'], host: OFF } }))
       expect(plan.steps.find(({ id }) => id === 'prepare-host/w-1')?.step).toMatchObject({ onlyNew: true })
-      expect(plan.notes?.[0]).toContain('keep their settings and their Kubernetes')
+      expect(plan.notes?.[0]).toContain('keep their settings and Kubernetes version')
       expect(addedRisk(plan, planOf(later, applied(planOf(spec), noFacts('home'))))).toContain(
         'w-1 was reviewed as a new machine, but is already a node with a different Kubernetes version',
       )

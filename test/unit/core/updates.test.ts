@@ -27,7 +27,7 @@ const waiting = (updates: Readonly<Record<string, Partial<UpdateFacts>>>): Facts
 })
 const ids = (facts: Facts, of = spec) => planOf(of, facts).steps.map(({ id }) => id)
 
-test('new machines get their updates before they join, and nothing is left to plan', () => {
+test('updates new machines before they join, leaving an empty plan', () => {
   const first = planOf(spec)
   const update = first.steps.find(({ id }) => id === 'update-packages/w-1')
   expect(update).toMatchObject({ after: ['prepare-host/w-1'], impact: 'nothing' })
@@ -35,7 +35,7 @@ test('new machines get their updates before they join, and nothing is left to pl
   expect(ids(whole)).toEqual([])
 })
 
-test('members are emptied one after another, control planes first, and only those that lack something', () => {
+test('drains only members with pending updates, one at a time, control planes first', () => {
   const facts = waiting({
     'cp-2': { packages: ['openssl'] },
     'w-1': { packages: ['curl', 'libssl3', 'linux-image-amd64', 'openssl', 'sudo'] },
@@ -55,7 +55,7 @@ test('members are emptied one after another, control planes first, and only thos
   ).toEqual([
     ['cp-2', 'reboot', 'drained for 1 security update: openssl'],
     ['w-1', 'reboot', 'drained for 5 security updates: curl, libssl3, linux-image-amd64 and 2 more'],
-    ['w-3', 'reboot', 'drained for a restart that installed updates ask for'],
+    ['w-3', 'reboot', 'drained for a reboot required by installed updates'],
   ])
   expect(ids(applied(plan, facts))).toEqual([])
   expect(whyMergeWaits(DEFAULT_POLICY, plan)).toBeUndefined()
@@ -63,7 +63,7 @@ test('members are emptied one after another, control planes first, and only thos
   expect(addedRisk(planOf(spec, whole), plan)).toHaveLength(3)
 })
 
-test('an upgrade of Kubernetes drains a node once for both', () => {
+test('drains a node once for both an upgrade and updates', () => {
   const later = { ...spec, kubernetes: { ...spec.kubernetes, version: '1.36.4' } }
   const steps = ids(waiting({ 'w-2': { packages: ['openssl'] } }), later)
   const of = (name: string) => steps.filter((id) => id.endsWith(`/${name}`)).map((id) => id.split('/')[0])
@@ -71,7 +71,7 @@ test('an upgrade of Kubernetes drains a node once for both', () => {
   expect(of('w-1')).toEqual(['upgrade-node', 'drain-node', 'prepare-host', 'uncordon-node'])
 })
 
-test('a cluster whose API is silent is not taken for new machines', () => {
+test('does not treat machines as new while the API is unreachable', () => {
   const { kubernetes: _, ...silent } = waiting({ 'cp-1': { packages: ['openssl'] }, 'w-1': { packages: ['openssl'] } })
   const updates = (facts: Facts) => ids(facts).filter((id) => id.startsWith('update-packages/'))
   expect(updates({ ...silent, apiSilent: true })).toEqual([])
@@ -79,13 +79,13 @@ test('a cluster whose API is silent is not taken for new machines', () => {
   expect(updates(silent)).toEqual([])
 })
 
-test('a machine whose apt does not tell is named, and left alone', () => {
+test('skips a machine whose apt fails, with a note', () => {
   const plan = planOf(spec, waiting({ 'w-2': { unknown: true } }))
   expect(plan.steps).toEqual([])
-  expect(plan.notes).toEqual([expect.stringContaining('apt does not tell which updates wait on w-2')])
+  expect(plan.notes).toEqual([expect.stringContaining('Cannot list pending updates on w-2')])
 })
 
-test('of the workers that are Ready one stays, whatever may go side by side', () => {
+test('keeps one Ready worker in service, whatever the parallelism', () => {
   const upgrades = { ...spec.upgrades, parallel: 2 }
   const facts = waiting(Object.fromEntries([1, 2, 3].map((n) => [`w-${n}`, { packages: ['openssl'] }])))
   const kubernetes = facts.kubernetes!
@@ -94,7 +94,7 @@ test('of the workers that are Ready one stays, whatever may go side by side', ()
   expect(plan.steps.find(({ id }) => id === 'drain-node/w-2')?.after).toEqual(['uncordon-node/w-1'])
 })
 
-test('where nobody has looked yet every member is; one that does not answer has time', () => {
+test('updates every unchecked member, except unreachable ones', () => {
   const all = { ...spec, upgrades: { ...spec.upgrades, osPackages: 'all' as const } }
   const facts = {
     ...whole,

@@ -25,13 +25,13 @@ const after = (plan: Plan, id: string) => plan.steps.find((step) => step.id === 
 const refused = (spec: ClusterSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code, what, remedy }) => ({ code, what, remedy }))
 
-describe('a version that rises', () => {
+describe('a Kubernetes upgrade', () => {
   const ha = (version: string, parallel = 1) =>
     at(version, { machines: THREE, endpoint: EXTERNAL, upgrades: { parallel, drainTimeoutSeconds: 300 } })
   const facts = running(ha('1.35.4'))
   const plan = planOf(ha('1.36.3'), facts)
 
-  test('goes through the control planes one at a time, then through the workers', () => {
+  test('upgrades control planes one at a time, then workers', () => {
     const kubelet = (name: string) => ['drain-node', 'prepare-host', 'uncordon-node'].map((kind) => `${kind}/${name}`)
     const planes = ['cp-1', 'cp-2', 'cp-3']
     expect(ids(plan)).toEqual([
@@ -51,10 +51,10 @@ describe('a version that rises', () => {
     expect(plan.machines.map(({ machine, impact }) => [machine, impact])).toEqual(
       THREE.map(({ name }) => [name, 'drain']),
     )
-    expect(plan.machines[0]?.summary).toBe('Kubernetes 1.35.4 → 1.36.3, drained meanwhile')
+    expect(plan.machines[0]?.summary).toBe('Kubernetes 1.35.4 → 1.36.3, drained first')
   })
 
-  test('leaves nothing to plan, wherever it was cut off, and what is left is no worse', () => {
+  test('converges after any interruption, with no added risk', () => {
     let now = facts
     for (const { step } of plan.steps) {
       now = factsAfter(step, now)
@@ -65,7 +65,7 @@ describe('a version that rises', () => {
     expect(planOf(ha('1.36.3'), now).steps).toEqual([])
   })
 
-  test('goes on where it stopped: kubeadm moves the cluster once, and who is done is left alone', () => {
+  test('resumes without repeating upgrade apply or touching finished nodes', () => {
     const stopped = plan.steps.slice(0, 6).reduce((seen, { step }) => factsAfter(step, seen), facts)
     const left = planOf(ha('1.36.3'), stopped)
     expect(ids(left).slice(0, 5)).toEqual([
@@ -78,7 +78,7 @@ describe('a version that rises', () => {
     expect(left.steps.every(({ step }) => step.kind !== 'upgrade-node' || step.command === 'node')).toBe(true)
   })
 
-  test('takes it up again where kubeadm was cut off, although the versions look right', () => {
+  test('resumes an interrupted kubeadm run even if the versions match', () => {
     const begun = applied(plan, facts)
     const cut = {
       ...begun,
@@ -94,7 +94,7 @@ describe('a version that rises', () => {
     expect(planOf(ha('1.36.3'), { ...onlyFirst, machines }).steps[0]?.step).toMatchObject({ command: 'apply' })
   })
 
-  test('takes workers in groups, of which one at least stays', () => {
+  test('upgrades workers in batches and keeps at least one in service', () => {
     const grouped = planOf(ha('1.36.3', 2), facts)
     expect(after(grouped, 'upgrade-node/w-1')).toEqual(['uncordon-node/cp-3'])
     expect(after(grouped, 'upgrade-node/w-2')).toEqual(['uncordon-node/cp-3'])
@@ -103,7 +103,7 @@ describe('a version that rises', () => {
     expect(after(all, 'upgrade-node/w-3')).toEqual(['uncordon-node/w-1', 'uncordon-node/w-2'])
   })
 
-  test('however the steps fall: one control plane away, no kubelet newer than an API server, workers in their bounds', () => {
+  test('in any step order, keeps quorum, the version skew and the batch size', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 4 }), fc.infiniteStream(fc.nat()), (parallel, chance) => {
         const { steps } = planOf(ha('1.36.3', parallel), facts)
@@ -132,7 +132,7 @@ describe('a version that rises', () => {
     )
   })
 
-  test('new machines come with the new version, and join when the API has it', () => {
+  test('joins new machines at the new version, after the API servers have it', () => {
     const grown = at('1.36.3', {
       machines: [...THREE, vm('w-4', { vmid: 414, address: '10.4.0.24' })],
       endpoint: EXTERNAL,
@@ -140,14 +140,14 @@ describe('a version that rises', () => {
     expect(after(planOf(grown, facts), 'join-node/w-4')).toContain('uncordon-node/w-3')
   })
 
-  test('pods that have nowhere else to go stay', () => {
+  test('does not drain pods that have no other node', () => {
     const single = (version: string) => at(version, { machines: THREE.slice(0, 1) })
     const alone = planOf(single('1.36.3'), running(single('1.35.4')))
     expect(ids(alone)).toEqual(['upgrade-node/cp-1', 'prepare-host/cp-1', 'uncordon-node/cp-1', 'await-cluster/home'])
     expect(alone.machines[0]?.impact).toBe('restart')
   })
 
-  test('a node that we drained and left so takes pods again; one that a person cordoned does not', () => {
+  test('uncordons a node that Slipway drained, but not one that the user cordoned', () => {
     const whole = running(ha('1.36.3'))
     expect(ids(planOf(ha('1.36.3'), nodeOf(whole, 'w-1', { unschedulable: true })))).toEqual([])
     expect(ids(planOf(ha('1.36.3'), nodeOf(whole, 'w-1', { unschedulable: true, drained: true })))).toEqual([
@@ -157,40 +157,41 @@ describe('a version that rises', () => {
   })
 })
 
-describe('a version that is refused', () => {
+describe('upgrade preflight', () => {
   const facts = running(at('1.35.4'))
 
-  test('going back', () => {
+  test('rejects a downgrade', () => {
     expect(refused(at('1.35.3'), facts)).toEqual([
       {
         code: 'plan.downgrade',
-        what: '"cp-1" runs Kubernetes 1.35.4 and the spec asks for the older 1.35.3',
-        remedy: 'Kubernetes does not go back, and no kubelet may be newer than the API: write 1.35.4.',
+        what: '"cp-1" runs Kubernetes 1.35.4, but the spec sets the older 1.35.3',
+        remedy:
+          'Kubernetes cannot be downgraded, and a kubelet must not be newer than the API server. Set the version to 1.35.4.',
       },
     ])
   })
 
-  test('two minors at once', () => {
+  test('rejects skipping a minor', () => {
     const old = nodeOf(facts, 'cp-1', { controlPlaneVersion: 'v1.34.9', kubeletVersion: 'v1.34.9' })
     expect(refused(at('1.36.3'), old)).toEqual([
       expect.objectContaining({
         code: 'plan.upgrade-skips-a-minor',
-        remedy: 'Ask for 1.35 first, and for 1.36.3 when that is done.',
+        remedy: 'Upgrade to 1.35 first, then to 1.36.3.',
       }),
     ])
   })
 
-  test('a kubelet that is newer than the API is to be, or too old for it', () => {
+  test('rejects a kubelet that is too new or too old for the API server', () => {
     const newer = nodeOf(facts, 'w-1', { kubeletVersion: 'v1.36.3' })
     expect(refused(at('1.35.4'), newer)).toEqual([
-      expect.objectContaining({ code: 'plan.downgrade', what: expect.stringContaining('"w-1" has a kubelet of') }),
+      expect.objectContaining({ code: 'plan.downgrade', what: expect.stringContaining('"w-1" runs kubelet') }),
     ])
     const older = nodeOf(facts, 'w-1', { kubeletVersion: 'v1.32.9' })
     expect(refused(at('1.36.3'), older)).toEqual([expect.objectContaining({ code: 'plan.kubelet-too-old' })])
     expect(refused(at('1.35.4'), older)).toEqual([])
   })
 
-  test('with a gate that the cluster was made with and the new kubelet does not know', () => {
+  test("rejects an upgrade if the new kubelet does not know one of the cluster's feature gates", () => {
     const facts = running(at('1.35.4'))
     const made = { featureGates: { MemoryManager: true, MemoryQoS: true } }
     const seen = { ...facts, kubernetes: { ...facts.kubernetes!, made } }

@@ -6,14 +6,14 @@ import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.t
 import { homeSpec, host, k3sOf, vm } from '../core/plan-spec.ts'
 import { base, config, everything, file, spec, tailnet } from './k3s-specs.ts'
 
-describe('settings of K3s', () => {
+describe('K3s settings', () => {
   test('of servers and agents', () => {
     expect(file(everything, 'cp-2', '/etc/rancher/k3s/config.yaml')).toMatchSnapshot('server')
     expect(file(everything, 'w-1', '/etc/rancher/k3s/config.yaml')).toMatchSnapshot('agent')
     expect(file(tailnet, 'desk', '/etc/rancher/k3s/config.yaml')).toMatchSnapshot('server over a tailnet')
   })
 
-  test('what only matters when a machine joins restarts nobody later', () => {
+  test('join-only settings stay out of the recipe, so changing them restarts nothing', () => {
     const { k3s } = machinesOf(everything)
     expect(k3s).toEqual({
       'cp-1': {
@@ -35,7 +35,7 @@ describe('settings of K3s', () => {
     expect(machinesOf(grown).recipes['cp-1']).toEqual(machinesOf(everything).recipes['cp-1'])
   })
 
-  test('with backups servers keep snapshots of their own, and SQLite has a program that copies it', () => {
+  test('backups enable local etcd snapshots, or install sqlite3', () => {
     const backup = { etcd: { schedule: '0 */6 * * *', keep: 28, recipients: ['age1x'] } }
     const withEtcd = { ...everything, backup }
     expect(config(withEtcd, 'cp-2')).toMatchObject({
@@ -56,14 +56,14 @@ describe('settings of K3s', () => {
     ])
   })
 
-  test('no token is in a recipe or in what a plan carries', () => {
+  test('no token appears in a recipe or a plan', () => {
     expect(JSON.stringify(machinesOf(everything))).not.toMatch(/"token"|\\ntoken:/)
     expect(config(everything, 'w-1')['token-file']).toBe('/etc/rancher/k3s/token')
   })
 })
 
-describe('files beside the settings', () => {
-  test('the program comes checked; a site that mirrors releases gets its images from there too', () => {
+describe('other K3s files', () => {
+  test('the binary is verified, and a release mirror also supplies the images', () => {
     const paths = (of: ClusterSpec) => machinesOf(of).recipes['w-1']?.downloads
     expect(paths(spec())).toEqual([
       {
@@ -102,14 +102,14 @@ describe('files beside the settings', () => {
     expect(file(everything, 'w-1', manifest)).toBeUndefined()
   })
 
-  test('over a tailnet K3s waits for its address and starts anew with Tailscale', () => {
+  test('on a tailnet, K3s waits for its address and restarts with Tailscale', () => {
     const unit = file(tailnet, 'laptop', '/etc/systemd/system/k3s-agent.service.d/tailnet.conf')
     expect(unit).toContain('PartOf=tailscaled.service')
     expect(unit).toContain('ip -4 -o address show dev tailscale0 | grep -qF " 100.101.1.2/"')
     expect(file(everything, 'w-1', '/etc/systemd/system/k3s-agent.service.d/tailnet.conf')).toBeUndefined()
   })
 
-  test('a machine that joins the tailnet takes the address that it finds there', () => {
+  test('a machine that joins the tailnet uses its assigned address', () => {
     const joining = spec(
       { datastore: 'sqlite', tailnet: { cidr: '100.64.0.0/10', interface: 'tailscale0', connection: 'home' } },
       {
@@ -129,12 +129,12 @@ describe('files beside the settings', () => {
   })
 })
 
-test('what K3s brings is not installed a second time', () => {
+test('bundled components are not installed twice', () => {
   expect(componentsOf(spec()).map(({ name }) => name)).toEqual(['apps'])
   expect(componentsOf(homeSpec()).map(({ name }) => name)).toContain('flannel')
 })
 
-test('Cilium over a tailnet sends no packet that is too long for it', () => {
+test("Cilium's MTU fits the tailnet", () => {
   const cni = {
     kind: 'cilium',
     version: '1.20.0',

@@ -30,13 +30,13 @@ describe('kubeadm documents', () => {
     ])
   })
 
-  test('Cilium does without kube-proxy, now and after an upgrade', () => {
+  test('Cilium disables kube-proxy, also for upgrades', () => {
     expect(document(cilium, 'cp-1', 'InitConfiguration')['skipPhases']).toEqual(['addon/kube-proxy'])
     expect(document(cilium, 'cp-1', 'ClusterConfiguration')['proxy']).toEqual({ disabled: true })
     expect(machinesOf(cilium).kubeadm['cp-1']?.config.some(({ kind }) => kind === 'KubeProxyConfiguration')).toBe(false)
   })
 
-  test('pods run on the only node there is, and not on control planes beside workers', () => {
+  test('control planes are tainted only if there are workers', () => {
     expect(document(single, 'cp-1', 'InitConfiguration')['nodeRegistration']).toMatchObject({ taints: [] })
     expect(document(base, 'cp-1', 'InitConfiguration')['nodeRegistration']).toMatchObject({
       taints: [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }],
@@ -46,7 +46,7 @@ describe('kubeadm documents', () => {
     })
   })
 
-  test('every node is told its name, its address and its runtime', () => {
+  test('every node gets its name, address and runtime', () => {
     for (const [name, { config }] of Object.entries(machinesOf(cilium).kubeadm)) {
       const address = cilium.machines.find((machine) => machine.name === name)?.address
       expect(config[0]?.['nodeRegistration']).toMatchObject({
@@ -57,7 +57,7 @@ describe('kubeadm documents', () => {
     }
   })
 
-  test('a control plane that joins says where its API listens; a worker does not', () => {
+  test('only a joining control plane has a local API endpoint', () => {
     expect(document(cilium, 'cp-2', 'JoinConfiguration')['controlPlane']).toEqual({
       localAPIEndpoint: { advertiseAddress: '10.4.0.12', bindPort: 6443 },
     })
@@ -72,7 +72,7 @@ describe('recipes', () => {
     return found
   }
 
-  test('pin and hold what must not move by itself', () => {
+  test('pin and hold Kubernetes and the runtime', () => {
     expect(recipe(base, 'w-1').packages.filter(({ hold }) => hold)).toEqual([
       { name: 'containerd.io', version: '2.3.*', hold: true },
       { name: 'kubeadm', version: '1.36.3-*', hold: true },
@@ -83,7 +83,7 @@ describe('recipes', () => {
     expect(recipe(exact, 'w-1').packages.find(({ name }) => name === 'containerd.io')?.version).toBe('2.2.4-*')
   })
 
-  test('add what the spec asks for, once, and never another version of what is pinned', () => {
+  test("add the spec's packages once, without overriding pinned ones", () => {
     const names = (of: ClusterSpec): readonly string[] => recipe(of, 'w-1').packages.map(({ name }) => name)
     const packages = ['open-iscsi', 'socat', 'kubelet']
     const more = homeSpec({ kubernetes: { ...kubeadm, packages } })
@@ -93,7 +93,7 @@ describe('recipes', () => {
     expect(names(k3s)).toEqual(['ca-certificates', 'chrony', 'curl', 'iptables', 'open-iscsi', 'qemu-guest-agent'])
   })
 
-  test('take packages from where the spec says', () => {
+  test("use the spec's package mirrors", () => {
     expect(recipe(base, 'w-1').repositories.map(({ line }) => line)).toEqual([
       'https://download.docker.com/linux/$os $codename stable',
       'https://pkgs.k8s.io/core:/stable:/v1.36/deb/ /',
@@ -109,7 +109,7 @@ describe('recipes', () => {
     ])
   })
 
-  test('write containerd its configuration whole, with the mirrors of registries beside it', async () => {
+  test("write containerd's whole configuration and its registry mirrors", async () => {
     const mirrors = { ...base.mirrors, containerImages: { 'docker.io': 'http://10.4.0.5:5000' } }
     const files = recipe(homeSpec({ mirrors }), 'w-1').files
     await expect(files.map(({ path, content }) => `## ${path}\n${content}`).join('\n')).toMatchFileSnapshot(
@@ -121,7 +121,7 @@ describe('recipes', () => {
     expect(recipe(old, 'w-1').files[0]?.content).toContain('version = 2')
   })
 
-  test('open what the role and the network need, to whom it concerns', () => {
+  test('open the ports that the role and the CNI need, to the right sources', () => {
     const ports = (machine: string, spec = cilium) => {
       const { firewall } = recipe(spec, machine)
       return firewall.kind === 'none'
@@ -142,7 +142,7 @@ describe('recipes', () => {
     expect(ports('w-1', announced)).toEqual([...ports('w-1'), '7946/tcp', '7946/udp'])
   })
 
-  test('let the relay of Hubble, a pod, ask the machine that it is on', () => {
+  test('let the Hubble relay pod reach its own node', () => {
     const { firewall } = recipe(cilium, 'w-1')
     const rules = firewall.kind === 'none' ? [] : firewall.rules
     expect(rules.find((rule) => 'ports' in rule && rule.ports === '4244')).toMatchObject({
@@ -150,7 +150,7 @@ describe('recipes', () => {
     })
   })
 
-  test('stay as they are when another machine joins in the same subnet', () => {
+  test('do not change when another machine joins in the same subnet', () => {
     const joined = { ...cilium, machines: [...cilium.machines, vm('w-9', { vmid: 429, address: '10.4.0.99' })] }
     expect(recipe(joined, 'w-1')).toEqual(recipe(cilium, 'w-1'))
     const { firewall } = recipe(cilium, 'w-1')
@@ -158,7 +158,7 @@ describe('recipes', () => {
     expect(new Set(sources)).toEqual(new Set(['10.4.0.0/24', '10.4.0.31/32', '10.244.0.0/16']))
   })
 
-  test('with CRI-O take its packages, socket, mirrors and pause image from the spec', () => {
+  test("configure CRI-O's packages, socket, mirrors and pause image", () => {
     const crio = homeSpec({
       kubernetes: { ...kubeadm, runtime: { kind: 'crio' } },
       mirrors: { ...base.mirrors, containerImages: { 'docker.io': 'http://10.4.0.5:5000/hub/' } },
@@ -186,7 +186,7 @@ describe('recipes', () => {
     })
   })
 
-  test('give every control plane kube-vip when it keeps the address, and no worker', () => {
+  test('put kube-vip on every control plane and on no worker', () => {
     const kept = homeSpec({ endpoint: { host: '10.4.0.10', port: 6443, keptBy: 'kube-vip', certSANs: [] } })
     const files = (name: string) => machinesOf(kept).kubeadm[name]?.files.map(({ path }) => path)
     expect(files('cp-1')).toEqual(['/etc/kubernetes/manifests/kube-vip.yaml'])

@@ -10,7 +10,7 @@ const COMMENT = `<!-- slipway:plan -->
 | machine | change | impact |
 |---|---|---|
 | \`cp-1\` | new on pve1: 2 cores, 4 GiB, 40 GiB disk | join |
-| the cluster | flannel installed; read-only deploy key, made on the LAN; Flux installed | |
+| the cluster | flannel installed; read-only deploy key, generated on the LAN; Flux installed | |
 
 <details><summary>21 steps, up to 3 at once</summary>
 

@@ -21,6 +21,7 @@ export const k3s: Distribution<K3s> = {
   resolveVersion: k3sVersion,
   matchesKubelet: (version) => version.includes('+k3s'),
   bundles: ({ disable }, addon) => addon === 'flannel' || !disable.includes(addon),
+  usesNodeVpn: ({ tailnet }) => tailnet !== undefined,
   environment: ({ tailnet }) => ({
     localApiServer: { host: '127.0.0.1', port: API_PROXY_PORT },
     ...(tailnet === undefined ? {} : { nodeMtu: TAILSCALE_MTU }),

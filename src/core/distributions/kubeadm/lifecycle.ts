@@ -25,6 +25,7 @@ export const kubeadmLifecycle = {
   resolveVersion: kubernetesVersion,
   matchesKubelet: (version) => !version.includes('+k3s'),
   bundles: () => false,
+  usesNodeVpn: () => false,
   checkNodeAddress: (_, { machine }, nodeAddress) =>
     nodeAddress === machine.address ? [] : [addressChanged(machine.name, nodeAddress, machine.address)],
   planNodeNetwork() {

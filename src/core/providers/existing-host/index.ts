@@ -8,6 +8,8 @@ export const existingHost: Provider<ExistingHost> = {
   access: (_, { name, address, port, user, hostKey }) => ({
     target: { machine: name, address, port, user, hostKey: { from: 'spec', key: hostKey } },
   }),
+  nodeNetwork: ({ address }) => `${address}/32`,
+  guest: { cloudInit: false, packages: [] },
   presence: () => 'preexisting',
   describeIdentity: ({ address }) => `address ${address}`,
   isSameMachine(_, { machine, host }, { instance, node, target }) {

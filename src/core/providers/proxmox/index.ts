@@ -1,6 +1,7 @@
 import { ownerMark } from '../../model/owner-mark.ts'
 import { getOwn } from '../../planner/context.ts'
 import type { VirtualMachine } from '../../spec/cluster-spec.ts'
+import { formatSubnet, parseAddress, subnetOf } from '../../spec/ipv4.ts'
 import type { Provider } from '../provider.ts'
 import { ownedVms, removedVms, toInstance } from './instances.ts'
 import { proxmoxNotes } from './notes.ts'
@@ -18,6 +19,14 @@ export const proxmox: Provider<VirtualMachine> = {
       ...(provider === undefined ? {} : { vm: { connection: provider.connection, vmid, mark: ownerMark(spec, name) } }),
     }
   },
+  // The whole subnet, so that adding a VM does not change the existing nodes' firewalls.
+  nodeNetwork({ address, prefixLength }) {
+    const number = parseAddress(address)
+    return number === undefined ? `${address}/32` : formatSubnet(subnetOf(number, prefixLength))
+  },
+  // Cloud images lack the QEMU guest agent, and without it Proxmox backups skip the filesystem freeze. Its unit is not among
+  // a recipe's services: the package and udev start it where the virtio port exists, and it cannot run anywhere else.
+  guest: { cloudInit: true, packages: ['qemu-guest-agent'] },
   // A VM that was looked up and not found is missing. Without a lookup, a Node or a prepared host proves that it exists.
   presence(facts, { name }) {
     const observed = getOwn(facts.machines, name)

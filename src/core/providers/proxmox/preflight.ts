@@ -29,8 +29,12 @@ export function checkMachine(context: PlanContext, view: MachineView): readonly 
   const { spec, facts } = context
   const { machine } = view
   const stray = facts.strays.find(({ name }) => name === machine.name)
-  if (machine.kind !== 'vm')
-    return stray === undefined ? [] : [idChanged(machine.name, stray, 'makes it an existing host')]
+  const hidden = getOwn(facts.machines, machine.name)?.hidden === true
+  if (machine.kind !== 'vm') {
+    // The facts may be from a spec in which this machine was still a VM.
+    if (stray !== undefined) return [idChanged(machine.name, stray, 'makes it an existing host')]
+    return hidden ? [hiddenFormerVm(machine.name)] : []
+  }
   const own = vmView(context, view)
   if (own === undefined)
     return [
@@ -45,7 +49,7 @@ export function checkMachine(context: PlanContext, view: MachineView): readonly 
   const renumbered = vm?.owner === 'this-cluster' && vm.vmid !== machine.vmid ? vm : undefined
   const actual = isInPlace(own) ? undefined : (renumbered ?? stray)
   if (actual !== undefined) return [...problems, idChanged(machine.name, actual, `gives it ID ${machine.vmid}`)]
-  return getOwn(facts.machines, machine.name)?.hidden === true ? [...problems, hiddenVm(own)] : problems
+  return hidden ? [...problems, hiddenVm(own)] : problems
 }
 
 /** Every VM must be observed first. Otherwise it would be left behind unnoticed. */
@@ -108,6 +112,16 @@ function hiddenVm({ machine: { name, vmid }, provider: { pool } }: VmView): Prob
     what: `VM ${vmid}, the ID of "${name}", exists, but Proxmox does not show it to the runner`,
     where: name,
     remedy: `If it is ${name}, ${fix}. If it is another VM, give ${name} a free VM ID.`,
+    retry: 'later',
+  }
+}
+
+function hiddenFormerVm(name: string): ProblemFields {
+  return {
+    code: 'plan.vm-hidden',
+    what: `the spec makes "${name}" an existing host, but it may still be a VM that Proxmox does not show to the runner`,
+    where: name,
+    remedy: "Grant the runner's token VM.Audit on that VM, or add the host under another name.",
     retry: 'later',
   }
 }

@@ -63,7 +63,7 @@ describe('updates of the system', () => {
 
   test('whose restart did not come are seen by what they left', async () => {
     site.world.hosts.writeFile('w-2', '/run/reboot-required', '*** System restart required ***\n')
-    expect(await updates()).toEqual([['update-packages/w-2', 'a restart that installed updates ask for']])
+    expect(await updates()).toEqual([['update-packages/w-2', 'a reboot required by installed updates']])
     const { outcome } = await site.run(await plan())
     expect(outcome).toEqual({ outcome: 'succeeded' })
     expect(await updates()).toEqual([])

@@ -27,7 +27,7 @@ test('a laptop that is off is left out of the plan, and caught up with when it i
   const off = await changed.plan()
   expect(off.plan?.machines.at(-1)).toMatchObject({
     machine: 'laptop',
-    summary: 'not reachable; optional, so left for another time',
+    summary: 'unreachable and optional, so skipped',
   })
   const run = await site.run(off.plan!, withoutRepository, changed.hands)
   expect(run.outcome).toEqual({ outcome: 'succeeded' })

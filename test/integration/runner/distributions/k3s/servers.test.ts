@@ -179,7 +179,7 @@ describe('three servers behind kube-vip, and an agent', () => {
       hosts.writeFile('cp-1', `${TLS}/client-kube-proxy.crt`, hosts.readFile('cp-1', `${TLS}/client-admin.crt`)!)
       hosts.writeFile('cp-1', `${TLS}/request-header-ca.crt`, hosts.readFile('cp-1', `${TLS}/client-admin.crt`)!)
       const { plan } = await rising().plan()
-      expect(plan?.notes?.join()).toContain('The certificate authorities of home end on ')
+      expect(plan?.notes?.join()).toContain('The CAs of home expire on ')
       // The runner was killed after the first server restarted and just before the second did.
       await hosts.runAsRoot('cp-1', 'systemctl restart k3s.service')
       const functions = shellScript('distributions/k3s/scripts/kube-vip.sh')

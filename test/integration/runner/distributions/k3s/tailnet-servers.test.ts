@@ -65,7 +65,7 @@ describe('three servers that joined a tailnet, and an agent', () => {
     expect(failures(run)).toEqual(['join-tailnet/cp-2: tailnet.address-changed'])
     const now = await addressOf('cp-2')
     expect((await wanted.plan()).problems).toMatchObject([
-      { code: 'tailnet.address-changed', what: `cp-2 is in the tailnet at ${now} now, and its node is at ${before}` },
+      { code: 'tailnet.address-changed', what: `cp-2 now has tailnet address ${now}, but its node uses ${before}` },
     ])
 
     hosts.tailnet.move('cp-2', before)

@@ -49,7 +49,7 @@ describe('certificates of a control plane', () => {
     await age(site, 'cp-1', 20)
     const [renewal] = await renewals()
     expect(renewal).toMatchObject({ machine: 'cp-1', impact: 'restart' })
-    expect(renewal?.summary).toMatch(/^its certificates end on \d{4}-\d\d-\d\d: renewed/)
+    expect(renewal?.summary).toMatch(/^certificates expire on \d{4}-\d\d-\d\d: renewed/)
     const before = { kubeconfig: site.lan.keys.kubeconfig(), authority: read('/etc/kubernetes/pki/ca.crt') }
     const run = await site.run(await plan(), only('renew-certificates'))
     expect(run.outcome).toEqual({ outcome: 'succeeded' })
@@ -79,7 +79,7 @@ describe('certificates of a control plane', () => {
   test("are renewed again a year later, replacing the first renewal's annotations", async () => {
     await age(site, 'cp-1', -1)
     const [renewal] = await renewals()
-    expect(renewal?.summary).toMatch(/^its certificates ended on /)
+    expect(renewal?.summary).toMatch(/^certificates expired on /)
     const run = await site.run(await plan(), only('renew-certificates'))
     expect(run.outcome).toEqual({ outcome: 'succeeded' })
     expect(read('/etc/kubernetes/manifests/etcd.yaml').match(/slipway\.dev\/renewed: /g)).toHaveLength(1)

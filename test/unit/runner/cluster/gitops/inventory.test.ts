@@ -174,7 +174,7 @@ test('Hubble and the ingress controller go when the file no longer asks for them
   const later = site.changed((text) => text.replace(on, off))
   const { plan } = await later.plan()
   expect(plan?.steps.map(({ summary }) => summary)).toContain(
-    'cilium 1.20.0 updated, which may interrupt the pod network; what it no longer has is removed',
+    'cilium 1.20.0 updated, which may interrupt the pod network; obsolete objects are pruned',
   )
   const { done } = await site.run(plan!, steps, later.hands)
   expect(done).toEqual(['apply-component/cilium applied', 'remove-component/gateway-api applied'])

@@ -72,7 +72,7 @@ describe('machines that join a tailnet', () => {
     tailnet.limitLogin('w-1', inDays(20))
     const { plan } = await site.changed((text) => text).plan()
     expect(plan?.notes).toEqual([
-      `From ${inDays(20).slice(0, 10)} on nothing reaches w-1, whose login to the tailnet ends; switch off key expiry among the tailnet's machines`,
+      `Tailnet keys expire from ${inDays(20).slice(0, 10)}, which makes w-1 unreachable. Disable key expiry in the tailnet's machine list`,
     ])
   })
 

@@ -116,7 +116,7 @@ describe('updating kube-vip', () => {
 
   test('removes kube-vip when the spec switches to an external load balancer', async () => {
     const { made, hands } = await plan((text) => text.replace('keptBy: kube-vip', 'keptBy: external'))
-    expect(made.steps.map(({ summary }) => summary)).toContain('kube-vip no longer keeps 10.4.0.10 here')
+    expect(made.steps.map(({ summary }) => summary)).toContain('kube-vip removed: it no longer announces 10.4.0.10')
     expect(failures(await site.run(made, undefined, hands))).toEqual([])
     expect(manifest()).toBeUndefined()
   })
