@@ -41,7 +41,7 @@ test('never shrinks a disk or moves its mount path', () => {
     notes: ['The disk scratch of w-1 stays at 200 GiB, although the spec says 100 GiB: disks cannot shrink'],
   })
   expect(refusalsOf(withDisks([disk('scratch', 200)], '/srv/scratch'), facts)).toEqual([
-    expect.stringContaining('plan.disk-mounted w-1: the disk "scratch" of "w-1" is mounted at /var/lib/scratch'),
+    expect.stringContaining('plan.disk-mounted w-1: disk "scratch" of "w-1" is mounted at /var/lib/scratch'),
   ])
   const without = planOf(withDisks([]), facts)
   expect(without.steps.filter(({ step }) => /disks/.test(step.kind))).toEqual([])

@@ -56,7 +56,9 @@ describe('machines that are no longer in the spec', () => {
     const plan = planOf(wanted, silent(facts))
     expect(plan.steps.filter(({ machine }) => machine === 'cp-3')).toEqual([])
     expect(plan.destroys).toEqual([])
-    expect(plan.notes).toContainEqual(expect.stringContaining('cp-3; comment `/slipway plan` when it does'))
+    expect(plan.notes).toContainEqual(
+      expect.stringContaining('Cannot remove cp-3 while the API of home is unreachable'),
+    )
   })
 
   test('are removed before another machine starts with their address', () => {
