@@ -68,6 +68,19 @@ export interface ClusterEnvironment {
   readonly nodeMtu?: number
 }
 
+/** The part of a distribution that another one can build on, because it does not depend on `K`. */
+export type NodeLifecycle = Omit<
+  Distribution,
+  | 'title'
+  | 'spec'
+  | 'preflight'
+  | 'checkImmutableSettings'
+  | 'notes'
+  | 'describePreparation'
+  | 'environment'
+  | 'removal'
+> & { readonly removal: Omit<RemovalRules<Kubernetes>, 'isBlockedByFirewall'> }
+
 /** Fields that the init steps of all distributions share. */
 export type InitFields = Omit<StepFields['init-control-plane'], 'config' | 'files'>
 /** Fields that the join steps of all distributions share. */

@@ -219,7 +219,7 @@ describe('slipway apply without the app', () => {
     for (const command of ['plan', 'status', 'keys rotate home --secrets']) {
       const { status, out, err } = await slipway(repository.folder, command.split(' '))
       expect(out + err).toContain('--known-hosts FILE')
-      expect(out).not.toContain('follows main')
+      expect(out).not.toContain('syncs from branch main')
       expect(status).toBe(1)
     }
   })

@@ -49,7 +49,7 @@ describe.each(SITES)('a cluster with %s on %s', (engine, forge) => {
     const spec = change(site.spec)
     site.startRunner()
     const pull = await site.openPull({ [FILE]: spec })
-    expect(await site.plan(pull)).toContain(`${name} follows main of the repository`)
+    expect(await site.plan(pull)).toContain(`${name} syncs from branch main`)
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
     expect(await site.run(pull)).toContain('### `home`: done')
     const nodes = (await site.kubectl('get', 'nodes', '--no-headers')).split('\n')

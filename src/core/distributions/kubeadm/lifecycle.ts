@@ -5,20 +5,8 @@ import { getOwn, type MachineView, type PlanContext } from '../../planner/contex
 import type { PlanDraft } from '../../planner/draft.ts'
 import { controlPlaneVersion } from '../../planner/needs-upgrade.ts'
 import { addressChanged } from '../../planner/preflight/problems.ts'
-import type { Distribution, RemovalRules, UpgradeOrder } from '../distribution.ts'
+import type { NodeLifecycle, UpgradeOrder } from '../distribution.ts'
 import { planKubeVip } from './plan-kube-vip.ts'
-
-type KubeadmLifecycle = Omit<
-  Distribution,
-  | 'title'
-  | 'spec'
-  | 'preflight'
-  | 'checkImmutableSettings'
-  | 'notes'
-  | 'describePreparation'
-  | 'environment'
-  | 'removal'
-> & { readonly removal: Omit<RemovalRules<never>, 'isBlockedByFirewall'> }
 
 /** How kubeadm creates, upgrades and removes nodes. None of it depends on the `kubernetes` section of the spec. */
 export const kubeadmLifecycle = {
@@ -58,7 +46,7 @@ export const kubeadmLifecycle = {
     describeNodeReset: () => 'kubeadm is reset on the host',
     describeHostReset: () => "kubeadm is reset and Slipway's files are removed; packages stay",
   },
-} satisfies KubeadmLifecycle
+} satisfies NodeLifecycle
 
 /**
  * Runs `kubeadm upgrade` with the new kubeadm. `prepare-host` installs the new kubelet later.

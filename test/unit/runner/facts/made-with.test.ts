@@ -57,5 +57,5 @@ test('what a change would not reach is said with the plan', async () => {
   await (await site.lan.kube()).delete(note)
   expect((await site.changed((text) => text).plan()).problems).toEqual([])
   const other = await site.changed((text) => text.replace('10.96.0.0/12', '10.160.0.0/16')).plan()
-  expect(other.problems.map(({ what }) => what)).toEqual([expect.stringContaining('`network.services` around 10.')])
+  expect(other.problems.map(({ what }) => what)).toEqual([expect.stringContaining('`network.services` containing 10.')])
 })
