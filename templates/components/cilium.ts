@@ -1,4 +1,4 @@
-import { environmentOf } from '../../src/core/distributions/registry.ts'
+import { environmentOf } from '../../src/core/distributions/index.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec, Cilium } from '../../src/core/spec/cluster-spec.ts'
 import { gatewayApiVersion } from './gateway-api.ts'

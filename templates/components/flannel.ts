@@ -1,5 +1,5 @@
 import { digest } from '../../src/core/canonical.ts'
-import { environmentOf } from '../../src/core/distributions/registry.ts'
+import { environmentOf } from '../../src/core/distributions/index.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec, Flannel } from '../../src/core/spec/cluster-spec.ts'
 

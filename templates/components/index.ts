@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { isBundled } from '../../src/core/distributions/registry.ts'
+import { isBundled } from '../../src/core/distributions/index.ts'
 import type { Component } from '../../src/core/model/component.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { isBundled } from '../../src/core/distributions/registry.ts'
+import { isBundled } from '../../src/core/distributions/index.ts'
 import type { FileProblem } from '../../src/core/model/problem.ts'
 import { dnsLabel, hostName } from '../../src/core/spec/notation.ts'
 import { ALL_SETTINGS, at, defineComponent, incompatible, type ValidationContext } from './shared/definition.ts'

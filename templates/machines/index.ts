@@ -1,4 +1,4 @@
-import type { DistributionName } from '../../src/core/distributions/registry.ts'
+import type { DistributionName } from '../../src/core/distributions/index.ts'
 import type { Blueprint, EarlierRecipe } from '../../src/core/model/blueprint.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { HostRecipe } from '../../src/core/model/steps/host.ts'

@@ -1,5 +1,5 @@
 import { type Addon, addonRelease, minorOf, runsOn } from './catalog.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import type { Facts, KubernetesFacts, RunningVersions } from '../model/facts.ts'
 import { newestVersion } from './kubernetes-version.ts'
 import type { ClusterSpec, Floating } from '../spec/cluster-spec.ts'

@@ -1,5 +1,5 @@
 import { CA_EXPIRY_WARNING_DAYS, daysUntil, RENEW_BEFORE_DAYS } from '../certificates.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import type { Step } from '../model/step.ts'
 import { isMember, type MachineView, type PlanContext } from './context.ts'
 import type { PlanDraft } from './draft.ts'

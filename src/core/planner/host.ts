@@ -1,5 +1,5 @@
 import type { StepId } from '../model/step.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import { needsUpgrade } from './needs-upgrade.ts'
 import type { PlanDraft } from './draft.ts'
 import { acceptableDigests, chooseRecipe, recipeDigest } from './host-recipe.ts'

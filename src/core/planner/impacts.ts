@@ -1,6 +1,6 @@
 import type { MachineImpact } from '../model/plan.ts'
 import { hasRole, moreDisruptive, type Impact, type PlannedStep, type StepKind } from '../model/step.ts'
-import { providerOf } from '../providers/registry.ts'
+import { providerOf } from '../providers/index.ts'
 import { isMember, type MachineView, type PlanContext } from './context.ts'
 
 /** One row per machine: those of the spec in spec order, then the leaving ones. */

@@ -1,4 +1,4 @@
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import { kindsWithRole, type StepId } from '../model/step.ts'
 import { isClusterLost, isMember, type MachineView, type PlanContext } from './context.ts'
 import type { PlanDraft } from './draft.ts'

@@ -1,6 +1,6 @@
 import { type Addon, ADDON_NAMES, addonRelease, minorOf } from '../catalog/catalog.ts'
-import { distributionOf } from '../distributions/registry.ts'
-import { infrastructures } from '../providers/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
+import { infrastructures } from '../providers/index.ts'
 import { certificateNotes, expiredControlPlanes } from './certificates.ts'
 import { isClusterLost, isMember, type MachineView, type PlanContext } from './context.ts'
 import { pendingFixNotes } from './host-recipe.ts'

@@ -1,4 +1,4 @@
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import type { LocalVolume } from '../model/facts.ts'
 import type { Destruction } from '../model/plan.ts'
 import { kindsWithRole, type StepId } from '../model/step.ts'

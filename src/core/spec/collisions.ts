@@ -1,5 +1,5 @@
 import type { FileProblem } from '../model/problem.ts'
-import { providerOf } from '../providers/registry.ts'
+import { providerOf } from '../providers/index.ts'
 import type { ClusterSpec } from './cluster-spec.ts'
 import { expandName } from './expansion.ts'
 import { servicePool } from './exposure.ts'

@@ -1,4 +1,4 @@
-import { isBundled } from '../distributions/registry.ts'
+import { isBundled } from '../distributions/index.ts'
 import type { AddressRange, ClusterSpec } from './cluster-spec.ts'
 import { parseRange } from './ipv4.ts'
 

@@ -1,5 +1,5 @@
 import type { FileProblem } from '../model/problem.ts'
-import { providers } from '../providers/registry.ts'
+import { providers } from '../providers/index.ts'
 import type { MachineDocument } from '../providers/schemas.ts'
 import type { ProviderSpec } from '../providers/provider-spec.ts'
 import type * as spec from './cluster-spec.ts'

@@ -1,4 +1,4 @@
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import type { ClusterSpec, Machine } from './cluster-spec.ts'
 
 /** The machines that accept pods without tolerations. This includes the control planes if there are no workers. */

@@ -1,6 +1,6 @@
 import type { FileProblem } from '../model/problem.ts'
-import { distributions } from '../distributions/registry.ts'
-import { providers } from '../providers/registry.ts'
+import { distributions } from '../distributions/index.ts'
+import { providers } from '../providers/index.ts'
 import { type Draft, problemAt, type SupportedFields } from './draft.ts'
 import { ownerOf } from './schema-problem.ts'
 import type { Path } from './source-text.ts'

@@ -1,4 +1,4 @@
-import { isBundled } from '../../../src/core/distributions/registry.ts'
+import { isBundled } from '../../../src/core/distributions/index.ts'
 import type { Component, KubeObject } from '../../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { engineObjects } from '../engine-component.ts'

@@ -1,4 +1,4 @@
-import { distributionOf, isBundled } from '../../../src/core/distributions/registry.ts'
+import { distributionOf, isBundled } from '../../../src/core/distributions/index.ts'
 import type { FileProblem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { type Draft, problemAt } from '../../../src/core/spec/draft.ts'

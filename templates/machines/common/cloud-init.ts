@@ -1,4 +1,4 @@
-import { providerOf } from '../../../src/core/providers/registry.ts'
+import { providerOf } from '../../../src/core/providers/index.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostFile } from '../../../src/core/model/steps/host.ts'
 

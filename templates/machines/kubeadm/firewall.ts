@@ -1,6 +1,6 @@
 import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
-import { distributionOf } from '../../../src/core/distributions/registry.ts'
-import { providerOf } from '../../../src/core/providers/registry.ts'
+import { distributionOf } from '../../../src/core/distributions/index.ts'
+import { providerOf } from '../../../src/core/providers/index.ts'
 import type { FirewallRule, MarkRule } from '../../../src/core/model/steps/host.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { distributionOf } from '../../distributions/registry.ts'
+import { distributionOf } from '../../distributions/index.ts'
 import type { ProblemFields } from '../../model/problem.ts'
 import { parseSubnet, rangeOf, within } from '../../spec/ipv4.ts'
 import type { PlanContext } from '../context.ts'

@@ -1,8 +1,8 @@
-import { distributionOf } from '../../distributions/registry.ts'
+import { distributionOf } from '../../distributions/index.ts'
 import { diskMounts } from '../../extra-disk.ts'
 import { usesOperatorDriver } from '../../gpus.ts'
 import type { ProblemFields } from '../../model/problem.ts'
-import { infrastructures } from '../../providers/registry.ts'
+import { infrastructures } from '../../providers/index.ts'
 import type { Role } from '../../spec/cluster-spec.ts'
 import { getOwn, isMember, type MachineView, type PlanContext } from '../context.ts'
 

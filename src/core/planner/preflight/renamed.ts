@@ -1,5 +1,5 @@
 import type { ProblemFields } from '../../model/problem.ts'
-import { providerOf } from '../../providers/registry.ts'
+import { providerOf } from '../../providers/index.ts'
 import type { PlanContext } from '../context.ts'
 
 /**

@@ -1,6 +1,6 @@
 import type { FileProblem } from '../../model/problem.ts'
-import { distributionOf } from '../../distributions/registry.ts'
-import { providerOf } from '../../providers/registry.ts'
+import { distributionOf } from '../../distributions/index.ts'
+import { providerOf } from '../../providers/index.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { servicePool } from '../exposure.ts'

@@ -1,6 +1,6 @@
-import { distributionOf } from '../../distributions/registry.ts'
+import { distributionOf } from '../../distributions/index.ts'
 import type { FileProblem } from '../../model/problem.ts'
-import { providerOf } from '../../providers/registry.ts'
+import { providerOf } from '../../providers/index.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { valueAt } from '../schema-problem.ts'

@@ -1,6 +1,6 @@
 import { extraDisks } from '../../extra-disk.ts'
 import type { FileProblem } from '../../model/problem.ts'
-import { providerOf } from '../../providers/registry.ts'
+import { providerOf } from '../../providers/index.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import type { Path } from '../source-text.ts'
 

@@ -1,5 +1,5 @@
 import type { FileProblem } from '../../model/problem.ts'
-import { providerOf } from '../../providers/registry.ts'
+import { providerOf } from '../../providers/index.ts'
 import { type Check, problemAt } from '../draft.ts'
 import { formatSubnet, parseAddress, rangeOf, within } from '../ipv4.ts'
 import type { Path } from '../source-text.ts'

@@ -1,6 +1,6 @@
 import { GPU_DRIVERS, gpuDriver, minorOf } from '../../catalog/catalog.ts'
 import type { FileProblem } from '../../model/problem.ts'
-import { providerOf } from '../../providers/registry.ts'
+import { providerOf } from '../../providers/index.ts'
 import type { Machine } from '../cluster-spec.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { usesOperatorDriver } from '../../gpus.ts'

@@ -1,5 +1,5 @@
-import { distributionOf } from '../../distributions/registry.ts'
-import { providers } from '../../providers/registry.ts'
+import { distributionOf } from '../../distributions/index.ts'
+import { providers } from '../../providers/index.ts'
 import type { Check } from '../draft.ts'
 import { addresses } from './addresses.ts'
 import { apps } from './apps.ts'
