@@ -34,7 +34,7 @@ test('a merge that would take the Cilium that runs over a minor has no plan', as
   const agents = { apiVersion: 'apps/v1', kind: 'DaemonSet', namespace: 'kube-system', name: 'cilium' }
   await (await site.lan.kube()).patch(agents, { spec: { template: { spec: { containers } } } })
   expect((await changed.plan()).problems).toMatchObject([
-    { code: 'plan.cilium-skips-a-minor', what: expect.stringMatching(/^Cilium 1\.18\.6 runs/) },
+    { code: 'plan.cilium-skips-a-minor', what: expect.stringMatching(/^the cluster runs Cilium 1\.18\.6,/) },
   ])
 })
 
