@@ -6,7 +6,7 @@ import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.t
 import { homeSpec, host, k3sOf, vm } from '../core/plan-spec.ts'
 import { base, config, everything, file, spec, tailnet } from './k3s-specs.ts'
 
-describe('K3s settings', () => {
+describe('settings of K3s', () => {
   test('of servers and agents', () => {
     expect(file(everything, 'cp-2', '/etc/rancher/k3s/config.yaml')).toMatchSnapshot('server')
     expect(file(everything, 'w-1', '/etc/rancher/k3s/config.yaml')).toMatchSnapshot('agent')
@@ -62,7 +62,7 @@ describe('K3s settings', () => {
   })
 })
 
-describe('other K3s files', () => {
+describe('files beside the settings', () => {
   test('the binary is verified, and a release mirror also supplies the images', () => {
     const paths = (of: ClusterSpec) => machinesOf(of).recipes['w-1']?.downloads
     expect(paths(spec())).toEqual([
