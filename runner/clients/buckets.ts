@@ -8,11 +8,11 @@ import type { Clock } from '../../src/ports/clock.ts'
 import { isAllowedBucket } from '../agent/verification/backup-policy.ts'
 import { httpsAgent, type Dial } from './https-agent.ts'
 
-/** The most that one request may bring; what is larger needs an upload in parts. */
+/** S3's limit for a single PUT. Larger objects need a multipart upload. */
 export const MAX_OBJECT_BYTES = 5 * 2 ** 30
-/** Without a byte of an answer; a bucket behind a home connection writes its copies first. */
-const ANSWER_TIMEOUT_MS = 120_000
-/** An error of S3 is a short XML document. */
+/** Idle timeout. A self-hosted store may write its replicas before it responds. */
+const RESPONSE_TIMEOUT_MS = 120_000
+/** An S3 error is a short XML document. */
 const MAX_ERROR_BYTES = 16 * 1024
 
 export interface BucketKey {
@@ -21,10 +21,10 @@ export interface BucketKey {
   readonly region: string
 }
 
-/** Object stores that speak S3, for writing alone. */
+/** Write-only access to S3-compatible object stores. */
 export interface Buckets {
   /**
-   * Writes a file as one object, in place of whatever has its name.
+   * Uploads a file as one object, replacing any object with that name.
    * @param object - `{endpoint}/{bucket}/{name}`, as a URL.
    * @throws Problem `bucket.denied`, `bucket.unreachable`, `bucket.refused`
    */
@@ -36,7 +36,7 @@ export interface Buckets {
   ): Promise<void>
 }
 
-/** @param allowed - Buckets of `runner.yaml`; into others nothing is put. */
+/** @param allowed - `allow.buckets` from `runner.yaml`. Uploads to other buckets are rejected. */
 export function s3Buckets(dial: Dial, clock: Pick<Clock, 'now'>, allowed: readonly string[]): Buckets {
   return {
     async put(object, { path, bytes, sha256 }, key, signal) {
@@ -54,14 +54,14 @@ export function s3Buckets(dial: Dial, clock: Pick<Clock, 'now'>, allowed: readon
       }).sign()
       const md5 = createHash('md5')
       for await (const part of createReadStream(path)) md5.update(part as Uint8Array)
-      const agent = httpsAgent(dial, {}, ANSWER_TIMEOUT_MS)
-      const answer = await request(object, {
+      const agent = httpsAgent(dial, {}, RESPONSE_TIMEOUT_MS)
+      const response = await request(object, {
         method: 'PUT',
         dispatcher: agent,
         headers: {
           ...Object.fromEntries(headers),
           'content-length': String(bytes),
-          // Buckets in which nobody can remove anything for a while (Object Lock) take no object without it.
+          // Buckets with Object Lock require this header.
           'content-md5': md5.digest('base64'),
         },
         body: createReadStream(path),
@@ -70,15 +70,15 @@ export function s3Buckets(dial: Dial, clock: Pick<Clock, 'now'>, allowed: readon
         void agent.destroy()
         throw cause instanceof Problem || signal?.aborted === true ? cause : unreachable(object, cause)
       })
-      const text = await beginningOf(answer.body)
+      const text = await readErrorBody(response.body)
       await agent.destroy()
-      if (answer.statusCode >= 300) throw refused(object, answer.statusCode, text)
+      if (response.statusCode >= 300) throw refused(object, response.statusCode, text)
     },
   }
 }
 
-/** What an answer says, and no more of it than an error has: a server may go on without end. */
-async function beginningOf(body: AsyncIterable<Uint8Array>): Promise<string> {
+/** Reads only the start of the body, because a server could send an endless one. */
+async function readErrorBody(body: AsyncIterable<Uint8Array>): Promise<string> {
   const parts: Uint8Array[] = []
   let bytes = 0
   try {
@@ -88,7 +88,7 @@ async function beginningOf(body: AsyncIterable<Uint8Array>): Promise<string> {
       if (bytes >= MAX_ERROR_BYTES) break
     }
   } catch {
-    // Its status says enough.
+    // The HTTP status is enough.
   }
   return Buffer.concat(parts).subarray(0, MAX_ERROR_BYTES).toString('utf8')
 }
@@ -101,8 +101,8 @@ function amzDate(now: number): string {
 function denied(object: URL): Problem {
   return new Problem({
     code: 'bucket.denied',
-    what: `nothing may be put to ${object.origin}${object.pathname}: its bucket is not in \`allow.buckets\` of this runner`,
-    remedy: 'If this is meant, write it into runner.yaml.',
+    what: `cannot upload to ${object.origin}${object.pathname}: the bucket is not in this runner's \`allow.buckets\``,
+    remedy: 'To allow it, add the bucket to `allow.buckets` in runner.yaml.',
     retry: 'later',
   })
 }
@@ -112,7 +112,7 @@ function unreachable(object: URL, cause: unknown): Problem {
     {
       code: 'bucket.unreachable',
       what: `writing to ${object.origin}: ${redact(cause instanceof Error ? cause.message : String(cause))}`,
-      remedy: 'See that the runner reaches the endpoint of the bucket.',
+      remedy: "Check that the runner can reach the bucket's endpoint.",
       retry: 'later',
     },
     { cause },
@@ -124,7 +124,7 @@ function refused(object: URL, status: number, text: string): Problem {
   return new Problem({
     code: 'bucket.refused',
     what: `${object.origin} refused ${object.pathname}: ${status}${code === undefined ? '' : ` ${code}`}`,
-    remedy: 'See that the bucket is there, and that the key in the Secret may put objects into it.',
+    remedy: 'Check that the bucket exists and that the access key in the Secret may write to it.',
     retry: 'later',
   })
 }

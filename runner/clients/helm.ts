@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { Problem } from '../../src/core/model/problem.ts'
 import { runCommand } from './run-command.ts'
 
-/** Rendering takes seconds, a download from a registry perhaps a minute. */
+/** Rendering takes seconds, and a download from a registry about a minute. */
 const HELM_TIMEOUT_MS = 180_000
 
 interface HelmCall {
@@ -14,98 +14,103 @@ interface HelmCall {
 
 export interface HelmInput extends HelmCall {
   readonly namespace: string
-  /** Archive of the chart. */
+  /** The chart archive. */
   readonly chart: Buffer
   readonly values: Readonly<Record<string, unknown>>
-  /** `1.36.3`: charts ask for it, and without a cluster helm would answer with a version of its own. */
+  /** Such as `1.36.3`. Charts check it, and without a cluster helm would use its built-in default. */
   readonly kubernetesVersion: string
 }
 
 /**
- * A chart's objects as YAML, without hooks: those run at an install or a removal by helm, and nothing here does either.
- * helm sees a folder of its own and no cluster.
- * @throws Problem `source.helm-missing`, `source.helm` with helm's words.
+ * Renders a chart as YAML. Hooks are left out, because they run only when helm installs or removes a release. helm gets
+ * a temporary directory and no cluster access.
+ * @throws Problem `source.helm-missing`, or `source.helm` with helm's message.
  */
-export function helmTemplate(program: string | undefined, input: HelmInput): Promise<string> {
+export function helmTemplate(binary: string | undefined, input: HelmInput): Promise<string> {
   const { release, namespace, kubernetesVersion, values } = input
-  return inFolder(async (folder) => {
-    const chart = join(folder, 'chart.tgz')
+  return inTempDirectory(async (directory) => {
+    const chart = join(directory, 'chart.tgz')
     await writeFile(chart, input.chart, { mode: 0o600 })
     const options = ['--namespace', namespace, '--include-crds', '--no-hooks', '--skip-tests']
     const version = ['--kube-version', kubernetesVersion]
     const args = ['template', release, chart, ...options, ...version, '--values', '-']
-    return run(program, args, folder, { ...input, text: JSON.stringify(values) })
+    return run(binary, args, directory, { ...input, text: JSON.stringify(values) })
   })
 }
 
 /**
- * The archive of a chart in a registry, whose protocol helm speaks.
+ * Downloads a chart archive from an OCI registry.
  * @param reference - `oci://registry.example/charts/cilium`
  * @throws as {@link helmTemplate}
  */
 export function helmPull(
-  program: string | undefined,
+  binary: string | undefined,
   input: HelmCall & { readonly reference: string; readonly version: string },
 ): Promise<Buffer> {
-  return inFolder(async (folder) => {
-    await run(program, ['pull', input.reference, '--version', input.version, '--destination', folder], folder, input)
-    const archive = (await readdir(folder)).find((name) => name.endsWith('.tgz'))
-    return readFile(join(folder, archive ?? 'chart.tgz'))
+  return inTempDirectory(async (directory) => {
+    await run(
+      binary,
+      ['pull', input.reference, '--version', input.version, '--destination', directory],
+      directory,
+      input,
+    )
+    const archive = (await readdir(directory)).find((name) => name.endsWith('.tgz'))
+    return readFile(join(directory, archive ?? 'chart.tgz'))
   })
 }
 
-async function inFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
-  const folder = await mkdtemp(join(tmpdir(), 'slipway-helm-'))
+async function inTempDirectory<T>(work: (directory: string) => Promise<T>): Promise<T> {
+  const directory = await mkdtemp(join(tmpdir(), 'slipway-helm-'))
   try {
-    return await work(folder)
+    return await work(directory)
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
 }
 
-/** Only these variables: no configuration, plugin or kubeconfig of the runner's user changes what comes out. */
-function environment(folder: string): Record<string, string> {
+/** A minimal environment, so that the user's helm configuration, plugins and kubeconfig cannot affect the output. */
+function environment(directory: string): Record<string, string> {
   return {
     PATH: process.env['PATH'] ?? '/usr/bin:/bin',
-    HOME: folder,
-    HELM_CACHE_HOME: join(folder, 'cache'),
-    HELM_CONFIG_HOME: join(folder, 'config'),
-    HELM_DATA_HOME: join(folder, 'data'),
+    HOME: directory,
+    HELM_CACHE_HOME: join(directory, 'cache'),
+    HELM_CONFIG_HOME: join(directory, 'config'),
+    HELM_DATA_HOME: join(directory, 'data'),
     KUBECONFIG: '/dev/null',
     LC_ALL: 'C',
   }
 }
 
 async function run(
-  program: string | undefined,
+  binary: string | undefined,
   args: readonly string[],
-  folder: string,
+  directory: string,
   { release, signal, text = '' }: HelmCall & { readonly text?: string },
 ): Promise<string> {
-  const remedy = 'Install helm on the runner and name its path as `tools.helm` in runner.yaml.'
-  if (program === undefined)
+  const remedy = 'Install helm on the runner and set `tools.helm` in runner.yaml to its path.'
+  if (binary === undefined)
     throw new Problem({
       code: 'source.helm-missing',
       what: `"${release}" is a chart, and the runner has no helm`,
       remedy,
       retry: 'later',
     })
-  const ended = await runCommand(program, args, {
-    env: environment(folder),
-    cwd: folder,
+  const result = await runCommand(binary, args, {
+    env: environment(directory),
+    cwd: directory,
     input: text,
     timeoutMs: HELM_TIMEOUT_MS,
     ...(signal === undefined ? {} : { signal }),
   }).catch((cause: unknown) => {
     if (signal?.aborted === true) throw cause
-    const what = `starting ${program}: ${cause instanceof Error ? cause.message : String(cause)}`
+    const what = `starting ${binary}: ${cause instanceof Error ? cause.message : String(cause)}`
     throw new Problem({ code: 'source.helm-missing', what, remedy, retry: 'later' }, { cause })
   })
-  if (ended.exit === 0) return ended.output.toString('utf8')
+  if (result.exit === 0) return result.output.toString('utf8')
   throw new Problem({
     code: 'source.helm',
-    what: `helm could not render "${release}": ${ended.words}`,
-    remedy: 'See which value or version it does not take.',
+    what: `helm could not render "${release}": ${result.words}`,
+    remedy: "Check the chart's version and values against helm's message.",
     retry: 'later',
   })
 }

@@ -3,36 +3,35 @@ import { connect as connectTls, createSecureContext, type SecureContext } from '
 import { Agent, type buildConnector } from 'undici'
 import { Problem } from '../../src/core/model/problem.ts'
 
-/** Opens a connection; how it gets there (directly, through a proxy) is the opener's business. */
+/** Opens a TCP connection, directly or through a proxy. */
 export type Dial = (host: string, port: number, options: { readonly timeoutMs: number }) => Promise<Socket>
 
-/** How a server is known, and who we are. Without `ca` and `fingerprint` the system's authorities count. */
+/** How to verify a server and authenticate to it. Without `ca` and `fingerprint`, the system's CAs are trusted. */
 export interface ServerTrust {
-  /** PEM of the only authorities that count. */
+  /** The only CAs to trust, as PEM. */
   readonly ca?: string
-  /** SHA-256 of the leaf certificate, `AA:BB:…`; then names and authorities do not count. */
+  /** SHA-256 fingerprint of the leaf certificate, `AA:BB:…`. If set, host names and CAs are not checked. */
   readonly fingerprint?: string
   readonly clientCertificate?: { readonly cert: string; readonly key: string }
 }
 
-/** Connections to one server that are kept open; an API server answers more over few than over many. */
+/** Connections kept open per server. An API server has better throughput with a few than with many. */
 const CONNECTIONS = 4
-/** Dial and TLS handshake on a LAN; a sleeping machine does not answer later either. */
+/** For connecting and for the TLS handshake on a LAN. Waiting longer would not wake a sleeping machine. */
 const CONNECT_TIMEOUT_MS = 10_000
 
 /**
- * An undici dispatcher whose connections are made by `dial` and whose servers are checked before the first byte of a
- * request, credentials included, leaves.
+ * An undici dispatcher that connects through `dial` and verifies the server before it sends any request or credentials.
  */
-export function httpsAgent(dial: Dial, trust: ServerTrust, answerTimeoutMs: number): Agent {
-  // Authorities and keys are read with the first connection, for all of them.
-  let made: SecureContext | undefined
+export function httpsAgent(dial: Dial, trust: ServerTrust, responseTimeoutMs: number): Agent {
+  // CAs and keys are parsed once, on the first connection.
+  let cached: SecureContext | undefined
   const context = (): SecureContext =>
-    (made ??= createSecureContext({ minVersion: 'TLSv1.2', ca: trust.ca, ...trust.clientCertificate }))
+    (cached ??= createSecureContext({ minVersion: 'TLSv1.2', ca: trust.ca, ...trust.clientCertificate }))
   return new Agent({
     connections: CONNECTIONS,
-    headersTimeout: answerTimeoutMs,
-    bodyTimeout: answerTimeoutMs,
+    headersTimeout: responseTimeoutMs,
+    bodyTimeout: responseTimeoutMs,
     connect: (options, callback) => {
       open(dial, trust, context, options).then(
         (socket) => callback(null, socket),
@@ -61,23 +60,26 @@ async function open(
       rejectUnauthorized: trust.fingerprint === undefined,
       ALPNProtocols: ['http/1.1'],
     })
-    const timer = setTimeout(() => tls.destroy(new Error(`no TLS answer from ${host}`)), CONNECT_TIMEOUT_MS)
+    const timer = setTimeout(
+      () => tls.destroy(new Error(`the TLS handshake with ${host} timed out`)),
+      CONNECT_TIMEOUT_MS,
+    )
     tls.once('error', (error) => {
       clearTimeout(timer)
       reject(isUntrusted(error) ? untrusted(host, error.message, error) : error)
     })
     tls.once('secureConnect', () => {
       clearTimeout(timer)
-      const seen = tls.getPeerCertificate().fingerprint256
-      if (trust.fingerprint !== undefined && seen?.toUpperCase() !== trust.fingerprint.toUpperCase()) {
+      const actual = tls.getPeerCertificate().fingerprint256
+      if (trust.fingerprint !== undefined && actual?.toUpperCase() !== trust.fingerprint.toUpperCase()) {
         tls.destroy()
-        reject(untrusted(host, `its certificate has fingerprint ${seen ?? 'none'}, expected ${trust.fingerprint}`))
+        reject(untrusted(host, `its certificate has fingerprint ${actual ?? 'none'}, expected ${trust.fingerprint}`))
       } else resolve(tls)
     })
   })
 }
 
-/** Codes that Node gives to certificates it does not accept. */
+/** Node's error codes for rejected certificates. */
 const UNTRUSTED =
   /^(CERT_|SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_(GET|VERIFY)|ERR_TLS_CERT_ALTNAME_INVALID|HOSTNAME_MISMATCH|INVALID_CA)/
 
@@ -85,12 +87,12 @@ function isUntrusted(error: Error): boolean {
   return 'code' in error && typeof error.code === 'string' && UNTRUSTED.test(error.code)
 }
 
-function untrusted(host: string, why: string, cause?: unknown): Problem {
+function untrusted(host: string, reason: string, cause?: unknown): Problem {
   return new Problem(
     {
       code: 'tls.untrusted',
-      what: `the server at ${host} is not the one expected: ${why}`,
-      remedy: 'If its certificate was renewed on purpose, write the new authority or fingerprint down.',
+      what: `the server at ${host} is not trusted: ${reason}`,
+      remedy: 'If its certificate was replaced on purpose, configure the new CA or fingerprint.',
       retry: 'never',
     },
     { cause },

@@ -10,10 +10,10 @@ export interface ObjectRef {
   readonly name: string
 }
 
-/** The parts of the Kubernetes API that Slipway uses; every change carries our field manager. */
+/** The parts of the Kubernetes API that Slipway uses. Every change carries Slipway's field manager. */
 export interface KubeApi {
   version(): Promise<string>
-  /** `undefined` when there is none. */
+  /** Returns `undefined` if the object does not exist. */
   get(ref: ObjectRef): Promise<KubeObject | undefined>
   list(
     apiVersion: string,
@@ -21,19 +21,19 @@ export interface KubeApi {
     options?: { readonly namespace?: string; readonly labelSelector?: string; readonly fieldSelector?: string },
   ): Promise<readonly KubeObject[]>
   /**
-   * Server-side apply in an order that works: namespaces and definitions first (waiting until those are established),
-   * then the rest. `namespace` is given to namespaced objects that name none.
-   * @throws Problem `kube.apply` with the server's words.
+   * Applies objects server-side: namespaces and CRDs first, then the rest once the CRDs are established. `namespace` is
+   * the default for namespaced objects.
+   * @throws Problem `kube.apply` with the server's message.
    */
   apply(
     objects: readonly KubeObject[],
     options?: { readonly namespace?: string; readonly signal?: AbortSignal },
   ): Promise<void>
-  /** JSON merge patch; returns the object after it. */
+  /** Applies a JSON merge patch and returns the patched object. */
   patch(ref: ObjectRef, patch: Readonly<Record<string, unknown>>): Promise<KubeObject>
-  /** Deletes; an object that is gone already is fine. */
+  /** Deletes an object. A missing object is not an error. */
   delete(ref: ObjectRef): Promise<void>
-  /** Asks for a Pod's eviction: `budget` when a PodDisruptionBudget forbids it now. */
+  /** Evicts a Pod. Returns `budget` if a PodDisruptionBudget currently forbids it. */
   evict(namespace: string, pod: string): Promise<'evicted' | 'gone' | 'budget'>
   close(): Promise<void>
 }

@@ -64,8 +64,8 @@ export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeAp
       if (clock.now() >= deadline)
         throw new Problem({
           code: 'kube.not-established',
-          what: `definition "${definition.metadata.name}" was not established within ${ESTABLISH_TIMEOUT_MS / 1000} s`,
-          remedy: 'Look at its conditions with `kubectl describe crd`.',
+          what: `CRD "${definition.metadata.name}" was not established within ${ESTABLISH_TIMEOUT_MS / 1000} s`,
+          remedy: 'Check its conditions with `kubectl describe crd`.',
           retry: 'later',
         })
       await clock.sleep(ESTABLISH_POLL_MS, signal)

@@ -68,7 +68,7 @@ export class JsonObjectApi extends KubernetesObjectApi {
     if (resource !== undefined) return resource
     throw new Problem({
       code: 'kube.no-kind',
-      what: `the cluster knows no kind "${kind}" in "${apiVersion}"`,
+      what: `the cluster does not serve the kind "${kind}" in "${apiVersion}"`,
       remedy: 'Install its CustomResourceDefinition first.',
       retry: 'later',
     })

@@ -2,7 +2,7 @@ import * as z from 'zod'
 import { Problem } from '../../src/core/model/problem.ts'
 import { yamlValue } from '../../src/core/yaml-documents.ts'
 
-/** What a kubeconfig with a client certificate says: where, whom to trust, who one is. */
+/** The server, CA and client certificate from a kubeconfig. */
 export interface Kubeconfig {
   /** `https://10.4.0.10:6443` */
   readonly server: string
@@ -11,7 +11,7 @@ export interface Kubeconfig {
 }
 
 const Base64Pem = z.base64().transform((text) => Buffer.from(text, 'base64').toString('utf8'))
-/** Only what is used; kubeadm writes more. */
+/** Only the fields that Slipway uses. kubeadm writes more. */
 const Document = z.object({
   'current-context': z.string(),
   contexts: z.array(z.object({ name: z.string(), context: z.object({ cluster: z.string(), user: z.string() }) })),
@@ -32,7 +32,7 @@ const Document = z.object({
 /**
  * Reads the admin kubeconfig that kubeadm or K3s wrote. It comes from a host, so only inline certificates count: the
  * `KubeConfig` class of `@kubernetes/client-node` would also run its exec plugins and read the files that it names.
- * @throws Problem `kube.kubeconfig`; nothing of the text is quoted.
+ * @throws Problem `kube.kubeconfig`; its message never quotes the text.
  */
 export function readKubeconfig(text: string): Kubeconfig {
   const parsed = Document.safeParse(tryYaml(text))
@@ -43,10 +43,10 @@ export function readKubeconfig(text: string): Kubeconfig {
   if (cluster === undefined || user === undefined)
     throw new Problem({
       code: 'kube.kubeconfig',
-      what: `reading the administrator's kubeconfig: ${
-        parsed.success ? 'its context names no cluster and user' : parsed.error.issues.map(place).join('; ')
+      what: `reading the admin kubeconfig: ${
+        parsed.success ? 'its context names no cluster and user' : parsed.error.issues.map(describeIssue).join('; ')
       }`,
-      remedy: 'Delete the kept copy; it is fetched from a control plane again.',
+      remedy: 'Delete the stored kubeconfig. The runner then fetches it from a control plane again.',
       retry: 'never',
     })
   return {
@@ -64,6 +64,6 @@ function tryYaml(text: string): unknown {
   }
 }
 
-function place(issue: z.core.$ZodIssue): string {
+function describeIssue(issue: z.core.$ZodIssue): string {
   return `${issue.path.join('.') || 'the file'}: ${issue.code}`
 }

@@ -10,14 +10,14 @@ import type { Remote } from './remote.ts'
 import type { Sources } from './sources.ts'
 import type { TailnetKey } from './tailnet-key.ts'
 
-/** Everything that actions reach on the LAN, for one cluster of one repository. */
+/** The clients and state that actions use, for one cluster of one repository. */
 export interface Lan {
-  /** Numeric id of the repository at its forge as text, or `local`. */
+  /** The repository's numeric ID on its forge, or `local`. */
   readonly repository: string
   readonly spec: ClusterSpec
-  /** Rises with every lease; each script on a host refuses a lower one than it has seen. 0 when only looking. */
+  /** Increases with every lease. Hosts reject a lower fence than they have seen. 0 for read-only access. */
   readonly fence: number
-  /** Name that this runner enrolled with; absent when it only works locally. */
+  /** The name that this runner enrolled with. Absent if it works without an app. */
   readonly runner?: string
   readonly remote: Remote
   /**
@@ -26,13 +26,13 @@ export interface Lan {
    */
   providerClient<Client>(connector: Connector<Client>, connection: string): Client
   /**
-   * The key with which machines join a tailnet, read anew each time.
+   * The auth key for joining a tailnet. Its file is read on every call.
    * @throws Problem `runner.no-connection`, `tailnet.key-file`
    */
   tailnetKey(connection: string): TailnetKey
   /**
-   * The cluster's API with the administrator's credentials that the keystore holds.
-   * @throws Problem `kube.no-credentials` while there are none.
+   * A Kubernetes client with the admin credentials from the keystore.
+   * @throws Problem `kube.no-credentials` if none are stored.
    */
   kube(): Promise<KubeApi>
   readonly sources: Sources
@@ -41,14 +41,13 @@ export interface Lan {
   readonly buckets: Buckets
   readonly engine: GitopsEngine
   readonly forge: {
-    /** Has a public key registered read-only; returns once the forge has it. */
+    /** Registers a read-only deploy key, and returns once the forge has it. */
     registerDeployKey(title: string, publicKey: string): Promise<void>
-    /** Has the cluster's key with this fingerprint removed, if it is one that was registered for this cluster. */
+    /** Removes the deploy key with this fingerprint, if it was registered for this cluster. */
     removeDeployKey(fingerprint: string): Promise<void>
     /**
-     * Asks the repository for its branches with the cluster's deploy key, the one that shall replace it, or the one that
-     * it has just replaced; host key pinned.
-     * @throws Problem `git.refused` when the key is not let in, `git.unreachable` when nobody says so.
+     * Lists the repository's branches with the current, next or previous deploy key. The server's host key is pinned.
+     * @throws Problem `git.refused` if the key is rejected, `git.unreachable` if the server does not respond.
      */
     probeDeployKey(which?: 'next' | 'old'): Promise<void>
   }

@@ -18,20 +18,18 @@ import { fetchedSources } from './source-fetch.ts'
 import { sshRemote } from './ssh-remote.ts'
 import { readTailnetKey } from './tailnet-key.ts'
 
-/** For whom the LAN is opened. */
+/** The cluster to open the LAN for. */
 export interface LanInput {
-  /** Id of the repository at its forge, or `local`. */
+  /** The repository's ID on its forge, or `local`. */
   readonly repository: string
   readonly spec: ClusterSpec
   readonly fence: number
   readonly registerDeployKey: (title: string, publicKey: string) => Promise<void>
-  /** Left out where no cluster is ended. */
+  /** Needed only to destroy a cluster. */
   readonly removeDeployKey?: (fingerprint: string) => Promise<void>
 }
 
-/**
- * The LAN as `runner.yaml` says it is reached. Connections are made when they are needed and end with the disposal.
- */
+/** Creates the clients that `runner.yaml` configures. Connections open on first use and close on disposal. */
 export async function openLan(
   config: RunnerConfig,
   keys: Keystore,
@@ -72,11 +70,12 @@ export async function openLan(
       if (kubeconfig === undefined)
         throw new Problem({
           code: 'kube.no-credentials',
-          what: `this runner has no administrator's credentials for ${spec.name}`,
-          remedy: 'They are fetched when the first control plane is made, or from one that lets this runner log in.',
+          what: `this runner has no admin credentials for ${spec.name}`,
+          remedy:
+            'The runner fetches them when it creates the first control plane, or from any control plane that it can log in to.',
           retry: 'later',
         })
-      // A cluster that was made anew has other credentials and another authority.
+      // A recreated cluster has new credentials and a new CA.
       if (cluster?.kubeconfig !== kubeconfig) {
         await cluster?.api.close()
         cluster = { kubeconfig, api: kubeClient(kubeconfig, dial, clock) }
@@ -115,11 +114,11 @@ function noConnection(name: string, kind: string, { file }: RunnerConfig): Probl
     code: 'runner.no-connection',
     what: `this runner has no connection "${name}" of kind ${kind}`,
     where: file,
-    remedy: `Write it under \`connections:\` in ${file}, or name in the spec one that is there.`,
+    remedy: `Add it under \`connections:\` in ${file}, or use an existing connection in the spec.`,
     retry: 'never',
   })
 }
 
 async function noRemoval(): Promise<void> {
-  throw new Problem({ code: 'runner.no-job', what: 'a deploy key is removed within a job only', retry: 'never' })
+  throw new Problem({ code: 'runner.no-job', what: 'a deploy key can only be removed during a job', retry: 'never' })
 }

@@ -1,6 +1,6 @@
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 
-/** What a script on a machine gave. */
+/** The result of a script that ran on a machine. */
 export interface RemoteResult {
   readonly exit: number
   readonly stdout: string
@@ -8,16 +8,16 @@ export interface RemoteResult {
 }
 
 export interface TransferOptions {
-  /** For the whole of it. */
+  /** Time limit for the whole transfer. */
   readonly timeoutMs: number
   readonly maxBytes: number
   readonly signal?: AbortSignal
 }
 
 /**
- * Commands on machines, over one SSH connection per machine. A script is a fixed text of the release; parameters are
- * set as shell variables before it, each quoted by one function. Script and parameters travel on standard input, so
- * nothing of them is in any process list.
+ * Runs commands on machines, over one SSH connection each. Scripts are fixed texts that ship with Slipway, and
+ * parameters are prepended as quoted shell variables. Both are sent on standard input, so neither appears in a process
+ * list.
  */
 export interface Remote {
   /**
@@ -33,20 +33,19 @@ export interface Remote {
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<RemoteResult>
   /**
-   * The bytes of a file, as root, piece by piece as they are asked for: a large one is never whole in memory. Ends with a
-   * problem when the file is longer than `maxBytes`, or is not there.
-   * @param path - A fixed path of the release; it stands in the process list.
+   * Streams a file as root, without buffering all of it. Fails if the file is missing or larger than `maxBytes`.
+   * @param path - Must not be secret, because it appears in the process list.
    * @throws Problem as {@link Remote.run}, and `ssh.file`.
    */
   download(target: SshTarget, path: string, options: TransferOptions): AsyncIterable<Uint8Array>
-  /** Writes a file as root, mode 0600, whole or not at all; its folder is made when it is not there. */
+  /** Writes a file atomically as root with mode 0600, creating its directory if needed. */
   upload(
     target: SshTarget,
     path: string,
     content: AsyncIterable<Uint8Array>,
     options: Omit<TransferOptions, 'maxBytes'>,
   ): Promise<void>
-  /** The host key that answers at an address, without logging in; `undefined` while nothing answers. */
+  /** The host key that a server presents, without logging in. `undefined` if the server is unreachable. */
   offeredHostKey(address: string, port: number, signal?: AbortSignal): Promise<string | undefined>
   /** Whether a device accepts or refuses a TCP connection at this address. */
   isAddressInUse(address: string, port: number): Promise<boolean>

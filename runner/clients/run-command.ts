@@ -1,67 +1,67 @@
 import { spawn } from 'node:child_process'
 import { redact } from '../../src/secrets/redact.ts'
 
-/** Cilium with its definitions is about 1 MB, the file list of a large repository 10 MB. */
+/** Cilium with its CRDs is about 1 MB, and the file list of a large repository 10 MB. */
 const MAX_OUTPUT_BYTES = 32 * 1024 * 1024
-/** Of what it says on its standard error the end is kept, where the cause is. */
-const WORDS_CHARACTERS = 2_000
+/** Only the end of stderr is kept, because that is where the cause is. */
+const MAX_STDERR_CHARACTERS = 2_000
 
 export interface CommandOptions {
   readonly env: Readonly<Record<string, string>>
   readonly cwd?: string
-  /** What it finds on its standard input. */
+  /** Text for standard input. */
   readonly input?: string
   readonly timeoutMs: number
   readonly signal?: AbortSignal
 }
 
-/** A program that has ended. */
+/** The result of a finished command. */
 export interface CommandResult {
-  /** -1 for one that was killed: for its time, or for more than 32 MiB of output. */
+  /** -1 if the command was killed for exceeding its timeout or 32 MiB of output. */
   readonly exit: number
   readonly output: Buffer
-  /** What it said of its failure, or how it ended; without secrets. */
+  /** The redacted end of stderr, or else how the command ended. */
   readonly words: string
 }
 
 /**
- * Runs a program of this machine to its end.
- * @throws Error of the system when it cannot be started, AbortError for `signal`.
+ * Runs a local command and waits for it to exit.
+ * @throws The system error if it cannot be started, or AbortError when `signal` is aborted.
  */
-export function runCommand(program: string, args: readonly string[], options: CommandOptions): Promise<CommandResult> {
-  const { input = '', timeoutMs, ...given } = options
+export function runCommand(binary: string, args: readonly string[], options: CommandOptions): Promise<CommandResult> {
+  const { input = '', timeoutMs, ...spawnOptions } = options
   return new Promise((resolve, reject) => {
-    // In a process group of its own: what it has started, as git does ssh, holds its output open and has to end with it.
-    const child = spawn(program, args, { ...given, stdio: 'pipe', killSignal: 'SIGKILL', detached: true })
+    // Use a separate process group. Child processes, such as git's ssh, hold the output open and must be killed too.
+    const child = spawn(binary, args, { ...spawnOptions, stdio: 'pipe', killSignal: 'SIGKILL', detached: true })
     const kill = (): void => {
       try {
         if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
       } catch {
-        // All of it has ended.
+        // The process group has already exited.
       }
     }
     const timer = setTimeout(kill, timeoutMs)
-    given.signal?.addEventListener('abort', kill)
-    // What ends before it has read everything says why in its status.
+    spawnOptions.signal?.addEventListener('abort', kill)
+    // If the command exits before reading all its input, its exit status reports why.
     child.stdin.on('error', () => undefined).end(input)
     const output: Buffer[] = []
     let size = 0
-    let words = ''
+    let stderr = ''
     child.stdout.on('data', (part: Buffer) => {
       size += part.length
       if (size > MAX_OUTPUT_BYTES) kill()
       else output.push(part)
     })
     child.stderr.on('data', (part: Buffer) => {
-      words = (words + part.toString()).slice(-WORDS_CHARACTERS)
+      stderr = (stderr + part.toString()).slice(-MAX_STDERR_CHARACTERS)
     })
     child.on('error', reject)
     child.on('close', (status) => {
       clearTimeout(timer)
-      given.signal?.removeEventListener('abort', kill)
+      spawnOptions.signal?.removeEventListener('abort', kill)
       const exit = size > MAX_OUTPUT_BYTES ? -1 : (status ?? -1)
-      const how = `ended with ${status ?? 'a signal'}`
-      resolve({ exit, output: Buffer.concat(output), words: redact(words.trim()) || how })
+      const fallback = status === null ? 'killed by a signal' : `exited with status ${status}`
+      resolve({ exit, output: Buffer.concat(output), words: redact(stderr.trim()) || fallback })
     })
   })
 }

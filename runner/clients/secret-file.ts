@@ -2,31 +2,34 @@ import { readFileSync, statSync } from 'node:fs'
 import { Problem } from '../../src/core/model/problem.ts'
 
 interface Expected {
-  /** Code of what is thrown, e.g. `proxmox.token-file`. */
+  /** The problem code to throw, such as `proxmox.token-file`. */
   readonly code: string
-  /** In words: `API token`. */
-  readonly holds: string
-  readonly form: RegExp
-  /** What to do when it cannot be read, and when something else is in it. */
-  readonly remedies: { readonly unread: string; readonly other: string }
+  /** What the file contains, for messages, such as `API token`. */
+  readonly contents: string
+  readonly pattern: RegExp
+  /** Remedies for an unreadable file and for invalid content. */
+  readonly remedies: { readonly unreadable: string; readonly invalid: string }
 }
 
 /**
- * The secret that a connection of `runner.yaml` has in a file, which only the runner's account may read. What the file holds
- * is in no message.
- * @throws Problem with the code that is given when it cannot be read, can be read by others, or holds something else.
+ * Reads a connection's secret from a file that only the runner's user may read. No message includes the file's content.
+ * @throws Problem with the given code if the file is unreadable, accessible to other users, or invalid.
  */
-export function readSecretFile(connection: string, file: string, { code, holds, form, remedies }: Expected): string {
-  const bad = (what: string, remedy: string, cause?: unknown): Problem =>
+export function readSecretFile(
+  connection: string,
+  file: string,
+  { code, contents, pattern, remedies }: Expected,
+): string {
+  const problem = (what: string, remedy: string, cause?: unknown): Problem =>
     new Problem({ code, what: `connection "${connection}": ${what}`, where: file, remedy, retry: 'never' }, { cause })
   let text: string
   try {
-    if ((statSync(file).mode & 0o077) !== 0) throw bad(`${file} can be read by others`, `chmod 0600 ${file}`)
+    if ((statSync(file).mode & 0o077) !== 0) throw problem(`${file} can be read by others`, `chmod 0600 ${file}`)
     text = readFileSync(file, 'utf8').trim()
   } catch (error) {
     if (error instanceof Problem) throw error
-    throw bad(`reading ${file}`, remedies.unread, error)
+    throw problem(`reading ${file}`, remedies.unreadable, error)
   }
-  if (!form.test(text)) throw bad(`${file} holds no ${holds}`, remedies.other)
+  if (!pattern.test(text)) throw problem(`${file} contains no valid ${contents}`, remedies.invalid)
   return text
 }

@@ -11,72 +11,72 @@ import { httpsAgent, type Dial } from './https-agent.ts'
 import type { LanKeys } from '../state/keys.ts'
 import type { Sources } from './sources.ts'
 
-/** Largest manifest or chart. Argo CD's manifests, the biggest known, have 2 MB; charts with images in them are wrong. */
+/** Maximum size of a manifest or chart. The largest known, Argo CD's manifests, are 2 MB. */
 const MAX_BYTES = 32 * 1024 * 1024
-/** Time without a byte; a home connection under load. */
-const ANSWER_TIMEOUT_MS = 60_000
+/** Idle timeout, sized for a busy home connection. */
+const RESPONSE_TIMEOUT_MS = 60_000
 /** Release downloads redirect once or twice. */
 const MAX_REDIRECTS = 5
-/** Most objects of one component; the biggest charts have a few hundred. */
+/** Maximum number of objects per component. The largest charts have a few hundred. */
 const MAX_OBJECTS = 5_000
-/** Aliases in YAML from outside: more than any real manifest, too few to blow up. */
+/** Limits YAML aliases in untrusted input: enough for real manifests, too few for an expansion attack. */
 const MAX_ALIASES = 100
 
 /**
- * Fetches manifests and charts, from mirrors where the spec names some, and renders charts.
- * @param keys - Holds the SHA-256 that each manifest and chart had when it was first fetched, under upstream's name for it,
- *   whatever mirror served it, so that a mirror cannot serve something else later.
- * @param helm - Path of the helm program.
+ * Downloads manifests and charts, from the spec's mirrors if it has any, and renders charts.
+ * @param keys - Stores the SHA-256 of each first download under its upstream name, so that no mirror can serve
+ * different content later.
+ * @param helm - Path of the helm binary.
  */
 export function fetchedSources(
   dial: Dial,
   keys: Pick<LanKeys, 'artifacts' | 'recordArtifact'>,
   helm: string | undefined,
 ): Sources {
-  /** @param former - Where the checksum was kept before it had this name. */
+  /** @param former - The name under which earlier versions stored the checksum. */
   function pinned(name: string, from: string, bytes: Buffer, former = name): Buffer {
     const sha256 = createHash('sha256').update(bytes).digest('hex')
-    const seen = keys.artifacts()
-    const first = seen[name] ?? seen[former]
+    const checksums = keys.artifacts()
+    const first = checksums[name] ?? checksums[former]
     if (first !== undefined && first !== sha256)
       throw new Problem({
         code: 'source.changed',
-        what: `${from} has other content than when it was first fetched (SHA-256 ${sha256}, before ${first})`,
+        what: `${from} has changed since it was first downloaded (SHA-256 ${sha256}, previously ${first})`,
         where: name,
         remedy: 'Find out who changed a published release. If it was changed on purpose, use the next version.',
         retry: 'never',
       })
-    if (seen[name] === undefined) keys.recordArtifact(name, sha256)
+    if (checksums[name] === undefined) keys.recordArtifact(name, sha256)
     return bytes
   }
 
-  /** Pinned by repository, chart and version: where the archive is, an index may say differently each time. */
+  /** Pinned by repository, chart and version, because an index may change the archive's URL. */
   async function chart(
     release: string,
     source: Extract<Component['source'], { from: 'chart' }>,
     mirrors: Readonly<Record<string, string>>,
     signal?: AbortSignal,
   ): Promise<Buffer> {
-    const own = source.repository.replace(/\/$/, '')
+    const upstreamRepository = source.repository.replace(/\/$/, '')
     const repository = mirrored(source.repository, mirrors).replace(/\/$/, '')
-    const name = `${own}/${source.chart}-${source.version}.tgz`
+    const name = `${upstreamRepository}/${source.chart}-${source.version}.tgz`
     if (repository.startsWith('oci://')) {
       const reference = `${repository}/${source.chart}`
       const call = { release, reference, version: source.version, ...(signal === undefined ? {} : { signal }) }
       return pinned(name, reference, await helmPull(helm, call))
     }
     const index = `${repository}/index.yaml`
-    const document = yaml(await download(dial, index, repository !== own, signal), index)
+    const document = yaml(await download(dial, index, repository !== upstreamRepository, signal), index)
     const url = archiveUrl(document, source)
     if (url === undefined)
       throw new Problem({
         code: 'source.no-chart',
         what: `${index} has no chart "${source.chart}" at version ${source.version}`,
         where: index,
-        remedy: 'Choose a version that the repository has, or put this one into the mirror.',
+        remedy: 'Choose a version that the repository has, or add this version to the mirror.',
         retry: 'later',
       })
-    const upstream = new URL(url, `${own}/`).href
+    const upstream = new URL(url, `${upstreamRepository}/`).href
     // A mirror's index may name its own archives or upstream's.
     const from = /^[a-z]+:\/\//i.test(url) ? mirrored(url, mirrors) : new URL(url, `${repository}/`).href
     return pinned(name, from, await download(dial, from, upstream !== from, signal), upstream)
@@ -107,7 +107,7 @@ export function fetchedSources(
         case 'path':
           throw new Problem({
             code: 'source.path',
-            what: `"${component.name}" is the folder ${source.path} of the repository, which only the engine applies`,
+            what: `"${component.name}" is the directory ${source.path} in the repository, which only the GitOps engine can apply`,
             retry: 'never',
           })
         default:
@@ -117,7 +117,7 @@ export function fetchedSources(
   }
 }
 
-/** The objects of a manifest with any number of documents; lists are taken apart. */
+/** Parses a multi-document manifest and flattens any `List` objects. */
 export function manifestObjects(text: string, where: string): readonly KubeObject[] {
   const objects: KubeObject[] = []
   for (const document of parseAllDocuments(text)) {
@@ -145,16 +145,16 @@ function kubeObject(value: unknown, where: string): KubeObject {
     !isRecord(metadata) ||
     typeof metadata['name'] !== 'string'
   )
-    throw unreadable(where, 'it holds something that is no Kubernetes object with a name')
+    throw unreadable(where, 'it contains a document that is not a named Kubernetes object')
   return value as unknown as KubeObject
 }
 
-/** Where the index says that a chart's archive is, relative or absolute. */
+/** The URL of a chart's archive in a repository index. It may be relative. */
 function archiveUrl(index: unknown, source: { readonly chart: string; readonly version: string }): string | undefined {
   const entries = isRecord(index) && isRecord(index['entries']) ? index['entries'][source.chart] : undefined
-  const wanted = source.version.replace(/^v/, '')
+  const version = source.version.replace(/^v/, '')
   const entry: unknown = Array.isArray(entries)
-    ? entries.find((one: unknown) => isRecord(one) && String(one['version']).replace(/^v/, '') === wanted)
+    ? entries.find((one: unknown) => isRecord(one) && String(one['version']).replace(/^v/, '') === version)
     : undefined
   const urls = isRecord(entry) ? entry['urls'] : undefined
   const first: unknown = Array.isArray(urls) ? urls[0] : undefined
@@ -178,19 +178,19 @@ function yaml(bytes: Buffer, where: string): unknown {
   }
 }
 
-function unreadable(where: string, why: string): Problem {
+function unreadable(where: string, reason: string): Problem {
   return new Problem({
     code: 'source.unreadable',
-    what: `reading ${where}: ${redact(why)}`,
+    what: `reading ${where}: ${redact(reason)}`,
     where,
-    remedy: 'See what is at that address; a proxy or a login page in between gives other content.',
+    remedy: 'Check what that URL serves. A proxy or a login page may have replaced the content.',
     retry: 'later',
   })
 }
 
-/** @param fromMirror - Plain HTTP is for addresses that the spec names as mirrors, and their redirects to themselves. */
+/** @param fromMirror - Allows plain HTTP to a mirror from the spec, including redirects within the same host. */
 async function download(dial: Dial, from: string, fromMirror: boolean, signal?: AbortSignal): Promise<Buffer> {
-  const agent = httpsAgent(dial, {}, ANSWER_TIMEOUT_MS)
+  const agent = httpsAgent(dial, {}, RESPONSE_TIMEOUT_MS)
   try {
     let url = new URL(from)
     const start = url
@@ -198,8 +198,8 @@ async function download(dial: Dial, from: string, fromMirror: boolean, signal?: 
       if (url.protocol !== 'https:' && !(url.protocol === 'http:' && fromMirror && url.host === start.host))
         throw new Problem({
           code: 'source.plain-http',
-          what: `${url.href} is not fetched without TLS`,
-          remedy: 'Use https, or name the address as a mirror in the spec.',
+          what: `refusing to download ${url.href} without TLS`,
+          remedy: 'Use HTTPS, or configure the address as a mirror in the spec.',
           retry: 'never',
         })
       const response = await request(url, { dispatcher: agent, ...(signal === undefined ? {} : { signal }) })
@@ -213,7 +213,7 @@ async function download(dial: Dial, from: string, fromMirror: boolean, signal?: 
         await response.body.dump()
         throw unreachable(url, `HTTP ${response.statusCode}`, response.statusCode >= 500 ? 'now' : 'later')
       }
-      return await limited(response.body, url)
+      return await readLimited(response.body, url)
     }
     throw unreachable(url, `more than ${MAX_REDIRECTS} redirects`, 'later')
   } catch (error) {
@@ -224,7 +224,7 @@ async function download(dial: Dial, from: string, fromMirror: boolean, signal?: 
   }
 }
 
-async function limited(body: AsyncIterable<Buffer>, url: URL): Promise<Buffer> {
+async function readLimited(body: AsyncIterable<Buffer>, url: URL): Promise<Buffer> {
   const chunks: Buffer[] = []
   let size = 0
   for await (const chunk of body) {
@@ -232,7 +232,7 @@ async function limited(body: AsyncIterable<Buffer>, url: URL): Promise<Buffer> {
     if (size > MAX_BYTES)
       throw new Problem({
         code: 'source.too-long',
-        what: `${url.href} is longer than ${MAX_BYTES / 1024 / 1024} MiB`,
+        what: `${url.href} is larger than ${MAX_BYTES / 1024 / 1024} MiB`,
         retry: 'never',
       })
     chunks.push(chunk)
@@ -240,13 +240,13 @@ async function limited(body: AsyncIterable<Buffer>, url: URL): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
-function unreachable(url: URL, why: string, retry: 'now' | 'later', cause?: unknown): Problem {
+function unreachable(url: URL, reason: string, retry: 'now' | 'later', cause?: unknown): Problem {
   return new Problem(
     {
       code: 'source.unreachable',
-      what: `fetching ${redact(url.href)}: ${redact(why)}`,
+      what: `fetching ${redact(url.href)}: ${redact(reason)}`,
       where: redact(url.href),
-      remedy: 'See whether the runner reaches that address; `mirrors` in the spec can name another.',
+      remedy: 'Check that the runner can reach that URL, or set `mirrors` in the spec.',
       retry,
     },
     { cause },

@@ -1,11 +1,11 @@
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { SourceMirrors } from '../../src/core/model/steps/gitops.ts'
 
-/** Turns what a component names into objects: fetched, checked, and for charts rendered. */
+/** Resolves a component's source to objects: downloads it, verifies it and, for a chart, renders it. */
 export interface Sources {
   /**
-   * @throws Problem `source.unreachable`, `source.changed` when other bytes than those first seen come under the same
-   *   address, `source.helm-missing`, `source.helm` with helm's words.
+   * @throws Problem `source.unreachable`, `source.changed` if a URL's content differs from its first download,
+   * `source.helm-missing`, or `source.helm` with helm's message.
    */
   objects(
     component: Component,

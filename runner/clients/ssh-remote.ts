@@ -11,65 +11,65 @@ import type { Dial } from './https-agent.ts'
 import type { Remote, RemoteResult, TransferOptions } from './remote.ts'
 import { scriptText, shellQuoted } from './shell.ts'
 
-/** TCP on a LAN; a machine that is booting refuses or is silent. */
+/** TCP connect timeout on a LAN. A booting machine refuses connections or does not respond. */
 const DIAL_TIMEOUT_MS = 8_000
-/** Key exchange and login; a small machine that is busy installing takes seconds. */
+/** For key exchange and login, which take seconds on a small machine that is installing packages. */
 const LOGIN_TIMEOUT_MS = 20_000
 /**
- * How long a script that is stopped may take to end. OpenSSH keeps its channel open until then, and passes no signal on
- * to a script of root's; its result is unknown either way.
+ * How long to wait for a stopped script to exit. OpenSSH keeps the channel open until then, and does not forward
+ * signals to root's commands. The result is unknown either way.
  */
 const STOP_MS = 5_000
 /**
- * What the host itself gives a script beyond its caller's time: a connection that is cut or given up does not end it,
- * and whoever tries again must not meet it still at work.
+ * The host kills a script this long after the caller's timeout. A dropped connection does not end a script, and a retry
+ * must not find it still running.
  */
 const HOST_GRACE_MS = 5_000
-/** After TERM; then the host's `timeout` kills it. */
+/** Delay between SIGTERM and SIGKILL from the host's `timeout` command. */
 const KILL_AFTER_S = 10
-/** Silence is noticed within three of these. */
+/** A dead connection is detected within three intervals. */
 const KEEP_ALIVE_MS = 10_000
 /** sshd allows ten sessions per connection (MaxSessions); two stay free. */
 const MAX_CHANNELS = 8
-/** A session that is refused is asked for again, first soon: sshd frees a place a moment after it has closed its channel. */
-const REFUSED_MS = { first: 20, most: 1_000 }
-/** Most that is kept of each of the two outputs; the end is what tells. */
+/** Backoff for refused sessions. It starts short, because sshd frees a slot just after it closes a channel. */
+const SESSION_RETRY_MS = { first: 20, max: 1_000 }
+/** Maximum bytes kept from the end of stdout and of stderr. */
 const MAX_OUTPUT_BYTES = 1024 * 1024
 
-/** A greeting in the files of the host's login shell comes before this line, and what was asked for after it. */
+/** Separates the command's output from any banner that the login shell's startup files print. */
 const BEGIN = 'slipway-output-begins'
 
-/** Of what a failed transfer said, this much is quoted. */
+/** How much of a failed transfer's stderr is quoted. */
 const QUOTED_CHARACTERS = 300
 
-/** What sudo says, and sudo-rs, which Ubuntu has since 25.10. */
+/** Denial messages of sudo and of sudo-rs, which Ubuntu has used since 25.10. */
 const SUDO_REFUSED = /^sudo: .*(is required|not allowed|not in the sudoers|can't do that)/m
 
-/** What a remote needs of the keystore. */
+/** The part of the keystore that the SSH client needs. */
 export interface SshIdentity {
   site(): Promise<SshKeyPair>
   hostKey(machine: string): string | undefined
   hostKeyFile(machine: string): string
 }
 
-/** Scripts over SSH; a connection per machine is opened with its first script and kept. */
+/** Runs scripts over SSH. Each machine's connection opens on first use and is reused. */
 export function sshRemote(dial: Dial, identity: SshIdentity): Remote {
-  const lines = new Map<string, Promise<Line>>()
+  const connections = new Map<string, Promise<Connection>>()
   let closed = false
 
-  async function line(target: SshTarget): Promise<Line> {
+  async function connection(target: SshTarget): Promise<Connection> {
     if (closed) throw new Error('this remote is closed')
     const expected = expectedKey(target, identity)
     const name = `${target.user}@${target.address}:${target.port} ${expected}`
-    const present = lines.get(name)
+    const present = connections.get(name)
     if (present !== undefined) {
       const usable = await present.catch(() => undefined)
       if (usable?.open === true) return usable
-      // Of those who find it gone, one opens the next.
-      if (lines.get(name) !== present) return line(target)
+      // If several callers find the connection closed, only the first reopens it.
+      if (connections.get(name) !== present) return connection(target)
     }
-    const opening = openLine(target, expected, dial, identity)
-    lines.set(name, opening)
+    const opening = openConnection(target, expected, dial, identity)
+    connections.set(name, opening)
     return opening
   }
 
@@ -77,26 +77,26 @@ export function sshRemote(dial: Dial, identity: SshIdentity): Remote {
     async run(target, script, parameters, { timeoutMs, signal }) {
       signal?.throwIfAborted()
       const text = scriptText(script, parameters)
-      const attempt = async () => (await line(target)).run(text, timeoutMs, signal)
-      // That a machine has restarted shows only when the connection from before is used.
+      const attempt = async () => (await connection(target)).run(text, timeoutMs, signal)
+      // A reboot is noticed only when the old connection is used, so retry once on a new one.
       const result = (await attempt()) ?? (closed ? undefined : await attempt())
       if (result === undefined) throw lostProblem(target, 'the connection closed before the script started')
       return result
     },
     async *download(target, path, options) {
       options.signal?.throwIfAborted()
-      yield* (await line(target)).download(path, options)
+      yield* (await connection(target)).download(path, options)
     },
     async upload(target, path, content, options) {
       options.signal?.throwIfAborted()
-      await (await line(target)).upload(path, content, options)
+      await (await connection(target)).upload(path, content, options)
     },
     offeredHostKey: (address, port, signal) => offeredHostKey(dial, address, port, signal),
     isAddressInUse: (address, port) => isAddressInUse(dial, address, port),
     async close() {
       closed = true
-      const open = [...lines.values()]
-      lines.clear()
+      const open = [...connections.values()]
+      connections.clear()
       for (const one of open) (await one.catch(() => undefined))?.end()
     },
   }
@@ -110,13 +110,13 @@ function expectedKey(target: SshTarget, identity: SshIdentity): string {
     code: 'ssh.host-key-unknown',
     what: `no host key is recorded for ${target.machine}`,
     where: target.machine,
-    remedy: 'It is recorded while the machine first boots; run the apply again from the start.',
+    remedy: "The key is recorded during the machine's first boot. Run the apply again.",
     retry: 'later',
   })
 }
 
-/** One connection, and those who wait for a channel on it. */
-class Line {
+/** One SSH connection and its queue of callers waiting for a channel. */
+class Connection {
   open = true
   readonly #client: Client
   readonly #target: SshTarget
@@ -126,29 +126,29 @@ class Line {
   constructor(client: Client, target: SshTarget) {
     this.#client = client
     this.#target = target
-    // Errors after login only tell why; the end is what counts.
+    // After login, every fatal error is followed by `close`, which is handled below.
     client.on('error', () => undefined)
     client.on('close', () => {
       this.open = false
     })
   }
 
-  /** @returns `undefined` where the connection was gone before anything of the script was sent. */
+  /** @returns `undefined` if the connection closed before any of the script was sent. */
   async run(text: string, timeoutMs: number, signal?: AbortSignal): Promise<RemoteResult | undefined> {
-    using _turn = await this.#turn()
+    using _slot = await this.#acquireSlot()
     return await this.#execute(text, timeoutMs, signal)
   }
 
   async *download(path: string, options: TransferOptions): AsyncIterable<Uint8Array> {
-    using _turn = await this.#turn()
+    using _slot = await this.#acquireSlot()
     await using transfer = await this.#transfer(`echo ${BEGIN}; ${this.#asRoot(`cat ${shellQuoted(path)}`)}`, options)
     transfer.channel.end()
     const parts = (transfer.channel as AsyncIterable<Buffer>)[Symbol.asyncIterator]()
-    const asked = afterGreeting()
+    const stripBanner = bannerFilter()
     for (let bytes = 0; ;) {
       const next = await transfer.unlessStopped(parts.next())
       if (next.done === true) break
-      const part = asked(next.value)
+      const part = stripBanner(next.value)
       bytes += part.length
       if (bytes > options.maxBytes) throw fileProblem(this.#target, path, `it is larger than ${options.maxBytes} bytes`)
       if (part.length > 0) yield part
@@ -161,7 +161,7 @@ class Line {
     content: AsyncIterable<Uint8Array>,
     options: Omit<TransferOptions, 'maxBytes'>,
   ): Promise<void> {
-    using _turn = await this.#turn()
+    using _slot = await this.#acquireSlot()
     const staged = shellQuoted(`${path}.new`)
     await this.#send(
       `umask 077; mkdir -p ${shellQuoted(posix.dirname(path))} && cat > ${staged}`,
@@ -169,8 +169,9 @@ class Line {
       content,
       options,
     )
-    // A channel that breaks looks to the other side like the end of the file, so only a second command puts it in place.
-    await this.#send(`mv ${staged} ${shellQuoted(path)}`, path, nothing(), options)
+    // To the host, a broken channel looks like the end of the file. A second command therefore moves the file into
+    // place.
+    await this.#send(`mv ${staged} ${shellQuoted(path)}`, path, noContent(), options)
   }
 
   async #send(
@@ -183,8 +184,10 @@ class Line {
     const { channel } = transfer
     channel.resume()
     const ended = transfer.ended(path)
-    // A command that fails reads no further, and its words are what tells.
-    const early = ended.then(() => Promise.reject(lostProblem(this.#target, 'a file was not read to its end')))
+    // A failing command stops reading. Report its error instead of blocking on the write.
+    const early = ended.then(() =>
+      Promise.reject(lostProblem(this.#target, 'the host stopped reading before the end of the file')),
+    )
     const write = async (): Promise<void> => {
       for await (const part of content) await Promise.race([early, new Promise((sent) => channel.write(part, sent))])
       channel.end()
@@ -194,8 +197,8 @@ class Line {
     await ended
   }
 
-  /** A free place among the channels of this connection. */
-  async #turn(): Promise<Disposable> {
+  /** Waits for a free channel slot on this connection. */
+  async #acquireSlot(): Promise<Disposable> {
     if (this.#channels >= MAX_CHANNELS) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     this.#channels++
     return {
@@ -206,17 +209,19 @@ class Line {
     }
   }
 
-  /** A command whose input or output is a file's content. */
+  /** Starts a command that reads or writes a file's content. */
   async #transfer(command: string, { timeoutMs, signal }: Omit<TransferOptions, 'maxBytes'>): Promise<Transfer> {
     const session = await this.#session(command, timeoutMs, signal)
-    if (session === undefined) throw lostProblem(this.#target, 'the connection closed before a file was begun')
+    if (session === undefined) throw lostProblem(this.#target, 'the connection closed before the file transfer started')
     const { channel, stderr, closed } = session
-    const lost = (): Problem => lostProblem(this.#target, 'the connection ended in the middle of a file')
+    const lost = (): Problem => lostProblem(this.#target, 'the connection closed during a file transfer')
     const stopped = Promise.withResolvers<never>()
     stopped.promise.catch(() => undefined)
     const timer = setTimeout(
       () =>
-        stopped.reject(lostProblem(this.#target, `a file was not through within ${Math.round(timeoutMs / 1000)} s`)),
+        stopped.reject(
+          lostProblem(this.#target, `the file transfer did not finish within ${Math.round(timeoutMs / 1000)} s`),
+        ),
       timeoutMs,
     )
     const aborted = (): void => stopped.reject(signal?.reason)
@@ -250,22 +255,22 @@ class Line {
     if (user !== 'root' && result.exit === 1 && SUDO_REFUSED.test(result.stderr))
       throw new Problem({
         code: 'ssh.no-sudo',
-        what: `${user} may not become root on ${machine} without a password`,
+        what: `${user} cannot use sudo on ${machine} without a password`,
         where: machine,
-        remedy: `As root on ${machine}: echo '${user} ALL=(ALL) NOPASSWD:ALL' > /etc/sudoers.d/slipway`,
+        remedy: `Run as root on ${machine}: echo '${user} ALL=(ALL) NOPASSWD:ALL' > /etc/sudoers.d/slipway`,
         retry: 'never',
       })
     return result
   }
 
-  /** sudo would say in the host's language why it refuses. */
+  /** LC_ALL=C keeps sudo's denial message in English, so that it can be recognized. */
   #asRoot(command: string): string {
     return this.#target.user === 'root' ? command : `env LC_ALL=C sudo -n ${command}`
   }
 
-  /** Waits while the server has no place for it (MaxSessions); `undefined` when the connection is gone. */
+  /** Retries while the server has no free session (MaxSessions). Returns `undefined` if the connection is closed. */
   async #session(command: string, timeoutMs: number, signal?: AbortSignal): Promise<Session | undefined> {
-    for (let waited = 0, pause = REFUSED_MS.first; ; pause = Math.min(2 * pause, REFUSED_MS.most)) {
+    for (let waited = 0, pause = SESSION_RETRY_MS.first; ; pause = Math.min(2 * pause, SESSION_RETRY_MS.max)) {
       signal?.throwIfAborted()
       const started = await this.#start(command)
       if (!(started instanceof Error)) return started
@@ -287,7 +292,7 @@ class Line {
           resolve(error ?? sessionOn(channel))
         })
       } catch {
-        // The other side has ended the connection, which is not closed yet.
+        // The host has ended the connection, but `close` has not fired yet.
         this.end()
         gone()
       }
@@ -302,29 +307,29 @@ class Line {
   ): Promise<RemoteResult> {
     return new Promise((resolve, reject) => {
       const stdout = new Tail()
-      const asked = afterGreeting()
+      const stripBanner = bannerFilter()
       let unfinished: unknown
       let overdue: NodeJS.Timeout | undefined
-      const stop = (why: unknown): void => {
-        unfinished ??= why
+      const stop = (reason: unknown): void => {
+        unfinished ??= reason
         channel.signal('TERM')
         channel.close()
         overdue ??= setTimeout(ended, STOP_MS)
       }
       const aborted = (): void => stop(signal?.reason)
       const timer = setTimeout(
-        () => stop(lostProblem(this.#target, `the script did not end within ${Math.round(timeoutMs / 1000)} s`)),
+        () => stop(lostProblem(this.#target, `the script did not finish within ${Math.round(timeoutMs / 1000)} s`)),
         timeoutMs,
       )
       signal?.addEventListener('abort', aborted, { once: true })
-      channel.on('data', (part: Buffer) => stdout.add(asked(part)))
+      channel.on('data', (part: Buffer) => stdout.add(stripBanner(part)))
       const ended = (exit?: number): void => {
         clearTimeout(timer)
         clearTimeout(overdue)
         signal?.removeEventListener('abort', aborted)
         if (unfinished !== undefined) reject(unfinished)
         else if (exit === undefined)
-          reject(lostProblem(this.#target, 'the connection ended before the script told its result'))
+          reject(lostProblem(this.#target, 'the connection closed before the script reported its exit status'))
         else resolve({ exit, stdout: stdout.text(), stderr: stderr.text() })
       }
       void closed.then(ended)
@@ -344,11 +349,11 @@ class Line {
 interface Session {
   readonly channel: ClientChannel
   readonly stderr: Tail
-  /** Its exit status, once its output is read; `undefined` where none came. */
+  /** Resolves with the exit status after all output is read, or `undefined` if none arrived. */
   readonly closed: Promise<number | undefined>
 }
 
-/** To be called at once: the end of a short command may have come together with the word that it began. */
+/** Call this synchronously: a short command's exit may arrive together with the confirmation that it started. */
 function sessionOn(channel: ClientChannel): Session {
   const stderr = new Tail()
   let exit: number | undefined
@@ -356,38 +361,38 @@ function sessionOn(channel: ClientChannel): Session {
   channel.on('exit', (code: number | null, name?: string) => {
     exit = code ?? 128 + signalNumber(name)
   })
-  // A command that ends early leaves nobody to read the rest of its input.
+  // Writing fails if the command exits before it has read all its input.
   channel.on('error', () => undefined)
   return { channel, stderr, closed: new Promise((resolve) => channel.once('close', () => resolve(exit))) }
 }
 
-/** A file on its way. */
+/** A file transfer in progress. */
 interface Transfer extends AsyncDisposable {
   readonly channel: ClientChannel
-  /** Rejects as soon as time is up or the caller has stopped, whatever the other side does. */
+  /** Rejects on timeout or abort, even if the host does not respond. */
   unlessStopped<T>(work: Promise<T>): Promise<T>
   /** Waits for the exit status. @throws Problem `ssh.file`, `ssh.lost` */
   ended(path: string): Promise<void>
 }
 
-async function* nothing(): AsyncIterable<Uint8Array> {
+async function* noContent(): AsyncIterable<Uint8Array> {
   // No bytes.
 }
 
-/** A stream that was closed before its end: Node's code for it. */
+/** True for Node's error for a stream that closed before its end. */
 function isPremature(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ERR_STREAM_PREMATURE_CLOSE'
 }
 
-/** Gives of each part of an output what comes after the line {@link BEGIN}. */
-function afterGreeting(): (part: Buffer) => Buffer {
+/** Returns a filter that drops all output up to and including the {@link BEGIN} line. */
+function bannerFilter(): (part: Buffer) => Buffer {
   const line = `${BEGIN}\n`
   let before: Buffer | undefined = Buffer.alloc(0)
   return (part) => {
     if (before === undefined) return part
     const read = Buffer.concat([before, part])
     const at = read.indexOf(line)
-    // The line may come in two parts.
+    // The line may be split across two chunks.
     before = at < 0 ? read.subarray(-line.length) : undefined
     return at < 0 ? Buffer.alloc(0) : read.subarray(at + line.length)
   }
@@ -401,7 +406,7 @@ class Tail {
   add(part: Buffer): void {
     this.#parts.push(part)
     this.#size += part.length
-    // Joined only now and then, so that a long output costs little.
+    // Concatenate only occasionally, which keeps long output cheap.
     if (this.#size > 2 * MAX_OUTPUT_BYTES) {
       const kept = Buffer.concat(this.#parts).subarray(-MAX_OUTPUT_BYTES)
       this.#parts = [kept]
@@ -414,7 +419,7 @@ class Tail {
   }
 }
 
-/** Signals have the names of the protocol: `TERM`, in some servers `SIGTERM`. */
+/** The SSH protocol names signals like `TERM`, but some servers send `SIGTERM`. */
 function signalNumber(name: string | undefined): number {
   const full = `SIG${(name ?? 'KILL').replace(/^SIG/, '')}`
   return Object.entries(constants.signals).find(([known]) => known === full)?.[1] ?? constants.signals.SIGKILL
@@ -425,31 +430,36 @@ function lostProblem(target: SshTarget, what: string): Problem {
     code: 'ssh.lost',
     what: `${target.machine}: ${redact(what)}`,
     where: target.machine,
-    remedy: 'What was reached is looked at first when it is tried again.',
+    remedy: 'A retry checks the current state before it changes anything.',
     retry: 'now',
   })
 }
 
-function fileProblem(target: SshTarget, path: string, why: string): Problem {
+function fileProblem(target: SshTarget, path: string, reason: string): Problem {
   return new Problem({
     code: 'ssh.file',
-    what: `${target.machine}: ${path}: ${redact(why)}`,
+    what: `${target.machine}: ${path}: ${redact(reason)}`,
     where: target.machine,
-    remedy: `See that the disk of ${target.machine} is not full and that the file can be read and written by root.`,
+    remedy: `Check that the disk of ${target.machine} is not full and that root can read and write the file.`,
     retry: 'later',
   })
 }
 
-async function openLine(target: SshTarget, expected: string, dial: Dial, identity: SshIdentity): Promise<Line> {
+async function openConnection(
+  target: SshTarget,
+  expected: string,
+  dial: Dial,
+  identity: SshIdentity,
+): Promise<Connection> {
   const { machine, address, port, user } = target
   const where = { where: machine }
   const { privateKey, publicKey } = await identity.site()
   const socket = await dial(address, port, { timeoutMs: DIAL_TIMEOUT_MS }).catch((error: unknown) => {
     throw unreachable(target, error)
   })
-  const wanted = Buffer.from(sshBlob(expected))
+  const expectedBlob = Buffer.from(sshBlob(expected))
   const client = new Client()
-  let seen: Buffer | undefined
+  let offered: Buffer | undefined
   return new Promise((resolve, reject) => {
     const fail = (problem: Problem): void => {
       client.destroy()
@@ -459,19 +469,19 @@ async function openLine(target: SshTarget, expected: string, dial: Dial, identit
     client.once('ready', () => {
       client.removeAllListeners('error')
       client.removeAllListeners('close')
-      resolve(new Line(client, target))
+      resolve(new Connection(client, target))
     })
     client.on('error', (error: Error & { readonly level?: string }) => {
-      if (seen !== undefined && !seen.equals(wanted))
+      if (offered !== undefined && !offered.equals(expectedBlob))
         fail(
           new Problem({
             code: 'ssh.host-key-changed',
-            what: `${machine} at ${address} answers with another host key than the expected one`,
+            what: `${machine} at ${address} presented an unexpected host key`,
             ...where,
             remedy:
               target.hostKey.from === 'spec'
-                ? 'If the machine was installed anew on purpose, write its new host key into the spec; otherwise find out who answers there.'
-                : `Find out who answers there. If it is ${machine} itself with a new key, delete ${identity.hostKeyFile(machine)} on the runner: the next plan records the new one.`,
+                ? 'If you reinstalled the machine, set its new host key in the spec. Otherwise find out which device has this address.'
+                : `Find out which device has this address. If it is ${machine} with a new key, delete ${identity.hostKeyFile(machine)} on the runner. The next plan records the new key.`,
             retry: 'never',
           }),
         )
@@ -479,9 +489,9 @@ async function openLine(target: SshTarget, expected: string, dial: Dial, identit
         fail(
           new Problem({
             code: 'ssh.login',
-            what: `${machine} does not let ${user} log in with the runner's key`,
+            what: `${machine} rejected the runner's SSH key for user ${user}`,
             ...where,
-            remedy: `As ${user} on ${machine}: echo '${publicKey}' >> ~/.ssh/authorized_keys`,
+            remedy: `Run as ${user} on ${machine}: echo '${publicKey}' >> ~/.ssh/authorized_keys`,
             retry: 'never',
           }),
         )
@@ -497,8 +507,8 @@ async function openLine(target: SshTarget, expected: string, dial: Dial, identit
       keepaliveCountMax: 3,
       algorithms: { serverHostKey: algorithmsOf(expected) },
       hostVerifier: (key: Buffer) => {
-        seen = key
-        return key.equals(wanted)
+        offered = key
+        return key.equals(expectedBlob)
       },
     })
   })
@@ -506,7 +516,7 @@ async function openLine(target: SshTarget, expected: string, dial: Dial, identit
 
 type HostKeyAlgorithms = ('ssh-ed25519' | 'ecdsa-sha2-nistp256' | 'rsa-sha2-512' | 'rsa-sha2-256')[]
 
-/** The server must prove the very key that is expected, although it has keys of other types too. */
+/** Offers only the expected key's type, because the server may have keys of other types too. */
 function algorithmsOf(key: string): HostKeyAlgorithms {
   const type = key.trim().split(/\s+/)[0]
   if (type === 'ssh-rsa') return ['rsa-sha2-512', 'rsa-sha2-256']
@@ -515,13 +525,13 @@ function algorithmsOf(key: string): HostKeyAlgorithms {
 }
 
 function unreachable(target: SshTarget, error: unknown): Problem {
-  const why = error instanceof Error ? error.message : String(error)
+  const reason = error instanceof Error ? error.message : String(error)
   return new Problem(
     {
       code: 'ssh.unreachable',
-      what: `${target.machine} does not answer SSH at ${target.address}:${target.port}: ${redact(why)}`,
+      what: `${target.machine} is unreachable over SSH at ${target.address}:${target.port}: ${redact(reason)}`,
       where: target.machine,
-      remedy: 'See whether the machine is on, has this address, and lets the runner reach its SSH port.',
+      remedy: 'Check that the machine is running, has this address, and lets the runner reach its SSH port.',
       retry: 'now',
     },
     { cause: error },

@@ -5,20 +5,23 @@ import { readSecretFile } from './secret-file.ts'
 export interface TailnetKey {
   /** Secret. */
   readonly authKey: string
-  /** `undefined`: Tailscale's own. */
+  /** `undefined` for Tailscale's own control server. */
   readonly loginServer: string | undefined
-  /** Where the key is, for whoever has to replace it. */
+  /** The key's file, named in messages that ask the user to replace it. */
   readonly file: string
 }
 
-/** @throws Problem `tailnet.key-file` when it cannot be read, can be read by others, or holds no key. */
+/** @throws Problem `tailnet.key-file` if the file is unreadable, accessible to other users, or contains no key. */
 export function readTailnetKey(name: string, { authKeyFile: file, loginServer }: TailnetConnection): TailnetKey {
   const authKey = readSecretFile(name, file, {
     code: 'tailnet.key-file',
-    holds: 'auth key',
-    // Those of Tailscale begin with `tskey-auth-`; Headscale has given out several forms.
-    form: /^[\w-]{20,500}$/,
-    remedies: { unread: 'Write the auth key there, mode 0600.', other: 'Write one there, on one line.' },
+    contents: 'auth key',
+    // Tailscale's keys start with `tskey-auth-`. Headscale has used several formats.
+    pattern: /^[\w-]{20,500}$/,
+    remedies: {
+      unreadable: 'Write the auth key to that file, with mode 0600.',
+      invalid: 'Write the auth key to that file, on one line.',
+    },
   })
   return { authKey, loginServer, file }
 }

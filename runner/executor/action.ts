@@ -1,30 +1,30 @@
 import type { Step, StepKind } from '../../src/core/model/step.ts'
 
 /**
- * What `check` found, changing nothing: `done` needs no work; `needed` is absent or ours and unfinished. Something that
- * is there and not ours is a Problem.
+ * The result of a read-only check. `needed` means that the resource is missing, or is Slipway's and unfinished. A
+ * resource that belongs to someone else is a Problem.
  */
 export type CheckResult = 'needed' | 'done'
 
-/** What an action may do beside its work: tell how it goes, and learn that it must stop. */
+/** Lets an action report progress and notice that it must stop. */
 export interface ActionContext {
-  /** One line for people; never a secret. */
+  /** Reports one line of progress to the user. It must not contain a secret. */
   progress(text: string): void
-  /** Aborted on emergency stop, cancel or a lost lease; waits end at once, no new effect starts. */
+  /** Aborted on an emergency stop, a cancellation or a lost lease. Waits must end at once, and no change may start. */
   readonly signal: AbortSignal
-  /** Epoch milliseconds after which the engine gives up on this step. */
+  /** Time in epoch milliseconds at which the executor gives up on this attempt. */
   readonly deadline: number
 }
 
 /**
- * How one kind of step is checked and applied. Order, journal, deadlines and retries belong to the engine, which calls
- * `check`, then `apply` when needed, then `check` again. `apply` must accept a half-applied state and be safe to call
- * again after its result was lost. `Lan` is what reaches the machines.
+ * Checks and applies one kind of step. The executor owns ordering, the journal, deadlines and retries. It calls
+ * `check`, then `apply` if needed, then `check` again. `apply` must handle a half-applied state and be safe to repeat
+ * after its result was lost. `Lan` provides access to the machines.
  */
 export interface Action<K extends StepKind, Lan> {
   check(step: Step<K>, lan: Lan, context: ActionContext): Promise<CheckResult>
   apply(step: Step<K>, lan: Lan, context: ActionContext): Promise<void>
-  /** Longest that one attempt may take. */
+  /** Time limit for one attempt. */
   readonly timeoutMs: number
 }
 

@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import * as z from 'zod'
 import type { StepId } from '../../src/core/model/step.ts'
 
-/** One line of the journal: what was about to happen, or what came of it. */
+/** One line of the journal: the intent to apply a step, or its outcome. */
 export interface JournalEntry {
   readonly at: string
   readonly job: string
@@ -13,13 +13,13 @@ export interface JournalEntry {
 }
 
 /**
- * Where intent is written before an effect and its outcome after it. It is a record for people and for `slipway logs`,
- * never a reason to skip a check: what is true is asked of the machines.
+ * Records the intent before each change and the outcome after it, for users and `slipway logs`. It is never a reason to
+ * skip a check: the current state always comes from the machines.
  */
 export interface Journal {
   /** Returns once the entry would survive a power loss. */
   record(entry: JournalEntry): Promise<void>
-  /** Of one job, or of all; in their order. */
+  /** The entries of one job, or of all jobs, oldest first. */
   entries(job?: string): Promise<readonly JournalEntry[]>
 }
 
@@ -30,17 +30,16 @@ const Entry = z.strictObject({
   kind: z.enum(['intent', 'done', 'failed']),
 })
 
-/** Some twenty thousand entries. */
+/** About 20,000 entries. */
 const FILE_BYTES = 4 * 1024 * 1024
 
 /**
- * A journal as a file of JSON lines. What steps that run side by side record is synced together, and nothing else waits
- * for the disk. A line cut short by a power loss is passed over. A file that has grown to `fileBytes` makes room for a
- * new one; the one before it is kept as `<path>.1`.
+ * A journal stored as JSON lines. Entries from parallel steps share one asynchronous fsync. A line truncated by a power
+ * loss is skipped. At `fileBytes` the file is rotated to `<path>.1`.
  */
 export function fileJournal(path: string, fileBytes = FILE_BYTES): Journal {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
-  /** What is recorded while others are being written. */
+  /** The batch that collects entries while the previous one is being written. */
   let next: { readonly lines: string[]; readonly written: Promise<void> } | undefined
   let last: Promise<void> = Promise.resolve()
   return {
@@ -70,13 +69,13 @@ export function fileJournal(path: string, fileBytes = FILE_BYTES): Journal {
 
 async function append(path: string, lines: readonly string[], fileBytes: number): Promise<void> {
   await using file = await open(path, 'a+', 0o600)
-  // What was cut short must not take the first line with it.
-  await file.appendFile(`${(await endsInLine(file)) ? '' : '\n'}${lines.join('\n')}\n`)
+  // Start on a new line, so that a truncated entry does not corrupt the next one.
+  await file.appendFile(`${(await endsWithNewline(file)) ? '' : '\n'}${lines.join('\n')}\n`)
   await file.sync()
   if ((await file.stat()).size >= fileBytes) await rename(path, `${path}.1`)
 }
 
-async function endsInLine(file: FileHandle): Promise<boolean> {
+async function endsWithNewline(file: FileHandle): Promise<boolean> {
   const { size } = await file.stat()
   if (size === 0) return true
   const { buffer, bytesRead } = await file.read(Buffer.alloc(1), 0, 1, size - 1)

@@ -8,18 +8,21 @@ import type { Action, ActionContext, Actions } from './action.ts'
 import type { Journal } from './journal.ts'
 
 /**
- * Most steps at once, whatever the plan: each holds a connection and a little memory. Sixteen, so that a home of a dozen
- * machines is looked at in one go and not in two.
+ * Maximum number of steps running at once. Each holds a connection and some memory. Sixteen covers a homelab of a dozen
+ * machines in one batch.
  */
 const MAX_PARALLEL = 16
-/** Attempts of one step in one run. What still fails then waits for a person or the next run. */
+/** Attempts per step and run. A step that still fails waits for the user or the next run. */
 const MAX_ATTEMPTS = 4
-/** The same where nobody answered: whoever lost power, or the line, is back within five minutes, and nobody is woken for that. */
-const MAX_SILENT_ATTEMPTS = 20
-const SILENT: ReadonlySet<string> = new Set(['ssh.unreachable', 'kube.unreachable', 'host.server-silent'])
-/** Waits between attempts; storage locks of a hypervisor clear within about ten seconds. */
+/**
+ * Attempts while the target is unreachable. They span about five minutes, enough to ride out a reboot or a network
+ * outage.
+ */
+const MAX_UNREACHABLE_ATTEMPTS = 20
+const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['ssh.unreachable', 'kube.unreachable', 'host.server-silent'])
+/** Delays between attempts. A hypervisor's storage locks clear within about ten seconds. */
 const BACKOFF_MS = [1_000, 5_000, 15_000] as const
-/** How many steps may use a resource at once, by the name before its colon; others: no bound of their own. */
+/** How many steps may use a resource at once, by the prefix before its colon. Other resources have no limit. */
 const RESOURCE_LIMITS: Readonly<Record<string, number>> = {
   storage: 2,
   template: 1,
@@ -36,16 +39,16 @@ export interface RunInput<Lan> {
   readonly journal: Journal
   readonly clock: Clock
   readonly emit: (event: RunEventBody) => void
-  /** Aborted on cancel, on a lost lease and on the emergency stop: nothing new starts, waits end. */
+  /** Aborted on a cancellation, a lost lease or an emergency stop. No step starts afterwards, and waits end. */
   readonly signal: AbortSignal
-  /** Names of machines that may be away without stopping the others. */
+  /** Names of machines that may be offline without stopping the run. */
   readonly optional?: ReadonlySet<string>
-  /** Those of them that do not answer as the run begins. */
+  /** The optional machines that are offline when the run starts. */
   readonly away?: ReadonlySet<string>
 }
 
-/** A machine that was shut down, and not one that answers wrongly. */
-const AWAY: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.lost', 'host.unreachable'])
+/** Problem codes that indicate an offline machine rather than a faulty one. */
+const OFFLINE_CODES: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.lost', 'host.unreachable'])
 
 export type RunOutcome =
   | { readonly outcome: 'succeeded' }
@@ -53,9 +56,9 @@ export type RunOutcome =
   | { readonly outcome: 'stopped'; readonly failed: readonly { readonly step: StepId; readonly problem: Problem }[] }
 
 /**
- * Performs a plan: each step as soon as what it waits for is done, side by side within the limits of the resources it
- * uses. After a problem nothing new starts; what runs is let finish, because a half-done step is worse than a late one.
- * Steps of an optional machine that does not answer are left out, and whatever waits for them goes on.
+ * Runs a plan. Each step starts when its dependencies are done, in parallel within the resource limits. After a failure
+ * no step starts, but running steps finish, because a half-applied step is worse than a late one. The steps of an
+ * offline optional machine are skipped, and their dependents continue.
  */
 export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
   const waiting = new Map<StepId, PlannedStep>(input.plan.steps.map((planned) => [planned.id, planned]))
@@ -64,8 +67,8 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
   const inUse = new Map<string, number>()
   const away = new Set(input.away)
   const failed: { readonly step: StepId; readonly problem: Problem }[] = []
-  /** A defect or a failing journal: nothing can be promised any more, so it ends the run as it is. */
-  let broken: { readonly error: unknown } | undefined
+  /** A bug or a journal failure. Nothing can be guaranteed after it, so the run ends with this error. */
+  let fatal: { readonly error: unknown } | undefined
 
   const start = (planned: PlannedStep): void => {
     waiting.delete(planned.id)
@@ -77,7 +80,7 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
         else failed.push({ step: planned.id, problem })
       })
       .catch((error: unknown) => {
-        broken ??= { error }
+        fatal ??= { error }
       })
       .finally(() => {
         for (const resource of planned.uses) inUse.set(resource, (inUse.get(resource) ?? 1) - 1)
@@ -87,7 +90,7 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
   }
 
   for (;;) {
-    if (failed.length === 0 && broken === undefined && !input.signal.aborted) {
+    if (failed.length === 0 && fatal === undefined && !input.signal.aborted) {
       for (const planned of waiting.values()) {
         if (planned.machine === undefined || !away.has(planned.machine)) continue
         waiting.delete(planned.id)
@@ -106,10 +109,11 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
     if (running.size === 0) break
     await Promise.race(running.values())
   }
-  if (broken !== undefined) throw broken.error
+  if (fatal !== undefined) throw fatal.error
   if (failed.length > 0) return { outcome: 'stopped', failed }
   if (input.signal.aborted && waiting.size > 0) return { outcome: 'cancelled' }
-  if (waiting.size > 0) throw new Error(`the plan's order has a gap: ${[...waiting.keys()].join(', ')} can never start`)
+  if (waiting.size > 0)
+    throw new Error(`the plan has unmet dependencies: ${[...waiting.keys()].join(', ')} can never start`)
   return { outcome: 'succeeded' }
 }
 
@@ -117,7 +121,9 @@ function limitOf(resource: string): number {
   return RESOURCE_LIMITS[resource.split(':', 1)[0] ?? ''] ?? Number.POSITIVE_INFINITY
 }
 
-/** Check, apply, check again; returns the problem that stopped it, `undefined` when it is done, `away` when it has to wait. */
+/**
+ * Runs a step with retries. Returns `undefined` on success, `away` if its optional machine is offline, or the problem.
+ */
 async function performStep<Lan>(planned: PlannedStep, input: RunInput<Lan>): Promise<Problem | 'away' | undefined> {
   const { clock, emit, journal, job } = input
   const started = clock.now()
@@ -125,17 +131,17 @@ async function performStep<Lan>(planned: PlannedStep, input: RunInput<Lan>): Pro
   const record = (kind: 'intent' | 'done' | 'failed'): Promise<void> =>
     journal.record({ at: new Date(clock.now()).toISOString(), job, step: planned.id, kind })
   const optional = planned.machine !== undefined && input.optional?.has(planned.machine) === true
-  let told = ''
+  let lastProgress = ''
   const progress = (text: string): void => {
     const now = redactStart(text, 500)
-    if (now !== told) emit({ kind: 'step-progress', step: planned.id, text: now })
-    told = now
+    if (now !== lastProgress) emit({ kind: 'step-progress', step: planned.id, text: now })
+    lastProgress = now
   }
   emit({ kind: 'step-started', step: planned.id })
   let applied = false
   let problem: Problem | undefined
-  let answered = 0
-  for (let attempt = 1; attempt <= MAX_SILENT_ATTEMPTS; attempt++) {
+  let countedAttempts = 0
+  for (let attempt = 1; attempt <= MAX_UNREACHABLE_ATTEMPTS; attempt++) {
     const outcome = await attemptStep(planned, input, progress, async () => {
       applied = true
       await record('intent')
@@ -146,8 +152,8 @@ async function performStep<Lan>(planned: PlannedStep, input: RunInput<Lan>): Pro
       return undefined
     }
     problem = outcome
-    if (optional || !SILENT.has(problem.code)) answered += 1
-    const last = answered === MAX_ATTEMPTS || attempt === MAX_SILENT_ATTEMPTS
+    if (optional || !UNREACHABLE_CODES.has(problem.code)) countedAttempts += 1
+    const last = countedAttempts === MAX_ATTEMPTS || attempt === MAX_UNREACHABLE_ATTEMPTS
     if (problem.retry !== 'now' || last || input.signal.aborted) break
     progress(`trying again: ${problem.what}`)
     await clock.sleep(BACKOFF_MS[attempt - 1] ?? 15_000, input.signal).catch(() => undefined)
@@ -156,7 +162,7 @@ async function performStep<Lan>(planned: PlannedStep, input: RunInput<Lan>): Pro
     problem ??
     new Problem({ code: 'engine.stopped', what: `${planned.id} was stopped before it began`, retry: 'later' })
   await record('failed')
-  if (AWAY.has(final.code) && optional) {
+  if (OFFLINE_CODES.has(final.code) && optional) {
     emit({ kind: 'step-done', step: planned.id, outcome: 'away', tookMs: took() })
     return 'away'
   }
@@ -165,8 +171,8 @@ async function performStep<Lan>(planned: PlannedStep, input: RunInput<Lan>): Pro
 }
 
 /**
- * One attempt. An error that is no Problem (a connection lost in the middle, say) leaves the result unknown: the next
- * attempt begins with a check, so nothing is repeated blindly.
+ * Checks, applies and checks again. An error that is not a Problem, such as a lost connection, leaves the result
+ * unknown. The next attempt starts with a check, so nothing is repeated blindly.
  */
 async function attemptStep<Lan>(
   planned: PlannedStep,
@@ -182,7 +188,7 @@ async function attemptStep<Lan>(
     deadline: input.clock.now() + action.timeoutMs,
     progress,
   }
-  // A failing journal is not the step's problem: it must end the run, so it is kept apart.
+  // A journal failure must end the whole run, so it is tracked separately from the step's errors.
   let journalError: { readonly error: unknown } | undefined
   try {
     if ((await action.check(planned.step, input.lan, context)) === 'done') return 'done'
@@ -193,11 +199,11 @@ async function attemptStep<Lan>(
     })
     await action.apply(planned.step, input.lan, context)
     if ((await action.check(planned.step, input.lan, context)) === 'done') return 'done'
-    // What is alive moves: a node or an engine may be busy again at this very look.
+    // Retryable: a node or the GitOps engine may have become busy again just before the check.
     return new Problem({
       code: 'engine.not-done',
-      what: `${planned.id} ran without an error, but a check does not find its result`,
-      remedy: 'Look at the run output, mend what differs, and comment `/slipway apply`.',
+      what: `${planned.id} ran without an error, but the check afterwards did not find its result`,
+      remedy: 'Check the run output, fix the cause, then comment `/slipway apply`.',
       retry: 'now',
     })
   } catch (error) {
@@ -207,7 +213,7 @@ async function attemptStep<Lan>(
         {
           code: 'engine.timeout',
           what: `${planned.id} took longer than ${Math.round(action.timeoutMs / 1000)} s`,
-          remedy: 'See how far it got in the run output, then comment `/slipway apply` to go on from there.',
+          remedy: 'Check its progress in the run output, then comment `/slipway apply` to continue.',
           retry: 'later',
         },
         { cause: error },
@@ -233,14 +239,14 @@ function stopped(planned: PlannedStep, cause?: unknown): Problem {
     {
       code: 'engine.stopped',
       what: `${planned.id} was stopped`,
-      remedy: 'Comment `/slipway apply` to go on; what it reached is checked first.',
+      remedy: 'Comment `/slipway apply` to continue. The current state is checked first.',
       retry: 'later',
     },
     { cause },
   )
 }
 
-/** The table's type says each kind has the action of its own kind; the lookup loses that, so it is said once here. */
+/** `Actions` pairs each kind with its own action. The lookup loses that type, so it is widened here, once. */
 function actionFor<Lan>(step: Step, actions: Actions<Lan>): Action<StepKind, Lan> {
   return actions[step.kind]
 }

@@ -5,28 +5,30 @@ import { shellScript } from '../host/shell-script.ts'
 export const LOOK_FOR_OWNER = shellScript('facts/scripts/inspect-owner.sh')
 
 /**
- * The mark that a machine carries, empty when it has none.
- * @param said - What {@link LOOK_FOR_OWNER} printed.
+ * The host's ownership marker, or an empty string if it has none.
+ * @param output - The output of {@link LOOK_FOR_OWNER}.
  */
-export function markIn(said: string): string {
-  return /^mark=(.*)$/m.exec(said)?.[1]?.trim() ?? ''
+export function markIn(output: string): string {
+  return /^mark=(.*)$/m.exec(output)?.[1]?.trim() ?? ''
 }
 
 /**
- * Whether a machine is a node of another cluster, whatever mark it carries: its owner may have used it again since, and a
- * reset by hand leaves our mark there. Nobody can tell without credentials of the cluster.
- * @param said - What {@link AUTHORITY} printed.
+ * True if a host is a node of another cluster, regardless of its marker. A manual reset leaves the marker in place, and
+ * the user may have reused the host since. Always false without this cluster's kubeconfig.
+ * @param output - The output of `scripts/trusted-ca.sh`.
  */
-export function trustsAnotherCa(said: string, { keys }: Pick<Lan, 'keys'>): boolean {
-  const trusted = [...said.matchAll(/^trusted=(.*)$/gm)].map(([, line]) => line).join('')
-  const seen = [
-    ...[...said.matchAll(/^authority=(.*)$/gm)].map(([, data = '']) => bodyOf(Buffer.from(data, 'base64').toString())),
+export function trustsAnotherCa(output: string, { keys }: Pick<Lan, 'keys'>): boolean {
+  const trusted = [...output.matchAll(/^trusted=(.*)$/gm)].map(([, line]) => line).join('')
+  const observed = [
+    ...[...output.matchAll(/^authority=(.*)$/gm)].map(([, data = '']) =>
+      bodyOf(Buffer.from(data, 'base64').toString()),
+    ),
     trusted,
   ].filter((body) => body !== '')
-  const kubeconfig = seen.length === 0 ? undefined : keys.kubeconfig()
+  const kubeconfig = observed.length === 0 ? undefined : keys.kubeconfig()
   if (kubeconfig === undefined) return false
   const ours = bodyOf(readKubeconfig(kubeconfig).ca)
-  return !seen.some((body) => body.includes(ours))
+  return !observed.some((body) => body.includes(ours))
 }
 
 function bodyOf(pem: string): string {

@@ -3,7 +3,7 @@ import { componentsOf } from '../../templates/components/index.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../clients/lan.ts'
 
-/** How far the cluster's engine has got, by its own objects. One that cannot be read counts as not there. */
+/** Reads the GitOps engine's sync status from its objects. An unreadable object counts as missing. */
 export async function engineStatus({ engine, spec }: Lan, kube: KubeApi): Promise<EngineStatus> {
   const read = async (watched: ReturnType<typeof engine.watched>) =>
     (await Promise.all(watched.map((ref) => kube.get(ref).catch(() => undefined)))).filter(

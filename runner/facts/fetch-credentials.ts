@@ -4,17 +4,17 @@ import { targetOf } from '../host/ssh-target.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import type { Lan } from '../clients/lan.ts'
 
-const LOOK_TIMEOUT_MS = 30_000
+const READ_TIMEOUT_MS = 30_000
 
-/** Whether a machine is in the cluster, by what its host says. */
+/** True if the host's facts show a completed join to this cluster. */
 export function isClusterMember(host: HostFacts | undefined): boolean {
   return host?.kubeadm === 'this-cluster' && host.joining !== true
 }
 
 /**
- * Takes the administrator's credentials from a control plane, as a runner needs them that did not make the cluster, or has
- * lost its state folder. Only a machine is asked that has the host key we expect, and this cluster's mark.
- * @param hosts - By machine, as they were just seen.
+ * Fetches the admin credentials from a control plane, for a runner that did not create the cluster or has lost its
+ * state directory. Uses only a machine with the expected host key and this cluster's marker.
+ * @param hosts - Current host facts by machine name.
  */
 export async function fetchCredentials(lan: Lan, hosts: ReadonlyMap<string, HostFacts | undefined>): Promise<void> {
   const { machines } = lan.spec
@@ -22,7 +22,7 @@ export async function fetchCredentials(lan: Lan, hosts: ReadonlyMap<string, Host
   for (const machine of machines) {
     if (machine.role !== 'control-plane' || !isClusterMember(hosts.get(machine.name))) continue
     const { stdout } = await lan.remote
-      .run(targetOf(machine, lan), facts.readCredentialsScript, {}, { timeoutMs: LOOK_TIMEOUT_MS })
+      .run(targetOf(machine, lan), facts.readCredentialsScript, {}, { timeoutMs: READ_TIMEOUT_MS })
       .catch((error: unknown) => {
         if (error instanceof Problem) return { stdout: '' }
         throw error

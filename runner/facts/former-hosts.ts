@@ -1,10 +1,10 @@
 import { type Facts, type HostFacts, isOfCluster, type MachineFacts } from '../../src/core/model/facts.ts'
 import type { ClusterSpec, ExistingHost } from '../../src/core/spec/cluster-spec.ts'
 
-type Wanted = Pick<ClusterSpec, 'machines'>
+type Desired = Pick<ClusterSpec, 'machines'>
 
-/** Machines that the spec has no more, as they were logged in to before. */
-export function formerHosts(spec: Wanted, before: Facts | undefined): readonly ExistingHost[] {
+/** Machines that were removed from the spec, with the login recorded in the previous facts. */
+export function formerHosts(spec: Desired, before: Facts | undefined): readonly ExistingHost[] {
   return formerMachines(spec, before).flatMap(([name, { host }]) => {
     if (host?.login === undefined || host.hostKey === undefined) return []
     const { login, hostKey } = host
@@ -13,31 +13,31 @@ export function formerHosts(spec: Wanted, before: Facts | undefined): readonly E
 }
 
 /**
- * Facts of now, and beside them machines that the spec has no more and that may still be in the cluster: that one is ours, and
- * how to reach it, is needed until it has left. Its VM, if it has one, is seen at the hypervisor.
- * @param before - What was seen last; absent when nobody has looked yet.
- * @param hosts - What {@link formerHosts} say now.
+ * Adds machines that were removed from the spec but may still be cluster members. Their ownership and login are needed
+ * until they have left. Their VMs, if any, are reported by the provider.
+ * @param before - The previous facts, if there are any.
+ * @param hosts - Current host facts, including those of {@link formerHosts}.
  */
 export function withFormerHosts(
-  spec: Wanted,
+  spec: Desired,
   before: Facts | undefined,
   now: Facts,
   hosts: ReadonlyMap<string, HostFacts>,
 ): Facts {
   const former = formerMachines(spec, before).flatMap(([name, machine]) => {
-    const { vm: _, ...seen } = machine
+    const { vm: _, ...previous } = machine
     const host = hosts.get(name)
-    if (now.apiSilent === true || hasNode(now, name)) return [[name, host?.reachable === true ? { host } : seen]]
-    // Without a node it may be a member of etcd all the same: its join was cut off, or somebody deleted the node.
+    if (now.apiSilent === true || hasNode(now, name)) return [[name, host?.reachable === true ? { host } : previous]]
+    // It may be an etcd member without a Node, if its join was interrupted or a user deleted the Node.
     if (host?.reachable === true) return isOfCluster(host) ? [[name, { host }]] : []
-    // One that was off when its node was taken out has left.
-    if (host === undefined || seen.host === undefined || hasNode(before, name)) return []
-    return [[name, { host: { ...seen.host, reachable: false } }]]
+    // A machine that was offline when its Node was deleted counts as removed.
+    if (host === undefined || previous.host === undefined || hasNode(before, name)) return []
+    return [[name, { host: { ...previous.host, reachable: false } }]]
   })
   return former.length === 0 ? now : { ...now, machines: { ...now.machines, ...Object.fromEntries(former) } }
 }
 
-function formerMachines(spec: Wanted, before: Facts | undefined): readonly (readonly [string, MachineFacts])[] {
+function formerMachines(spec: Desired, before: Facts | undefined): readonly (readonly [string, MachineFacts])[] {
   return Object.entries(before?.machines ?? {}).filter(([name]) => !spec.machines.some((one) => one.name === name))
 }
 

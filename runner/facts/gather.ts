@@ -13,35 +13,35 @@ import { kubeFacts } from './kube-facts.ts'
 import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
 import { providerOf } from '../providers/index.ts'
 
-/** Hosts looked at side by side; as many as steps that run at once. */
+/** Hosts inspected at once. Matches the executor's limit on parallel steps. */
 const PARALLEL_HOSTS = 16
 
 /**
- * Everything that planning needs to know of a cluster, as it is now. What does not answer is left out.
- * @param before - What was seen last of it.
- * @throws Problem for what will not answer whatever happens, such as a connection that `runner.yaml` lacks.
+ * Gathers the current facts that planning needs. Whatever is unreachable is left out.
+ * @param before - The previous facts.
+ * @throws Problem for a permanent failure, such as a connection that is missing from `runner.yaml`.
  */
 export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Facts> {
   const takenAt = new Date(lan.clock.now()).toISOString()
   await distributionOf(lan.spec).facts.refreshCredentials(lan)
-  const looked = allHosts(spec, [...spec.machines, ...formerHosts(spec, before)], lan)
+  const pendingHosts = allHosts(spec, [...spec.machines, ...formerHosts(spec, before)], lan)
   const [inventories, hosts, kubernetes] = await Promise.all([
     readInventories(spec, lan),
-    looked,
-    clusterFacts(lan, looked),
+    pendingHosts,
+    clusterFacts(lan, pendingHosts),
   ])
   const machines = machineFacts(spec, inventories, hosts)
   const infrastructure = providerFacts(inventories)
-  const ended = 'apiSilent' in kubernetes && isDestroyed(spec, machines, infrastructure.strays)
-  if (ended) lan.keys.forgetKubeconfig()
+  const destroyed = 'apiSilent' in kubernetes && isDestroyed(spec, machines, infrastructure.strays)
+  if (destroyed) lan.keys.forgetKubeconfig()
   const now: Facts = {
     cluster: spec.name,
     takenAt,
     runner: lan.runner ?? hostname(),
     machines,
     ...infrastructure,
-    ...(ended ? {} : kubernetes),
-    ...(!ended && kubernetes.apiSilent === true ? lastVersions(before) : {}),
+    ...(destroyed ? {} : kubernetes),
+    ...(!destroyed && kubernetes.apiSilent === true ? lastVersions(before) : {}),
     ...backupFacts(spec, lan),
     artifacts: lan.keys.artifacts(),
   }
@@ -54,13 +54,13 @@ function lastVersions(before: Facts | undefined): Pick<Facts, 'lastVersions'> {
   return Object.keys(versions).length === 0 ? {} : { lastVersions: versions }
 }
 
-/** An API that is down, or lets nobody in, is a fact: whoever plans must not take it for a cluster that was never made. */
+/** An API server that is down or rejects the runner is reported, so that the planner does not create a new cluster. */
 async function clusterFacts(
   lan: Lan,
-  looked: ReturnType<typeof allHosts>,
+  pendingHosts: ReturnType<typeof allHosts>,
 ): Promise<Pick<Facts, 'kubernetes' | 'gitops' | 'apiSilent'>> {
   if (lan.keys.kubeconfig() === undefined) {
-    const hosts = await looked
+    const hosts = await pendingHosts
     await fetchCredentials(lan, hosts)
     if (lan.keys.kubeconfig() === undefined && [...hosts.values()].some(isClusterMember)) return { apiSilent: true }
   }
@@ -71,10 +71,7 @@ async function clusterFacts(
   })
 }
 
-/**
- * Whether nothing is left of a cluster that was to go: every machine was looked at, and has nothing of it. An optional one
- * that is off is not waited for, as its end did not wait for it.
- */
+/** True if the cluster is to be destroyed, and no machine or stray VM has anything of it left. */
 function isDestroyed(spec: ClusterSpec, machines: Facts['machines'], strays: Facts['strays']): boolean {
   if (spec.lifecycle !== 'destroy' || strays.length > 0) return false
   return spec.machines.every((machine) => providerOf(machine).isDestroyed(machine, machines[machine.name]))

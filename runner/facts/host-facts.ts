@@ -15,19 +15,19 @@ import { trustsAnotherCa } from './cluster-ca.ts'
 import { earliestCaExpiry, earliestCertificateExpiry } from './certificates.ts'
 import { shellScript } from '../host/shell-script.ts'
 
-/** A login and a few files; a laptop that is asleep does not answer later either. */
-const LOOK_TIMEOUT_MS = 30_000
-/** Fetching lists over a slow line, and apt thinking on a small machine. */
+/** Enough for a login and a few file reads. Waiting longer would not wake a sleeping laptop. */
+const INSPECT_TIMEOUT_MS = 30_000
+/** Allows for fetching package lists over a slow connection and for apt on a small machine. */
 const UPDATES_TIMEOUT_MS = 120_000
-/** Updates that are named of one machine. */
+/** Maximum number of pending updates listed per machine. */
 const MAX_UPDATES = 100
 
-const LOOK = shellScript('facts/scripts/host-facts.sh')
+const HOST_FACTS = shellScript('facts/scripts/host-facts.sh')
 const LIST_UPDATES = shellScript('host/scripts/list-updates.sh')
 
-const UNSEEN: HostFacts = { reachable: false, kubeadm: 'none' }
+const UNREACHABLE: HostFacts = { reachable: false, kubeadm: 'none' }
 
-/** What a machine's operating system tells; `undefined` for one of ours that never booted, so that has no host key. */
+/** Inspects a host over SSH. Returns `undefined` for a VM that has never booted and so has no recorded host key. */
 export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): Promise<HostFacts | undefined> {
   const target = targetOf(machine, lan)
   const hostKey = target.hostKey.from === 'spec' ? target.hostKey.key : lan.keys.hostKey(machine.name)
@@ -36,34 +36,42 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const { facts } = distributionOf(spec)
   const device = facts.tailnetInterface(spec)
   try {
-    const result = await lan.remote.run(target, LOOK, { TAILNET: device ?? '' }, { timeoutMs: LOOK_TIMEOUT_MS })
-    // A sick machine says too little, and would pass for one that was installed anew.
-    if (result.exit !== 0) return UNSEEN
+    const result = await lan.remote.run(
+      target,
+      HOST_FACTS,
+      { TAILNET: device ?? '' },
+      { timeoutMs: INSPECT_TIMEOUT_MS },
+    )
+    // Partial output from a failing host would look like a freshly installed one.
+    if (result.exit !== 0) return UNREACHABLE
     const { address, port, user } = target
-    // What the spec keeps is reset when it joins; what is to go may be another cluster's by now.
-    const goes = !spec.machines.includes(machine) || spec.lifecycle === 'destroy'
-    const isTheirs = goes && trustsAnotherCa(result.stdout, lan)
+    // A machine that stays in the spec is reset when it joins. One that is leaving may belong to another cluster by
+    // now.
+    const isLeaving = !spec.machines.includes(machine) || spec.lifecycle === 'destroy'
+    const inOtherCluster = isLeaving && trustsAnotherCa(result.stdout, lan)
     const disks = mountedDisks(result.stdout)
-    const said = readLook(result.stdout, isTheirs ? undefined : ownerMark(spec, machine.name))
+    const reported = parseHostFacts(result.stdout, inOtherCluster ? undefined : ownerMark(spec, machine.name))
     // Another cluster's state is never read or changed, so its format does not matter.
-    if (said.kubeadm !== 'another')
+    if (reported.kubeadm !== 'another')
       assertFormat('host', /^format=(.*)$/m.exec(result.stdout)?.[1] ?? '1', `${machine.name}:${HOST_FORMAT_FILE}`)
-    const given = /^address=([0-9.]{7,15})$/m.exec(result.stdout)?.[1]
-    // A machine may say anything, and a day that there is not would make the facts of all others unusable.
+    const tailnetAddress = /^address=([0-9.]{7,15})$/m.exec(result.stdout)?.[1]
+    // Host output is untrusted, and one invalid date would make the whole facts document invalid.
     const until = z.iso.date().safeParse(/^until=(.*)$/m.exec(result.stdout)?.[1]).data
     return {
       reachable: true,
-      ...(tailnet !== undefined && given !== undefined && isInTailnet(given, tailnet) ? { tailnet: given } : {}),
+      ...(tailnet !== undefined && tailnetAddress !== undefined && isInTailnet(tailnetAddress, tailnet)
+        ? { tailnet: tailnetAddress }
+        : {}),
       ...(until === undefined ? {} : { tailnetUntil: until }),
       hostKey,
       login: { address, port, user },
-      ...said,
+      ...reported,
       ...(Object.keys(disks).length === 0 ? {} : { disks }),
-      ...(said.kubeadm === 'this-cluster' && spec.machines.includes(machine)
+      ...(reported.kubeadm === 'this-cluster' && spec.machines.includes(machine)
         ? await updateFacts(spec, target, lan)
         : {}),
-      // Those of another cluster are its own people's business.
-      ...(said.kubeadm === 'another'
+      // Another cluster's certificates are not Slipway's concern.
+      ...(reported.kubeadm === 'another'
         ? {}
         : certificates(
             result.stdout,
@@ -72,13 +80,13 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
           )),
     }
   } catch (error) {
-    // Why it could not be reached is told by the step that needs it.
-    if (error instanceof Problem && !FORMAT_PROBLEMS.has(error.code)) return UNSEEN
+    // The step that needs the host reports why it is unreachable.
+    if (error instanceof Problem && !FORMAT_PROBLEMS.has(error.code)) return UNREACHABLE
     throw error
   }
 }
 
-/** Lines of `mounted_disks`. */
+/** Parses the output of `mounted_disks`. */
 function mountedDisks(stdout: string): NonNullable<HostFacts['disks']> {
   const lines = stdout.matchAll(/^disk=([a-z0-9-]{1,20}) (\/\S{1,299}) (\d{1,9})$/gm)
   return Object.fromEntries(
@@ -91,7 +99,7 @@ function certificates(
   kubeconfig: string | undefined,
   now: number,
 ): Pick<HostFacts, 'certificatesUntil' | 'authoritiesUntil'> {
-  // A machine that was installed anew has none of its own; what the runner keeps says nothing about it.
+  // A reinstalled machine has no certificates, and the stored kubeconfig says nothing about it.
   const until = stdout.includes('\ncert=') ? earliestCertificateExpiry(stdout, kubeconfig) : undefined
   const authorities = earliestCaExpiry(stdout)
   return {
@@ -102,7 +110,7 @@ function certificates(
   }
 }
 
-/** What waits of its system's updates, where the spec wants them planned. */
+/** Pending OS updates, if the spec sets `upgrades.osPackages`. */
 async function updateFacts(
   { upgrades }: ClusterSpec,
   target: SshTarget,
@@ -129,25 +137,25 @@ async function updateFacts(
   }
 }
 
-/** @param mark - Absent for a machine that is another cluster's, whatever it says. */
-function readLook(stdout: string, mark: string | undefined): Omit<HostFacts, 'reachable' | 'hostKey'> {
-  const said = new Map(
+/** @param mark - The expected ownership marker, or `undefined` for a node of another cluster. */
+function parseHostFacts(stdout: string, mark: string | undefined): Omit<HostFacts, 'reachable' | 'hostKey'> {
+  const reported = new Map(
     stdout.split('\n').flatMap((line): readonly (readonly [string, string])[] => {
       const at = line.indexOf('=')
       return at < 0 ? [] : [[line.slice(0, at), line.slice(at + 1).trim()]]
     }),
   )
-  const text = (name: string): string => (said.get(name) ?? '').slice(0, 40)
-  const prepared = said.get('prepared') ?? ''
-  const owner = said.get('mark') ?? ''
-  const kubeVip = /^[0-9a-f]{64}/.exec(said.get('vip') ?? '')?.[0]
+  const text = (name: string): string => (reported.get(name) ?? '').slice(0, 40)
+  const prepared = reported.get('prepared') ?? ''
+  const owner = reported.get('mark') ?? ''
+  const kubeVip = /^[0-9a-f]{64}/.exec(reported.get('vip') ?? '')?.[0]
   return {
     ...(text('os') === '' ? {} : { os: { id: text('os'), version: text('version'), arch: text('arch').slice(0, 20) } }),
     ...(/^[0-9a-f]{64}$/.test(prepared) ? { recipeDigest: prepared } : {}),
     kubeadm:
       owner !== '' && owner !== mark
         ? 'another'
-        : said.get('kubeadm') !== 'yes'
+        : reported.get('kubeadm') !== 'yes'
           ? 'none'
           : owner === mark
             ? 'this-cluster'
@@ -155,12 +163,12 @@ function readLook(stdout: string, mark: string | undefined): Omit<HostFacts, 're
     ...(owner === mark && kubeVip !== undefined ? { kubeVip } : {}),
     ...datastore(text('datastore')),
     ...(/^(true|false)$/.test(text('encrypted')) ? { secretsEncryption: text('encrypted') === 'true' } : {}),
-    ...(owner === mark && said.get('shared-token') === 'yes' ? { sharedK3sToken: true } : {}),
-    ...(owner === mark && said.get('joining') === 'yes' ? { joining: true } : {}),
+    ...(owner === mark && reported.get('shared-token') === 'yes' ? { sharedK3sToken: true } : {}),
+    ...(owner === mark && reported.get('joining') === 'yes' ? { joining: true } : {}),
     ...(text('upgrading') === '' ? {} : { upgrading: text('upgrading') }),
   }
 }
 
-function datastore(said: string): Pick<HostFacts, 'datastore'> {
-  return said === 'etcd' || said === 'sqlite' ? { datastore: said } : {}
+function datastore(reported: string): Pick<HostFacts, 'datastore'> {
+  return reported === 'etcd' || reported === 'sqlite' ? { datastore: reported } : {}
 }

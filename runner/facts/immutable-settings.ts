@@ -6,36 +6,38 @@ import { formatSubnet, parseSubnet, rangeOf, subnetOf } from '../../src/core/spe
 import { yamlValue } from '../../src/core/yaml-documents.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 
-/** What the API says may be anything; a name of DNS is the longest of these. */
+/** Values from the API are untrusted. The longest valid one is a DNS name. */
 const MAX_TEXT = 253
 const MAX_NAMES = 200
 
-/** As K3s writes it; one with further zones was changed by somebody, and tells nothing. */
+/** Matches the Corefile that K3s writes. One with more zones was edited by a user and is ignored. */
 const DOMAIN = /^\s*kubernetes\s+([a-z0-9.-]+)\s+in-addr\.arpa\s/m
 
-/** Flannel notes on each node how it reaches it, that of K3s too. */
+/** Flannel, including the one in K3s, annotates each node with its backend. */
 export const FLANNEL = 'flannel.alpha.coreos.com/backend-type'
 
-type Made = NonNullable<KubernetesFacts['made']>
+type Settings = NonNullable<KubernetesFacts['made']>
 
 /**
- * What a cluster was made with and keeps. kubeadm writes it down; of others, the addresses that they gave away tell.
- * @see https://kubernetes.io/docs/reference/setup-tools/kubeadm/implementation-details/#save-the-kubeadm-clusterconfiguration-in-a-configmap-for-later-reference
+ * The settings that a cluster was created with and cannot change. kubeadm stores them in ConfigMaps. For other clusters
+ * they are inferred from allocated addresses.
+ * @see
+ * https://kubernetes.io/docs/reference/setup-tools/kubeadm/implementation-details/#save-the-kubeadm-clusterconfiguration-in-a-configmap-for-later-reference
  */
-export async function immutableSettings(kube: KubeApi, nodes: readonly KubeObject[]): Promise<Made> {
+export async function immutableSettings(kube: KubeApi, nodes: readonly KubeObject[]): Promise<Settings> {
   const config = dataOf(await kube.get(configMap('kubeadm-config')))['ClusterConfiguration']
   if (config !== undefined) {
     const kubelet = dataOf(await kube.get(configMap('kubelet-config')))['kubelet']
     const proxy = dataOf(await kube.get(configMap('kube-proxy')))['config.conf']
-    return byKubeadm(read(config), read(kubelet), read(proxy))
+    return fromKubeadm(parseDocument(config), parseDocument(kubelet), parseDocument(proxy))
   }
   const service = await kube.get({ apiVersion: 'v1', kind: 'Service', namespace: 'default', name: 'kubernetes' })
   const address = isRecord(service?.['spec']) ? text(service['spec']['clusterIP']) : undefined
   const corefile = dataOf(await kube.get(configMap('coredns')))['Corefile'] ?? ''
-  return present({
+  return withoutUndefined({
     partly: true,
-    pods: around(nodes.flatMap(({ spec }) => (isRecord(spec) ? (text(spec['podCIDR']) ?? []) : []))),
-    services: address === undefined ? undefined : around([`${address}/32`]),
+    pods: enclosingSubnet(nodes.flatMap(({ spec }) => (isRecord(spec) ? (text(spec['podCIDR']) ?? []) : []))),
+    services: address === undefined ? undefined : enclosingSubnet([`${address}/32`]),
     dnsDomain: text(DOMAIN.exec(corefile)?.[1]),
     cni: nodes.some(({ metadata }) => metadata.annotations?.[FLANNEL] !== undefined) ? 'flannel' : undefined,
   })
@@ -43,11 +45,11 @@ export async function immutableSettings(kube: KubeApi, nodes: readonly KubeObjec
 
 type Document = Readonly<Record<string, unknown>>
 
-function byKubeadm(cluster: Document, kubelet: Document, proxy: Document): Made {
+function fromKubeadm(cluster: Document, kubelet: Document, proxy: Document): Settings {
   const networking = isRecord(cluster['networking']) ? cluster['networking'] : {}
   const names = isRecord(cluster['apiServer']) ? cluster['apiServer']['certSANs'] : undefined
   const { kind, maxPods = KUBELET_PODS, featureGates } = kubelet
-  return present({
+  return withoutUndefined({
     pods: text(networking['podSubnet']),
     services: text(networking['serviceSubnet']),
     dnsDomain: text(networking['dnsDomain']),
@@ -66,8 +68,8 @@ function gatesOf(gates: unknown): Readonly<Record<string, boolean>> {
   )
 }
 
-/** What somebody made unreadable tells nothing. */
-function read(yaml: string | undefined): Document {
+/** Invalid YAML counts as an empty document. */
+function parseDocument(yaml: string | undefined): Document {
   try {
     const document: unknown = yamlValue(yaml ?? '')
     return isRecord(document) ? document : {}
@@ -76,8 +78,8 @@ function read(yaml: string | undefined): Document {
   }
 }
 
-/** The smallest range that has all of these in it. */
-function around(cidrs: readonly string[]): string | undefined {
+/** The smallest subnet that contains all of these. */
+function enclosingSubnet(cidrs: readonly string[]): string | undefined {
   const ranges = cidrs.flatMap((cidr) => parseSubnet(cidr) ?? []).map(rangeOf)
   if (ranges.length === 0) return undefined
   const first = Math.min(...ranges.map((range) => range.first))
@@ -100,6 +102,6 @@ function text(value: unknown): string | undefined {
   return typeof value === 'string' && value !== '' && value.length <= MAX_TEXT ? value : undefined
 }
 
-function present(made: { readonly [K in keyof Made]: Made[K] | undefined }): Made {
-  return Object.fromEntries(Object.entries(made).filter(([, value]) => value !== undefined))
+function withoutUndefined(settings: { readonly [K in keyof Settings]: Settings[K] | undefined }): Settings {
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined))
 }

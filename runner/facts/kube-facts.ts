@@ -15,11 +15,11 @@ import { engineStatus } from './engine-status.ts'
 import { localVolumes } from './local-volumes.ts'
 import { FLANNEL, immutableSettings } from './immutable-settings.ts'
 
-/** What a kubelet says of itself may be anything; one odd node must not make the facts of all others unusable. */
+/** Values that a kubelet reports are truncated, so that one bad node cannot invalidate the whole facts document. */
 const MAX_VERSION = 60
 const MAX_ADDRESS = 63
 const MAX_BACKEND = 63
-/** Of labels and taints; Kubernetes takes 317. */
+/** Maximum length of a label or taint name. Kubernetes allows 317 characters. */
 const MAX_NAME = 320
 const MAX_LABELS = 200
 const MAX_TAINTS = 100
@@ -27,7 +27,7 @@ const DIGEST = /^[0-9a-f]{64}$/
 
 export type Taint = { readonly key: string; readonly value?: string; readonly effect: string }
 
-/** What the cluster's own API and the keystore tell; `kubernetes` is absent while there is no cluster. */
+/** Facts from the Kubernetes API and the keystore. `kubernetes` is absent if the cluster does not exist yet. */
 export async function kubeFacts(
   lan: Lan,
 ): Promise<{ readonly kubernetes?: KubernetesFacts; readonly gitops?: GitopsFacts }> {
@@ -35,7 +35,7 @@ export async function kubeFacts(
   if (kube === undefined) return await gitopsFacts(lan, undefined, new Map())
   const version = (await kube.version()).replace(/^v/, '').slice(0, MAX_VERSION)
   const nodes = await kube.list('v1', 'Node')
-  const planes = controlPlaneVersions(
+  const controlPlanes = controlPlaneVersions(
     await kube.list('v1', 'Pod', { namespace: 'kube-system', labelSelector: 'tier=control-plane' }),
   )
   const volumes = localVolumes(await kube.list('v1', 'PersistentVolume'))
@@ -51,8 +51,14 @@ export async function kubeFacts(
       nodes: Object.fromEntries(
         nodes.map((node) => {
           const { name } = node.metadata
-          const own = volumes.get(name)
-          return [name, { ...nodeFacts(node, planes.get(name)), ...(own === undefined ? {} : { volumes: own }) }]
+          const nodeVolumes = volumes.get(name)
+          return [
+            name,
+            {
+              ...nodeFacts(node, controlPlanes.get(name)),
+              ...(nodeVolumes === undefined ? {} : { volumes: nodeVolumes }),
+            },
+          ]
         }),
       ),
       made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
@@ -63,7 +69,7 @@ export async function kubeFacts(
   }
 }
 
-/** Every machine of the cluster reaches its API there. */
+/** The API endpoint that all nodes use. */
 function endpointOf({ keys }: Lan): { readonly endpoint?: string } {
   const kubeconfig = keys.kubeconfig()
   if (kubeconfig === undefined) return {}
@@ -95,25 +101,25 @@ async function gitopsFacts(
   ]
   const status = pointed === undefined || kube === undefined ? undefined : await engineStatus(lan, kube)
   const fingerprint = await sshFingerprint((await keys.deployKey()).publicKey)
-  const opens = spec.gitops.secrets.sops && pointed !== undefined
-  const hasKeys = !opens || kube === undefined || (await hasIdentities(lan, kube))
+  const usesSops = spec.gitops.secrets.sops && pointed !== undefined
+  const hasKeys = !usesSops || kube === undefined || (await hasIdentities(lan, kube))
   return {
     gitops: {
       engine: (record.get('engine.name') ?? engine.name) as GitopsFacts['engine'],
       ...(version === undefined ? {} : { version }),
       ...(installed === undefined ? {} : { installedDigest: installed }),
-      // An engine that was given other keys than those in the keystore follows nothing, or opens nothing.
+      // An engine whose keys differ from the keystore's cannot fetch or decrypt, so it must be configured again.
       ...(pointed === undefined || !hasKeys || record.get('engine.key') !== fingerprint
         ? {}
         : { pointedDigest: pointed }),
       deployKey: { fingerprint, registered: registered === fingerprint },
-      ...(opens ? { recipient: (await keys.ageKey()).recipient } : {}),
+      ...(usesSops ? { recipient: (await keys.ageKey()).recipient } : {}),
       ...(status === undefined ? {} : { status }),
     },
   }
 }
 
-/** Version of each control plane by node: the oldest that its static pods name. etcd has versions of its own. */
+/** The control plane version of each node: the oldest among its static pods. etcd is versioned separately. */
 function controlPlaneVersions(pods: readonly KubeObject[]): ReadonlyMap<string, string> {
   const oldest = new Map<string, string>()
   for (const pod of pods) {
@@ -138,7 +144,7 @@ function nodeFacts(node: KubeObject, controlPlaneVersion: string | undefined): N
   const kubeletVersion =
     isRecord(info) && typeof info['kubeletVersion'] === 'string' ? info['kubeletVersion'].slice(0, MAX_VERSION) : ''
   const role = 'node-role.kubernetes.io/control-plane' in labels ? 'control-plane' : 'worker'
-  // K3s is one program: what its kubelet is, its API server is too.
+  // K3s is a single binary, so the API server has the kubelet's version.
   const planeVersion =
     controlPlaneVersion ?? (role === 'control-plane' && kubeletVersion.includes('+k3s') ? kubeletVersion : undefined)
   const flannel = node.metadata.annotations?.[FLANNEL]?.slice(0, MAX_BACKEND)
@@ -164,7 +170,7 @@ function nodeFacts(node: KubeObject, controlPlaneVersion: string | undefined): N
   }
 }
 
-/** `containerd://2.3.1` or `cri-o://1.36.0`, as the kubelet found it. */
+/** Parses the kubelet's `containerd://2.3.1` or `cri-o://1.36.0`. */
 function runtimeOf(version: unknown): Pick<NodeFacts, 'runtime'> {
   const [name] = typeof version === 'string' ? version.split('://') : []
   return name === 'containerd' ? { runtime: 'containerd' } : name === 'cri-o' ? { runtime: 'crio' } : {}
@@ -196,7 +202,7 @@ export function taintsOf(node: KubeObject): readonly Taint[] {
   )
 }
 
-/** Names in one of our annotations, in order. */
+/** The sorted names in one of Slipway's annotations. */
 export function managedOf(node: KubeObject, annotation: string): readonly string[] {
   return (node.metadata.annotations?.[annotation] ?? '')
     .split(',')

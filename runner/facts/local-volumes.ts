@@ -6,7 +6,7 @@ const MAX_VOLUMES = 100
 const MAX_SIZE = 60
 const HOST_NAME = 'kubernetes.io/hostname'
 
-/** Volumes that one node alone reaches, by the name of that node. */
+/** PersistentVolumes that are bound to a single node, by node name. */
 export function localVolumes(volumes: readonly KubeObject[]): ReadonlyMap<string, readonly LocalVolume[]> {
   const found = new Map<string, LocalVolume[]>()
   for (const volume of volumes.toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))) {

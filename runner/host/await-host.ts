@@ -8,16 +8,16 @@ import { awaitedProvider } from '../providers/index.ts'
 import { EXIT } from './exit-status.ts'
 import { shellScript } from './shell-script.ts'
 
-/** Five minutes for a boot, more for large machines; cloud-init takes its time after that. */
+/** Allows five minutes for the boot, more on large machines, and then time for cloud-init. */
 const TIMEOUT_MS = 15 * 60_000
 const LOGIN_TIMEOUT_MS = 30_000
-const LOOK_AGAIN_MS = 1_000
-/** A VM takes them from its cloud-init drive when it starts. */
-const CORRECTED = 'What you correct in the file reaches its VM when that is switched off before the next plan.'
-const SILENT: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.lost'])
-const REFUSED: ReadonlySet<string> = new Set(['ssh.login', 'ssh.no-sudo'])
+const POLL_INTERVAL_MS = 1_000
+/** A VM reads its network settings from the cloud-init drive when it starts. */
+const APPLYING_CORRECTIONS = 'To apply corrected settings from the spec, stop the VM before the next plan.'
+const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.lost'])
+const LOGIN_DENIED_CODES: ReadonlySet<string> = new Set(['ssh.login', 'ssh.no-sudo'])
 
-const LOOK = shellScript('host/scripts/cloud-init-status.sh')
+const CLOUD_INIT_STATUS = shellScript('host/scripts/cloud-init-status.sh')
 
 const MAC_ADDRESSES = 'cat /sys/class/net/*/address'
 
@@ -25,7 +25,7 @@ export const awaitHost: Action<'await-host', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
     if (step.target.hostKey.from === 'recorded' && lan.keys.hostKey(step.target.machine) === undefined) return 'needed'
-    const result = await look(step, LOOK, lan, context)
+    const result = await tryScript(step, CLOUD_INIT_STATUS, lan, context)
     return !(result instanceof Problem) && result.exit === 0 ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
@@ -34,40 +34,40 @@ export const awaitHost: Action<'await-host', Lan> = {
       await recordHostKey(step, lan, context)
     context.progress('booted, waiting for cloud-init')
     for (;;) {
-      const result = await look(step, LOOK, lan, context)
+      const result = await tryScript(step, CLOUD_INIT_STATUS, lan, context)
       if (!(result instanceof Problem)) {
         if (result.exit === 0) return
         if (result.exit === EXIT.CLOUD_INIT_FAILED) throw cloudInitProblem(target, result)
       }
       if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS) {
-        if (result instanceof Problem && REFUSED.has(result.code)) throw result
+        if (result instanceof Problem && LOGIN_DENIED_CODES.has(result.code)) throw result
         throw new Problem({
           code: 'host.unreachable',
-          what: `${target.machine} (${target.address}) does not answer SSH, or cloud-init does not end`,
+          what: `${target.machine} (${target.address}) is unreachable over SSH, or cloud-init has not finished`,
           where: target.machine,
           remedy: awaitedProvider(step).unreachableRemedy,
           retry: 'later',
         })
       }
-      await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
     }
   },
 }
 
 function cloudInitProblem({ machine, address }: SshTarget, { stderr }: RemoteResult): Problem {
-  const said = stderr.split('\n').filter((line) => line.trim() !== '')
+  const lines = stderr.split('\n').filter((line) => line.trim() !== '')
   return new Problem({
     code: 'host.cloud-init',
-    what: `cloud-init did not succeed on ${machine}: ${said.slice(-4).join(' · ')}`,
+    what: `cloud-init failed on ${machine}: ${lines.slice(-4).join(' · ')}`,
     where: machine,
-    // cloud-init says the same until the next boot, whatever has been mended.
-    remedy: `Log in on ${machine} (${address}), see /var/log/cloud-init-output.log, mend what it names and restart the machine; then comment \`/slipway apply\`.`,
+    // cloud-init keeps reporting the failure until the next boot, even after the cause is fixed.
+    remedy: `Log in to ${machine} (${address}), fix the error in /var/log/cloud-init-output.log and reboot. Then comment \`/slipway apply\`.`,
     retry: 'later',
   })
 }
 
-/** One login, or why it does not work yet. */
-async function look(
+/** Runs a script. Returns the problem instead of throwing it if the login may work later. */
+async function tryScript(
   step: Step<'await-host'>,
   script: string,
   lan: Lan,
@@ -77,8 +77,9 @@ async function look(
     return await lan.remote.run(step.target, script, {}, { timeoutMs: LOGIN_TIMEOUT_MS, signal: context.signal })
   } catch (error) {
     if (!(error instanceof Problem)) throw error
-    // A VM's sshd may be up before cloud-init has put the keys in place; on an existing machine a person has to do that.
-    if (SILENT.has(error.code) || (step.vm !== undefined && REFUSED.has(error.code))) return error
+    // A VM's sshd may start before cloud-init has installed the keys. On an existing host, only the user can install
+    // them.
+    if (UNREACHABLE_CODES.has(error.code) || (step.vm !== undefined && LOGIN_DENIED_CODES.has(error.code))) return error
     throw error
   }
 }
@@ -100,17 +101,21 @@ async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: Action
       return
     }
     context.progress(offered === undefined ? 'booting' : 'waiting for the first login')
-    if (login instanceof Problem && REFUSED.has(login.code) && lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS)
+    if (
+      login instanceof Problem &&
+      LOGIN_DENIED_CODES.has(login.code) &&
+      lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS
+    )
       throw login
     if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS)
       throw new Problem({
         code: 'host.unreachable',
-        what: `${target.machine} (${target.address}) does not answer SSH`,
+        what: `${target.machine} (${target.address}) is unreachable over SSH`,
         where: target.machine,
-        remedy: `${provider.unreachableRemedy} ${CORRECTED}`,
+        remedy: `${provider.unreachableRemedy} ${APPLYING_CORRECTIONS}`,
         retry: 'later',
       })
-    await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
   }
 }
 
@@ -122,7 +127,7 @@ async function firstLogin(
   context: ActionContext,
 ): Promise<RemoteResult | Problem> {
   try {
-    return await look(
+    return await tryScript(
       { ...step, target: { ...step.target, hostKey: { from: 'spec', key } } },
       MAC_ADDRESSES,
       lan,
@@ -141,7 +146,7 @@ function assertMac({ machine, address }: SshTarget, mac: string | undefined, gue
     code: 'host.wrong-address',
     what: `the machine at ${address} is not ${machine}: it does not have the MAC address of the VM's net0 (${mac ?? 'none'})`,
     where: machine,
-    remedy: `Find out which machine uses ${address}, or give ${machine} another address. ${CORRECTED}`,
+    remedy: `Find out which machine uses ${address}, or give ${machine} another address. ${APPLYING_CORRECTIONS}`,
     retry: 'later',
   })
 }

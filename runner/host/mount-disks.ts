@@ -8,14 +8,14 @@ import { shellScript } from './shell-script.ts'
 
 const MOUNT = shellScript('host/scripts/mount-disks.sh')
 
-/** Formatting and growing write little, on terabytes too. */
+/** Formatting and growing write little data, even on disks of several terabytes. */
 const TIMEOUT_MS = 10 * 60_000
 const CHECK_TIMEOUT_MS = 60_000
 
 const HINT = {
   code: 'host.disk',
   remedy:
-    'Mend what it names on the machine, then comment `/slipway apply`: a disk with files on it is never formatted.',
+    'Fix the reported error on the machine, then comment `/slipway apply`. A disk that holds data is never formatted.',
 } as const
 
 export const mountDisks: Action<'mount-disks', Lan> = {
@@ -27,7 +27,7 @@ export const mountDisks: Action<'mount-disks', Lan> = {
       signal: context.signal,
     })
     if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
-      throw scriptProblem(machine, `looking at the disks of ${machine}`, result, HINT)
+      throw scriptProblem(machine, `inspecting the disks of ${machine}`, result, HINT)
     return /^needed /m.test(result.stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
@@ -36,22 +36,22 @@ export const mountDisks: Action<'mount-disks', Lan> = {
       timeoutMs: TIMEOUT_MS,
       signal: context.signal,
     })
-    const said = `${machine}: ${result.stderr.trim().replace(/^error: /, '')}`
+    const message = `${machine}: ${result.stderr.trim().replace(/^error: /, '')}`
     if (result.exit === EXIT.DISK_OCCUPIED)
       throw new Problem({
         code: 'host.disk-occupied',
-        what: said,
+        what: message,
         where: machine,
         remedy:
-          'Nothing that was there is lost or hidden. Move the files, or empty the disk yourself if nobody needs what is on it (`wipefs --all DISK && dd if=/dev/zero of=DISK bs=4096 count=1`), then comment `/slipway apply`.',
+          'No data was lost or hidden. Move the files, or wipe the disk if its data is not needed (`wipefs --all DISK && dd if=/dev/zero of=DISK bs=4096 count=1`). Then comment `/slipway apply`.',
         retry: 'later',
       })
     if (result.exit === EXIT.NO_DISK)
       throw new Problem({
         code: 'host.no-disk',
-        what: said,
+        what: message,
         where: machine,
-        remedy: `See the hardware of its VM: a disk that waits for the next start is there after a restart of ${machine}. Then comment \`/slipway apply\`.`,
+        remedy: `Check the VM's hardware. If the disk is pending, restart ${machine}. Then comment \`/slipway apply\`.`,
         retry: 'later',
       })
     if (result.exit !== 0) throw scriptProblem(machine, `mounting the disks of ${machine}`, result, HINT)

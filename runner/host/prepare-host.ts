@@ -16,7 +16,7 @@ import { signingKeyExpired } from './signing-key.ts'
 
 const PREPARATION = shellScript('host/scripts/prepare-host.sh')
 
-/** Packages of some two hundred megabytes over a home connection, behind a lock that may be held for minutes. */
+/** Allows for 200 MB of packages over a home connection, after waiting minutes for the dpkg lock. */
 const TIMEOUT_MS = 25 * 60_000
 const CHECK_TIMEOUT_MS = 2 * 60_000
 
@@ -29,12 +29,12 @@ export const prepareHost: Action<'prepare-host', Lan> = {
       timeoutMs: CHECK_TIMEOUT_MS,
       signal: context.signal,
     })
-    if (result.exit === EXIT.RESERVED_ALL) throw reservedAll(step, result)
+    if (result.exit === EXIT.RESERVED_ALL) throw nothingLeftForPods(step, result)
     if (result.exit === EXIT.NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
     if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
-      throw scriptProblem(step.target.machine, `looking at ${step.target.machine}`, result, HINT)
-    const shut = blockingFirewallProblem(result.stdout, lan.spec, step.target.machine)
-    if (shut !== undefined) throw shut
+      throw scriptProblem(step.target.machine, `inspecting ${step.target.machine}`, result, HINT)
+    const firewallProblem = blockingFirewallProblem(result.stdout, lan.spec, step.target.machine)
+    if (firewallProblem !== undefined) throw firewallProblem
     return /^needed /m.test(result.stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
@@ -67,7 +67,8 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       code: 'host.clock',
       what: `${step.target.machine}: ${result.stderr.trim()}`,
       where: step.target.machine,
-      remedy: "Set its clock (chronyc makestep) or the runner's: certificates would not be valid.",
+      remedy:
+        'Correct the clock of the machine (`chronyc makestep`) or of the runner. Otherwise certificates would not be valid.',
       retry: 'later',
     })
   if (result.exit === EXIT.NO_VERSION)
@@ -75,7 +76,7 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       code: 'host.no-version',
       what: `${step.target.machine}: ${result.stderr.trim()}`,
       where: step.target.machine,
-      remedy: 'Name a version that the repository or its mirror has.',
+      remedy: 'Choose a version that the package repository or its mirror has.',
       retry: 'later',
     })
   if (result.exit === EXIT.REMOVES_OTHERS)
@@ -84,7 +85,7 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       what: `${step.target.machine}: ${result.stderr.trim().replace(/^error: /, '')}`,
       where: step.target.machine,
       remedy:
-        "Nothing was installed. Remove it by hand if nobody needs it, or take another machine. Docker's own `docker-ce` can take the place of `docker.io`: it shares containerd.io, and keeps your containers.",
+        'Nothing was installed. Remove those packages if they are not needed, or use another machine. You can replace `docker.io` with `docker-ce`, which uses containerd.io too and keeps your containers.',
       retry: 'later',
     })
   if (result.exit === EXIT.CHECKSUM_MISMATCH)
@@ -92,14 +93,14 @@ async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionCont
       code: 'host.wrong-sum',
       what: `${step.target.machine}: ${result.stderr.trim()}`,
       where: step.target.machine,
-      remedy: 'Nothing of it was installed. See what the mirror has; it must be the release as its publisher made it.',
+      remedy: 'The file was not installed. Check that the mirror serves the unmodified upstream release.',
       retry: 'later',
     })
-  if (result.exit === EXIT.RESERVED_ALL) throw reservedAll(step, result)
+  if (result.exit === EXIT.RESERVED_ALL) throw nothingLeftForPods(step, result)
   if (result.exit === EXIT.NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
   if (result.exit === EXIT.KEY_EXPIRED) throw signingKeyExpired(step.target.machine, result)
   if (result.exit === 0) return
-  const hint = SERVER_SILENT.test(result.stderr) ? SILENT_HINT : HINT
+  const hint = SERVER_UNREACHABLE.test(result.stderr) ? UNREACHABLE_HINT : HINT
   throw scriptProblem(step.target.machine, `preparing ${step.target.machine}`, result, hint)
 }
 
@@ -114,28 +115,28 @@ function noMemoryCgroup({ target }: Step<'prepare-host'>): Problem {
   })
 }
 
-function reservedAll({ target }: Step<'prepare-host'>, { stderr }: RemoteResult): Problem {
+function nothingLeftForPods({ target }: Step<'prepare-host'>, { stderr }: RemoteResult): Problem {
   return new Problem({
     code: 'host.reserved',
     what: `${target.machine}: ${stderr.trim().replace(/^error: /, '')}`,
     where: target.machine,
-    remedy: 'Write less into `reserved` of this machine, or into `kubelet.systemReserved`.',
+    remedy: 'Lower `reserved` for this machine, or `kubelet.systemReserved`.',
     retry: 'never',
   })
 }
 
 const HINT = {
   code: 'host.prepare',
-  remedy: 'Mend what it names on the machine, then comment `/slipway apply`: what is done already is not done again.',
+  remedy: 'Fix the reported error on the machine, then comment `/slipway apply`. Completed work is not repeated.',
 } as const
 
-/** What apt and curl say of a server of packages or files that is away, or of a line that is cut. */
-const SERVER_SILENT =
+/** Messages from apt and curl for an unreachable server or a broken connection. */
+const SERVER_UNREACHABLE =
   /(Could not|Unable to|Failed to) connect to|Connection (timed out|refused|reset)|Operation timed out|Temporary failure resolving/
-const SILENT_HINT = {
+const UNREACHABLE_HINT = {
   code: 'host.server-silent',
   remedy:
-    'See that the machine reaches that server, then comment `/slipway apply`: what is done already is not done again.',
+    'Check that the machine can reach that server, then comment `/slipway apply`. Completed work is not repeated.',
   retry: 'now',
 } as const
 
@@ -173,13 +174,13 @@ function parameters(
       ]),
     ),
     UNITS: lines(recipe.services.map(({ unit, state }) => [unit, state])),
-    RESERVED: recipe.reserved === undefined ? '' : reservedWords(recipe.reserved),
+    RESERVED: recipe.reserved === undefined ? '' : reservedParameter(recipe.reserved),
     FIREWALL: recipe.firewall.kind === 'managed' ? nftables(recipe.firewall.rules) : '',
   }
 }
 
-/** Thousandths of a core, and MiB with what the kubelet holds free itself. */
-function reservedWords({ cpu, memory }: NonNullable<HostRecipe['reserved']>): string {
+/** Millicores and MiB. The memory includes the kubelet's eviction threshold. */
+function reservedParameter({ cpu, memory }: NonNullable<HostRecipe['reserved']>): string {
   const mebibytes = memory === undefined ? 0 : (memoryMebibytes(memory) ?? 0) + EVICTION_MIB
   return `${cpu === undefined ? 0 : (milliCpu(cpu) ?? 0)} ${mebibytes}`
 }
@@ -188,7 +189,7 @@ function lines(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => row.join(' ')).join('\n')
 }
 
-/** The end of a line that `read` takes apart, as `printf %b` makes the text of it again. */
+/** Escapes text for the last field of a line that the script splits with `read` and decodes with `printf %b`. */
 export function escapeLastField(text: string): string {
   return text
     .replaceAll('\\', '\\\\')
@@ -196,9 +197,9 @@ export function escapeLastField(text: string): string {
     .replace(/^\s|\s$/g, (blank) => `\\0${blank.charCodeAt(0).toString(8).padStart(3, '0')}`)
 }
 
-/** Our own table, so that rules of others stay as they are; replaced whole in one transaction. */
+/** Slipway uses its own nftables table, so other rules are untouched. One transaction replaces the whole table. */
 export function nftables(rules: Extract<HostRecipe['firewall'], { kind: 'managed' }>['rules']): string {
-  const rule = (one: FirewallRule | MarkRule): string => `    ${matching(one)} accept comment "${one.why}"`
+  const rule = (one: FirewallRule | MarkRule): string => `    ${matchExpression(one)} accept comment "${one.why}"`
   return [
     'table inet slipway',
     'delete table inet slipway',
@@ -215,7 +216,7 @@ export function nftables(rules: Extract<HostRecipe['firewall'], { kind: 'managed
   ].join('\n')
 }
 
-function matching(rule: FirewallRule | MarkRule): string {
+function matchExpression(rule: FirewallRule | MarkRule): string {
   if ('mark' in rule) {
     const [value = '', mask = ''] = rule.mark.split('/')
     return `meta mark & ${mask} == ${value}`

@@ -7,28 +7,33 @@ import { virtualIp } from './virtual-ip.ts'
 import { scriptProblem } from './script-problem.ts'
 import { shellScript } from './shell-script.ts'
 
-/** kubeadm asks etcd to let go of a control plane for up to two minutes, and goes on without an answer. */
+/** kubeadm tries to remove a control plane's etcd member for up to two minutes, then continues regardless. */
 const TIMEOUT_MS = 10 * 60_000
-const LOOK_TIMEOUT_MS = 60_000
+const INSPECT_TIMEOUT_MS = 60_000
 
-const LOOK = shellScript('host/scripts/inspect-reset.sh')
+const INSPECT = shellScript('host/scripts/inspect-reset.sh')
 
 export const resetHost: Action<'reset-host', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
     const { machine } = step.target
-    const result = await lan.remote.run(step.target, LOOK, {}, { timeoutMs: LOOK_TIMEOUT_MS, signal: context.signal })
-    if (result.exit !== 0) throw scriptProblem(machine, `looking at ${machine}`, result, HINT)
+    const result = await lan.remote.run(
+      step.target,
+      INSPECT,
+      {},
+      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
+    )
+    if (result.exit !== 0) throw scriptProblem(machine, `inspecting ${machine}`, result, HINT)
     const mark = markIn(result.stdout)
     if (mark !== '' && mark !== step.mark)
       throw new Problem({
         code: 'host.another-cluster',
-        what: `${machine} carries the mark ${mark}, so it is not this cluster's to give back`,
+        what: `cannot reset ${machine}: it has the ownership marker of another cluster (${mark})`,
         where: machine,
-        remedy: `Take ${machine} out of the spec: nothing is done to it then.`,
+        remedy: `Remove ${machine} from the spec. Slipway then leaves it unchanged.`,
         retry: 'later',
       })
-    // Its owner has used it again since, and a reset by hand leaves our mark there.
+    // The host has joined another cluster since. A manual reset leaves Slipway's marker in place.
     if (trustsAnotherCa(result.stdout, lan)) return 'done'
     return /^ours=yes$/m.test(result.stdout) ? 'needed' : 'done'
   },
@@ -42,12 +47,12 @@ export const resetHost: Action<'reset-host', Lan> = {
       { FENCE: String(lan.fence), MARK: step.mark, DIALED: step.target.address, VIP: virtualIp(lan.spec) },
       { timeoutMs: TIMEOUT_MS, signal: context.signal },
     )
-    if (result.exit !== 0) throw scriptProblem(machine, `giving ${machine} back`, result, HINT)
+    if (result.exit !== 0) throw scriptProblem(machine, `resetting ${machine}`, result, HINT)
     lan.keys.forgetHostKey(machine)
   },
 }
 
 const HINT = {
   code: 'host.reset',
-  remedy: 'Mend what it names on the machine, or take the machine out of the spec, then comment `/slipway apply`.',
+  remedy: 'Fix the reported error on the machine, or remove the machine from the spec. Then comment `/slipway apply`.',
 } as const

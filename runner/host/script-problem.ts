@@ -6,18 +6,18 @@ import type { RemoteResult } from '../clients/remote.ts'
 import { EXIT } from './exit-status.ts'
 import { HOST_FORMAT_FILE } from './state-format.ts'
 
-/** Lines of output that a problem quotes. */
+/** Maximum number of output lines quoted in a problem. */
 const QUOTED_LINES = 6
-/** dpkg names the package in one line and says why in the next. */
+/** dpkg prints the package on one line and the reason on the next. */
 const DPKG_REASON = /^(dpkg: error .*:)\n\s+/gm
 
 /**
- * A script's failure in words: the lines that programs mark as errors, or else the last ones.
- * @param doing - What was being done, e.g. `joining w-2`.
+ * Describes a failed script. Quotes the lines that look like errors, or else the last lines.
+ * @param operation - What the script was doing, such as `joining w-2`.
  */
 export function scriptProblem(
   machine: string,
-  doing: string,
+  operation: string,
   result: RemoteResult,
   hint: { readonly code: string; readonly remedy: string; readonly retry?: Problem['retry'] },
 ): Problem {
@@ -30,14 +30,14 @@ export function scriptProblem(
     return new Problem({
       code: 'host.fenced',
       what: `${machine}: another run has taken over this machine`,
-      remedy: 'Nothing to do here: the newer run goes on.',
+      remedy: 'No action is needed. The newer run continues.',
       retry: 'never',
     })
   if (result.exit === EXIT.NOT_OWNED)
     return new Problem({
       code: 'host.another-cluster',
       what: `${machine} belongs to another cluster: ${redactStart(result.stderr.trim(), WIRE_LIMITS.text)}`,
-      remedy: 'Give this cluster another machine, or reset that one by hand and remove /var/lib/slipway on it.',
+      remedy: 'Use another machine, or reset this one manually and remove /var/lib/slipway from it.',
       retry: 'later',
     })
   const lines = `${result.stderr}\n${result.stdout}`
@@ -45,13 +45,13 @@ export function scriptProblem(
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '')
-  const telling = lines.filter((line) =>
+  const errorLines = lines.filter((line) =>
     /\[ERROR|^error|^[EW]:|^dpkg: error|^\S+ : (Depends|Conflicts|Breaks): |fatal|refused|not found/i.test(line),
   )
-  const quoted = (telling.length > 0 ? telling : lines).slice(-QUOTED_LINES).join(' · ')
+  const quoted = (errorLines.length > 0 ? errorLines : lines).slice(-QUOTED_LINES).join(' · ')
   return new Problem({
     code: hint.code,
-    what: `${doing}: ${redactStart(quoted, WIRE_LIMITS.text) || `the script ended with ${result.exit}`}`,
+    what: `${operation}: ${redactStart(quoted, WIRE_LIMITS.text) || `the script exited with status ${result.exit}`}`,
     where: machine,
     remedy: hint.remedy,
     retry: hint.retry ?? 'later',

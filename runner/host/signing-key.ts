@@ -1,7 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { RemoteResult } from '../clients/remote.ts'
 
-/** The problem for a script that exited with `KEY_EXPIRED`. Its last line names the repository. */
+/** The problem for a script that exited with `EXIT.KEY_EXPIRED`. Its last line names the repository. */
 export function signingKeyExpired(machine: string, { stderr }: RemoteResult): Problem {
   return new Problem({
     code: 'host.signing-key-expired',

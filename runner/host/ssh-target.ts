@@ -2,7 +2,7 @@ import type { Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import type { Lan } from '../clients/lan.ts'
 
-/** How to reach another machine of the spec than the step's own. */
+/** The SSH address, user and host key source of a machine in the spec. */
 export function targetOf(machine: Machine, lan: Lan): SshTarget {
   if (machine.kind === 'host')
     return {

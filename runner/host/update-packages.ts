@@ -14,17 +14,17 @@ const UPDATE = shellScript('host/scripts/update-packages.sh')
 const RESTART = 'touch /run/slipway-restart && systemctl reboot'
 const RESTARTED = '[ ! -e /run/slipway-restart ]'
 
-/** Some hundred packages on a slow disk, with what they build for the new kernel. */
+/** Allows for a few hundred packages on a slow disk, including modules built for a new kernel. */
 const INSTALL_TIMEOUT_MS = 30 * 60_000
-/** The machine, its kubelet and etcd come back one after another. */
+/** After a reboot, the machine, its kubelet and etcd are awaited in turn. */
 const TIMEOUT_MS = INSTALL_TIMEOUT_MS + 3 * REBOOTED_WITHIN_MS
-const LOOK_TIMEOUT_MS = 2 * 60_000
+const CHECK_TIMEOUT_MS = 2 * 60_000
 const LOGIN_TIMEOUT_MS = 15_000
-const LOOK_AGAIN_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
 const HINT = {
   code: 'host.update',
-  remedy: 'Mend what it names on the machine, then comment `/slipway apply`: what is installed is not installed again.',
+  remedy: 'Fix the reported error on the machine, then comment `/slipway apply`. Installed updates are not repeated.',
 } as const
 
 export const updatePackages: Action<'update-packages', Lan> = {
@@ -33,16 +33,16 @@ export const updatePackages: Action<'update-packages', Lan> = {
     if (step.onlyNew === true && (await isJoined(step.target, lan, context))) return 'done'
     const { machine } = step.target
     const result = await lan.remote.run(step.target, UPDATE, parameters(step, lan, 'check'), {
-      timeoutMs: LOOK_TIMEOUT_MS,
+      timeoutMs: CHECK_TIMEOUT_MS,
       signal: context.signal,
     })
     if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
-      throw scriptProblem(machine, `looking for updates of ${machine}`, result, HINT)
+      throw scriptProblem(machine, `checking ${machine} for updates`, result, HINT)
     return /^needed /m.test(result.stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
-    const whole = await rebootGate(machine, lan, context)
+    const awaitEtcdHealthy = await rebootGate(machine, lan, context)
     context.progress('installing updates')
     const result = await lan.remote.run(step.target, UPDATE, parameters(step, lan, 'apply'), {
       timeoutMs: INSTALL_TIMEOUT_MS,
@@ -50,7 +50,7 @@ export const updatePackages: Action<'update-packages', Lan> = {
     })
     if (result.exit !== 0) throw scriptProblem(machine, `updating ${machine}`, result, HINT)
     if (/^changed restart$/m.test(result.stdout)) await restart(step.target, lan, context)
-    await whole?.()
+    await awaitEtcdHealthy?.()
   },
 }
 
@@ -71,35 +71,35 @@ function parameters(
 /** @throws Problem `host.not-back` */
 async function restart(target: SshTarget, lan: Lan, context: ActionContext): Promise<void> {
   const { machine } = target
-  const ask = (script: string) =>
+  const succeeds = (script: string) =>
     lan.remote
       .run(target, script, {}, { timeoutMs: LOGIN_TIMEOUT_MS, signal: context.signal })
       .then(({ exit }) => exit === 0)
       .catch((error: unknown) => {
-        // It may be gone before it has answered, and nobody answers until it is back.
+        // The host may go down before it responds, and stays unreachable until it has booted.
         if (error instanceof Problem && /^ssh\.(unreachable|lost|login|no-sudo)$/.test(error.code)) return undefined
         throw error
       })
   context.progress('restarting')
-  const until = lan.clock.now() + REBOOTED_WITHIN_MS
-  if ((await ask(RESTART)) === false)
+  const deadline = lan.clock.now() + REBOOTED_WITHIN_MS
+  if ((await succeeds(RESTART)) === false)
     throw new Problem({
       code: 'host.restart',
-      what: `${machine} refuses to restart`,
+      what: `${machine} could not be rebooted`,
       where: machine,
-      remedy: `See \`systemctl reboot\` on ${machine}, then comment \`/slipway apply\`.`,
+      remedy: `Find out why \`systemctl reboot\` fails on ${machine}, then comment \`/slipway apply\`.`,
       retry: 'later',
     })
-  while (!(await ask(RESTARTED))) {
-    if (lan.clock.now() > until)
+  while (!(await succeeds(RESTARTED))) {
+    if (lan.clock.now() > deadline)
       throw new Problem({
         code: 'host.not-back',
-        what: `${machine} did not come back within ${REBOOTED_WITHIN_MS / 60_000} minutes after a restart for its updates`,
+        what: `${machine} did not come back within ${REBOOTED_WITHIN_MS / 60_000} minutes after rebooting for updates`,
         where: machine,
-        remedy: 'See its console, then comment `/slipway apply`. No other machine is restarted before it is back.',
+        remedy: 'Check its console, then comment `/slipway apply`. No other machine is rebooted until it is back.',
         retry: 'later',
       })
-    await lan.clock.sleep(LOOK_AGAIN_MS, context.signal)
+    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
   }
   await awaitKubelet(machine, lan, context, REBOOTED_WITHIN_MS)
 }

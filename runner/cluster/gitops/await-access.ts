@@ -1,30 +1,30 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Lan } from '../../clients/lan.ts'
 
-/** A registered key works at the forge's SSH servers within seconds. */
-const PROBE_FOR_MS = 60_000
-const PROBE_AGAIN_MS = 2_000
+/** The forge's SSH servers accept a new key within seconds. */
+const PROBE_TIMEOUT_MS = 60_000
+const PROBE_INTERVAL_MS = 2_000
 
-/** Codes of problems with a key that is not let in, or with nobody there who could say so. */
+/** Problem codes for a rejected key or an unreachable Git server. */
 export const ACCESS_DENIED_CODES: ReadonlySet<string> = new Set(['git.refused', 'git.unreachable'])
 
 /**
- * Waits until the forge lets a key in that it has just registered.
- * @throws Problem `git.refused` or `git.unreachable` with the server's words after a minute.
+ * Waits until the forge accepts a newly registered deploy key.
+ * @throws Problem `git.refused` or `git.unreachable`, with the server's message, after a minute.
  */
 export async function awaitAccess(
   lan: Pick<Lan, 'forge' | 'clock'>,
   which: 'next' | undefined,
   { progress, signal }: { readonly progress: (text: string) => void; readonly signal: AbortSignal },
 ): Promise<void> {
-  const until = lan.clock.now() + PROBE_FOR_MS
+  const deadline = lan.clock.now() + PROBE_TIMEOUT_MS
   for (;;) {
     try {
       return await lan.forge.probeDeployKey(which)
     } catch (error) {
-      if (!(error instanceof Problem) || !ACCESS_DENIED_CODES.has(error.code) || lan.clock.now() > until) throw error
-      progress('registered; waiting until the forge lets it in')
-      await lan.clock.sleep(PROBE_AGAIN_MS, signal)
+      if (!(error instanceof Problem) || !ACCESS_DENIED_CODES.has(error.code) || lan.clock.now() > deadline) throw error
+      progress('registered; waiting for the Git server to accept the key')
+      await lan.clock.sleep(PROBE_INTERVAL_MS, signal)
     }
   }
 }

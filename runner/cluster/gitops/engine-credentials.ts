@@ -5,16 +5,16 @@ import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../clients/lan.ts'
 
 export interface EngineCredentials {
-  /** Whether the engine opens sealed files. */
+  /** Whether the engine decrypts SOPS files. */
   readonly sops: boolean
   readonly signal: AbortSignal
-  /** Whether the cluster keeps an identity that this runner does not, by its recipient; each, when left out. */
+  /** Decides by recipient whether to keep an identity that only the cluster has. By default all are kept. */
   readonly keeps?: (recipient: string) => Promise<boolean>
 }
 
 /**
- * Gives the engine its deploy key and the cluster's age identities, in one update of each Secret. An identity that only the
- * cluster has stays there: the repository may be sealed to it.
+ * Applies the engine's deploy key and the cluster's age identities, with one update per Secret. An identity that only
+ * the cluster has is kept, because files in the repository may be encrypted to it.
  */
 export async function applyEngineCredentials(
   lan: Lan,
@@ -22,22 +22,22 @@ export async function applyEngineCredentials(
   { sops, signal, keeps = async () => true }: EngineCredentials,
 ): Promise<void> {
   if (!sops) return kube.apply(await credentials(lan), { signal })
-  const there = await identitiesThere(lan, kube)
-  await lan.keys.adoptAgeKeys(async () => there.map(({ identity }) => identity))
+  const inCluster = await identitiesInCluster(lan, kube)
+  await lan.keys.adoptAgeKeys(async () => inCluster.map(({ identity }) => identity))
   const identities = (await lan.keys.ageIdentities()).split('\n')
-  for (const { identity, recipient } of there)
+  for (const { identity, recipient } of inCluster)
     if (!identities.includes(identity) && (await keeps(recipient))) identities.push(identity)
   await kube.apply(await credentials(lan, identities.join('\n')), { signal })
 }
 
 /**
- * Whether the engine has every identity of the keystore: a restored cluster has those of the day of its backup. A keystore
- * without any, as in a state folder that is new, takes over the cluster's first.
+ * True if the engine has every identity in the keystore. A restored cluster has only those from the time of its backup.
+ * An empty keystore, as in a new state directory, first adopts the cluster's identities.
  */
 export async function hasIdentities(lan: Lan, kube: KubeApi): Promise<boolean> {
-  const there = (await identitiesThere(lan, kube)).map(({ identity }) => identity)
-  await lan.keys.adoptAgeKeys(async () => there)
-  return (await lan.keys.ageIdentities()).split('\n').every((identity) => there.includes(identity))
+  const inCluster = (await identitiesInCluster(lan, kube)).map(({ identity }) => identity)
+  await lan.keys.adoptAgeKeys(async () => inCluster)
+  return (await lan.keys.ageIdentities()).split('\n').every((identity) => inCluster.includes(identity))
 }
 
 async function credentials(lan: Lan, ageIdentity?: string): Promise<readonly KubeObject[]> {
@@ -45,17 +45,17 @@ async function credentials(lan: Lan, ageIdentity?: string): Promise<readonly Kub
   return lan.engine.credentials(lan.spec, { deployKey, ...(ageIdentity === undefined ? {} : { ageIdentity }) })
 }
 
-/** Age identities, one a line; what else somebody wrote into such a file opens nothing. */
+/** Matches age identities, one per line. Any other content of the file is ignored. */
 const IDENTITY = /^AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+$/gm
-/** Stands where the identities would. */
-const PLACE = 'AGE-IDENTITIES'
+/** Passed in place of the identities to find the Secret key that holds them. */
+const PLACEHOLDER = 'AGE-IDENTITIES'
 
-/** The identities in the Secret where this engine reads them. */
-async function identitiesThere(lan: Lan, kube: KubeApi): Promise<readonly AgeKeyPair[]> {
-  for (const { apiVersion, kind, metadata, stringData } of await credentials(lan, PLACE)) {
+/** The identities in the Secret that the engine reads. */
+async function identitiesInCluster(lan: Lan, kube: KubeApi): Promise<readonly AgeKeyPair[]> {
+  for (const { apiVersion, kind, metadata, stringData } of await credentials(lan, PLACEHOLDER)) {
     const { name, namespace = 'default' } = metadata
     for (const [key, text] of Object.entries(isRecord(stringData) ? stringData : {})) {
-      if (typeof text !== 'string' || !text.includes(PLACE)) continue
+      if (typeof text !== 'string' || !text.includes(PLACEHOLDER)) continue
       const data = (await kube.get({ apiVersion, kind, namespace, name }))?.['data']
       const present = isRecord(data) ? data[key] : undefined
       const lines = typeof present === 'string' ? Buffer.from(present, 'base64').toString('utf8').match(IDENTITY) : null
@@ -65,7 +65,7 @@ async function identitiesThere(lan: Lan, kube: KubeApi): Promise<readonly AgeKey
   return []
 }
 
-/** An engine reads no identity of a file in which one is damaged, so such a one is left out. */
+/** Drops a corrupt identity, because an engine rejects the whole file if it contains one. */
 async function pairOf(identity: string): Promise<readonly AgeKeyPair[]> {
   try {
     return [{ identity, recipient: await ageRecipient(identity) }]

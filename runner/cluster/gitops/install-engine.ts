@@ -3,7 +3,7 @@ import type { Lan } from '../../clients/lan.ts'
 import { awaitWorkloads, installComponent } from './install.ts'
 import { CHANGING, readRecord, writeRecord } from './record.ts'
 
-/** Several images of some hundred megabytes come over a home connection. */
+/** Allows for pulling several images of a few hundred megabytes over a home connection. */
 const TIMEOUT_MS = 20 * 60_000
 
 export const installEngine: Action<'install-engine', Lan> = {
@@ -18,7 +18,8 @@ export const installEngine: Action<'install-engine', Lan> = {
     const kube = await lan.kube()
     const record = await readRecord(kube)
     if (record.has('engine.installed')) await writeRecord(kube, { 'engine.installed': CHANGING })
-    // Upstream's manifests bring objects of their own (Argo CD's known hosts) over those that pointing has changed.
+    // Upstream manifests overwrite objects that `point-engine` changed, such as Argo CD's known hosts, so it must run
+    // again.
     if (record.has('engine.pointed')) await writeRecord(kube, { 'engine.pointed': null })
     for (const component of step.components) {
       context.progress(`applying ${component.name} ${step.version}`)

@@ -4,71 +4,76 @@ import type { ActionContext } from '../../executor/action.ts'
 import { FIELD_MANAGER, type KubeApi, type ObjectRef } from '../../clients/kube-api.ts'
 import { readRecord, writeRecord } from './record.ts'
 
-/** What others keep in them would go with them. */
-const KEPT_KINDS: ReadonlySet<string> = new Set(['Namespace', 'CustomResourceDefinition', 'PersistentVolumeClaim'])
-/** Kinds that only parts of a component have, which may be off now. */
-const KINDS_OF_PARTS = ['networking.k8s.io/v1 IngressClass', 'gateway.networking.k8s.io/v1 GatewayClass']
+/** Deleting these would also delete the user's data in them. */
+const NEVER_PRUNED_KINDS: ReadonlySet<string> = new Set([
+  'Namespace',
+  'CustomResourceDefinition',
+  'PersistentVolumeClaim',
+])
+/** Kinds that only optional features of a component create. Such a feature may be disabled by now. */
+const OPTIONAL_KINDS = ['networking.k8s.io/v1 IngressClass', 'gateway.networking.k8s.io/v1 GatewayClass']
 
-/** A component by its name, with the namespace of objects that name none. */
-interface Named {
+/** A component's name, and the default namespace of its objects. */
+interface ComponentRef {
   readonly name: string
   readonly namespace?: string
 }
 
-/**
- * Notes on the cluster what a component is about to have, beside what it has had: an apply that is cut off leaves nothing
- * that nobody knows of.
- */
-export async function recordInventory(component: Named, objects: readonly KubeObject[], kube: KubeApi): Promise<void> {
-  const noted = (await readRecord(kube)).get(keyOf(component))
-  const before = noted === undefined ? await unnoted(component, objects, kube) : linesOf(noted)
+/** Adds objects to the inventory before they are applied, so that an interrupted apply leaves no orphans. */
+export async function recordInventory(
+  component: ComponentRef,
+  objects: readonly KubeObject[],
+  kube: KubeApi,
+): Promise<void> {
+  const recorded = (await readRecord(kube)).get(keyOf(component))
+  const before = recorded === undefined ? await discoverInventory(component, objects, kube) : linesOf(recorded)
   const lines = new Set([...before, ...objects.map((object) => lineOf(object, component.namespace))])
   await writeRecord(kube, { [keyOf(component)]: [...lines].join('\n') })
 }
 
 /**
- * Deletes what earlier applies of a component made and `objects` no longer has, the newest first. Left as they are:
- * kinds that hold what others made, and whatever somebody else applies by now, such as the GitOps engine.
+ * Deletes the inventory's objects that are not in `objects`, newest first. Keeps kinds that hold user data, and objects
+ * that another manager, such as the GitOps engine, now applies.
  */
 export async function pruneInventory(
-  component: Named,
+  component: ComponentRef,
   objects: readonly KubeObject[],
   kube: KubeApi,
   context: ActionContext,
 ): Promise<void> {
   const record = await readRecord(kube)
   const key = keyOf(component)
-  const wanted = objects.map((object) => lineOf(object, component.namespace))
-  const ofOthers = [...record].flatMap(([other, text]) =>
+  const desired = objects.map((object) => lineOf(object, component.namespace))
+  const otherComponents = [...record].flatMap(([other, text]) =>
     other.startsWith(PREFIX) && other !== key ? linesOf(text) : [],
   )
-  const needed = [...wanted, ...ofOthers].map(refOf)
+  const needed = [...desired, ...otherComponents].map(refOf)
   const removed: string[] = []
-  const left: string[] = []
+  const kept: string[] = []
   for (const line of linesOf(record.get(key) ?? '').toReversed()) {
-    if (wanted.includes(line)) continue
+    if (desired.includes(line)) continue
     context.signal.throwIfAborted()
     const ref = refOf(line)
     const live = await kube.get(ref)
     if (live === undefined || needed.some((other) => isSame(live, other))) continue
-    const stays = KEPT_KINDS.has(ref.kind) || !isOnlyOurs(live)
+    const stays = NEVER_PRUNED_KINDS.has(ref.kind) || !isOnlyOurs(live)
     if (!stays) await kube.delete(ref)
-    const names = stays ? left : removed
+    const names = stays ? kept : removed
     names.push(`${ref.kind} ${ref.name}`)
   }
-  if (removed.length + left.length > 0)
+  if (removed.length + kept.length > 0)
     context.progress(
       [
-        ...(left.length === 0 ? [] : [`no longer needed, but left as it is: ${left.join(', ')}`]),
+        ...(kept.length === 0 ? [] : [`no longer needed, but not deleted: ${kept.join(', ')}`]),
         ...(removed.length === 0 ? [] : [`removed: ${removed.join(', ')}`]),
       ].join('; '),
     )
-  await writeRecord(kube, { [key]: wanted.length === 0 ? null : wanted.join('\n') })
+  await writeRecord(kube, { [key]: desired.length === 0 ? null : desired.join('\n') })
 }
 
-/** What versions that noted nothing have applied, as far as the labels of its chart tell. */
-async function unnoted({ name, namespace }: Named, objects: readonly KubeObject[], kube: KubeApi) {
-  const kinds = new Set([...objects.map(({ apiVersion, kind }) => `${apiVersion} ${kind}`), ...KINDS_OF_PARTS])
+/** Uses chart labels to find the objects applied by Slipway versions that recorded no inventory. */
+async function discoverInventory({ name, namespace }: ComponentRef, objects: readonly KubeObject[], kube: KubeApi) {
+  const kinds = new Set([...objects.map(({ apiVersion, kind }) => `${apiVersion} ${kind}`), ...OPTIONAL_KINDS])
   const found: string[] = []
   for (const [apiVersion = '', kind = ''] of [...kinds].map((text) => text.split(' '))) {
     const labelled = await kube
@@ -82,7 +87,7 @@ async function unnoted({ name, namespace }: Named, objects: readonly KubeObject[
   return found
 }
 
-/** Applied by us and by nobody else; Helm, which applies in another way, leaves its annotation. */
+/** True if only Slipway applies the object. Helm does not use server-side apply, and is detected by its annotation. */
 function isOnlyOurs({ metadata }: KubeObject): boolean {
   const { managedFields = [] } = metadata as {
     readonly managedFields?: readonly {
@@ -101,7 +106,7 @@ function isOnlyOurs({ metadata }: KubeObject): boolean {
   )
 }
 
-/** An object is the same in every version of its group; one of the whole cluster has no namespace, whatever a chart says. */
+/** Ignores the API version within a group, and any namespace that a chart gives a cluster-scoped object. */
 function isSame({ apiVersion, kind, metadata }: KubeObject, ref: ObjectRef): boolean {
   return (
     groupOf(apiVersion) === groupOf(ref.apiVersion) &&
@@ -114,7 +119,7 @@ function isSame({ apiVersion, kind, metadata }: KubeObject, ref: ObjectRef): boo
 const groupOf = (apiVersion: string): string => (apiVersion.includes('/') ? (apiVersion.split('/')[0] ?? '') : '')
 
 const PREFIX = 'objects.'
-const keyOf = ({ name }: Named): string => `${PREFIX}${name}`
+const keyOf = ({ name }: ComponentRef): string => `${PREFIX}${name}`
 const linesOf = (text: string): readonly string[] => text.split('\n').filter((line) => line !== '')
 
 /** `apps/v1 Deployment kube-system hubble-ui` */

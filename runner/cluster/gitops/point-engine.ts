@@ -17,7 +17,7 @@ export const pointEngine: Action<'point-engine', Lan> = {
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
-    // Secrets first: an engine that finds none reports a failure that a reader would take for a real one.
+    // Apply the Secrets first. Without them the engine reports a failure that would mislead the user.
     await applyEngineCredentials(lan, kube, { sops: step.ageIdentity, signal: context.signal })
     await kube.apply(step.objects, { signal: context.signal })
     await writeRecord(kube, {

@@ -3,10 +3,15 @@ import type { KubeApi } from '../../clients/kube-api.ts'
 const NAMESPACE = 'slipway-system'
 const REF = { apiVersion: 'v1', kind: 'ConfigMap', namespace: NAMESPACE, name: 'slipway' } as const
 
-/** In place of a digest while a change of it is under way: the cluster is as no spec says, so taking it back is work too. */
+/**
+ * Replaces a digest while a change is in progress. It matches no spec, so reverting an interrupted change is planned
+ * too.
+ */
 export const CHANGING = '0'.repeat(64)
 
-/** What Slipway has put onto the cluster, kept there too: digests, versions and names of objects by component, nothing secret. */
+/**
+ * Reads the ConfigMap that records what Slipway installed: digests, versions and object names by component. No secrets.
+ */
 export async function readRecord(kube: KubeApi): Promise<ReadonlyMap<string, string>> {
   const found = await kube.get(REF)
   const data = found?.['data']
@@ -15,7 +20,7 @@ export async function readRecord(kube: KubeApi): Promise<ReadonlyMap<string, str
   )
 }
 
-/** Adds entries to the record, or takes them out (`null`), leaving the others as they are: several steps write at once. */
+/** Sets entries, or removes them (`null`). Other entries are untouched, because several steps write at once. */
 export async function writeRecord(kube: KubeApi, entries: Readonly<Record<string, string | null>>): Promise<void> {
   if ((await kube.get(REF)) === undefined)
     await kube.apply([

@@ -5,7 +5,7 @@ import { awaitAccess } from './await-access.ts'
 
 const TIMEOUT_MS = 180_000
 
-/** The key is proved by a fetch before any cluster depends on it. */
+/** Registers the deploy key and verifies it with a fetch before the cluster depends on it. */
 export const registerDeployKey: Action<'register-deploy-key', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(_step, lan) {
@@ -16,7 +16,7 @@ export const registerDeployKey: Action<'register-deploy-key', Lan> = {
   async apply(step, lan, context) {
     const { publicKey } = await lan.keys.deployKeyToRegister()
     const fingerprint = await sshFingerprint(publicKey)
-    // The fingerprint in the title lets a person tell two keys of one cluster apart.
+    // The fingerprint in the title distinguishes two keys of one cluster.
     await lan.forge.registerDeployKey(
       `${step.title} ${fingerprint.slice('SHA256:'.length, 'SHA256:'.length + 8)}`,
       publicKey,

@@ -3,7 +3,7 @@ import type { Lan } from '../../clients/lan.ts'
 
 const TIMEOUT_MS = 120_000
 
-/** The pair itself stays in the keystore: it opens nothing any more. */
+/** The key pair stays in the keystore. It no longer grants any access. */
 export const removeDeployKey: Action<'remove-deploy-key', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {

@@ -3,12 +3,12 @@ import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../clients/lan.ts'
 
-/** More than a look at a repository takes; one that hangs is not waited for. */
-const ANSWERED_MS = 30_000
-const LOOK_AGAIN_MS = 200
+/** Longer than a fetch takes. A fetch that hangs is not awaited beyond this. */
+const PENDING_TIMEOUT_MS = 30_000
+const POLL_INTERVAL_MS = 200
 const SECOND_MS = 1_000
 
-/** Asks the engine, and those of its components that are there already, to look at the repository now. */
+/** Makes the engine, and those of its components that exist, fetch the repository now. */
 export async function requestReconcile(lan: Lan, kube: KubeApi, stamp: string, signal?: AbortSignal): Promise<void> {
   const { engine, spec } = lan
   await sendFetchRequests(engine.requestFetch(spec, stamp), lan, kube, signal)
@@ -18,22 +18,22 @@ export async function requestReconcile(lan: Lan, kube: KubeApi, stamp: string, s
   await sendFetchRequests(components, lan, kube, signal)
 }
 
-/** Each look that is asked for here begins after the call, whatever was asked for before. */
+/** Each requested fetch starts after this call, even if an earlier request is still pending. */
 export async function sendFetchRequests(
   requests: readonly FetchRequest[],
   { clock }: Pick<Lan, 'clock'>,
   kube: KubeApi,
   signal?: AbortSignal,
 ): Promise<void> {
-  const until = clock.now() + ANSWERED_MS
+  const deadline = clock.now() + PENDING_TIMEOUT_MS
   for (const { target, patch, pendingAnnotation } of requests) {
-    const stands = async (): Promise<boolean> =>
+    const isPending = async (): Promise<boolean> =>
       pendingAnnotation !== undefined &&
       (await kube.get(target))?.metadata.annotations?.[pendingAnnotation] !== undefined
-    while ((await stands()) && clock.now() < until) await clock.sleep(LOOK_AGAIN_MS, signal)
+    while ((await isPending()) && clock.now() < deadline) await clock.sleep(POLL_INTERVAL_MS, signal)
     if (typeof patch === 'function') {
       const live = await kube.get(target)
-      // Whatever a controller does from now on has a later time: it writes whole seconds.
+      // Controllers write timestamps in whole seconds. Waiting one makes every later timestamp distinguishable.
       await clock.sleep(SECOND_MS, signal)
       await kube.patch(target, patch(live))
     } else await kube.patch(target, patch)

@@ -17,14 +17,14 @@ while read -r mode path url sums units; do
   fi
   need "$path"
   file=$(basename "$url" | sed -e 's/%2B/+/g')
-  mkdir -p "$(dirname "$path")" /var/lib/slipway/downloads || fail "making the folder of $path"
-  fetched "$sums" "$staged" 60 || fail "fetching the sums $sums"
+  mkdir -p "$(dirname "$path")" /var/lib/slipway/downloads || fail "creating the directory of $path"
+  fetched "$sums" "$staged" 60 || fail "fetching the checksums $sums"
   expected=$(sed -n "s/^\([0-9a-f]\{64\}\) [ *]$file\$/\1/p" "$staged" | head -n 1)
-  [ -n "$expected" ] || fail "$sums has no sum of $file"
+  [ -n "$expected" ] || fail "$sums has no checksum for $file"
   # Allows for 200 MB over a home connection.
   fetched "$url" "$path.slipway" 1200 || { rm -f "$path.slipway"; fail "fetching $url"; }
   sum=$(sha256sum "$path.slipway" | cut -d' ' -f1)
-  if [ "$sum" != "$expected" ]; then rm -f "$path.slipway"; fail "$url is not what $sums says" "$EXIT_CHECKSUM_MISMATCH"; fi
+  if [ "$sum" != "$expected" ]; then rm -f "$path.slipway"; fail "$url does not match its checksum in $sums" "$EXIT_CHECKSUM_MISMATCH"; fi
   chmod "$mode" "$path.slipway"
   # Queue the restart first, so that an interrupted run cannot leave the old binary running.
   [ "$units" = - ] || printf '%s\n' "$units" | tr ',' '\n' >> "$pending"

@@ -52,7 +52,7 @@ share_keys() {
   rm -f /etc/apt/sources.list.d/slipway-*.list
   source=$(sed -n 's#^E: Conflicting .* regarding source \([^ ]*[^ /]\)/* .*#\1#p' "$staged" | head -n 1)
   others=$(named_by_others "$source" | tr '\n' ' ')
-  fail "apt takes a repository with one key and the same options only, and $source is named with others in ${others:-some file below /etc/apt}; remove it there"
+  fail "$source is also listed with a different key or options in ${others:-a file under /etc/apt}, which apt rejects; remove that entry"
 }
 # Refreshes the package lists. apt-get waits for the dpkg lock but not for the lists lock. An unreachable, removed or
 # badly signed source is not fatal: its error is saved, and reported if a package turns out to be missing.
@@ -76,7 +76,7 @@ lacking() {
   expired=$(printf '%s\n' "$unfetched" | grep -E 'EXPKEYSIG|Expired on' | head -n 1)
   if [ -n "$expired" ]; then fail "$1, and the signing key of a repository has expired: $expired" "$EXIT_KEY_EXPIRED"; fi
   [ -z "$unfetched" ] || printf '%s\n' "$unfetched" >&2
-  fail "$1${unfetched:+, and not every source of packages could be read}"
+  fail "$1${unfetched:+, and some package sources could not be read}"
 }
 # look NAME…: queries dpkg once for all of these packages.
 # installed NAME: true if one of them is installed; sets $have to its version.
@@ -90,7 +90,7 @@ installed() {
 held() { case "$present" in *" hold:installed:$1="*) return 0 ;; *) return 1 ;; esac; }
 # Temporary file for command output.
 if [ "$MODE" = apply ]; then
-  staged=$(mktemp) || fail "making a temporary file"
+  staged=$(mktemp) || fail "creating a temporary file"
   trap 'rm -f "$staged"' EXIT
 fi
 nl='

@@ -5,10 +5,10 @@ export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 source ./dpkg-interrupted.sh
 source ./updates.sh
 note_kernels
-if cut_off; then
+if dpkg_interrupted; then
   half=$(awk '/^Package: / { name = $2 } /^Status: [a-z]+ (reinstreq|ok (half-|unpacked|triggers-))/ { printf "%s ", name }' /var/lib/dpkg/status)
   echo "updates=${half:-dpkg}"
-elif lists_of_today && updates; then echo "updates=$waiting"
+elif ensure_recent_lists && updates; then echo "updates=$waiting"
 fi
-if restart_waits; then echo "restart=yes"; fi
+if reboot_required; then echo "restart=yes"; fi
 exit 0

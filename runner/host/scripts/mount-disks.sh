@@ -49,7 +49,7 @@ is_mounted() {
 
 # Formats a disk only if it is verifiably empty right now. An existing ext4 file system is used as it is. Only the first
 # 4 KiB are compared, because LVM zeroes no more of a new volume.
-have_file_system() {
+ensure_file_system() {
   if [ "$(blkid -p -s TYPE -o value "$disk")" = ext4 ]; then return 0; fi
   blkid -p "$disk" >/dev/null 2>&1
   nothing=$?
@@ -58,7 +58,7 @@ have_file_system() {
   cmp -s -n 4096 "$disk" /dev/zero || nothing=data
   if [ "$nothing" != 2 ] || [ -n "$signatures" ] || [ "/dev/$parts" != "$disk" ]; then
     signatures=${signatures:-data of an unknown kind}
-    fail "the disk $purpose ($disk) is neither empty nor does it have an ext4 file system: ${signatures//$nl/, }" "$EXIT_DISK_OCCUPIED"
+    fail "the disk $purpose ($disk) is not empty and has no ext4 file system: ${signatures//$nl/, }" "$EXIT_DISK_OCCUPIED"
   fi
   mkfs.ext4 -q -m 0 "$disk" </dev/null >/dev/null || fail "formatting $disk"
   echo "changed file system of $purpose"
@@ -74,7 +74,7 @@ while read -r purpose path gib; do
     attempts=$((attempts + 1))
     find_disk "$purpose"
   done
-  [ -n "$disk" ] || fail "it sees no disk with the serial number slipway-$purpose" "$EXIT_NO_DISK"
+  [ -n "$disk" ] || fail "no disk has the serial number slipway-$purpose" "$EXIT_NO_DISK"
 
   # systemd may mount a disk that it already knows at any moment from here on.
   if ! is_mounted; then
@@ -82,12 +82,12 @@ while read -r purpose path gib; do
       case "$from $on" in
         "$disk $path") ;;
         "$disk "*) fail "the disk $purpose is mounted at $on, not at $path" "$EXIT_DISK_OCCUPIED" ;;
-        *" $path") fail "$from is mounted at $path, where the disk $purpose is to be" "$EXIT_DISK_OCCUPIED" ;;
+        *" $path") fail "$from is mounted at $path, the mount point of the disk $purpose" "$EXIT_DISK_OCCUPIED" ;;
       esac
     done < /proc/mounts
-    mkdir -p "$path" || fail "making $path"
+    mkdir -p "$path" || fail "creating $path"
     if [ -z "$(ls -A "$path")" ]; then
-      have_file_system
+      ensure_file_system
       # Keeps pods and volume provisioners from writing to the mount point while the disk is missing.
       chattr +i "$path" || fail "protecting $path"
       if is_mounted || [ -n "$(ls -A "$path")" ]; then chattr -i "$path"; fi

@@ -32,13 +32,13 @@ if [ -n "$to_install" ]; then
   for name in $(install_packages --simulate 2>/dev/null | awk '$1 == "Remv" { print $2 }'); do
     case "$name" in containerd | runc | ntp | ntpsec | openntpd | systemd-timesyncd) ;; *) gone="$gone $name" ;; esac
   done
-  [ -z "$gone" ] || fail "to install what a node needs, apt would remove$gone" "$EXIT_REMOVES_OTHERS"
+  [ -z "$gone" ] || fail "to install the node's packages, apt would remove$gone" "$EXIT_REMOVES_OTHERS"
   # A running kubelet keeps using the old binary until it restarts.
   case "$to_install " in *" kubelet="*) [ ! -e /etc/kubernetes/kubelet.conf ] || echo kubelet.service >> "$pending" ;; esac
   install_packages >"$staged" 2>&1 || { tail -n 20 "$staged" >&2; lacking "installing$to_install"; }
   look $packages
   for name in $to_install; do
-    installed "${name%%=*}" || fail "$name is no package by itself; name one that provides it"
+    installed "${name%%=*}" || fail "$name is a virtual package; specify a package that provides it"
   done
 fi
 # Uses dpkg directly, because apt-mark first reads the lists of every repository.

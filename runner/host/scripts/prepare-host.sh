@@ -22,7 +22,7 @@ owner=
 if [ -r /var/lib/slipway/cluster ]; then read -r owner < /var/lib/slipway/cluster; fi
 if [ -z "$owner" ]; then
   for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/admin.conf /etc/kubernetes/manifests/kube-apiserver.yaml; do
-    if [ -e "$file" ]; then echo "kubeadm has been run here before ($file) by somebody else" >&2; exit "$EXIT_NOT_OWNED"; fi
+    if [ -e "$file" ]; then echo "kubeadm was run on this host outside Slipway ($file)" >&2; exit "$EXIT_NOT_OWNED"; fi
   done
 fi
 source ./foreign-k3s.sh
@@ -50,8 +50,8 @@ fi
 # The kubelet does not start if the reservations leave nothing for pods.
 if [ -n "$RESERVED" ]; then
   memory=$(($(sed -n 's/^MemTotal: *\([0-9]*\) kB$/\1/p' /proc/meminfo) / 1024))
-  if [ "${RESERVED% *}" -ge $(($(nproc) * 1000)) ]; then fail "it has $(nproc) cores, which is not more than what is kept from pods" "$EXIT_RESERVED_ALL"; fi
-  if [ "${RESERVED#* }" -ge "$memory" ]; then fail "it has $memory MiB of memory, which is not more than what is kept from pods" "$EXIT_RESERVED_ALL"; fi
+  if [ "${RESERVED% *}" -ge $(($(nproc) * 1000)) ]; then fail "the reserved CPU leaves none of its $(nproc) cores for pods" "$EXIT_RESERVED_ALL"; fi
+  if [ "${RESERVED#* }" -ge "$memory" ]; then fail "the reserved memory leaves none of its $memory MiB for pods" "$EXIT_RESERVED_ALL"; fi
 fi
 
 first /proc/sys/kernel/hostname
@@ -111,7 +111,7 @@ used=
 if [ -r /proc/swaps ]; then { read -r used; read -r used; } < /proc/swaps; fi
 if [ -n "$used" ]; then
   need "swap off"
-  swapoff -a || fail "switching swap off"
+  swapoff -a || fail "disabling swap"
 fi
 swap=
 if [ -r /etc/fstab ]; then
@@ -180,7 +180,7 @@ keep() {
       mkdir -p /etc/containerd/conf.d && printf 'version = 2\n%s\n' "$directories" > "$imported" || fail "writing $imported"
     fi
   fi
-  cp -p "$1" "$1.before-slipway" || fail "keeping $1"
+  cp -p "$1" "$1.before-slipway" || fail "backing up $1"
 }
 
 ours=" "
@@ -228,7 +228,7 @@ fi
 if [ -n "$FIREWALL" ]; then
   if [ "$MODE" = apply ]; then
     printf '%s' "$FIREWALL" > "$staged" || fail "writing to $staged"
-    nft -c -f "$staged" || fail "the firewall rules are refused"
+    nft -c -f "$staged" || fail "nft rejected the firewall rules"
   fi
   text=$FIREWALL
   if put 0644 /etc/slipway/firewall.nft || { ! nft list table inet slipway >/dev/null 2>&1 && need "firewall rules"; }; then

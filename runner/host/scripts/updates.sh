@@ -5,7 +5,7 @@
 # shellcheck disable=SC2034 # The including script reads `waiting`.
 
 # Refreshes the package lists if they are over six hours old, since apt's timers are disabled. False if that fails.
-lists_of_today() {
+ensure_recent_lists() {
   fetched=0
   if [ -r /var/lib/slipway/lists ]; then read -r fetched < /var/lib/slipway/lists || true; fi
   if [ $((NOW - fetched)) -lt 21600 ]; then return 0; fi
@@ -23,7 +23,7 @@ updates() {
 kernels() { stat -c '%i:%n' /boot/vmlinuz-* 2>/dev/null | tr '\n' ' '; }
 note_kernels() { [ -e /run/slipway-kernels ] || kernels > /run/slipway-kernels; }
 # True if the system requests a reboot or a kernel was installed since the last boot.
-restart_waits() {
+reboot_required() {
   if [ -e /run/reboot-required ]; then return 0; fi
   known=
   read -r known < /run/slipway-kernels || true

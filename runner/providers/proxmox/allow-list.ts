@@ -30,7 +30,7 @@ export function allowListViolations(step: Step, facts: Facts, allow: RunnerConfi
   return violations
 }
 
-/** The VM that a step changes, where it was seen: somebody may have moved it since it was made. */
+/** The VM that a step changes, at its observed location. A user may have migrated it since its creation. */
 function existingVm(step: Step, { machines, strays }: Facts): Pick<VmFacts, 'node' | 'disks'> | undefined {
   if (!('vmid' in step && 'machine' in step)) return undefined
   const stray = strays.find(({ connection, vmid }) => connection === step.connection && vmid === step.vmid)
@@ -38,9 +38,9 @@ function existingVm(step: Step, { machines, strays }: Facts): Pick<VmFacts, 'nod
   return stray ?? (vm?.vmid === step.vmid ? vm : undefined)
 }
 
-/** Storages on which a step adds, enlarges or deletes disks of a VM that has these. */
+/** The storages on which a step adds, grows or deletes disks, given the VM's current disks. */
 function changedStorages(step: Step, disks: readonly DiskFacts[]): readonly string[] {
-  // A device of the node that is handed through by its path lies on none.
+  // A device that is passed through by path is on no storage.
   const storageOf = ({ volume }: DiskFacts): string | readonly [] => /^([^/:]+):/.exec(volume)?.[1] ?? []
   if (step.kind === 'destroy-vm') return disks.flatMap(storageOf)
   if (step.kind === 'resize-vm')

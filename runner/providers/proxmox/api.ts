@@ -1,35 +1,35 @@
-/** A VM as the cluster-wide list, its node and its configuration tell. */
+/** A VM, combined from the cluster's resource list, its status and its configuration. */
 export interface ProxmoxVm {
   readonly vmid: number
   readonly node: string
   readonly name: string
   readonly running: boolean
-  /** Text of the description, where the owner mark is. */
+  /** The VM's notes, which hold the ownership marker. */
   readonly description: string
   readonly lock?: string
   readonly template: boolean
-  /** Raw configuration, key → value as the API gives it. */
+  /** The configuration as the API returns it. */
   readonly config: Readonly<Record<string, unknown>>
 }
 
-/** The parts of the Proxmox VE API that Slipway uses. Every call that starts a task waits for its end. */
+/** The parts of the Proxmox VE API that Slipway uses. A call that starts a task waits for it to finish. */
 export interface ProxmoxApi {
   readonly name: string
   version(): Promise<string>
-  /** Wherever in the cluster it is now; `undefined` when no VM has this id. */
+  /** Finds a VM on any node. Returns `undefined` if no visible VM has this ID. */
   findVm(vmid: number): Promise<ProxmoxVm | undefined>
   /**
-   * All VMs with their descriptions, at most 1,000; those that run with the configuration that they run with. `unread`:
-   * those whose node is away, id → node.
+   * Lists up to 1,000 VMs. Running VMs have their current configuration, without pending changes. `unread` maps the IDs
+   * of VMs on unreachable nodes to those nodes.
    */
   vms(): Promise<{ readonly read: readonly ProxmoxVm[]; readonly unread: ReadonlyMap<number, string> }>
-  /** Whether any VM has this id, shown to this token or not. */
+  /** True if any VM has this ID, even one that the token cannot see. */
   isTaken(vmid: number): Promise<boolean>
   /** File names of content type `import` on a storage of a node. */
   images(node: string, storage: string): Promise<readonly string[]>
   storageContent(storage: string): Promise<readonly string[]>
   get(path: string): Promise<unknown>
-  /** Calls that change something; waits for the task when the answer is a UPID. */
+  /** Sends a write request. If the response is a UPID, waits for that task. */
   change(
     method: 'POST' | 'PUT' | 'DELETE',
     path: string,

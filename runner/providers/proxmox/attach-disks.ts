@@ -10,7 +10,7 @@ import { bootDisk, disksOf, type VmDisk } from './disk.ts'
 import { missingVm, ownedVm, existingVm, vmPath } from './owned-vm.ts'
 import { proxmoxApi } from './connect.ts'
 
-/** Storages that write every byte of a new disk take minutes for a large one. */
+/** Storages that preallocate take minutes for a large disk. */
 const TIMEOUT_MS = 20 * 60_000
 
 export const attachDisks: Action<'attach-disks', Lan> = {
@@ -19,7 +19,7 @@ export const attachDisks: Action<'attach-disks', Lan> = {
     const api = proxmoxApi(lan, step.connection)
     const vm = await ownedVm(api, step)
     if (vm === undefined) throw missingVm(step)
-    const present = await inUse(api, vm)
+    const present = await activeDisks(api, vm)
     return step.disks.every((disk) => (find(present, disk)?.sizeGiB ?? 0) >= disk.sizeGiB) ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
@@ -31,24 +31,24 @@ export const attachDisks: Action<'attach-disks', Lan> = {
       await api.change(
         'POST',
         `${vmPath(vm)}/config`,
-        // Of two requests that both saw none, the digest lets one through.
+        // If two requests race to add the disks, the digest lets only one succeed.
         { ...newDisks(vm, missing, step), digest: vm.config['digest'] },
         options(),
       )
-    const before = await inUse(api, vm)
+    const before = await activeDisks(api, vm)
     for (const disk of step.disks) {
       const present = find(before, disk)
       if (present !== undefined && present.sizeGiB < disk.sizeGiB)
         await api.change('PUT', `${vmPath(vm)}/resize`, { disk: present.key, size: `${disk.sizeGiB}G` }, options())
     }
-    const now = await inUse(api, await existingVm(api, step, lan.clock, context))
-    const waiting = step.disks.filter((disk) => find(now, disk) === undefined)
-    if (waiting.length > 0)
+    const now = await activeDisks(api, await existingVm(api, step, lan.clock, context))
+    const pending = step.disks.filter((disk) => find(now, disk) === undefined)
+    if (pending.length > 0)
       throw new Problem({
         code: 'proxmox.no-hotplug',
-        what: `VM ${step.vmid} has ${waiting.map(({ purpose }) => purpose).join(' and ')} in its hardware, but does not see it before its next start`,
+        what: `VM ${step.vmid} cannot use ${pending.map(({ purpose }) => purpose).join(' and ')} until it restarts, because the disk was not hot-plugged`,
         where: step.machine,
-        remedy: `Restart ${step.machine} when its pods may be away (\`qm reboot ${step.vmid}\`), then comment \`/slipway apply\`. Disks are plugged in live where the VM's option Hotplug has "disk".`,
+        remedy: `Restart ${step.machine} when its pods can be interrupted (\`qm reboot ${step.vmid}\`), then comment \`/slipway apply\`. To add disks without a restart, enable "disk" in the VM's Hotplug option.`,
         retry: 'later',
       })
   },
@@ -58,14 +58,14 @@ function find(disks: readonly VmDisk[], { purpose }: ExtraDisk): VmDisk | undefi
   return disks.find((disk) => disk.purpose === purpose)
 }
 
-/** The disks that a VM has now, without those that wait for its next start. */
-async function inUse(api: ProxmoxApi, vm: ProxmoxVm): Promise<readonly VmDisk[]> {
+/** The VM's disks, excluding those that are pending until its next start. */
+async function activeDisks(api: ProxmoxApi, vm: ProxmoxVm): Promise<readonly VmDisk[]> {
   if (!vm.running) return disksOf(vm)
   const config = await api.get(`${vmPath(vm)}/config?current=1`)
   return isRecord(config) ? disksOf({ config }) : []
 }
 
-/** On the bus of the disk that the VM starts from, and behind it: the first one of all may be what it starts from. */
+/** Places new disks on the boot disk's bus, in later slots, because the VM may boot from whichever disk comes first. */
 function newDisks(
   vm: ProxmoxVm,
   disks: readonly ExtraDisk[],
@@ -75,9 +75,9 @@ function newDisks(
   if (bus === undefined)
     throw new Problem({
       code: 'proxmox.no-bus',
-      what: `VM ${vmid} starts from ${bootDisk(vm)?.key ?? 'no disk'}, and further disks need SCSI or VirtIO`,
+      what: `VM ${vmid} boots from ${bootDisk(vm)?.key ?? 'no disk'}, but additional disks need SCSI or VirtIO`,
       where: machine,
-      remedy: 'Make machines from an image, or from a template whose disk is on one of the two.',
+      remedy: 'Create machines from an image, or from a template with a SCSI or VirtIO disk.',
       retry: 'later',
     })
   const threads = bus === 'virtio' || vm.config['scsihw'] === 'virtio-scsi-single'

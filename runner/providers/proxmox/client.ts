@@ -11,23 +11,23 @@ import { apiBaseUrl } from './url.ts'
 import { readSecretFile } from '../../clients/secret-file.ts'
 
 /** pveproxy gives up on a forwarded request after 30 s. */
-const ANSWER_TIMEOUT_MS = 45_000
-/** Largest answer that is read; the list of 1,000 VMs has about 1 MB. */
-const MAX_ANSWER_BYTES = 16 * 1024 * 1024
-/** Further attempts of a question, with the wait before each. What changes something is never repeated in here. */
-const QUESTION_WAITS_MS = [500, 2_000, 5_000] as const
-/** Polls of a task grow from the first to the last. */
+const RESPONSE_TIMEOUT_MS = 45_000
+/** Maximum response size. A list of 1,000 VMs is about 1 MB. */
+const MAX_RESPONSE_BYTES = 16 * 1024 * 1024
+/** Delays before each retry of a GET. This client never retries a write. */
+const GET_RETRY_DELAYS_MS = [500, 2_000, 5_000] as const
+/** The poll interval for a task grows from the first value to the last. */
 const FIRST_POLL_MS = 500
 const LAST_POLL_MS = 2_000
-/** A task that was just started may not be known to the node's list yet. */
+/** A node may not list a task immediately after it has started. */
 const UNKNOWN_TASK_MS = 5_000
-/** Lines of a task's log that are read at once. */
+/** Task log lines read per request. */
 const LOG_LINES = 500
 const MAX_VMS = 1_000
-/** Configurations read at once for the list of VMs. */
+/** VM configurations read in parallel. */
 const PARALLEL_READS = 4
 
-/** An answer that says no, or a request that was never answered (status 0). */
+/** An error response from Proxmox, or a request that got no response (status 0). */
 export class ProxmoxApiError extends Problem {
   readonly status: number
   constructor(connection: string, status: number, what: string, cause?: unknown) {
@@ -36,13 +36,13 @@ export class ProxmoxApiError extends Problem {
         code: status === 0 ? 'proxmox.unreachable' : status === 401 ? 'proxmox.credentials' : 'proxmox.refused',
         what: `Proxmox "${connection}": ${what}`,
         ...(status === 0
-          ? { remedy: "See whether the node that the runner's connection names is up and reachable." }
+          ? { remedy: "Check that the Proxmox node in the connection's `url` is up and reachable." }
           : status === 401
             ? { remedy: "Check the token in the connection's `tokenFile`: USER@REALM!TOKENID=UUID." }
             : status === 403
-              ? { remedy: 'Give user and token the privilege named, on the path named.' }
+              ? { remedy: 'Grant that privilege on that path to both the user and the token.' }
               : {}),
-        retry: status === 0 || status >= 500 || status === 429 || isPassing(what) ? 'now' : 'never',
+        retry: status === 0 || status >= 500 || status === 429 || isTransient(what) ? 'now' : 'never',
       },
       { cause },
     )
@@ -50,22 +50,22 @@ export class ProxmoxApiError extends Problem {
   }
 }
 
-/** Locks that are waited for too briefly, and nodes that are busy. */
-function isPassing(text: string): boolean {
+/** True for lock timeouts and busy nodes. */
+function isTransient(text: string): boolean {
   return /got timeout|can't lock file|VM is locked|got no worker upid|no quorum|got signal|connection (refused|reset)/i.test(
     text,
   )
 }
 
-interface Answer {
+interface ApiResponse {
   readonly status: number
   readonly reason: string
   readonly body: Readonly<Record<string, unknown>>
 }
 
 /**
- * The API of a Proxmox VE cluster through one of its nodes.
- * @throws Problem `proxmox.token-file` when the token cannot be read or can be read by others.
+ * A client for a Proxmox VE cluster, which it reaches through one node.
+ * @throws Problem `proxmox.token-file` if the token file is unreadable or other users can read it.
  */
 export function proxmoxClient(
   name: string,
@@ -74,15 +74,15 @@ export function proxmoxClient(
   clock: Clock,
 ): ProxmoxApi & { close(): Promise<void> } {
   const authorization = `PVEAPIToken=${readToken(name, connection.tokenFile)}`
-  const agent = httpsAgent(dial, trustOf(connection), ANSWER_TIMEOUT_MS)
+  const agent = httpsAgent(dial, trustOf(connection), RESPONSE_TIMEOUT_MS)
   const base = apiBaseUrl(connection.url)
 
-  async function once(
+  async function send(
     method: Dispatcher.HttpMethod,
     path: string,
     body?: Readonly<Record<string, unknown>>,
     signal?: AbortSignal,
-  ): Promise<Answer> {
+  ): Promise<ApiResponse> {
     try {
       const response = await request(`${base}${path}`, {
         method,
@@ -99,7 +99,7 @@ export function proxmoxClient(
       let size = 0
       for await (const chunk of response.body as AsyncIterable<Buffer>) {
         size += chunk.length
-        if (size > MAX_ANSWER_BYTES) throw new Error('the answer is too long')
+        if (size > MAX_RESPONSE_BYTES) throw new Error('the response is too large')
         chunks.push(chunk)
       }
       return {
@@ -111,8 +111,8 @@ export function proxmoxClient(
       if (error instanceof Problem && error.code === 'tls.untrusted')
         throw new Problem({ ...error.toJSON(), remedy: certificateRemedy(name) }, { cause: error })
       if (error instanceof Problem || signal?.aborted === true) throw error
-      const why = error instanceof Error ? error.message : String(error)
-      throw new ProxmoxApiError(name, 0, `${method} ${plain(path)}: ${redact(why)}`, error)
+      const reason = error instanceof Error ? error.message : String(error)
+      throw new ProxmoxApiError(name, 0, `${method} ${withoutQuery(path)}: ${redact(reason)}`, error)
     }
   }
 
@@ -122,16 +122,16 @@ export function proxmoxClient(
     body?: Readonly<Record<string, unknown>>,
     signal?: AbortSignal,
   ): Promise<unknown> {
-    const answer = await once(method, path, body, signal)
-    if (isForeign(answer))
+    const response = await send(method, path, body, signal)
+    if (isForeign(response))
       throw new Problem({
         code: 'proxmox.not-api',
-        what: `Proxmox "${name}": ${base} is not a Proxmox VE API (${method} ${plain(path)} returned HTTP ${answer.status})`,
+        what: `Proxmox "${name}": ${base} is not a Proxmox VE API (${method} ${withoutQuery(path)} returned HTTP ${response.status})`,
         remedy: `Set \`connections.${name}.url\` in runner.yaml to the address of a node, such as https://pve1.lan:8006.`,
         retry: 'never',
       })
-    if (answer.status >= 300) throw refusal(name, method, path, answer)
-    return answer.body['data']
+    if (response.status >= 300) throw apiError(name, method, path, response)
+    return response.body['data']
   }
 
   async function get(path: string, signal?: AbortSignal): Promise<unknown> {
@@ -139,14 +139,14 @@ export function proxmoxClient(
       try {
         return await call('GET', path, undefined, signal)
       } catch (error) {
-        const wait = QUESTION_WAITS_MS[attempt]
-        if (!(error instanceof ProxmoxApiError) || !isWorthAsking(error) || wait === undefined) throw error
+        const wait = GET_RETRY_DELAYS_MS[attempt]
+        if (!(error instanceof ProxmoxApiError) || !isRetryable(error) || wait === undefined) throw error
         await clock.sleep(wait, signal)
       }
     }
   }
 
-  async function listed(): Promise<readonly Listed[]> {
+  async function listVms(): Promise<readonly VmResource[]> {
     return records(await get('/cluster/resources?type=vm')).map((row) => ({
       vmid: Number(row['vmid']),
       node: String(row['node']),
@@ -156,21 +156,21 @@ export function proxmoxClient(
     }))
   }
 
-  /** What a VM's node says of it; `undefined` when it has gone in the meantime. */
-  async function asked(
-    { node, kind, vmid }: Listed,
+  /** Reads a VM's status or configuration from its node. Returns `undefined` if the VM was deleted in the meantime. */
+  async function readVm(
+    { node, kind, vmid }: VmResource,
     what: 'status/current' | 'config' | 'config?current=1',
   ): Promise<Readonly<Record<string, unknown>> | undefined> {
     try {
-      const answer = await get(`/nodes/${node}/${kind}/${vmid}/${what}`)
-      return isRecord(answer) ? answer : {}
+      const response = await get(`/nodes/${node}/${kind}/${vmid}/${what}`)
+      return isRecord(response) ? response : {}
     } catch (error) {
       if (error instanceof ProxmoxApiError && /does not exist/.test(error.what)) return undefined
       throw error
     }
   }
 
-  async function taskEnd(
+  async function awaitTask(
     upid: string,
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal; readonly progress?: (text: string) => void },
   ): Promise<void> {
@@ -178,11 +178,11 @@ export function proxmoxClient(
     const path = `/nodes/${node}/tasks/${encodeURIComponent(upid)}`
     const kind = upid.split(':')[5] ?? 'task'
     const started = clock.now()
-    let told = 0
+    let logOffset = 0
     for (let poll = FIRST_POLL_MS; ; poll = Math.min(poll * 1.5, LAST_POLL_MS)) {
       const status = await get(`${path}/status`, options.signal).catch((error: unknown) => {
-        const young = clock.now() - started < UNKNOWN_TASK_MS
-        if (young && error instanceof ProxmoxApiError && /no such task/.test(error.what)) return {}
+        const justStarted = clock.now() - started < UNKNOWN_TASK_MS
+        if (justStarted && error instanceof ProxmoxApiError && /no such task/.test(error.what)) return {}
         throw error
       })
       const { status: state, exitstatus } = isRecord(status) ? status : {}
@@ -192,24 +192,25 @@ export function proxmoxClient(
         throw new Problem({
           code: 'proxmox.task-failed',
           what: `Proxmox "${name}": ${kind} on ${node}: ${redactStart(outcome, 1_000)}`,
-          remedy: `The task's log is on ${node}, under ${kind} ${upid.split(':')[6] ?? ''}.`,
-          retry: isPassing(outcome) ? 'now' : 'later',
+          remedy: `Check the log of task ${kind} ${upid.split(':')[6] ?? ''} on ${node}.`,
+          retry: isTransient(outcome) ? 'now' : 'later',
         })
       }
       if (clock.now() - started > options.timeoutMs)
         throw new Problem({
           code: 'proxmox.task-slow',
-          what: `Proxmox "${name}": ${kind} on ${node} has not ended within ${Math.round(options.timeoutMs / 1000)} s`,
-          remedy: `See the task's log on ${node}; when the task has ended or was stopped, comment \`/slipway apply\`.`,
+          what: `Proxmox "${name}": ${kind} on ${node} did not finish within ${Math.round(options.timeoutMs / 1000)} s`,
+          remedy: `Check the task's log on ${node}. When the task has finished or you have stopped it, comment \`/slipway apply\`.`,
           retry: 'later',
         })
-      if (options.progress !== undefined && poll === LAST_POLL_MS) told = await tell(path, told, options.progress)
+      if (options.progress !== undefined && poll === LAST_POLL_MS)
+        logOffset = await reportLog(path, logOffset, options.progress)
       await clock.sleep(poll, options.signal)
     }
   }
 
-  /** Hands on the newest line of a task's log; a log that cannot be read is no reason to stop. */
-  async function tell(path: string, from: number, progress: (text: string) => void): Promise<number> {
+  /** Reports the latest line of a task's log and returns the next offset. An unreadable log is ignored. */
+  async function reportLog(path: string, from: number, progress: (text: string) => void): Promise<number> {
     const lines = records(await call('GET', `${path}/log?start=${from}&limit=${LOG_LINES}`).catch(() => []))
     const last = lines.at(-1)?.['t']
     if (typeof last === 'string' && last !== '' && last !== 'no content') progress(last.slice(0, 300))
@@ -219,36 +220,36 @@ export function proxmoxClient(
   return {
     name,
     async version() {
-      const answer = await get('/version')
-      return isRecord(answer) ? String(answer['version']) : ''
+      const response = await get('/version')
+      return isRecord(response) ? String(response['version']) : ''
     },
     async findVm(vmid) {
-      const row = (await listed()).find((entry) => entry.vmid === vmid)
+      const row = (await listVms()).find((entry) => entry.vmid === vmid)
       if (row === undefined) return undefined
-      const [status, config] = await Promise.all([asked(row, 'status/current'), asked(row, 'config')])
+      const [status, config] = await Promise.all([readVm(row, 'status/current'), readVm(row, 'config')])
       return status && config && vmOf(row, status['status'] === 'running', config)
     },
     async vms() {
-      const queue = (await listed()).slice(0, MAX_VMS)
+      const queue = (await listVms()).slice(0, MAX_VMS)
       const read: ProxmoxVm[] = []
       const unread = new Map<number, string>()
-      const look = async (row: Listed): Promise<void> => {
+      const inspect = async (row: VmResource): Promise<void> => {
         if (![...unread.values()].includes(row.node)) {
           try {
-            const running = row.running || (await asked(row, 'status/current'))?.['status'] === 'running'
-            // What it runs with, without changes that wait for its next start.
-            const config = await asked(row, running ? 'config?current=1' : 'config')
+            const running = row.running || (await readVm(row, 'status/current'))?.['status'] === 'running'
+            // For a running VM, read the current configuration without pending changes.
+            const config = await readVm(row, running ? 'config?current=1' : 'config')
             if (config !== undefined) read.push(vmOf(row, running, config))
             return
           } catch (error) {
-            // The node that we ask answers, and has not reached the one that it hands the request on to.
+            // Continue only if the API node responded but could not reach the VM's node.
             if (!(error instanceof ProxmoxApiError) || error.status === 0 || error.retry !== 'now') throw error
           }
         }
         unread.set(row.vmid, row.node)
       }
       const worker = async (): Promise<void> => {
-        for (let row = queue.shift(); row !== undefined; row = queue.shift()) await look(row)
+        for (let row = queue.shift(); row !== undefined; row = queue.shift()) await inspect(row)
       }
       await Promise.all(Array.from({ length: PARALLEL_READS }, worker))
       return { read: read.sort((a, b) => a.vmid - b.vmid), unread }
@@ -278,27 +279,27 @@ export function proxmoxClient(
       // A DELETE has its parameters in the query: proxies may drop its body.
       const query = method === 'DELETE' ? queryOf(body) : ''
       const data = await call(method, `${path}${query}`, method === 'DELETE' ? undefined : body, options.signal)
-      if (typeof data === 'string' && data.startsWith('UPID:')) await taskEnd(data, options)
+      if (typeof data === 'string' && data.startsWith('UPID:')) await awaitTask(data, options)
       return data
     },
     close: () => agent.destroy(),
   }
 }
 
-/** A row of the cluster-wide list. */
-interface Listed {
+/** An entry of `/cluster/resources`. */
+interface VmResource {
   readonly vmid: number
   readonly node: string
   readonly name: string
   /**
-   * As its node's pvestatd last said, up to ten seconds ago. `false` says little: it may have been started since, and of a
-   * node whose pvestatd hangs nothing is known.
+   * As last reported by the node's pvestatd, up to ten seconds ago. `false` is unreliable: the VM may have started
+   * since, or pvestatd may hang.
    */
   readonly running: boolean
   readonly kind: 'qemu' | 'lxc'
 }
 
-function vmOf(row: Listed, running: boolean, config: Readonly<Record<string, unknown>>): ProxmoxVm {
+function vmOf(row: VmResource, running: boolean, config: Readonly<Record<string, unknown>>): ProxmoxVm {
   const { description, lock, name } = config
   return {
     vmid: row.vmid,
@@ -313,7 +314,7 @@ function vmOf(row: Listed, running: boolean, config: Readonly<Record<string, unk
 }
 
 /** A login page, a redirect or a 404 comes from some other server. Reading it as "no VMs" would plan a new cluster. */
-function isForeign({ status, body }: Answer): boolean {
+function isForeign({ status, body }: ApiResponse): boolean {
   return (status < 400 || status === 404) && !('data' in body)
 }
 
@@ -321,19 +322,19 @@ function certificateRemedy(connection: string): string {
   return `Update \`connections.${connection}.tls\` in runner.yaml if the certificate was replaced. An ACME certificate needs \`{ check: system }\`, because pve-root-ca.pem does not sign it.`
 }
 
-/** Questions are harmless; they are asked again unless the answer will stay the same. */
-function isWorthAsking(error: ProxmoxApiError): boolean {
+/** A GET is safe to repeat, so it is retried unless the result cannot change. */
+function isRetryable(error: ProxmoxApiError): boolean {
   return error.retry === 'now' && !/does not exist|no such task/.test(error.what)
 }
 
 function readToken(name: string, file: string): string {
   return readSecretFile(name, file, {
     code: 'proxmox.token-file',
-    holds: 'API token',
-    form: /^[^\s@]+@[^\s!]+![^\s=]+=[0-9a-fA-F-]{36}$/,
+    contents: 'API token',
+    pattern: /^[^\s@]+@[^\s!]+![^\s=]+=[0-9a-fA-F-]{36}$/,
     remedies: {
-      unread: 'Write the API token there: USER@REALM!TOKENID=UUID, mode 0600.',
-      other: 'Write it as USER@REALM!TOKENID=UUID, on one line.',
+      unreadable: 'Write the API token to that file as USER@REALM!TOKENID=UUID, with mode 0600.',
+      invalid: 'Write it as USER@REALM!TOKENID=UUID, on one line.',
     },
   })
 }
@@ -348,7 +349,7 @@ function trustOf({ tls }: ProxmoxConnection): ServerTrust {
       {
         code: 'proxmox.ca-file',
         what: `reading ${tls.file}`,
-        remedy: 'Copy /etc/pve/pve-root-ca.pem of a Proxmox node there.',
+        remedy: 'Copy /etc/pve/pve-root-ca.pem from a Proxmox node to that path.',
         retry: 'never',
       },
       { cause: error },
@@ -356,17 +357,17 @@ function trustOf({ tls }: ProxmoxConnection): ServerTrust {
   }
 }
 
-function refusal(name: string, method: string, path: string, { status, reason, body }: Answer): ProxmoxApiError {
+function apiError(name: string, method: string, path: string, { status, reason, body }: ApiResponse): ProxmoxApiError {
   const { message, errors } = body
   const fields = isRecord(errors)
     ? Object.entries(errors).map(([field, text]) => `${field}: ${String(text).trim()}`)
     : []
-  const said = typeof message === 'string' && message.trim() !== '' ? message.trim() : reason
-  const words = [said || `HTTP ${status}`, ...fields].join('; ')
-  return new ProxmoxApiError(name, status, `${method} ${plain(path)}: ${redactStart(words, 1_000)}`)
+  const summary = typeof message === 'string' && message.trim() !== '' ? message.trim() : reason
+  const details = [summary || `HTTP ${status}`, ...fields].join('; ')
+  return new ProxmoxApiError(name, status, `${method} ${withoutQuery(path)}: ${redactStart(details, 1_000)}`)
 }
 
-function plain(path: string): string {
+function withoutQuery(path: string): string {
   return path.split('?', 1)[0] ?? path
 }
 

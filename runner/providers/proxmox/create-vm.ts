@@ -10,9 +10,9 @@ import { isCreatingVm } from './running-tasks.ts'
 import { isBeingCreated, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
 import { proxmoxApi } from './connect.ts'
 
-/** A full copy of a template onto a slow disk; from an image it takes a minute. */
+/** Allows for a full clone onto a slow disk. An import from an image takes about a minute. */
 const TIMEOUT_MS = 20 * 60_000
-const MAKING_POLL_MS = 2_000
+const CREATION_POLL_MS = 2_000
 
 export const createVm: Action<'create-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -22,20 +22,20 @@ export const createVm: Action<'create-vm', Lan> = {
   },
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
-    await untilShown(api, step, lan, context)
+    await awaitPendingCreation(api, step, lan, context)
     let vm = await unlockedVm(api, step, lan.clock, context)
     if (vm === undefined) {
-      // A new disk makes a new host key.
+      // A new VM gets a new host key.
       lan.keys.forgetHostKey(step.machine)
-      context.progress(`making VM ${step.vmid} on ${step.node}`)
-      await make(api, step, lan, context)
+      context.progress(`creating VM ${step.vmid} on ${step.node}`)
+      await create(api, step, lan, context)
       vm = await unlockedVm(api, step, lan.clock, context)
       if (vm === undefined)
         throw new Problem({
           code: 'proxmox.vm-vanished',
-          what: `VM ${step.vmid} was made, but is not there`,
+          what: `VM ${step.vmid} was created but cannot be found`,
           where: step.machine,
-          remedy: `See the tasks of ${step.node}; the token also needs VM.Audit on it.`,
+          remedy: `Check the task log of ${step.node}, and that the token has VM.Audit on the VM.`,
           retry: 'now',
         })
     }
@@ -44,7 +44,7 @@ export const createVm: Action<'create-vm', Lan> = {
     if (!isConfigured(vm, step)) {
       if (snippetRemoval(vm) !== undefined)
         context.progress(`removing cicustom snippets from VM ${step.vmid}: they replace the generated cloud-init data`)
-      await api.change('POST', `${vmPath(vm)}/config`, await cloneConfig(vm, step, lan), changing(lan, context))
+      await api.change('POST', `${vmPath(vm)}/config`, await cloneConfig(vm, step, lan), taskOptions(lan, context))
     }
     const disk = bootDisk(vm)
     if (disk !== undefined && disk.sizeGiB < step.diskGiB)
@@ -52,53 +52,58 @@ export const createVm: Action<'create-vm', Lan> = {
         'PUT',
         `${vmPath(vm)}/resize`,
         { disk: disk.key, size: `${step.diskGiB}G` },
-        changing(lan, context),
+        taskOptions(lan, context),
       )
   },
 }
 
 /**
- * Waits for what an earlier attempt has begun, which may be at work though that attempt is over.
- * @throws Problem `proxmox.vmid-taken` when a VM has the id that the runner is not shown.
+ * Waits for a creation task from an earlier attempt, which may still be running.
+ * @throws Problem `proxmox.vmid-taken` if the ID belongs to a VM that the token cannot see.
  */
-async function untilShown(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context: ActionContext): Promise<void> {
+async function awaitPendingCreation(
+  api: ProxmoxApi,
+  step: Step<'create-vm'>,
+  lan: Lan,
+  context: ActionContext,
+): Promise<void> {
   const { machine, vmid, node, source } = step
   const template = source.kind === 'template' ? source.vmid : undefined
-  let making = true
+  let creating = true
   for (;;) {
     if ((await api.findVm(vmid)) !== undefined || !(await api.isTaken(vmid))) return
-    // Looked at once more after that: it may have come to its end in between.
-    if (!making)
+    // The VM is checked once more after the task is gone, because the task may have finished between the two requests.
+    if (!creating)
       throw new Problem({
         code: 'proxmox.vmid-taken',
-        what: `id ${vmid} is taken by a VM that Proxmox does not show to the runner`,
+        what: `ID ${vmid} is taken by a VM that the runner's token cannot see`,
         where: machine,
-        remedy: 'Comment `/slipway plan`: a new plan says what can be done.',
+        remedy: 'Comment `/slipway plan` to see the options.',
         retry: 'later',
       })
-    making = await isCreatingVm(api, node, vmid, template)
-    if (making) {
-      context.progress(`VM ${vmid} is being made already, waiting`)
-      await lan.clock.sleep(MAKING_POLL_MS, context.signal)
+    creating = await isCreatingVm(api, node, vmid, template)
+    if (creating) {
+      context.progress(`waiting for VM ${vmid}, which is already being created`)
+      await lan.clock.sleep(CREATION_POLL_MS, context.signal)
     }
   }
 }
 
-async function make(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context: ActionContext): Promise<void> {
+async function create(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context: ActionContext): Promise<void> {
   const { source, storage, vmid, machine, mark, pool } = step
-  const always = { name: machine, description: mark, ...(pool === undefined ? {} : { pool }) }
+  const common = { name: machine, description: mark, ...(pool === undefined ? {} : { pool }) }
   if (source.kind === 'image') {
     await api.change(
       'POST',
       `/nodes/${step.node}/qemu`,
       {
         vmid,
-        ...always,
+        ...common,
         ostype: 'l26',
         scsihw: 'virtio-scsi-single',
         scsi0: `${storage}:0,import-from=${source.storage}:import/${source.file},discard=on,iothread=1,ssd=1`,
         [step.passthrough === undefined ? 'ide2' : 'scsi1']: `${storage}:cloudinit`,
-        // Cards with much memory of their own need UEFI; their driver's modules are not signed for Secure Boot.
+        // GPUs with a lot of memory need UEFI. Their driver modules are not signed for Secure Boot.
         ...(step.passthrough === undefined
           ? {}
           : { bios: 'ovmf', efidisk0: `${storage}:0,efitype=4m,pre-enrolled-keys=0` }),
@@ -107,7 +112,7 @@ async function make(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context:
         onboot: 1,
         ...(await settings(step, lan)),
       },
-      changing(lan, context),
+      taskOptions(lan, context),
     )
     return
   }
@@ -115,9 +120,9 @@ async function make(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context:
   if (template === undefined || !template.template)
     throw new Problem({
       code: 'proxmox.no-template',
-      what: template === undefined ? `there is no VM ${source.vmid}` : `VM ${source.vmid} is no template`,
+      what: template === undefined ? `VM ${source.vmid} does not exist` : `VM ${source.vmid} is not a template`,
       where: machine,
-      remedy: 'Name a template in the spec, or an image; the token needs VM.Audit and VM.Clone on it.',
+      remedy: 'Set an existing template or an image in the spec. The token needs VM.Audit and VM.Clone on a template.',
       retry: 'later',
     })
   await api.change(
@@ -125,12 +130,12 @@ async function make(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context:
     `${vmPath(template)}/clone`,
     {
       newid: vmid,
-      ...always,
+      ...common,
       full: 1,
       storage,
       ...(template.node === step.node ? {} : { target: step.node }),
     },
-    changing(lan, context),
+    taskOptions(lan, context),
   )
 }
 
@@ -144,14 +149,14 @@ async function setTags(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: Action
   if (vm.running || tags.every((tag) => present.includes(tag))) return
   try {
     // PUT is synchronous, so a denial arrives as a 403 and not as a failed task.
-    await api.change('PUT', `${vmPath(vm)}/config`, { tags: tags.join(';') }, changing(lan, context))
+    await api.change('PUT', `${vmPath(vm)}/config`, { tags: tags.join(';') }, taskOptions(lan, context))
   } catch (error) {
     if (!(error instanceof ProxmoxApiError) || error.status !== 403) throw error
     context.progress(`could not tag VM ${vm.vmid}; see the datacenter option user-tag-access. ${error.what}`)
   }
 }
 
-/** What a copy of a template needs to become the machine of the step, in one change. */
+/** The single configuration change that turns a clone into the step's machine. */
 async function cloneConfig(vm: ProxmoxVm, step: Step<'create-vm'>, lan: Lan): Promise<Record<string, unknown>> {
   const hasDrive = Object.values(vm.config).some((value) => typeof value === 'string' && value.includes('cloudinit'))
   return {
@@ -163,13 +168,13 @@ async function cloneConfig(vm: ProxmoxVm, step: Step<'create-vm'>, lan: Lan): Pr
 }
 
 /**
- * Where the cloud-init drive is plugged in. On a q35 machine IDE is AHCI, which many cloud images do not have ready when
- * cloud-init looks for it.
+ * The slot for the cloud-init drive. On q35 machines IDE is AHCI, which many cloud images have not initialized when
+ * cloud-init searches for the drive.
  * @see https://github.com/Telmate/terraform-provider-proxmox/issues/973
  */
 function cloudInitKey({ config }: ProxmoxVm, step: Step<'create-vm'>): 'ide2' | 'scsi1' {
-  const modern = step.passthrough !== undefined || /q35/.test(String(config['machine'])) || config['bios'] === 'ovmf'
-  return modern && config['scsi1'] === undefined ? 'scsi1' : 'ide2'
+  const isQ35 = step.passthrough !== undefined || /q35/.test(String(config['machine'])) || config['bios'] === 'ovmf'
+  return isQ35 && config['scsi1'] === undefined ? 'scsi1' : 'ide2'
 }
 
 /** Settings shared by imported and cloned VMs: size, network and cloud-init. */
@@ -196,7 +201,7 @@ async function settings(step: Step<'create-vm'>, lan: Lan): Promise<Record<strin
   }
 }
 
-/** What is passed through, as PCI Express, which the older machine type does not have. */
+/** Passes devices through as PCI Express, which requires the q35 machine type. */
 function devices({ passthrough }: Step<'create-vm'>): Record<string, unknown> {
   if (passthrough === undefined) return {}
   const entries = passthrough.map((mapping, at) => [`hostpci${at}`, `mapping=${mapping},pcie=1`])
@@ -208,8 +213,8 @@ function addressConfig({ address, gateway }: Step<'create-vm'>): string {
 }
 
 /**
- * A copy of a template has its own settings until ours came, all in one change. One that runs has what it was started with:
- * others would only reach it with a restart.
+ * A clone has the template's settings until one request replaces them all. A running VM counts as configured, because
+ * new settings would need a restart.
  */
 function isConfigured(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
   const { config, running } = vm
@@ -217,13 +222,13 @@ function isConfigured(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
     const value = config[key]
     return typeof value === 'string' && value.split(',').includes(word)
   }
-  const reaches =
+  const networkMatches =
     addressConfig(step)
       .split(',')
       .every((word) => has('ipconfig0', word)) &&
     has('net0', `bridge=${step.bridge}`) &&
     (step.vlan === undefined ? !/,tag=/.test(String(config['net0'])) : has('net0', `tag=${step.vlan}`))
-  return running || (reaches && config['ciuser'] === step.user && snippetRemoval(vm) === undefined)
+  return running || (networkMatches && config['ciuser'] === step.user && snippetRemoval(vm) === undefined)
 }
 
 function isComplete(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
@@ -231,7 +236,7 @@ function isComplete(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
   return isConfigured(vm, step) && (bootDisk(vm)?.sizeGiB ?? 0) >= step.diskGiB
 }
 
-function changing(lan: Lan, context: ActionContext): Parameters<ProxmoxApi['change']>[3] {
+function taskOptions(lan: Lan, context: ActionContext): Parameters<ProxmoxApi['change']>[3] {
   return {
     timeoutMs: context.deadline - lan.clock.now(),
     signal: context.signal,

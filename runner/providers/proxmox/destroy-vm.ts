@@ -8,9 +8,9 @@ import { proxmoxApi } from './connect.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 /**
- * What the guest has for shutting down before its power is cut: as long as Kubernetes gives a Pod to end. It is for what
- * writes to somewhere else, a share or a database elsewhere. systemd alone would wait 90 s for a program in a container
- * that does not listen to its signal, and nothing on its own disks is kept.
+ * Time for the guest to shut down before it is powered off, equal to a Pod's default grace period. It protects writes
+ * to external shares and databases; the VM's own disks are deleted anyway. systemd would wait 90 s for a container
+ * process that ignores SIGTERM.
  */
 const SHUTDOWN_S = 30
 
@@ -29,16 +29,16 @@ export const destroyVm: Action<'destroy-vm', Lan> = {
         code: 'proxmox.protected',
         what: `VM ${step.vmid} on ${found.node} is protected against removal`,
         where: step.machine,
-        remedy: `Take the protection away if it may go: qm set ${step.vmid} --protection 0`,
+        remedy: `To allow its removal, run \`qm set ${step.vmid} --protection 0\`.`,
         retry: 'later',
       })
     await assertEtcdSurvivesRemoval(step.machine, lan, context)
     if (found.running) await shutDown(api, found, SHUTDOWN_S, lan, context)
-    // Looked at once more: shutting down took its time, and nothing without the mark may ever be deleted.
+    // Check again after the shutdown, because a VM without the marker must never be deleted.
     const vm = await unlockedVm(api, step, lan.clock, context)
     if (vm !== undefined && hasOwnerMark(vm, step.mark)) {
       context.progress(`deleting VM ${step.vmid} and its disks`)
-      // Not `destroy-unreferenced-disks`: it takes every volume with this number on every storage, another site's too.
+      // Not `destroy-unreferenced-disks`: it deletes every volume with this ID on every storage, even another site's.
       await api.change('DELETE', vmPath(vm), { purge: 1 }, options())
     }
     lan.keys.forgetHostKey(step.machine)

@@ -4,23 +4,23 @@ import type { ProxmoxVm } from './api.ts'
 
 const UNITS: Readonly<Record<string, number>> = { '': 1 / 2 ** 30, K: 1 / 2 ** 20, M: 1 / 2 ** 10, G: 1, T: 2 ** 10 }
 const DISK_KEY = /^(scsi|virtio|sata|ide)\d+$/
-/** Detached, but still the machine's: it goes when the machine goes. */
+/** A detached disk still belongs to the VM and is deleted with it. */
 const UNUSED_KEY = /^unused\d+$/
 
 const SERIAL = `serial=${DISK_SERIAL}`
 
 /** A disk in a VM's configuration. */
 export interface VmDisk extends DiskFacts {
-  /** Where it is plugged in, e.g. `scsi0`. */
+  /** The disk's slot, such as `scsi0`. */
   readonly key: string
 }
 
-/** The disks of a VM in the order of their keys: no CD drives and no cloud-init drive. */
+/** A VM's disks in slot order, without CD-ROM and cloud-init drives. */
 export function disksOf(vm: Pick<ProxmoxVm, 'config'>): readonly VmDisk[] {
   return disksAt(vm, DISK_KEY)
 }
 
-/** What is lost with a VM: its disks, then those that were detached from it; their size is not told (0). */
+/** The disks that are deleted with a VM: attached ones, then detached ones, whose size is unknown (0). */
 export function ownedDisks(vm: Pick<ProxmoxVm, 'config'>): readonly VmDisk[] {
   return [...disksAt(vm, DISK_KEY), ...disksAt(vm, UNUSED_KEY)]
 }
@@ -38,7 +38,7 @@ function disksAt(vm: Pick<ProxmoxVm, 'config'>, keys: RegExp): readonly VmDisk[]
     .sort((a, b) => a.key.localeCompare(b.key, 'en', { numeric: true }))
 }
 
-/** The disk that the VM starts from: the first of its boot order, else the first of all. Never one that we gave it for data. */
+/** The first disk in the boot order, or else the first disk. Never one of the additional data disks. */
 export function bootDisk(vm: Pick<ProxmoxVm, 'config'>): VmDisk | undefined {
   const disks = disksOf(vm).filter(({ purpose }) => purpose === undefined)
   const boot = vm.config['boot']
@@ -60,7 +60,7 @@ export function memoryMiB(vm: Pick<ProxmoxVm, 'config'>): number {
   return Number(/(?:^|current=)(\d+)/.exec(text)?.[1] ?? 512)
 }
 
-/** Cores over all sockets. */
+/** Total cores across all sockets. */
 export function coresOf(vm: Pick<ProxmoxVm, 'config'>): number {
   return Number(vm.config['cores'] ?? 1) * Number(vm.config['sockets'] ?? 1)
 }

@@ -52,9 +52,9 @@ export async function missingPrivileges(
 ): Promise<readonly string[]> {
   const held = new Set<string>()
   for (const path of paths) {
-    const answer = await api.get(`/access/permissions?path=${encodeURIComponent(path)}`)
-    const here = isRecord(answer) ? answer[path] : undefined
-    if (isRecord(here)) for (const privilege of Object.keys(here)) held.add(privilege)
+    const response = await api.get(`/access/permissions?path=${encodeURIComponent(path)}`)
+    const granted = isRecord(response) ? response[path] : undefined
+    if (isRecord(granted)) for (const privilege of Object.keys(granted)) held.add(privilege)
   }
   return needed.filter((privilege) => !held.has(privilege))
 }

@@ -8,10 +8,10 @@ import { networkFindings } from './doctor-network.ts'
 import { missingPrivileges, neededPrivileges } from './doctor-privileges.ts'
 import { proxmoxApi } from './connect.ts'
 
-/** Clocks further apart break certificates and signatures sooner or later. */
+/** A larger clock skew eventually breaks certificate and signature checks. */
 const MAX_CLOCK_DIFFERENCE_S = 30
 
-/** Whether each hypervisor of a cluster answers, and lets its token do what the cluster needs. */
+/** Checks that each Proxmox connection of a cluster is reachable and that its token has the required privileges. */
 export async function proxmoxFindings(spec: ClusterSpec, lan: Lan, config: RunnerConfig): Promise<readonly Finding[]> {
   const findings: Finding[] = []
   for (const [name, provider] of Object.entries(spec.providers)) {
@@ -31,7 +31,7 @@ async function providerFindings(
   const api = proxmoxApi(lan, provider.connection)
   const version = await api.version()
   const findings: Finding[] = [
-    { about, state: 'fine', what: `Proxmox VE ${version} answers, and its certificate is the one expected` },
+    { about, state: 'fine', what: `Proxmox VE ${version} is reachable and has the expected certificate` },
   ]
   for (const [path, needed] of neededPrivileges(provider, machines)) {
     const missing = await missingPrivileges(api, path, needed)
@@ -40,7 +40,7 @@ async function providerFindings(
         about,
         state: 'problem',
         what: `the token lacks ${missing.join(' ')} on ${path.join(' or ')}`,
-        remedy: `Give user and token a role with them on ${path.at(-1)}.`,
+        remedy: `Grant a role with these privileges on ${path.at(-1)} to both the user and the token.`,
       })
   }
   const nodes = [...new Set(machines.map((machine) => machine.node))]
@@ -48,14 +48,14 @@ async function providerFindings(
   if (findings.length === 1)
     findings.push({ about, state: 'fine', what: 'the token has every privilege that this cluster needs' })
   findings.push(await imageStorage(about, api, provider))
-  for (const node of nodes) findings.push(await clock(about, api, node, lan))
+  for (const node of nodes) findings.push(await clockFinding(about, api, node, lan))
   const denied = nodes.filter((one) => !config.allow.nodes.includes(one))
   if (denied.length > 0)
     findings.push({
       about,
       state: 'warning',
       what: `${config.file} does not allow node ${denied.join(', ')}`,
-      remedy: 'Add it to `allow.nodes`, if that is meant.',
+      remedy: 'To allow it, add it to `allow.nodes`.',
     })
   return findings
 }
@@ -67,36 +67,36 @@ async function imageStorage(about: string, api: ProxmoxApi, provider: ProxmoxPro
     return {
       about,
       state: 'problem',
-      what: `storage "${disks}" does not take VM disks`,
-      remedy: `As root on a node: pvesm set ${disks} --content ${[...content, 'images'].join(',')}`,
+      what: `storage "${disks}" does not allow VM disks`,
+      remedy: `Run as root on a node: pvesm set ${disks} --content ${[...content, 'images'].join(',')}`,
     }
-  if (provider.template !== undefined) return { about, state: 'fine', what: `storage "${disks}" takes VM disks` }
+  if (provider.template !== undefined) return { about, state: 'fine', what: `storage "${disks}" allows VM disks` }
   const images = await api.storageContent(storage)
   if (images.includes('import'))
-    return { about, state: 'fine', what: `storages "${disks}" and "${storage}" take disks and images` }
+    return { about, state: 'fine', what: `storages "${disks}" and "${storage}" allow VM disks and imported images` }
   return {
     about,
     state: 'problem',
     what:
       images.length === 0
-        ? `storage "${storage}" is not to be seen`
-        : `storage "${storage}" does not take images for import`,
-    remedy: `As root on a node: pvesm set ${storage} --content ${[...images, 'import'].join(',')}`,
+        ? `storage "${storage}" does not exist, or the token cannot see it`
+        : `storage "${storage}" does not allow the content type "import"`,
+    remedy: `Run as root on a node: pvesm set ${storage} --content ${[...images, 'import'].join(',')}`,
   }
 }
 
-async function clock(about: string, api: ProxmoxApi, node: string, lan: Lan): Promise<Finding> {
-  const answer = await api.get(`/nodes/${node}/time`).catch(() => undefined)
-  const seconds = isRecord(answer) && typeof answer['time'] === 'number' ? answer['time'] : undefined
+async function clockFinding(about: string, api: ProxmoxApi, node: string, lan: Lan): Promise<Finding> {
+  const response = await api.get(`/nodes/${node}/time`).catch(() => undefined)
+  const seconds = isRecord(response) && typeof response['time'] === 'number' ? response['time'] : undefined
   if (seconds === undefined)
-    return { about, state: 'not-looked-at', what: `the clock of ${node}: it needs Sys.Audit on /nodes/${node}` }
+    return { about, state: 'not-looked-at', what: `the clock of ${node}: reading it needs Sys.Audit on /nodes/${node}` }
   const difference = Math.round(Math.abs(lan.clock.now() / 1000 - seconds))
   if (difference <= MAX_CLOCK_DIFFERENCE_S)
-    return { about, state: 'fine', what: `the clock of ${node} agrees with this machine's` }
+    return { about, state: 'fine', what: `the clock of ${node} matches the local clock` }
   return {
     about,
     state: 'warning',
-    what: `the clock of ${node} and this machine's are ${difference} s apart`,
-    remedy: 'Let both take their time from the same NTP servers.',
+    what: `the clock of ${node} differs from the local clock by ${difference} s`,
+    remedy: 'Synchronize both clocks with the same NTP servers.',
   }
 }

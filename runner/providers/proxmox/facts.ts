@@ -14,7 +14,7 @@ import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { templateFacts } from './template-facts.ts'
 import { proxmoxApi } from './connect.ts'
 
-/** Strays that are told; more than these are a mistake that a person has to look at anyway. */
+/** Maximum number of stray VMs reported. More indicate a mistake that the user must investigate anyway. */
 const MAX_STRAYS = 200
 const MAX_IMAGES = 1_000
 const MAX_DEVICES = 1_000
@@ -22,7 +22,7 @@ const MAX_MAPPING = 128
 const MAX_ERROR_CHARACTERS = 500
 
 /**
- * Looks at the machines, strays and images of every connection in the spec. A temporary failure is recorded in
+ * Reads the VMs, stray VMs and images of every connection in the spec. A temporary failure is recorded in
  * `providerErrors`; a permanent one (wrong token, untrusted certificate) is thrown.
  */
 export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inventory> {
@@ -45,22 +45,22 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inv
       for (const machine of here) {
         if (unread.has(machine.vmid)) continue
         const vm = present.find(({ vmid }) => vmid === machine.vmid)
-        // Whose it is shows when it is made.
+        // Its owner is unknown until it has been created.
         if (vm !== undefined && isBeingCreated(vm)) continue
-        // It may have left the pool that the token sees: a restore from a backup does that. Or somebody else's VM has its id,
-        // for which the end of a cluster does not wait.
-        const asks = spec.lifecycle !== 'destroy' || lan.keys.hostKey(machine.name) !== undefined
-        if (vm === undefined && asks && (await api.isTaken(machine.vmid))) {
+        // The VM may have left the pool that the token can see, as happens when it is restored from a backup. Or an
+        // unrelated VM has its ID, which must not block destroying the cluster.
+        const checksHidden = spec.lifecycle !== 'destroy' || lan.keys.hostKey(machine.name) !== undefined
+        if (vm === undefined && checksHidden && (await api.isTaken(machine.vmid))) {
           if (await isCreatingVm(api, machine.node, machine.vmid, spec.providers[machine.provider]?.template)) continue
           hidden.add(machine.name)
         }
         vms.set(machine.name, vm && vmFacts(spec, connection, machine, vm))
       }
       strays.push(...straysOf(spec, connection, here, present))
-      const away = new Set(unread.values())
-      const reached = here.filter(({ node }) => !away.has(node))
-      Object.assign(images, await imagesOf(spec, connection, reached, lan))
-      Object.assign(devices, await devicesOf(spec, connection, reached, present, api))
+      const unreachableNodes = new Set(unread.values())
+      const reachableMachines = here.filter(({ node }) => !unreachableNodes.has(node))
+      Object.assign(images, await imagesOf(spec, connection, reachableMachines, lan))
+      Object.assign(devices, await devicesOf(spec, connection, reachableMachines, present, api))
       Object.assign(templates, await templateFacts(spec, connection, present, api))
     })
     if (error !== undefined) providerErrors[connection] = error.what.slice(0, MAX_ERROR_CHARACTERS)
@@ -109,14 +109,14 @@ function vmFacts(spec: ClusterSpec, connection: string, machine: VirtualMachine,
   }
 }
 
-/** A machine of this cluster under the id of another one is as little to be touched as somebody else's. */
+/** A VM with the marker of another machine of this cluster is as off limits as another cluster's. */
 function ownerOf(spec: ClusterSpec, machine: string, vm: ProxmoxVm): VmFacts['owner'] {
   const marks = vm.description.split('\n').filter((line) => line.trim().startsWith('slipway:'))
   if (marks.length === 0) return 'nobody'
   return marks.some((line) => markedMachine(spec, line) === machine) ? 'this-cluster' : 'other-cluster'
 }
 
-/** VMs with this cluster's mark that are not where the spec has a machine. */
+/** VMs that have this cluster's marker but match no machine in the spec. */
 function straysOf(
   spec: ClusterSpec,
   connection: string,
@@ -140,21 +140,21 @@ async function imagesOf(
   machines: readonly VirtualMachine[],
   lan: Lan,
 ): Promise<Facts['images']> {
-  const places = new Map<string, { readonly node: string; readonly storage: string }>()
+  const locations = new Map<string, { readonly node: string; readonly storage: string }>()
   for (const { node, provider } of machines) {
     const from = spec.providers[provider]
-    // Whoever copies a template may not be allowed to look at images.
+    // A token that only clones templates may lack the privilege to list images.
     if (from === undefined || from.template !== undefined) continue
     const storage = from.imageStorage
-    places.set(imageKey(connection, node, storage), { node, storage })
+    locations.set(imageKey(connection, node, storage), { node, storage })
   }
   const images: Record<string, readonly string[]> = {}
-  for (const [key, { node, storage }] of places)
+  for (const [key, { node, storage }] of locations)
     images[key] = (await proxmoxApi(lan, connection).images(node, storage)).slice(0, MAX_IMAGES)
   return images
 }
 
-/** What can be passed through on the nodes of the machines that are to have something. */
+/** Counts the free PCI devices per mapping, on the nodes of machines that use passthrough. */
 async function devicesOf(
   spec: ClusterSpec,
   connection: string,
@@ -171,13 +171,13 @@ async function devicesOf(
     // `node=pve1,path=0000:01:00,id=10de:1c03,…`, one for each device.
     return mapping['map'].map((device) => ({ name, node: /(?:^|,)node=([^,]+)/.exec(String(device))?.[1] }))
   })
-  // One of somebody else that is off has it when it runs; which of them does, is for people to say.
-  const having = present.filter((vm) => vm.running || isMarked(spec, vm))
+  // An unrelated VM holds its devices only while it runs. The user decides which VM gets to run.
+  const holders = present.filter((vm) => vm.running || isMarked(spec, vm))
   return Object.fromEntries(
     [...nodes].map((node) => {
-      const given = having.filter((vm) => vm.node === node).flatMap((vm) => passthroughOf(vm).passthrough ?? [])
+      const assigned = holders.filter((vm) => vm.node === node).flatMap((vm) => passthroughOf(vm).passthrough ?? [])
       const here = all.filter((device) => device.node === node).map(({ name }) => name)
-      const free = (name: string): number => count(here, name) - count(given, name)
+      const free = (name: string): number => count(here, name) - count(assigned, name)
       return [
         deviceKey(connection, node),
         Object.fromEntries([...new Set(here)].sort().map((name) => [name, Math.max(0, free(name))])),
@@ -186,8 +186,8 @@ async function devicesOf(
   )
 }
 
-function count(names: readonly string[], wanted: string): number {
-  return names.filter((name) => name === wanted).length
+function count(names: readonly string[], target: string): number {
+  return names.filter((name) => name === target).length
 }
 
 function isMarked(spec: ClusterSpec, { description }: ProxmoxVm): boolean {
@@ -197,12 +197,12 @@ function isMarked(spec: ClusterSpec, { description }: ProxmoxVm): boolean {
 function passthroughOf({ config }: ProxmoxVm): Pick<VmFacts, 'passthrough'> {
   const mappings = Object.entries(config)
     .filter(([key]) => /^hostpci\d+$/.test(key))
-    // One that was given by its address is no mapping, and yet something that the spec does not have.
+    // A device given by its PCI address has no mapping, but must still be reported as a difference from the spec.
     .map(([, value]) => (/(?:^|,)mapping=([^,]+)/.exec(String(value))?.[1] ?? String(value)).slice(0, MAX_MAPPING))
   return mappings.length === 0 ? {} : { passthrough: mappings.sort() }
 }
 
-/** The disk that it starts from comes first: its size is the one that the spec names. */
+/** The boot disk comes first, because the spec's disk size refers to it. */
 function diskFacts(vm: ProxmoxVm): readonly DiskFacts[] {
   const boot = bootDisk(vm)?.key
   const disks = ownedDisks(vm)

@@ -4,7 +4,7 @@ import type { Lan } from '../../clients/lan.ts'
 import { isTaskRunning } from './running-tasks.ts'
 import { proxmoxApi } from './connect.ts'
 
-/** 700 MB over a slow line, with a wait for another download of the same node. */
+/** Allows for 700 MB over a slow connection, after waiting for another download on the same node. */
 const TIMEOUT_MS = 45 * 60_000
 const RUNNING_POLL_MS = 3_000
 
@@ -19,14 +19,14 @@ export const fetchImage: Action<'fetch-image', Lan> = {
     if (content.length > 0 && !content.includes('import'))
       throw new Problem({
         code: 'proxmox.no-import',
-        what: `storage "${storage}" does not take images for import`,
-        remedy: `As root on ${node}: pvesm set ${storage} --content ${[...content, 'import'].join(',')}`,
+        what: `storage "${storage}" does not allow the content type "import"`,
+        remedy: `Run as root on ${node}: pvesm set ${storage} --content ${[...content, 'import'].join(',')}`,
         retry: 'later',
       })
-    // The answer to an earlier request may have been lost: one download of a file at a time.
+    // The response to an earlier request may have been lost, so wait for any running download of this file.
     while (await isTaskRunning(api, node, 'download', file)) await lan.clock.sleep(RUNNING_POLL_MS, context.signal)
     if ((await api.images(node, storage)).includes(file)) return
-    context.progress(`${node} downloads ${url}`)
+    context.progress(`downloading ${url} on ${node}`)
     await api.change(
       'POST',
       `/nodes/${node}/storage/${storage}/download-url`,

@@ -3,25 +3,25 @@ import type { Clock } from '../../../src/ports/clock.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 
-/** Between two looks at a VM that something holds. */
+/** Poll interval for a locked VM. */
 const LOCK_POLL_MS = 2_000
-/** Looks that tell people what is waited for. */
-const LOCK_TOLD_EVERY = 5
+const POLLS_PER_PROGRESS = 5
 
-/** Which VM a step means. */
+/** Identifies the VM of a step. */
 export interface VmName {
   readonly machine: string
   readonly vmid: number
   readonly mark: string
 }
 
-/** Whether a VM's description has the mark as one of its lines. */
+/** True if one line of the VM's notes is the ownership marker. */
 export function hasOwnerMark(vm: ProxmoxVm, mark: string): boolean {
   return vm.description.split('\n').some((line) => line.trim() === mark)
 }
 
 /**
- * A VM that is being made shows nothing but its lock, and a copy that it is one: whose it is cannot be told before that ends.
+ * While a VM is being created, it shows only its lock and, for a clone, a placeholder description. Its owner is unknown
+ * until the task finishes.
  * @see PVE/API2/Qemu.pm, clone_vm
  */
 export function isBeingCreated({ lock, description }: ProxmoxVm): boolean {
@@ -29,23 +29,23 @@ export function isBeingCreated({ lock, description }: ProxmoxVm): boolean {
 }
 
 /**
- * The step's VM; `undefined` when no VM has its id.
- * @throws Problem `proxmox.vmid-taken` when the VM with this id does not carry the mark.
+ * The step's VM, or `undefined` if no VM has its ID.
+ * @throws Problem `proxmox.vmid-taken` if the VM with this ID lacks the ownership marker.
  */
 export async function ownedVm(api: ProxmoxApi, { machine, vmid, mark }: VmName): Promise<ProxmoxVm | undefined> {
   const vm = await api.findVm(vmid)
   if (vm === undefined || hasOwnerMark(vm, mark) || isBeingCreated(vm)) return vm
   throw new Problem({
     code: 'proxmox.vmid-taken',
-    what: `VM ${vmid} on ${vm.node} ("${vm.name}") is not the machine ${machine} of this cluster: its notes lack "${mark}"`,
+    what: `VM ${vmid} on ${vm.node} ("${vm.name}") is not machine ${machine} of this cluster: its notes lack "${mark}"`,
     where: machine,
-    remedy: `Give ${machine} another id, or remove that VM by hand if it is not needed.`,
+    remedy: `Give ${machine} another ID, or delete that VM if it is not needed.`,
     retry: 'later',
   })
 }
 
 /**
- * The step's VM once no task holds it any more.
+ * Waits until the step's VM is unlocked, and returns it.
  * @throws Problem `proxmox.locked` at the step's deadline.
  */
 export async function unlockedVm(
@@ -54,7 +54,7 @@ export async function unlockedVm(
   clock: Clock,
   context: ActionContext,
 ): Promise<ProxmoxVm | undefined> {
-  for (let look = 0; ; look++) {
+  for (let poll = 0; ; poll++) {
     const vm = await ownedVm(api, name)
     if (vm?.lock === undefined) return vm
     if (clock.now() + LOCK_POLL_MS > context.deadline)
@@ -62,16 +62,16 @@ export async function unlockedVm(
         code: 'proxmox.locked',
         what: `VM ${name.vmid} on ${vm.node} is still locked (${vm.lock})`,
         where: name.machine,
-        remedy: `If no task of it runs on ${vm.node}, unlock it there as root: qm unlock ${name.vmid}`,
+        remedy: `If no task is running for it, run as root on ${vm.node}: qm unlock ${name.vmid}`,
         retry: 'later',
       })
-    if (look % LOCK_TOLD_EVERY === 0) context.progress(`VM ${name.vmid} is locked (${vm.lock}), waiting`)
+    if (poll % POLLS_PER_PROGRESS === 0) context.progress(`VM ${name.vmid} is locked (${vm.lock}), waiting`)
     await clock.sleep(LOCK_POLL_MS, context.signal)
   }
 }
 
 /**
- * The step's VM, which has to be there.
+ * Like {@link unlockedVm}, but the VM must exist.
  * @throws Problem `proxmox.no-vm`
  */
 export async function existingVm(
@@ -88,9 +88,9 @@ export async function existingVm(
 export function missingVm({ machine, vmid }: VmName): Problem {
   return new Problem({
     code: 'proxmox.no-vm',
-    what: `there is no VM ${vmid} for ${machine}`,
+    what: `VM ${vmid} of ${machine} does not exist`,
     where: machine,
-    remedy: 'Comment `/slipway plan`: a new plan sees that it is gone.',
+    remedy: 'Comment `/slipway plan` to plan again without that VM.',
     retry: 'later',
   })
 }

@@ -13,11 +13,11 @@ import { powerOn, shutDown } from './power.ts'
 import { proxmoxApi } from './connect.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-/** A clean shutdown of a node with many Pods, and a start; then etcd has to be whole again. */
+/** Allows for a clean shutdown of a node with many Pods, a boot, and etcd becoming healthy again. */
 const TIMEOUT_MS = 10 * 60_000 + REBOOTED_WITHIN_MS
-/** What the guest has for shutting down before it is switched off. */
+/** Time for the guest to shut down before it is powered off. */
 const SHUTDOWN_S = 180
-/** A file system of terabytes takes its time. */
+/** Allows for a file system of several terabytes. */
 const GROW_TIMEOUT_MS = 5 * 60_000
 
 const GROW = shellScript('providers/proxmox/scripts/grow-root.sh')
@@ -35,9 +35,9 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
     const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
-    // Asked before anything is written: a refusal leaves no size behind that waits for the next start.
+    // Check quorum before any change, so that a failed check leaves no pending resize.
     const restarts = step.restart && (await awaitsRestart(api, vm, step))
-    const whole = restarts ? await rebootGate(step.machine, lan, context) : undefined
+    const awaitEtcdHealthy = restarts ? await rebootGate(step.machine, lan, context) : undefined
     if (!hasSize(vm, step))
       await api.change(
         'POST',
@@ -49,42 +49,42 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     if (disk === undefined)
       throw new Problem({
         code: 'proxmox.no-disk',
-        what: `VM ${step.vmid} has no disk to start from`,
+        what: `VM ${step.vmid} has no boot disk`,
         where: step.machine,
         retry: 'never',
       })
     const grows = disk.sizeGiB < step.diskGiB
     if (grows) await api.change('PUT', `${vmPath(vm)}/resize`, { disk: disk.key, size: `${step.diskGiB}G` }, options())
-    // Where memory and cores are changed live, none is needed any more.
+    // No restart is needed if memory and CPU were hot-plugged.
     if (restarts && (await awaitsRestart(api, vm, step))) {
-      context.progress(`restarting VM ${step.vmid}: cores and memory change with a restart`)
+      context.progress(`restarting VM ${step.vmid}: CPU and memory changes need a restart`)
       // Not `status/reboot`: it never forces a stop, and a guest that shuts down after its timeout stays off.
       await shutDown(api, vm, SHUTDOWN_S, lan, context)
       await powerOn(api, vm, lan, context)
-      await whole?.()
+      await awaitEtcdHealthy?.()
     } else if (step.restart && !vm.running) {
       // An earlier attempt ended between shutdown and start. Starting cannot cost quorum, so the gate comes after it.
       await powerOn(api, vm, lan, context)
       await (
         await rebootGate(step.machine, lan, context)
       )?.()
-    } else if (grows && vm.running) await growInside(step, lan, context)
+    } else if (grows && vm.running) await growFileSystem(step, lan, context)
   },
 }
 
-/** @throws Problem `host.disk`, which no further attempt mends: the disk has its size by now, so that nothing is left to do. */
-async function growInside({ machine, mark }: Step<'resize-vm'>, lan: Lan, context: ActionContext): Promise<void> {
-  const wanted = lan.spec.machines.find(({ name }) => name === machine)
-  // One that never answered grows when it boots.
-  if (wanted === undefined || lan.keys.hostKey(machine) === undefined) return
-  const doing = `growing the file system of ${machine}`
+/** @throws Problem `host.disk`. A retry does not help: the disk has its new size, so the step counts as done. */
+async function growFileSystem({ machine, mark }: Step<'resize-vm'>, lan: Lan, context: ActionContext): Promise<void> {
+  const desired = lan.spec.machines.find(({ name }) => name === machine)
+  // A VM that was never reached grows its file system when it boots.
+  if (desired === undefined || lan.keys.hostKey(machine) === undefined) return
+  const operation = `growing the file system of ${machine}`
   const hint = {
     code: 'host.disk',
-    remedy: `Its disk has the new size, its file system gets it with the next restart of ${machine}. Then comment \`/slipway apply\`.`,
+    remedy: `The disk has its new size. Restart ${machine} to grow the file system, then comment \`/slipway apply\`.`,
   }
   const result = await lan.remote
     .run(
-      targetOf(wanted, lan),
+      targetOf(desired, lan),
       GROW,
       { FENCE: String(lan.fence), MARK: mark },
       { timeoutMs: GROW_TIMEOUT_MS, signal: context.signal },
@@ -93,14 +93,14 @@ async function growInside({ machine, mark }: Step<'resize-vm'>, lan: Lan, contex
       if (!(error instanceof Problem)) throw error
       return { exit: 1, stdout: '', stderr: error.what }
     })
-  if (result.exit !== 0) throw scriptProblem(machine, doing, result, hint)
+  if (result.exit !== 0) throw scriptProblem(machine, operation, result, hint)
 }
 
 function hasSize(vm: ProxmoxVm, step: Step<'resize-vm'>): boolean {
   return coresOf(vm) === step.cores && memoryMiB(vm) === step.memoryMiB
 }
 
-/** Whether the machine runs with other cores or memory than the step's. */
+/** True if the VM is running with other cores or memory than the step specifies. */
 async function awaitsRestart(api: ProxmoxApi, vm: ProxmoxVm, step: Step<'resize-vm'>): Promise<boolean> {
   if (!vm.running) return false
   const current = await api.get(`${vmPath(vm)}/config?current=1`)

@@ -2,8 +2,8 @@ import { isRecord } from '../../../src/core/model/conditions.ts'
 import type { ProxmoxApi } from './api.ts'
 
 /**
- * Whether such a task is at work on a node. The node is asked, since the list of the whole cluster shows a token none of
- * its own tasks, unless it has Sys.Audit on /.
+ * True if a matching task is running on a node. Queries the node, because the cluster-wide list hides a token's own
+ * tasks unless it has Sys.Audit on /.
  * @see PVE/API2/Tasks.pm and PVE/API2/Cluster.pm of pve-manager
  */
 export async function isTaskRunning(api: ProxmoxApi, node: string, type: string, id: string): Promise<boolean> {
@@ -15,8 +15,8 @@ export async function isTaskRunning(api: ProxmoxApi, node: string, type: string,
 }
 
 /**
- * Whether Proxmox may be making a VM now that nobody is shown yet: it comes into its pool at the end.
- * @param template - What it is copied from: a copy's task has the template's id.
+ * True if Proxmox may be creating a VM that is not visible yet. A VM joins its pool only at the end of the task.
+ * @param template - The clone's source. A clone task carries the template's ID.
  */
 export async function isCreatingVm(api: ProxmoxApi, node: string, vmid: number, template?: number): Promise<boolean> {
   if (template === undefined) return isTaskRunning(api, node, 'qmcreate', String(vmid))

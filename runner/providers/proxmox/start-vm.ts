@@ -5,7 +5,7 @@ import { missingVm, ownedVm, existingVm } from './owned-vm.ts'
 import { powerOn } from './power.ts'
 import { proxmoxApi } from './connect.ts'
 
-/** Proxmox allows a second per GiB of memory, and four where devices are passed through: all of it is pinned then. */
+/** Proxmox allows one second per GiB of memory, or four with PCI passthrough, which pins all memory. */
 const TIMEOUT_MS = 15 * 60_000
 
 export const startVm: Action<'start-vm', Lan> = {
