@@ -251,7 +251,7 @@ async function runGit(args: readonly string[], env: Readonly<Record<string, stri
     },
   )
   if (ended.exit === 0) return ended.output
-  throw new GitExit(ended.exit, `git ${args.find((arg) => /^[a-z-]+$/.test(arg)) ?? ''}: ${ended.words}`)
+  throw new GitExit(ended.exit, `git ${args.find((arg) => /^[a-z-]+$/.test(arg)) ?? ''}: ${ended.message}`)
 }
 
 function relativeTo(directory: string, path: string): string {

@@ -109,7 +109,7 @@ async function run(
   if (result.exit === 0) return result.output.toString('utf8')
   throw new Problem({
     code: 'source.helm',
-    what: `helm could not render "${release}": ${result.words}`,
+    what: `helm could not render "${release}": ${result.message}`,
     remedy: "Check the chart's version and values against helm's message.",
     retry: 'later',
   })

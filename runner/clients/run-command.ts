@@ -21,7 +21,7 @@ export interface CommandResult {
   readonly exit: number
   readonly output: Buffer
   /** The redacted end of stderr, or else how the command ended. */
-  readonly words: string
+  readonly message: string
 }
 
 /**
@@ -61,7 +61,7 @@ export function runCommand(binary: string, args: readonly string[], options: Com
       spawnOptions.signal?.removeEventListener('abort', kill)
       const exit = size > MAX_OUTPUT_BYTES ? -1 : (status ?? -1)
       const fallback = status === null ? 'killed by a signal' : `exited with status ${status}`
-      resolve({ exit, output: Buffer.concat(output), words: redact(stderr.trim()) || fallback })
+      resolve({ exit, output: Buffer.concat(output), message: redact(stderr.trim()) || fallback })
     })
   })
 }

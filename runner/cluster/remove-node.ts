@@ -3,7 +3,7 @@ import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
-import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
+import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
 import { isLeaving } from './node-mark.ts'
 import { distributionOf } from '../distributions/registry.ts'
@@ -30,7 +30,7 @@ export const removeNode: Action<'remove-node', Lan> = {
 async function isMarked({ target }: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<boolean> {
   const output = target === undefined ? undefined : await inspectOwner(target, lan, context)
   if (target === undefined || output === undefined || trustsAnotherCa(output, lan)) return false
-  return markIn(output) === ownerMark(lan.spec, target.machine)
+  return parseOwnerMark(output) === ownerMark(lan.spec, target.machine)
 }
 
 /** Drops the step's SSH target if the host has since joined another cluster, so that it is not reset. */
@@ -49,7 +49,7 @@ async function withOwnTarget(
 /** The host's ownership marker and trusted CA. `undefined` if it is unreachable. */
 async function inspectOwner(target: SshTarget, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
   try {
-    return (await lan.remote.run(target, LOOK_FOR_OWNER, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal })).stdout
+    return (await lan.remote.run(target, INSPECT_OWNER, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal })).stdout
   } catch (error) {
     if (error instanceof Problem && error.code === 'ssh.unreachable') return undefined
     throw error

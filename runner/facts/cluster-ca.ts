@@ -2,13 +2,13 @@ import { readKubeconfig } from '../clients/kubeconfig.ts'
 import type { Lan } from '../clients/lan.ts'
 import { shellScript } from '../host/shell-script.ts'
 
-export const LOOK_FOR_OWNER = shellScript('facts/scripts/inspect-owner.sh')
+export const INSPECT_OWNER = shellScript('facts/scripts/inspect-owner.sh')
 
 /**
  * The host's ownership marker, or an empty string if it has none.
- * @param output - The output of {@link LOOK_FOR_OWNER}.
+ * @param output - The output of {@link INSPECT_OWNER}.
  */
-export function markIn(output: string): string {
+export function parseOwnerMark(output: string): string {
   return /^mark=(.*)$/m.exec(output)?.[1]?.trim() ?? ''
 }
 

@@ -1,6 +1,6 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
-import { markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
+import { parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
 import { distributionOf } from '../distributions/registry.ts'
 import { virtualIp } from './virtual-ip.ts'
@@ -24,7 +24,7 @@ export const resetHost: Action<'reset-host', Lan> = {
       { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
     )
     if (result.exit !== 0) throw scriptProblem(machine, `inspecting ${machine}`, result, HINT)
-    const mark = markIn(result.stdout)
+    const mark = parseOwnerMark(result.stdout)
     if (mark !== '' && mark !== step.mark)
       throw new Problem({
         code: 'host.another-cluster',

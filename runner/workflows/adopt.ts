@@ -3,7 +3,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import { scriptProblem } from '../host/script-problem.ts'
-import { LOOK_FOR_OWNER, markIn, trustsAnotherCa } from '../facts/cluster-ca.ts'
+import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
 import { providerOf } from '../providers/index.ts'
 import type { OwnerMarkers } from '../providers/provider.ts'
@@ -113,7 +113,7 @@ interface Markers {
 
 async function readMarkers(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Markers> {
   const options = { timeoutMs: SCRIPT_TIMEOUT_MS, signal }
-  const output = await lan.remote.run(targetOf(machine, lan), LOOK_FOR_OWNER, {}, options).then(
+  const output = await lan.remote.run(targetOf(machine, lan), INSPECT_OWNER, {}, options).then(
     ({ stdout }) => stdout,
     (error: unknown) => {
       if (error instanceof Problem) return undefined
@@ -121,7 +121,7 @@ async function readMarkers(machine: Machine, lan: Lan, signal: AbortSignal): Pro
     },
   )
   return {
-    host: output === undefined ? undefined : markIn(output),
+    host: output === undefined ? undefined : parseOwnerMark(output),
     isTheirs: output !== undefined && trustsAnotherCa(output, lan),
     vm: await providerOf(machine).ownerMarkers(machine, lan),
   }

@@ -1,16 +1,15 @@
 import { createHash } from 'node:crypto'
 import { beforeAll, describe, expect, test } from 'vitest'
 
-/** A machine as the runner reaches it: scripts as root, over SSH. */
+/** A host on which scripts run as root over SSH. */
 export interface HostUnderTest extends AsyncDisposable {
   run(script: string): Promise<{ readonly exit: number; readonly stdout: string; readonly stderr: string }>
 }
 
 /**
- * What the runner's scripts rely on of a Debian host that has been prepared for Kubernetes 1.36.3: exit codes, and the
- * words that they look for. Run against the simulated hosts and against a real machine; where they disagree, the
- * simulator is wrong.
- * @param open - A prepared machine that is no member of a cluster.
+ * The exit statuses and output that the runner's scripts expect from a Debian host prepared for Kubernetes 1.36.3. Runs
+ * against the simulator and a real machine. If they disagree, the simulator is wrong.
+ * @param open - Opens a prepared machine that is not in a cluster.
  */
 export function hostContract(name: string, open: () => Promise<HostUnderTest>): void {
   describe(`a prepared host: ${name}`, () => {
@@ -26,7 +25,7 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       return () => host[Symbol.asyncDispose]()
     })
 
-    test('commands: exit codes, both outputs, what does not exist', async () => {
+    test('commands: exit statuses, stdout, stderr and missing commands', async () => {
       expect(await host.run('echo out; echo err >&2; exit 3')).toEqual({ exit: 3, stdout: 'out\n', stderr: 'err\n' })
       const missing = await host.run('no-such-program-here')
       expect([missing.exit, missing.stderr.includes('command not found')]).toEqual([127, true])
@@ -37,7 +36,7 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       expect(await sh("printf 'ä' | sha256sum | cut -d' ' -f1")).toBe(createHash('sha256').update('ä').digest('hex'))
     })
 
-    test('files: modes, owners, renames, links, what is not there', async () => {
+    test('files: modes, owners, renames, links and missing files', async () => {
       await sh('rm -rf /tmp/contract; mkdir -p /tmp/contract/a/b; cd /tmp/contract; echo one > f')
       expect(await sh('cd /tmp/contract; chmod 0640 f; stat -c "%a %U:%G %s" f')).toBe('640 root:root 4')
       expect(await sh('cd /tmp/contract; umask 077; echo x > g; stat -c %a g')).toBe('600')
@@ -52,7 +51,7 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       await sh('rm -rf /tmp/contract')
     })
 
-    test('packages: what dpkg and apt say of what is there, held, and not there', async () => {
+    test('packages: dpkg and apt output for installed, held and missing packages', async () => {
       expect(await sh("dpkg-query -W -f '${db:Status-Status} ${Version}\\n' kubeadm")).toBe('installed 1.36.3-1.1')
       const unknown = await host.run("dpkg-query -W -f '${Version}\\n' no-such-package")
       expect([unknown.exit, unknown.stderr.includes('no packages found matching no-such-package')]).toEqual([1, true])
@@ -70,10 +69,10 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
         true,
       ])
       expect(await sh('dpkg --print-architecture')).toMatch(/^(amd64|arm64)$/)
-      // One that is not there takes nothing from what is said of the others.
+      // A missing package does not affect the output for the others.
       const some = await host.run("dpkg-query -W -f='${db:Status-Status}:${Package} ' kubectl no-such-package kubelet")
       expect([some.exit, some.stdout]).toEqual([1, 'installed:kubectl installed:kubelet '])
-      // What the runner reads without asking a program.
+      // Files that the runner reads directly.
       expect(await sh("sed -n '/^Package: kubelet$/,/^$/s/^Status: //p' /var/lib/dpkg/status")).toBe(
         'hold ok installed',
       )
@@ -84,7 +83,7 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       expect(await sh('apt-mark hold kubectl kubelet')).toBe('kubectl set on hold.\nkubelet set on hold.')
     })
 
-    test('services: what is active, enabled, masked or unknown', async () => {
+    test('services: active, enabled, masked and unknown units', async () => {
       expect(await sh('systemctl is-active containerd')).toBe('active')
       expect(await host.run('systemctl is-active no-such.service')).toMatchObject({ exit: 3, stdout: 'inactive\n' })
       expect(await sh('systemctl is-enabled kubelet')).toBe('enabled')
@@ -110,7 +109,7 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       expect([unknown.exit, unknown.stderr.includes('Module no_such_module not found')]).toEqual([1, true])
     })
 
-    test('the host itself', async () => {
+    test('host information', async () => {
       expect(await sh('. /etc/os-release; echo "$ID $VERSION_ID"')).toBe('debian 12')
       expect(await sh('hostname')).toBe(await sh('hostnamectl --static'))
       expect(await sh('cat /proc/sys/kernel/random/boot_id')).toMatch(/^[0-9a-f-]{36}$/)
@@ -122,14 +121,14 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       expect(await sh('kubelet --version')).toBe('Kubernetes v1.36.3')
     })
 
-    test('containers are asked for through what containerd brings: kubeadm comes without crictl', async () => {
+    test("lists containers with containerd's own client, because kubeadm does not install crictl", async () => {
       expect(await exit('test -e /usr/bin/crictl')).toBe(1)
       const named = `ctr -n k8s.io containers ls -q 'labels."io.kubernetes.container.name"==kube-vip'`
       expect(await host.run(named)).toMatchObject({ exit: 0, stdout: '' })
       expect(await exit('ctr -n k8s.io tasks kill --signal SIGTERM no-such-container')).toBe(1)
     })
 
-    test('containerd ends itself when the folder of its CNI is gone, not when it is empty, and is started again', async () => {
+    test('containerd exits and restarts if its CNI directory is removed, but not if it is empty', async () => {
       const after = async (command: string): Promise<string> =>
         (await host.run(`${command}; sleep 2; systemctl is-active containerd`)).stdout.trim()
       expect(await after('rm -rf /etc/cni/net.d/*')).toBe('active')
@@ -139,13 +138,13 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       )
     })
 
-    test('kubeadm refuses what it cannot read, cannot run on, or cannot find', async () => {
+    test('kubeadm fails on an invalid configuration, an unsuitable host or an unreachable cluster', async () => {
       await sh(
         "printf 'apiVersion: kubeadm.k8s.io/v1beta4\\nkind: InitConfiguration\\nbogus: true\\n---\\napiVersion: kubeadm.k8s.io/v1beta4\\nkind: ClusterConfiguration\\nkubernetesVersion: v1.36.3\\n' > /tmp/k.yaml",
       )
       const checked = await host.run('kubeadm config validate --config /tmp/k.yaml')
       expect([checked.exit, checked.stderr.includes('unknown field "bogus"')]).toEqual([1, true])
-      // Where it is not asked to validate, it only warns.
+      // Without validation it only warns.
       const warned = await host.run('kubeadm init phase preflight --config /tmp/k.yaml')
       expect([warned.exit, warned.stderr.includes('unknown field "bogus"')]).toEqual([0, true])
       await sh('mkdir -p /etc/kubernetes/manifests; echo x > /etc/kubernetes/manifests/etcd.yaml')
@@ -154,7 +153,7 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       expect(dirty.stderr).toContain('[ERROR FileAvailable--etc-kubernetes-manifests-etcd.yaml]')
       expect(dirty.stderr).toContain('/etc/kubernetes/manifests/etcd.yaml already exists')
       await sh('rm /etc/kubernetes/manifests/etcd.yaml')
-      // Left alone it would try for five minutes.
+      // By default it would retry for five minutes.
       await sh(
         `printf 'apiVersion: kubeadm.k8s.io/v1beta4\\nkind: JoinConfiguration\\ntimeouts: { discovery: 3s }\\ndiscovery: { bootstrapToken: { token: abcdef.0123456789abcdef, apiServerEndpoint: "127.0.0.1:1", caCertHashes: ["sha256:${'0'.repeat(64)}"] } }\\n' > /tmp/j.yaml`,
       )
@@ -163,7 +162,7 @@ export function hostContract(name: string, open: () => Promise<HostUnderTest>): 
       expect(nobody.stderr).toContain("couldn't validate the identity of the API Server")
     })
 
-    test('kubeadm reset of a machine that is in no cluster changes nothing that matters', async () => {
+    test('kubeadm reset is harmless on a machine that is not in a cluster', async () => {
       expect(await exit('kubeadm reset -f')).toBe(0)
       expect(await exit('test -e /etc/kubernetes/admin.conf')).toBe(1)
       expect(await sh('systemctl is-active containerd')).toBe('active')

@@ -330,7 +330,7 @@ describe.skipIf(missing !== undefined)(
       const before = await sh(runtime)
       for (const name of ['docker.io', 'containerd']) await expect(apply(name)).rejects.toThrow(new RegExp(name))
       expect(await sh(runtime)).toBe(before)
-      await expect(apply('nfs-client')).rejects.toThrow(/nfs-client is no package by itself/)
+      await expect(apply('nfs-client')).rejects.toThrow(/nfs-client is a virtual package/)
     })
 
     test("rejects a stale run, another cluster's host and a manual kubeadm node before changing anything", async () => {

@@ -143,8 +143,8 @@ describe('slipway doctor', () => {
     const found = about('proxmox lab').join('\n')
     expect(found).toContain('the token lacks VM.Config.Disk on /vms/401')
     expect(found).toContain('the token lacks Datastore.AllocateTemplate on /storage/local')
-    expect(found).toContain('✖ proxmox lab: storage "local" does not take images for import')
-    expect(found).toContain('→ As root on a node: pvesm set local --content iso,vztmpl,import')
+    expect(found).toContain('✖ proxmox lab: storage "local" does not allow the content type "import"')
+    expect(found).toContain('→ Run as root on a node: pvesm set local --content iso,vztmpl,import')
     expect(found).not.toContain('SDN.Use')
     expect(found).toContain('does not allow node pve1')
     expect(found).toContain('· proxmox lab: the clock of pve1: it needs Sys.Audit')
@@ -191,7 +191,7 @@ describe('slipway doctor', () => {
     }[]
     expect(findings.find(({ about: name }) => name === 'proxmox')).toMatchObject({
       state: 'problem',
-      what: expect.stringContaining('is not the one expected'),
+      what: expect.stringContaining('is not trusted'),
     })
     expect(findings.some(({ about: name }) => name === 'host open')).toBe(true)
     expect(wrong).toBe(1)

@@ -7,7 +7,7 @@ import { bareSite, CP_1, only } from './bare-site.ts'
 test.each([
   ['init-control-plane', '{ distribution: kubeadm, version: 1.36.3 }'],
   ['init-k3s', '{ distribution: k3s, version: 1.36 }'],
-] as const)('%s does not claim a virtual IP that another device has', async (kind, kubernetes) => {
+] as const)('%s does not claim a virtual IP that another device uses', async (kind, kubernetes) => {
   const endpoint = '{ address: 10.4.0.10, keptBy: kube-vip }'
   await using site = await bareSite({ machines: [CP_1], kubernetes, endpoint, prepared: false })
   site.world.lan.listen('10.4.0.10', 631, (socket) => socket.end())

@@ -3,7 +3,7 @@ import { bareSite, CP_1, only, W_1, withoutRepository } from './bare-site.ts'
 import { OWNER_RULES, PODMAN_RULES } from './owner-rules.ts'
 
 describe.each(['kubeadm', 'k3s'])('resetting a %s node', (distribution) => {
-  test("removes the virtual IP, the cluster's rules and its CNI state, and nothing of the owner's", async () => {
+  test("removes the virtual IP, the cluster's rules and its CNI state, and keeps the user's", async () => {
     await using site = await bareSite({
       kubernetes: `{ distribution: ${distribution}, version: 1.36 }`,
       cni: '{ kind: flannel }',

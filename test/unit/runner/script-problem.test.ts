@@ -8,12 +8,12 @@ test('quotes a dpkg failure with the package name', () => {
     ' package is in a very bad inconsistent state; you should',
     'Errors were encountered while processing:',
     ' kubelet',
-    'error: dpkg --configure -a: finishing what was cut off',
+    'error: dpkg --configure -a: finishing an interrupted installation',
   ].join('\n')
   const hint = { code: 'host.prepare', remedy: 'See to it.' }
   expect(scriptProblem('cp-1', 'preparing cp-1', { exit: 1, stdout: '', stderr }, hint).what).toBe(
     'preparing cp-1: dpkg: error processing package kubelet (--configure): package is in a very bad inconsistent state; you should · ' +
-      'Errors were encountered while processing: · error: dpkg --configure -a: finishing what was cut off',
+      'Errors were encountered while processing: · error: dpkg --configure -a: finishing an interrupted installation',
   )
 })
 

@@ -6,7 +6,7 @@ const KEPT = 'reserved: { cpu: 500m, memory: 1Gi }'
 describe.each([
   ['kubeadm', '{ distribution: kubeadm, version: 1.36.3 }', 'kubelet.service'],
   ['K3s', '{ distribution: k3s, version: 1.36 }', 'k3s-agent.service'],
-])('what a machine of %s keeps from pods', (_name, kubernetes, unit) => {
+])('reserved resources on %s', (_name, kubernetes, unit) => {
   let site: Site
   beforeAll(async () => {
     site = await bareSite({
@@ -34,12 +34,12 @@ describe.each([
     return { plan: plan!, outcome }
   }
 
-  test('is not for them, on that machine alone', async () => {
+  test('reduce the allocatable resources of that machine only', async () => {
     expect(await leftFor('w-1')).toEqual(['3500m', 4096 - 1024 - 100])
     expect(await leftFor('cp-1')).toEqual(['4', 4096 - 100])
   })
 
-  test('is changed by a restart of its kubelet and of no other', async () => {
+  test('are changed by restarting only that kubelet', async () => {
     const { plan, outcome } = await change(KEPT, 'reserved: { cpu: 1, memory: 2Gi }')
     expect(plan.steps.filter(({ machine }) => machine !== undefined).map(({ id, impact }) => [id, impact])).toEqual([
       ['prepare-host/w-1', 'restart'],
@@ -49,7 +49,7 @@ describe.each([
     expect(await leftFor('w-1')).toEqual(['3', 4096 - 2048 - 100])
   })
 
-  test('may be said for all machines, and of one otherwise', async () => {
+  test('can be set for all machines and overridden for one', async () => {
     const everywhere = kubernetes.replace(' }', ', kubelet: { systemReserved: { cpu: 250m, memory: 512Mi } } }')
     const { outcome } = await change(kubernetes, everywhere)
     expect(outcome).toEqual({ outcome: 'succeeded' })
@@ -57,7 +57,7 @@ describe.each([
     expect(await leftFor('w-1')).toEqual(['3500m', 4096 - 1024 - 100])
   })
 
-  test('is theirs again when the file says nothing any more', async () => {
+  test('are released when removed from the spec', async () => {
     const { outcome } = await change(KEPT, 'labels: {}')
     expect(outcome).toEqual({ outcome: 'succeeded' })
     expect(await leftFor('cp-1')).toEqual(['4', 4096 - 100])
@@ -67,9 +67,9 @@ describe.each([
   })
 
   test.each([
-    ['{ cpu: 4 }', /it has 4 cores/],
-    ['{ memory: 4Gi }', /it has 4\d+ MiB of memory/],
-  ])('%s, all that there is, is refused before anything is touched', async (all, what) => {
+    ['{ cpu: 4 }', /leaves none of its 4 cores for pods/],
+    ['{ memory: 4Gi }', /leaves none of its 4\d+ MiB for pods/],
+  ])('rejects reserving all resources with %s before changing anything', async (all, what) => {
     const before = site.world.hosts.mutations('w-1').length
     const { outcome } = await change(KEPT, `reserved: ${all}`)
     expect(outcome).toMatchObject({

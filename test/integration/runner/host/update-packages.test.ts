@@ -7,7 +7,7 @@ import { bareSite, CP_1, W_1, withoutRepository, type Site } from '../../../unit
 
 const W_2 = { name: 'w-2', address: '10.4.0.22', role: 'worker' as const }
 
-describe('updates of the system', () => {
+describe('OS updates', () => {
   let site: Site
   beforeAll(async () => {
     site = await bareSite({ prepared: false, machines: [CP_1, W_1, W_2], more: 'upgrades: { osPackages: security }' })
@@ -34,7 +34,7 @@ describe('updates of the system', () => {
   const updates = async () =>
     (await plan()).steps.flatMap(({ id, step, summary }) => (step.kind === 'update-packages' ? [[id, summary]] : []))
 
-  test('that come from the security archive are planned; what is held stays, and nobody restarts without need', async () => {
+  test('installs security updates, skips held packages and does not reboot needlessly', async () => {
     expect(await updates()).toEqual([])
     age('w-1', 'openssl', 'curl', 'python3')
     expect(await updates()).toEqual([['update-packages/w-1', '1 security update: openssl']])
@@ -52,7 +52,7 @@ describe('updates of the system', () => {
     expect(await updates()).toEqual([])
   })
 
-  test('with a new kernel restart the machine, and the run goes on when its kubelet is back', async () => {
+  test('reboots for a new kernel and continues when the kubelet is back', async () => {
     age('cp-1', 'linux-image-cloud-amd64')
     const booted = host('cp-1').bootId
     const { outcome } = await site.run(await plan())
@@ -61,7 +61,7 @@ describe('updates of the system', () => {
     expect(await updates()).toEqual([])
   })
 
-  test('whose restart did not come are seen by what they left', async () => {
+  test('detects a reboot that is still pending', async () => {
     site.world.hosts.writeFile('w-2', '/run/reboot-required', '*** System restart required ***\n')
     expect(await updates()).toEqual([['update-packages/w-2', 'a reboot required by installed updates']])
     const { outcome } = await site.run(await plan())
@@ -69,7 +69,7 @@ describe('updates of the system', () => {
     expect(await updates()).toEqual([])
   })
 
-  test('are taken up again where power went in the middle', async () => {
+  test('resumes after a power failure during the installation', async () => {
     age('w-1', 'openssl')
     const rest = await plan()
     const booted = host('w-1').bootId

@@ -41,7 +41,7 @@ test.each([
 test.each([
   [200, undefined],
   [503, expect.objectContaining({ code: 'bucket.refused', what: expect.stringContaining('503 SlowDown') })],
-])('an answer %i that never ends is read no further than an error is long', async (status, problem) => {
+])('reads only the start of an endless %i response', async (status, problem) => {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-bucket-'))
   const server = createServer((asked, answer) => {
     asked.resume()
@@ -81,7 +81,7 @@ test.each([
   'http://store.example/bucket/../other/a',
   'http://store.example:9000/bucket/a',
   'http://store.example@elsewhere.example/bucket/a',
-])('%s is not in the one bucket that is allowed, and is not even dialled', async (object) => {
+])('rejects %s, which is outside the allowed bucket, without connecting', async (object) => {
   let dialled = false
   const dial = async (): Promise<never> => {
     dialled = true

@@ -18,7 +18,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
-test('keys are made once and found again', async () => {
+test('creates keys once and reads them back', async () => {
   const keys = open()
   const [deploy, age, site] = [await keys.deployKey(), await keys.ageKey(), await keys.site()]
   expect(await open().deployKey()).toEqual(deploy)
@@ -28,7 +28,7 @@ test('keys are made once and found again', async () => {
   expect((await open('lab').deployKey()).publicKey).not.toBe(deploy.publicKey)
 })
 
-test('a deploy key of another kind is made as long as the forge was never seen to have one', async () => {
+test('replaces a deploy key of another type until one is registered', async () => {
   const wanting = (type: KeyType) => fileLanKeys(fileKeystore(folder), '77', 'home', clock, type)
   const first = await wanting('ed25519').deployKeyToRegister()
   expect(await wanting('ed25519').deployKeyToRegister()).toEqual(first)
@@ -42,7 +42,7 @@ test('a deploy key of another kind is made as long as the forge was never seen t
   expect(keyTypeOf((await wanting('ed25519').nextDeployKey()).publicKey)).toBe('ed25519')
 })
 
-test('the identity before the last switch is kept beside, wherever a switch was cut off', async () => {
+test('keeps the previous identity wherever a switch is interrupted', async () => {
   const keys = open()
   const first = await keys.ageKey()
   const second = await keys.nextAgeKey()
@@ -59,7 +59,7 @@ test('the identity before the last switch is kept beside, wherever a switch was 
   expect(kept()).toBe(second.identity)
 })
 
-test('an identity that another rotation left is the next one only where something is sealed to it', async () => {
+test('reuses an identity from another rotation only if files are encrypted to it', async () => {
   const asks = (rotation: string, sealed = false) => open().nextAgeKey({ rotation, isInUse: async () => sealed })
   const first = await asks('r1')
   expect(await asks('r1')).toEqual(first)
@@ -74,7 +74,7 @@ test('an identity that another rotation left is the next one only where somethin
   expect(await asks('r4')).not.toEqual(first)
 })
 
-test('the next deploy key is that of one rotation, however often it asks, and never what another one left', async () => {
+test('returns the same next deploy key within a rotation, and never one from another rotation', async () => {
   const first = await open().nextDeployKey('r1')
   expect(await open().nextDeployKey('r1')).toEqual(first)
   expect(await open().nextDeployKey()).toEqual(first)
@@ -91,14 +91,14 @@ test('the next deploy key is that of one rotation, however often it asks, and ne
   expect((await open().nextDeployKey('r3')).publicKey).not.toBe(first.publicKey)
 })
 
-test('a public half that another pair has left is written anew', async () => {
+test('rewrites a public key left by another key pair', async () => {
   const keys = fileKeystore(folder)
   keys.write('key.pub', 'ssh-ed25519 AAAA other\n')
   const { publicKey } = await keys.sshKey('key', 'x')
   expect(keys.read('key.pub')).toBe(`${publicKey}\n`)
 })
 
-test('what is recorded is read again, for this cluster alone', () => {
+test('reads recorded values back for the same cluster only', () => {
   const keys = open()
   expect([keys.hostKey('cp-1'), keys.kubeconfig(), keys.registeredKey(), keys.artifacts()]).toEqual([
     undefined,
@@ -121,7 +121,7 @@ test('what is recorded is read again, for this cluster alone', () => {
   expect(keys.hostKey('cp-1')).toBeUndefined()
 })
 
-test('a bootstrap token is found for a day', () => {
+test('keeps a bootstrap token for a day', () => {
   open().recordBootstrapToken('abcdef.0123456789abcdef')
   now += 23 * 3_600_000
   expect(open().bootstrapToken()).toBe('abcdef.0123456789abcdef')
@@ -129,7 +129,7 @@ test('a bootstrap token is found for a day', () => {
   expect(open().bootstrapToken()).toBeUndefined()
 })
 
-test('nobody else can read any of it', async () => {
+test('makes all files private', async () => {
   const keys = open()
   await keys.deployKey()
   keys.recordKubeconfig('secret')

@@ -13,7 +13,7 @@ import type { Clock } from '../../../../src/ports/clock.ts'
 import type { LanMap } from '../../sim/kube-fixture.ts'
 import { node, startedCluster, TOKEN } from '../../sim/kube-fixture.ts'
 
-/** Waits of minutes pass in milliseconds; the time told goes on as if they had not. */
+/** A clock whose sleeps take milliseconds but advance its time in full. */
 function fastClock(): Clock {
   let skipped = 0
   return {
@@ -72,7 +72,7 @@ const kettle: KubeObject = {
   spec: { litres: 2 },
 }
 
-test('objects go in whatever their order, and changing them again changes only what differs', async () => {
+test('applies objects in any order, and reapplying changes only what differs', async () => {
   await using started = await startedCluster()
   const kube = clientOf(started)
   const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'tea' } }
@@ -88,7 +88,7 @@ test('objects go in whatever their order, and changing them again changes only w
   await kube.close()
 })
 
-test('an object waits for a definition that comes later', async () => {
+test('waits for a CRD that is installed later', async () => {
   await using started = await startedCluster()
   const kube = clientOf(started)
   await kube.apply([{ apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'tea' } }])
@@ -99,18 +99,18 @@ test('an object waits for a definition that comes later', async () => {
   await kube.close()
 })
 
-test('an object of a kind that never comes is a problem that names both', async () => {
+test('names the object and its kind if the CRD never appears', async () => {
   await using started = await startedCluster()
   const kube = clientOf(started)
   await expect(kube.apply([kettle])).rejects.toMatchObject({
     code: 'kube.apply',
-    what: 'applying Kettle "kitchen": the cluster knows no kind "Kettle" in "home.example/v1"',
+    what: 'applying Kettle "kitchen": the cluster does not serve the kind "Kettle" in "home.example/v1"',
   })
   expect(await kube.get({ apiVersion: 'home.example/v1', kind: 'Kettle', name: 'kitchen' })).toBeUndefined()
   await kube.close()
 })
 
-test('reading, listing by selector, patching and deleting', async () => {
+test('gets, lists by selector, patches and deletes', async () => {
   await using started = await startedCluster()
   await started.cluster.join({
     token: TOKEN,
@@ -133,7 +133,7 @@ test('reading, listing by selector, patching and deleting', async () => {
   await kube.close()
 })
 
-test('a request that the server puts off is made again; one that it refuses says why', async () => {
+test('retries a deferred request and reports the reason for a rejected one', async () => {
   await using started = await startedCluster({ faults: { tooManyRequests: { calls: [1] } } })
   const kube = clientOf(started)
   expect(await kube.version()).toBe('v1.36.3')
@@ -145,7 +145,7 @@ test('a request that the server puts off is made again; one that it refuses says
   await kube.close()
 })
 
-test('an apply whose answer was lost is applied again and comes out the same', async () => {
+test('repeats an apply whose response was lost, with the same result', async () => {
   await using started = await startedCluster({
     faults: { timeoutAfterEffect: { match: 'configmaps/cups', calls: [1] } },
   })
@@ -156,7 +156,7 @@ test('an apply whose answer was lost is applied again and comes out the same', a
   await kube.close()
 })
 
-test('an API of another authority gets no request', async () => {
+test('sends no request to an API server with another CA', async () => {
   await using mine = await startedCluster({ seed: 1 })
   await using other = await startedCluster({ seed: 2 })
   const kube = clientOf(mine, through(other.lan))
@@ -164,14 +164,14 @@ test('an API of another authority gets no request', async () => {
   await kube.close()
 })
 
-test('an API that is not there is a problem to try again', async () => {
+test('reports an unreachable API server as retryable', async () => {
   await using started = await startedCluster()
   const kube = clientOf(started, () => Promise.reject(new Error('connect EHOSTUNREACH')))
   await expect(kube.version()).rejects.toMatchObject({ code: 'kube.unreachable', retry: 'now' })
   await kube.close()
 })
 
-test('a kubeconfig without credentials is refused without being quoted', () => {
+test('rejects a kubeconfig without credentials and does not quote it', () => {
   expect(() => readKubeconfig('current-context: x\nusers: [{name: a, user: {token: very-secret}}]')).toThrow(
     expect.objectContaining({ code: 'kube.kubeconfig', what: expect.not.stringContaining('very-secret') }),
   )

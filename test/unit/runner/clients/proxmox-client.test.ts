@@ -27,13 +27,13 @@ async function site(options: VmSiteOptions = {}) {
   return { ...made, seen, clientOf }
 }
 
-describe('who answers', () => {
-  test('is known by its certificate’s fingerprint', async () => {
+describe('server verification', () => {
+  test('accepts a pinned certificate fingerprint', async () => {
     await using pve = await site({ trust: 'fingerprint' })
     expect(await proxmoxApi(pve.lan, 'lab').version()).toMatch(/^9\./)
   })
 
-  test('is known by its authority, which also vouches for the name', async () => {
+  test('accepts a pinned CA and checks the host name', async () => {
     await using pve = await site({ trust: 'ca' })
     const port = Number(new URL(pve.world.proxmox.url).port)
     pve.world.lan.register('127.0.0.1', port, port)
@@ -46,7 +46,7 @@ describe('who answers', () => {
   test.each([
     ['another fingerprint', { check: 'fingerprint', sha256: Array(32).fill('AB').join(':') } as const],
     ['the system’s authorities', { check: 'system' } as const],
-  ])('with %s the token is not sent', async (_, tls) => {
+  ])('does not send the token with %s', async (_, tls) => {
     await using pve = await site()
     const client = pve.clientOf({ tls })
     await expect(client.version()).rejects.toMatchObject({
@@ -82,13 +82,13 @@ describe('the URL', () => {
 })
 
 describe('the token', () => {
-  test('must be a file that nobody else can read', async () => {
+  test('must be in a file that other users cannot read', async () => {
     await using pve = await site()
     chmodSync(join(pve.folder, 'token'), 0o644)
     expect(() => pve.clientOf()).toThrow(expect.objectContaining({ code: 'proxmox.token-file' }))
   })
 
-  test('is in no message, whatever the server says about it', async () => {
+  test('never appears in a message, even if the server echoes it', async () => {
     await using pve = await site()
     const file = join(pve.folder, 'token')
     const wrong = readFileSync(file, 'utf8')
@@ -106,8 +106,8 @@ describe('the token', () => {
   })
 })
 
-describe('questions and changes', () => {
-  test('a question is asked again when the server stumbles or cuts the connection', async () => {
+describe('requests', () => {
+  test('retries a read after a server error or a dropped connection', async () => {
     await using pve = await site({
       world: {
         faults: {
@@ -121,7 +121,7 @@ describe('questions and changes', () => {
     expect(await proxmoxApi(pve.lan, 'lab').version()).toMatch(/^9\./)
   })
 
-  test('a change is sent once, and its error says when to try again', async () => {
+  test('sends a write once and reports whether it is retryable', async () => {
     await using pve = await site({
       world: { faults: { proxmox: { serverError: { calls: [1], match: 'POST /nodes/pve1/qemu' } } } },
     })
@@ -136,13 +136,13 @@ describe('questions and changes', () => {
     })
   })
 
-  test('a task that never ends is given up with its name', async () => {
+  test('names a task that times out', async () => {
     await using pve = await site({ world: { faults: { proxmox: { stalledTask: { calls: [1], match: 'qmcreate' } } } } })
     const change = proxmoxApi(pve.lan, 'lab').change('POST', '/nodes/pve1/qemu', { vmid: 500 }, { timeoutMs: 300 })
     await expect(change).rejects.toMatchObject({ code: 'proxmox.task-slow', what: expect.stringContaining('qmcreate') })
   })
 
-  test('a task that fails gives its words', async () => {
+  test('reports the error of a failed task', async () => {
     await using pve = await site({ world: { faults: { proxmox: { taskFails: { calls: [1], match: 'qmcreate' } } } } })
     const change = proxmoxApi(pve.lan, 'lab').change('POST', '/nodes/pve1/qemu', { vmid: 500 }, { timeoutMs: 9_000 })
     await expect(change).rejects.toMatchObject({
@@ -151,7 +151,7 @@ describe('questions and changes', () => {
     })
   })
 
-  test('an unknown connection is told with the file to mend', async () => {
+  test('names the file to edit for an unknown connection', async () => {
     await using pve = await site()
     expect(() => proxmoxApi(pve.lan, 'other')).toThrow(expect.objectContaining({ code: 'runner.no-connection' }))
   })

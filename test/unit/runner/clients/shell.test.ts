@@ -6,22 +6,22 @@ const bash = (text: string) => spawnSync('bash', ['--norc', '-s'], { input: text
 
 describe('a script for bash -s', () => {
   test.each([`it's`, '$(id)', '`id`', 'a\nb', '\\', '"', '!x', '', ' two  spaces ', '-n', 'ümlaut \u{1F680}'])(
-    'gives the parameter %j as it is',
+    'passes the parameter %j unchanged',
     (value) => {
       expect(bash(scriptText('printf "%s|" "$VALUE"', { VALUE: value })).stdout).toBe(`${value}|`)
     },
   )
 
-  test('keeps commands from eating the rest of it', () => {
+  test('keeps commands from consuming the rest of the script', () => {
     expect(bash(scriptText('cat\necho after', {})).stdout).toBe('after\n')
   })
 
-  test('ends with the status of the script', () => {
+  test("exits with the script's status", () => {
     expect(bash(scriptText('exit 42', {})).status).toBe(42)
     expect(bash(scriptText('false', {})).status).toBe(1)
   })
 
-  test('refuses names and values that the shell would take for something else', () => {
+  test('rejects unsafe parameter names and values', () => {
     expect(() => scriptText('true', { 'A;id': 'x' })).toThrow(TypeError)
     expect(() => shellQuoted('a\0b')).toThrow(TypeError)
   })

@@ -62,7 +62,7 @@ async function site(options: SimMirrorOptions = {}, helm: string | undefined = H
   return { mirror, keys, objects, [Symbol.asyncDispose]: () => mirror.close() }
 }
 
-test('a manifest comes from the mirror and is pinned under its upstream address', async () => {
+test('downloads a manifest from the mirror and pins it under its upstream URL', async () => {
   await using here = await site()
   const objects = await here.objects(flux)
   expect(objects.map(({ kind }) => kind)).toContain('CustomResourceDefinition')
@@ -72,14 +72,14 @@ test('a manifest comes from the mirror and is pinned under its upstream address'
   expect(await here.objects(flux)).toEqual(objects)
 })
 
-test('other content under an address seen before is refused', async () => {
+test('rejects changed content at a pinned URL', async () => {
   await using here = await site()
   await here.objects(flux)
   here.mirror.setFaults({ changed: { probability: 1 } })
   await expect(here.objects(flux)).rejects.toMatchObject({ code: 'source.changed', retry: 'never', where: FLUX })
 })
 
-test('a chart is fetched, pinned and rendered with its values', async () => {
+test('downloads, pins and renders a chart with its values', async () => {
   await using here = await site()
   const objects = await here.objects(cilium)
   const kinds = objects.map(({ kind }) => kind)
@@ -90,7 +90,7 @@ test('a chart is fetched, pinned and rendered with its values', async () => {
   expect(Object.keys(here.keys.seen)).toEqual(['https://helm.cilium.io/cilium-1.19.3.tgz'])
 })
 
-test('a chart stays the one that was fetched first, wherever the index says that it is', async () => {
+test('keeps a chart pinned when the index changes its URL', async () => {
   const bytes = new TextEncoder()
   const index = (file: string) => bytes.encode(`entries: {cilium: [{version: 1.19.3, urls: [${file}]}]}\n`)
   await using mirror = await simMirror({ files: new Map([['/index.yaml', index('c.tgz')]]) })
@@ -109,7 +109,7 @@ test('a chart stays the one that was fetched first, wherever the index says that
   await expect(fetched()).rejects.toMatchObject({ code: 'source.changed' })
 })
 
-test('a chart of a registry is pinned as well', async () => {
+test('pins a chart from an OCI registry', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-charts-'))
   const helm = join(folder, 'helm')
   // `helm pull REFERENCE --version VERSION --destination FOLDER`
@@ -125,7 +125,7 @@ test('a chart of a registry is pinned as well', async () => {
   rmSync(folder, { recursive: true })
 })
 
-test('a chart version that the repository lacks is a problem that names it', async () => {
+test('names a chart version that the repository lacks', async () => {
   await using here = await site()
   const missing = component({
     from: 'chart',
@@ -140,7 +140,7 @@ test('a chart version that the repository lacks is a problem that names it', asy
   })
 })
 
-test('charts need helm, and its own words are told', async () => {
+test('requires helm for charts and reports its errors', async () => {
   await using without = await site({}, '/nonexistent/helm')
   await expect(without.objects(cilium)).rejects.toMatchObject({ code: 'source.helm-missing' })
   await using mirror = await simMirror({ files: new Map(chartThatIsNone()) })
@@ -167,7 +167,7 @@ function chartThatIsNone(): readonly (readonly [string, Uint8Array])[] {
   ]
 }
 
-test('a server in trouble is a problem to try again; a missing file is not', async () => {
+test('retries a server error but not a missing file', async () => {
   await using here = await site({ faults: { serverError: { calls: [1] } } })
   await expect(here.objects(flux)).rejects.toMatchObject({ code: 'source.unreachable', retry: 'now' })
   here.mirror.setFaults({ truncated: { calls: [1] } })
@@ -178,7 +178,7 @@ test('a server in trouble is a problem to try again; a missing file is not', asy
   expect((await here.objects(flux)).length).toBeGreaterThan(0)
 })
 
-test('plain HTTP is for mirrors only', async () => {
+test('allows plain HTTP only for mirrors', async () => {
   await using mirror = await simMirror()
   const sources = fetchedSources(direct, pins(), undefined)
   const plain = component({
@@ -192,7 +192,7 @@ test('plain HTTP is for mirrors only', async () => {
   })
 })
 
-test('lists are taken apart, empty documents are skipped, anything else is refused', () => {
+test('flattens lists, skips empty documents and rejects anything else', () => {
   const list = `---
 # only a comment
 ---

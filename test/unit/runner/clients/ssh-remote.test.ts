@@ -46,14 +46,14 @@ async function bareHost(faults: LanFaults = {}) {
 }
 
 describe('scripts on a machine', () => {
-  test('run as root, with their parameters, status and both outputs', async () => {
+  test('run as root with their parameters, and return status, stdout and stderr', async () => {
     await using host = await bareHost()
     const script = 'id -u; echo "$SECRET"; echo bad >&2; exit 7'
     const result = await host.remote.run(host.target, script, { SECRET: "it's $HOME" }, WITHIN)
     expect(result).toEqual({ exit: 7, stdout: "0\nit's $HOME\n", stderr: 'bad\n' })
   })
 
-  test('leave nothing of themselves or their parameters in the command line', async () => {
+  test('keep their text and parameters out of the command line', async () => {
     await using host = await bareHost()
     await host.remote.run(host.target, 'true', { SECRET: 'hunter2' }, WITHIN)
     expect(host.world.hosts.commands('n-1').map(({ command }) => command)).toEqual([
@@ -61,7 +61,7 @@ describe('scripts on a machine', () => {
     ])
   })
 
-  test('share one connection, also when many run at once', async () => {
+  test('share one connection, even when many run at once', async () => {
     await using host = await bareHost()
     const results = await Promise.all(
       Array.from({ length: 20 }, (_, n) => host.remote.run(host.target, 'echo "$N"', { N: String(n) }, WITHIN)),
@@ -79,8 +79,8 @@ describe('scripts on a machine', () => {
   })
 })
 
-describe('what goes wrong', () => {
-  test('a lost connection leaves the result unknown; the next script opens another', async () => {
+describe('failures', () => {
+  test('reports an unknown result for a lost connection, and reconnects for the next script', async () => {
     await using host = await bareHost({ hosts: { connectionResetAfter: { calls: [1] } } })
     await expect(host.remote.run(host.target, 'echo 1', {}, WITHIN)).rejects.toMatchObject({
       code: 'ssh.lost',
@@ -89,12 +89,12 @@ describe('what goes wrong', () => {
     expect(await host.remote.run(host.target, 'echo 2', {}, WITHIN)).toMatchObject({ exit: 0, stdout: '2\n' })
   })
 
-  test('a script that was killed has a result', async () => {
+  test('returns a result for a killed script', async () => {
     await using host = await bareHost({ hosts: { exitSignal: { calls: [1] } } })
     expect(await host.remote.run(host.target, 'echo 1', {}, WITHIN)).toMatchObject({ exit: 137 })
   })
 
-  test('nobody answers', async () => {
+  test('reports an unreachable host', async () => {
     await using host = await bareHost()
     await host.world.hosts.crash('n-1')
     await expect(host.remote.run(host.target, 'true', {}, WITHIN)).rejects.toMatchObject({
@@ -104,7 +104,7 @@ describe('what goes wrong', () => {
     expect(await host.remote.offeredHostKey(ADDRESS, 22)).toBeUndefined()
   })
 
-  test('another host key than the expected one: nothing is tried', async () => {
+  test('does not log in if the host key is unexpected', async () => {
     await using host = await bareHost()
     const other = (await newSshKey('')).publicKey
     const target: SshTarget = { ...host.target, hostKey: { from: 'spec', key: other } }
@@ -115,7 +115,7 @@ describe('what goes wrong', () => {
     expect(host.world.hosts.commands('n-1')).toEqual([])
   })
 
-  test('a recorded host key counts, and without one nothing is tried', async () => {
+  test('uses the recorded host key and does not connect without one', async () => {
     await using host = await bareHost()
     const target: SshTarget = { ...host.target, hostKey: { from: 'recorded' } }
     await expect(host.remote.run(target, 'true', {}, WITHIN)).rejects.toMatchObject({ code: 'ssh.host-key-unknown' })
@@ -125,7 +125,7 @@ describe('what goes wrong', () => {
     expect(await host.remote.run(target, 'echo in', {}, WITHIN)).toMatchObject({ stdout: 'in\n' })
   })
 
-  test('the user has no such key', async () => {
+  test('reports a rejected login', async () => {
     await using host = await bareHost()
     await expect(host.remote.run({ ...host.target, user: 'nobody' }, 'true', {}, WITHIN)).rejects.toMatchObject({
       code: 'ssh.login',
@@ -134,7 +134,7 @@ describe('what goes wrong', () => {
     })
   })
 
-  test('the user may not become root', async () => {
+  test('reports missing sudo rights', async () => {
     await using host = await bareHost()
     host.world.hosts.writeFile('n-1', '/etc/sudoers.d/90-cloud-init-users', '')
     await expect(host.remote.run(host.target, 'true', {}, WITHIN)).rejects.toMatchObject({
@@ -143,7 +143,7 @@ describe('what goes wrong', () => {
     })
   })
 
-  test('a stop ends the wait', async () => {
+  test('stops waiting when aborted', async () => {
     await using host = await bareHost()
     const stop = new AbortController()
     const running = host.remote.run(host.target, 'sleep 100000', {}, { timeoutMs: 60_000, signal: stop.signal })

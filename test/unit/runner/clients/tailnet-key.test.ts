@@ -17,7 +17,7 @@ const write = (text: string, mode = 0o600) => {
 describe('the auth key of a tailnet', () => {
   const connection = { kind: 'tailnet', authKeyFile: file } as const
 
-  test('is in the file that runner.yaml names, relative to that', () => {
+  test('is read from a path relative to runner.yaml', () => {
     write(`${KEY}\n`)
     const config = join(folder, 'runner.yaml')
     writeFileSync(
@@ -34,7 +34,7 @@ describe('the auth key of a tailnet', () => {
     ['is readable by others', KEY, 0o644, 'chmod 0600'],
     ['is empty', '', 0o600, 'on one line'],
     ['is two', `${KEY}\n${KEY}\n`, 0o600, 'on one line'],
-  ])('that %s is not used', (_what, text, mode, remedy) => {
+  ])('is rejected if it %s', (_what, text, mode, remedy) => {
     write(text, mode)
     const refused = expect.objectContaining({
       code: 'tailnet.key-file',

@@ -14,7 +14,7 @@ const entry = (number: number, job = 'j-1'): JournalEntry => ({
   kind: 'intent',
 })
 
-test('a line that a power loss cut short is passed over, and others of other jobs are not mixed in', async () => {
+test('skips a truncated line and filters by job', async () => {
   const path = join(folder, 'journal.jsonl')
   const journal = fileJournal(path)
   expect(await journal.entries('j-1')).toEqual([])
@@ -26,7 +26,7 @@ test('a line that a power loss cut short is passed over, and others of other job
   expect(await journal.entries('j-1')).toEqual([entry(1), entry(3)])
 })
 
-test('it keeps the newest entries and two files of bounded size', async () => {
+test('keeps the newest entries in two files of bounded size', async () => {
   const path = join(folder, 'state', 'journal.jsonl')
   const journal = fileJournal(path, 1_000)
   for (let number = 1; number <= 100; number += 1) await journal.record(entry(number))
@@ -38,7 +38,7 @@ test('it keeps the newest entries and two files of bounded size', async () => {
   for (const file of files) expect(statSync(file).size).toBeLessThan(1_200)
 })
 
-test('what is recorded at the same moment is written once each, in its order', async () => {
+test('writes concurrent entries once each, in order', async () => {
   const path = join(folder, 'together', 'journal.jsonl')
   const journal = fileJournal(path)
   const numbers = Array.from({ length: 50 }, (_, at) => at + 1)
@@ -46,7 +46,7 @@ test('what is recorded at the same moment is written once each, in its order', a
   expect(await journal.entries('j-1')).toEqual(numbers.map((number) => entry(number)))
 })
 
-test('a journal that cannot be written says so to everybody who waits, and goes on when it can', async () => {
+test('reports a write failure to every waiting caller, and recovers', async () => {
   const path = join(folder, 'refused', 'journal.jsonl')
   const journal = fileJournal(path)
   mkdirSync(path)

@@ -9,7 +9,7 @@ import { Problem } from '../../../../src/core/model/problem.ts'
 import type { RunEventBody } from '../../../../src/core/model/run-event.ts'
 import type { PlannedStep } from '../../../../src/core/model/step.ts'
 
-/** Machines that count what was done to them: an effect that happens twice is the mistake looked for. */
+/** Fake machines that count their changes, to detect an effect that is applied twice. */
 interface World {
   readonly done: Map<string, number>
   running: Set<string>
@@ -82,7 +82,7 @@ function run(
   })
 }
 
-test('steps run in the order of the plan, independent ones side by side', async () => {
+test('runs steps in dependency order and independent steps in parallel', async () => {
   const { w, actions } = world()
   const events: RunEventBody[] = []
   expect(await run(plan(step('a'), step('b'), step('c', ['a', 'b'])), actions, { events })).toEqual({
@@ -93,7 +93,7 @@ test('steps run in the order of the plan, independent ones side by side', async 
   expect(order.at(-1)).toBe('start-vm/c')
 })
 
-test('a dozen machines are looked at in one go, a data centre is not', async () => {
+test('runs a dozen steps at once but limits larger plans', async () => {
   const machines = (count: number) => Array.from({ length: count }, (_, n) => step(`m${n}`))
   const few = world()
   await run(plan(...machines(12)), few.actions)
@@ -103,13 +103,13 @@ test('a dozen machines are looked at in one go, a data centre is not', async () 
   expect(many.w.most).toBe(16)
 })
 
-test('no more steps use a storage at once than it bears', async () => {
+test('limits concurrent steps per storage', async () => {
   const { w, actions } = world()
   await run(plan(...['a', 'b', 'c', 'd', 'e'].map((name) => step(name, [], ['storage:pve1/local']))), actions)
   expect(w.most).toBe(2)
 })
 
-test('what is there already is not done again', async () => {
+test('does not apply a step that is already done', async () => {
   const { w, actions } = world()
   w.done.set('a', 1)
   const events: RunEventBody[] = []
@@ -118,7 +118,7 @@ test('what is there already is not done again', async () => {
   expect(events.at(-1)).toMatchObject({ kind: 'step-done', outcome: 'already' })
 })
 
-test('a problem stops what has not begun and lets the rest finish', async () => {
+test('starts no step after a failure, and lets running steps finish', async () => {
   const { w, actions } = world({
     apply: async (name, world_) => {
       if (name === 'bad') throw new Problem({ code: 'x.bad', what: 'no', retry: 'never' })
@@ -131,7 +131,7 @@ test('a problem stops what has not begun and lets the rest finish', async () => 
   expect([...w.done.keys()]).toEqual(['slow'])
 })
 
-test('a lost answer is checked, never repeated blindly', async () => {
+test('checks before retrying when a result is lost', async () => {
   const { w, actions } = world({
     apply: async (name, world_) => {
       world_.done.set(name, (world_.done.get(name) ?? 0) + 1)
@@ -142,7 +142,7 @@ test('a lost answer is checked, never repeated blindly', async () => {
   expect(w.done.get('a')).toBe(1)
 })
 
-test('a problem that can pass is tried again, a bounded number of times', async () => {
+test('retries a transient problem a bounded number of times', async () => {
   let calls = 0
   const { actions } = world({
     apply: async () => {
@@ -154,7 +154,7 @@ test('a problem that can pass is tried again, a bounded number of times', async 
   expect(calls).toBe(4)
 })
 
-test('a step that says nothing went wrong but left nothing is a problem', async () => {
+test('fails a step whose apply succeeds without effect', async () => {
   const { actions } = world({ apply: async () => undefined })
   expect(await run(plan(step('a')), actions)).toMatchObject({
     outcome: 'stopped',
@@ -162,14 +162,14 @@ test('a step that says nothing went wrong but left nothing is a problem', async 
   })
 })
 
-test('a result that is not there at one look is looked for again, not made again', async () => {
+test('checks again for a delayed result without applying again', async () => {
   let looks = 0
   const { w, actions } = world({ check: () => (++looks > 2 ? 'done' : 'needed') })
   expect(await run(plan(step('a')), actions)).toEqual({ outcome: 'succeeded' })
   expect(w.done.get('a')).toBe(1)
 })
 
-test('after a cancel nothing new starts', async () => {
+test('starts no step after a cancellation', async () => {
   const abort = new AbortController()
   const { w, actions } = world({
     apply: async (name, world_) => {
@@ -196,7 +196,7 @@ test('secrets do not reach events', async () => {
 
 describe('a crash at every point of the journal', () => {
   const graph = [step('a'), step('b', ['a']), step('c', ['a']), step('d', ['b', 'c'])]
-  test('is followed by a run that ends in the same state with nothing doubled', async () => {
+  test('is followed by a run that reaches the same state without duplicates', async () => {
     for (let crashAt = 1; crashAt <= graph.length * 2; crashAt++) {
       const { w, actions } = world()
       const inner = memoryJournal()
@@ -215,7 +215,7 @@ describe('a crash at every point of the journal', () => {
   })
 })
 
-test('any graph is finished, each step after what it waits for', async () => {
+test('completes any graph, running each step after its dependencies', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.array(fc.nat(20), { maxLength: 4 }), { minLength: 1, maxLength: 20 }),
@@ -240,7 +240,7 @@ test('any graph is finished, each step after what it waits for', async () => {
   )
 })
 
-describe('a machine that does not answer', () => {
+describe('an unreachable machine', () => {
   const silent = new Problem({ code: 'ssh.unreachable', what: 'nobody answers', retry: 'now' })
   /** Boots for so many attempts, and fails so often after that. */
   const booting = (attempts: number, failures = 0) => {
@@ -255,14 +255,14 @@ describe('a machine that does not answer', () => {
     })
   }
 
-  test('is waited for while it boots, which is said once', async () => {
+  test('is awaited while it boots, with one progress message', async () => {
     const events: RunEventBody[] = []
     expect(await run(plan(step('w-1')), booting(12, 2).actions, { events })).toEqual({ outcome: 'succeeded' })
     const said = events.flatMap((event) => (event.kind === 'step-progress' ? [event.text] : []))
     expect(said).toEqual(['trying again: nobody answers', 'trying again: busy'])
   })
 
-  test('stops the run when it does not come back; an optional one is not waited for', async () => {
+  test('stops the run if it stays down, and is not awaited if optional', async () => {
     const { w, actions } = booting(100)
     expect(await run(plan(step('w-1')), actions)).toMatchObject({ outcome: 'stopped', failed: [{ problem: silent }] })
     expect(w.done.size).toBe(0)
@@ -293,7 +293,7 @@ describe('an optional machine', () => {
       },
     })
 
-  test('that does not answer any more is left for another time, with all its steps; the others go on', async () => {
+  test('is skipped with all its steps if it goes offline, while the others continue', async () => {
     const { w, actions } = laptopIsOff()
     const events: RunEventBody[] = []
     const p = plan(on('laptop', 'laptop'), on('laptop', 'laptop-2', ['laptop']), on('w-1', 'w-1', ['laptop-2']))
@@ -307,7 +307,7 @@ describe('an optional machine', () => {
     ])
   })
 
-  test('that is known to be away is not even asked', async () => {
+  test('is not contacted if it is known to be offline', async () => {
     const { actions } = laptopIsOff()
     const events: RunEventBody[] = []
     const away = new Set(['laptop'])
@@ -315,7 +315,7 @@ describe('an optional machine', () => {
     expect(events.filter((event) => event.kind === 'step-started').map((event) => event.step)).toEqual(['start-vm/w-1'])
   })
 
-  test('that answers wrongly stops the run like any other, and so does one that is not optional', async () => {
+  test('stops the run on other errors, as does an offline required machine', async () => {
     const wrong = world({
       apply: async () => {
         throw new Problem({ code: 'ssh.host-key', what: 'another key', retry: 'never' })

@@ -12,7 +12,7 @@ const made = Date.parse('2030-03-01')
 const ca = await createCa('kubernetes', made)
 const { pem, keyPem } = await issue(ca, { commonName: 'kube-apiserver', usages: ['server'] }, made)
 
-/** What the real bash prints on a control plane whose only certificate file has this text. */
+/** Runs the script in real Bash on a control plane whose only certificate file has this text. */
 function printed(text: string): string {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'slipway-pki-'))
   for (const name of ['pki', 'manifests']) mkdirSync(join(folder.path, name))
@@ -27,12 +27,12 @@ test.each([
   ['text before it', `subject=kube-apiserver\n${pem}`],
   ['its key before it', keyPem + pem],
   ['line ends of Windows', pem.replaceAll('\n', '\r\n')],
-])('a certificate with %s is all that is printed', (_, text) => {
+])('prints only the certificate from a file with %s', (_, text) => {
   const output = printed(text)
   expect(output).toBe(`cert=${pem.replaceAll(/-----.*|\n/g, '')}\n`)
   expect(earliestCertificateExpiry(output)).toBe('2031-03-01')
 })
 
-test('of a key in the place of a certificate nothing is printed', () => {
+test('prints nothing if the file holds a key instead of a certificate', () => {
   expect(printed(keyPem)).toBe('')
 })

@@ -16,7 +16,7 @@ const running = async (image: string | undefined) => {
   return (await cniVersion({ get: async () => ({ spec }) } as unknown as KubeApi, 'cilium')).cilium
 }
 
-test('the image of its agents tells the version of Cilium, from any registry, where it is tagged like a release', async () => {
+test("reads Cilium's version from a release tag of the agent image, in any registry", async () => {
   expect(await running(`quay.io/cilium/cilium:v1.17.7@sha256:${'b2'.repeat(32)}`)).toBe('1.17.7')
   expect(await running('mirror.lan:5000/quay/cilium:v1.18.2-cee.1')).toBe('1.18.2')
   for (const image of [undefined, `mirror.lan:5000/cilium@sha256:${'b2'.repeat(32)}`, 'cilium:latest', 'cni:2026-11'])
@@ -24,7 +24,7 @@ test('the image of its agents tells the version of Cilium, from any registry, wh
   expect(await cniVersion({ get: async () => undefined } as unknown as KubeApi, 'cilium')).toEqual({})
 })
 
-test('a merge that would take the Cilium that runs over a minor has no plan', async () => {
+test('rejects a plan that would skip a minor version of the running Cilium', async () => {
   await using site = await bareSite({ machines: [CP_1], cni: '{ kind: cilium, version: 1.20 }' })
   const steps = only('await-host', 'prepare-host', 'init-control-plane', 'apply-component')
   expect((await site.run(site.firstPlan(), steps)).outcome).toEqual({ outcome: 'succeeded' })

@@ -5,7 +5,7 @@ import { applied, homeSpec, host, planOf, vm } from '../../core/plan-spec.ts'
 
 const NOBODY: ReadonlyMap<string, HostFacts> = new Map()
 
-test('an existing machine that the spec has no more is ours until its node is gone, though nobody looks at it', () => {
+test('keeps a removed host in the facts until its Node is gone, without inspecting it', () => {
   const spec = homeSpec()
   const before = applied(planOf(homeSpec({ machines: [...spec.machines, host('nuc')] })), noFacts('home'))
   const { nuc, ...machines } = before.machines
@@ -26,7 +26,7 @@ test('an existing machine that the spec has no more is ours until its node is go
   expect(withFormerHosts(spec, before, { ...silent, apiSilent: true }, NOBODY).machines['nuc']).toEqual(nuc)
 })
 
-test('a control plane whose join was cut off, and then taken back, leaves etcd when it answers', () => {
+test('removes a control plane from etcd once reachable, after its interrupted join is reverted', () => {
   const spec = homeSpec()
   const now = applied(planOf(spec), noFacts('home'))
   const login = { address: '10.4.0.12', port: 22, user: 'admin' }
@@ -51,7 +51,7 @@ test('a control plane whose join was cut off, and then taken back, leaves etcd w
   expect(later({ reachable: true, kubeadm: 'none' })).toBe(now)
 })
 
-test('how to reach a VM that leaves is known until its node is gone; the VM itself is as the hypervisor shows it', () => {
+test("keeps a leaving VM's login until its Node is gone, and takes the VM from the provider", () => {
   const spec = homeSpec()
   const before = applied(planOf(homeSpec({ machines: [...spec.machines, vm('w-9')] })), noFacts('home'))
   const { 'w-9': former, ...machines } = before.machines

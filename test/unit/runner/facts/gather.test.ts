@@ -15,7 +15,7 @@ import { clusterText, MAKING, parsed, vmSite } from '../vm-site.ts'
 import { stubClient } from '../providers/proxmox/stub-client.ts'
 import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
 
-test('before anything is made there is nothing but the images', async () => {
+test('reports only images before anything is created', async () => {
   await using site = await vmSite()
   const facts = await gatherFacts(site.spec, site.lan)
   expect(facts).toMatchObject({
@@ -30,7 +30,7 @@ test('before anything is made there is nothing but the images', async () => {
   expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
 })
 
-test('a machine that was made shows with its disk, its host key and its system', async () => {
+test("reports a created machine's disk, host key and OS", async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const facts = await gatherFacts(site.spec, site.lan)
@@ -57,7 +57,7 @@ test('a machine that was made shows with its disk, its host key and its system',
   expect(site.plan(site.spec, facts).steps.map(({ step }) => step.kind)).not.toContain('create-vm')
 })
 
-test('a disk that somebody attached comes after the one that the machine starts from', async () => {
+test('lists a manually attached disk after the boot disk', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   site.world.proxmox.control.setConfig(401, { sata0: 'local-lvm:vm-401-photos,size=500G' })
@@ -66,7 +66,7 @@ test('a disk that somebody attached comes after the one that the machine starts 
   expect(site.plan(site.spec, facts).steps.map(({ step }) => step.kind)).not.toContain('resize-vm')
 })
 
-test('whose files kubeadm left on a host is told by the mark', async () => {
+test("attributes kubeadm's files on a host by the ownership marker", async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const [machine = ''] = site.world.hosts.names()
@@ -80,7 +80,7 @@ test('whose files kubeadm left on a host is told by the mark', async () => {
   expect((await host())?.kubeadm).toBe('another')
 })
 
-test('a machine that is in the cluster tells that there is one, though nobody has the credentials; one of another cluster does not', async () => {
+test("infers the cluster from a member without credentials, but not from another cluster's node", async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const [machine = ''] = site.world.hosts.names()
@@ -93,7 +93,7 @@ test('a machine that is in the cluster tells that there is one, though nobody ha
   expect(await gatherFacts(site.spec, site.lan)).toHaveProperty('apiSilent')
 })
 
-test('a machine that answers and cannot run a script is not taken for an empty one', async () => {
+test('does not mistake a host whose script fails for an empty one', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const run = async () => ({ exit: 126, stdout: '', stderr: 'bash: /usr/bin/timeout: Input/output error\n' })
@@ -101,7 +101,7 @@ test('a machine that answers and cannot run a script is not taken for an empty o
   expect(facts.machines['cp-1']?.host).toEqual({ reachable: false, kubeadm: 'none' })
 })
 
-test('a machine of this cluster that the spec lacks is a stray; those of others are not', async () => {
+test("reports this cluster's VMs outside the spec as strays, and ignores others", async () => {
   await using site = await vmSite()
   const { control } = site.world.proxmox
   const vm = (vmid: number, description: string) =>
@@ -115,7 +115,7 @@ test('a machine of this cluster that the spec lacks is a stray; those of others 
   ])
 })
 
-test('a hypervisor that is down leaves its machines out, unless they answer themselves', async () => {
+test('omits the machines of an unreachable hypervisor unless they respond to SSH', async () => {
   await using site = await vmSite()
   site.world.lan.unregister('10.4.0.2', 8006)
   const facts = await gatherFacts(site.spec, site.lan)
@@ -128,7 +128,7 @@ test('a hypervisor that is down leaves its machines out, unless they answer them
   expect(later.machines['cp-1']?.vm).toBeUndefined()
 })
 
-test('a node that is away takes nothing with it but its own machines', async () => {
+test('omits only the machines of an unreachable Proxmox node', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const { control } = site.world.proxmox
@@ -143,7 +143,7 @@ test('a node that is away takes nothing with it but its own machines', async () 
   expect(facts.machines['cp-1']).toEqual({ host: expect.objectContaining({ reachable: true }) })
 })
 
-test('a machine that answers is not gone because its VM is not shown', async () => {
+test('does not treat a reachable machine as deleted when its VM is not visible', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const [host = ''] = site.world.hosts.names()
@@ -165,7 +165,7 @@ test('a machine that answers is not gone because its VM is not shown', async () 
   expect((await gatherFacts(site.spec, blind)).machines['cp-1']).toEqual({ hidden: true })
 })
 
-test('a VM that is being made is nobody’s yet', async () => {
+test('leaves the owner of a VM unknown while it is being created', async () => {
   await using site = await vmSite()
   for (const config of [{ lock: 'create' }, { lock: 'clone', description: ' qmclone temporary file' }]) {
     site.world.proxmox.control.addVm({ vmid: 401, node: 'pve1', config })
@@ -174,7 +174,7 @@ test('a VM that is being made is nobody’s yet', async () => {
   }
 })
 
-test('an id is taken, though by a VM outside the pool that the token sees', async () => {
+test("detects an ID taken by a VM outside the token's pool", async () => {
   await using site = await vmSite({
     source: 'image: debian-13\n      pool: slipway',
     world: { proxmox: { tokens: [GUIDE_TOKEN] } },
@@ -187,7 +187,7 @@ test('an id is taken, though by a VM outside the pool that the token sees', asyn
   expect((await gatherFacts(end, site.lan)).machines['cp-1']).toEqual({})
 })
 
-test('where machines are copied from a template, no right on images is needed', async () => {
+test('needs no privilege on images when cloning a template', async () => {
   const { '/storage/local': _, ...privileges } = GUIDE_TOKEN.privileges
   await using site = await vmSite({
     source: 'template: 9000\n      pool: slipway',
@@ -196,7 +196,7 @@ test('where machines are copied from a template, no right on images is needed', 
   expect((await gatherFacts(site.spec, site.lan)).images).toEqual({})
 })
 
-test('an API that does not answer is told from a cluster that was never made', async () => {
+test('distinguishes an unreachable API server from a cluster that does not exist', async () => {
   await using site = await vmSite()
   let forgotten = 0
   const silent = {
@@ -217,7 +217,7 @@ test('an API that does not answer is told from a cluster that was never made', a
   expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
 })
 
-test('a machine that the file has no more is known from one look to the next', async () => {
+test('carries a machine that left the spec over to the next facts', async () => {
   await using site = await vmSite()
   const nuc = { host: { reachable: true, kubeadm: 'this-cluster' as const } }
   factsArchive(site.keys).save('local', { ...noFacts('home'), machines: { nuc } })
@@ -229,7 +229,7 @@ test('a machine that the file has no more is known from one look to the next', a
   expect(facts.machines).toMatchObject({ nuc })
 })
 
-test('a destroyed cluster is over although an optional laptop is off, or is in another cluster by now', async () => {
+test('treats a cluster as destroyed if an optional host is offline or in another cluster', async () => {
   await using site = await vmSite()
   const silent = {
     ...site.lan,
@@ -254,7 +254,7 @@ test('a destroyed cluster is over although an optional laptop is off, or is in a
   expect(await seen(true, ours)).toHaveProperty('apiSilent')
 })
 
-test('a day that there is not, told by a machine, is in no facts', async () => {
+test('ignores an invalid date reported by a host', async () => {
   const told = async (stdout: string) => {
     const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
     const laptop = host('laptop')

@@ -5,7 +5,7 @@ import type { Lan } from '../../../../runner/clients/lan.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
 import { FactsJson } from '../../../../src/core/model/wire.ts'
 
-test('a kubelet that reports nonsense of any length leaves facts that the wire takes', async () => {
+test('truncates oversized kubelet values to fit the wire schema', async () => {
   const long = 'x'.repeat(5_000)
   const names = Array.from({ length: 300 }, (_, i) => `x${i}`).join(',')
   const node = {
@@ -31,7 +31,7 @@ test('a kubelet that reports nonsense of any length leaves facts that the wire t
   expect(Object.keys(kubernetes?.components ?? {})).toEqual(['cni'])
 })
 
-test('volumes that one node alone reaches are named with it, and who keeps something there', async () => {
+test('reports node-local volumes and their claims with the node', async () => {
   const volume = (name: string, hosts: readonly string[], fields: object = {}): object => ({
     apiVersion: 'v1',
     kind: 'PersistentVolume',

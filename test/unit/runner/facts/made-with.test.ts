@@ -11,22 +11,25 @@ const CHANGES = {
   'kubernetes.secretsEncryption': ['distribution: k3s', 'distribution: k3s, secretsEncryption: false'],
   'network.cni.kind': ['kind: flannel', 'kind: cilium'],
 } as const
-/** Those that one distribution has; Flannel is a component of kubeadm's clusters, and refused as one. */
+/** The settings per distribution. With kubeadm, Flannel is a component, and changing it is rejected as such. */
 const ONLY = { 'kubernetes.runtime': 'kubeadm', 'kubernetes.secretsEncryption': 'k3s', 'network.cni.kind': 'k3s' }
 
-test.each(['kubeadm', 'k3s'])('a %s cluster tells what it was made with, and no plan changes that', async (name) => {
-  const kubernetes = `{ distribution: ${name}, version: 1.36.3${name === 'k3s' ? '+k3s1' : ''} }`
-  await using site = await bareSite({ machines: [CP_1], cni: '{ kind: flannel }', kubernetes })
-  expect((await site.run(site.firstPlan(), made)).outcome).toEqual({ outcome: 'succeeded' })
-  expect((await site.changed((text) => text).plan()).problems).toEqual([])
-  for (const [field, [before, after]] of Object.entries(CHANGES)) {
-    if (field in ONLY && ONLY[field as keyof typeof ONLY] !== name) continue
-    const { problems } = await site.changed((text) => text.replace(before, after)).plan()
-    expect(problems).toMatchObject([{ code: 'plan.fixed-at-creation', where: `spec.${field}` }])
-  }
-})
+test.each(['kubeadm', 'k3s'])(
+  'a %s cluster reports its immutable settings, and plans cannot change them',
+  async (name) => {
+    const kubernetes = `{ distribution: ${name}, version: 1.36.3${name === 'k3s' ? '+k3s1' : ''} }`
+    await using site = await bareSite({ machines: [CP_1], cni: '{ kind: flannel }', kubernetes })
+    expect((await site.run(site.firstPlan(), made)).outcome).toEqual({ outcome: 'succeeded' })
+    expect((await site.changed((text) => text).plan()).problems).toEqual([])
+    for (const [field, [before, after]] of Object.entries(CHANGES)) {
+      if (field in ONLY && ONLY[field as keyof typeof ONLY] !== name) continue
+      const { problems } = await site.changed((text) => text.replace(before, after)).plan()
+      expect(problems).toMatchObject([{ code: 'plan.fixed-at-creation', where: `spec.${field}` }])
+    }
+  },
+)
 
-test('a K3s cluster keeps the first address of its Services: that of DNS is counted from there', async () => {
+test('a K3s cluster keeps the start of its Service range, which determines the DNS address', async () => {
   const kubernetes = '{ distribution: k3s, version: 1.36.3+k3s1 }'
   await using site = await bareSite({ machines: [CP_1], cni: '{ kind: flannel }', kubernetes })
   expect((await site.run(site.firstPlan(), made)).outcome).toEqual({ outcome: 'succeeded' })
@@ -34,7 +37,7 @@ test('a K3s cluster keeps the first address of its Services: that of DNS is coun
   expect(problems).toMatchObject([{ code: 'plan.fixed-at-creation', where: 'spec.network.services' }])
 })
 
-test('what a change would not reach is said with the plan', async () => {
+test('the plan names changes that would have no effect', async () => {
   await using site = await bareSite({ machines: [CP_1], cni: '{ kind: flannel }' })
   expect((await site.run(site.firstPlan(), made)).outcome).toEqual({ outcome: 'succeeded' })
   expect((await site.changed((text) => text).plan()).plan?.notes).toBeUndefined()

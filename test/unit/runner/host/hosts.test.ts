@@ -26,7 +26,7 @@ const preparation = (site: Site): Step<'prepare-host'> => {
 }
 
 describe('preparing a host', () => {
-  test('only looking changes nothing; a second pass finds nothing; what drifted is put right', async () => {
+  test('check is read-only, apply is idempotent, and drift is corrected', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
     const machine = machineOf(site)
@@ -64,7 +64,7 @@ describe('preparing a host', () => {
     expect(await check(['e'.repeat(64)])).toBe('needed')
   })
 
-  test('whatever somebody changed by hand is found, each thing by its name', async () => {
+  test('detects and names each manual change', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), PREPARED)
     const step = preparation(site)
@@ -133,14 +133,14 @@ describe('preparing a host', () => {
     '\n',
     '\tx\t',
     'back\\slash \\n \\0 \\c %s "q" \'q\' ä $x `x`\r\n',
-  ])('a file reads %j as it was written', (text) => {
+  ])('writes the file content %j unchanged', (text) => {
     const script =
       'while read -r path content; do printf -v text %b "$content"; printf %s "$text"; done <<LIST\n$FILES\nLIST\n'
     const FILES = `/etc/x ${escapeLastField(text)}`
     expect(execFileSync('bash', ['--norc', '-c', script], { env: { FILES }, encoding: 'utf8' })).toBe(text)
   })
 
-  test('a restart that was cut off is caught up on', async () => {
+  test('completes an interrupted restart', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), PREPARED)
     const machine = machineOf(site)
@@ -152,7 +152,7 @@ describe('preparing a host', () => {
     expect(await prepareHost.check(step, site.lan, context())).toBe('done')
   })
 
-  test('a held package lock, a lost connection and a reboot in between only take longer', async () => {
+  test('survives a held package lock, a lost connection and a reboot', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
     site.world.setFaults({
@@ -166,7 +166,7 @@ describe('preparing a host', () => {
     expect(outcome).toEqual({ outcome: 'succeeded' })
   })
 
-  test('packages that a power cut left half way are finished first', async () => {
+  test('first finishes an installation that a power failure interrupted', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
     const machine = machineOf(site)
@@ -188,7 +188,7 @@ describe('preparing a host', () => {
     expect(await prepareHost.check(step, site.lan, context())).toBe('done')
   })
 
-  test('a firewall that the file no longer asks for goes', async () => {
+  test('removes the firewall when the spec disables it', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
     const { hosts } = site.world
@@ -208,7 +208,7 @@ describe('preparing a host', () => {
     expect(await prepareHost.check(open, site.lan, context())).toBe('done')
   })
 
-  test('a full disk is told in the words of the machine', async () => {
+  test("reports a full disk with the host's error", async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
     site.world.setFaults({ hosts: { diskFull: { probability: 1, match: 'bash -s' } } })
@@ -217,17 +217,17 @@ describe('preparing a host', () => {
   })
 })
 
-describe('packages on a machine that somebody has used before', () => {
+describe('packages on a previously used host', () => {
   const DOCKER = 'https://download.docker.com/linux/debian bookworm stable'
   const LISTS = '/etc/apt/sources.list.d'
   const prepare = (site: Awaited<ReturnType<typeof bareSite>>) => site.run(site.firstPlan(), only('prepare-host'))
 
-  test('what others need is not removed for ours', async () => {
+  test("does not remove the user's packages", async () => {
     await using site = await bareSite({ prepared: false, machines: [CP_1] })
     const { hosts } = site.world
     await hosts.runAsRoot('cp-1', 'apt-get -q update && apt-get -qy install docker.io')
     const { outcome } = await prepare(site)
-    const what = 'cp-1: to install what a node needs, apt would remove docker.io'
+    const what = "cp-1: to install the node's packages, apt would remove docker.io"
     expect(outcome).toMatchObject({ failed: [{ problem: { code: 'host.removes-others', what } }] })
     expect(await hosts.runAsRoot('cp-1', 'command -v dockerd kubelet')).toMatchObject({ stdout: '/usr/sbin/dockerd\n' })
     // What ours replaces may go.
@@ -235,7 +235,7 @@ describe('packages on a machine that somebody has used before', () => {
     expect((await prepare(site)).outcome).toEqual({ outcome: 'succeeded' })
   })
 
-  test('sources that are gone, or name our repositories with a key of their own, stop neither us nor apt', async () => {
+  test('tolerates dead sources and sources that list the same repository with another key', async () => {
     await using site = await bareSite({ prepared: false, machines: [CP_1] })
     const { hosts } = site.world
     const key = await hosts.runAsRoot(
@@ -254,7 +254,7 @@ describe('packages on a machine that somebody has used before', () => {
     expect(hosts.readFile('cp-1', `${LISTS}/slipway-docker.list`)).toContain('signed-by=/etc/apt/keyrings/slipway-')
   })
 
-  test.for([{}, { os: 'debian-13' }] as const)('a signing key that was replaced is fetched anew: %j', async (os) => {
+  test.for([{}, { os: 'debian-13' }] as const)('downloads a replaced signing key again: %j', async (os) => {
     await using site = await bareSite({ prepared: false, machines: [CP_1], ...os })
     const { hosts } = site.world
     expect((await prepare(site)).outcome).toEqual({ outcome: 'succeeded' })
@@ -264,14 +264,14 @@ describe('packages on a machine that somebody has used before', () => {
   })
 })
 
-describe('the first login on a machine of ours', () => {
+describe('the first login to a new VM', () => {
   const awaiting = (site: Site): Step<'await-host'> => {
     const step = site.plan().steps.find((planned) => planned.step.kind === 'await-host')?.step
     if (step?.kind !== 'await-host') throw new Error('nobody is awaited')
     return step
   }
 
-  test('a machine without our mark is not trusted', async () => {
+  test('does not trust a VM without the ownership marker', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), ['fetch-image', 'create-vm', 'start-vm'])
     site.world.proxmox.control.setConfig(401, { description: 'not ours' })
@@ -280,7 +280,7 @@ describe('the first login on a machine of ours', () => {
     expect(site.lan.keys.hostKey('cp-1')).toBeUndefined()
   })
 
-  test('a host key that changes later stops everything', async () => {
+  test('fails if the host key changes later', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
     site.lan.keys.recordHostKey('cp-1', (await newSshKey('')).publicKey)
@@ -295,7 +295,7 @@ describe('the first login on a machine of ours', () => {
     expect((await site.run(lan, site.plan(), ['await-host'])).outcome).toEqual({ outcome: 'succeeded' })
   })
 
-  test('a machine that is prepared keeps its host key, whatever Proxmox writes onto its drive later', async () => {
+  test("keeps a prepared machine's host key when Proxmox rewrites its cloud-init drive", async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), PREPARED)
     const api = proxmoxApi(site.lan, 'lab')
@@ -307,10 +307,10 @@ describe('the first login on a machine of ours', () => {
   })
 })
 
-describe('a machine that does not let the runner in', () => {
+describe('a machine that rejects the login', () => {
   const KEYS = '/home/debian/.ssh/authorized_keys'
 
-  test('is told at once where a person has to let it in', async () => {
+  test('fails at once if only the user can grant access', async () => {
     await using site = await bareSite({ prepared: false, machines: [CP_1] })
     site.world.hosts.writeFile('cp-1', KEYS, '')
     const { outcome } = await site.run(site.firstPlan(), only('await-host'), impatient(site.lan))
@@ -319,7 +319,7 @@ describe('a machine that does not let the runner in', () => {
     })
   })
 
-  test('is given time where cloud-init may still do so, and then told as what it is', async () => {
+  test('is retried while cloud-init may grant access, then reported as a login failure', async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
     const step = site.plan().steps.find((planned) => planned.step.kind === 'await-host')?.step as Step<'await-host'>
@@ -333,7 +333,7 @@ describe('a machine that does not let the runner in', () => {
   })
 })
 
-test('ufw that keeps the cluster out is named before anything is changed, with the command that lets it in', async () => {
+test('reports a blocking ufw before any change, with the command that fixes it', async () => {
   await using site = await bareSite({ prepared: false })
   const { hosts } = site.world
   await hosts.runAsRoot('cp-1', 'apt-get update; apt-get -y install ufw iptables; ufw allow ssh; ufw --force enable')
@@ -347,7 +347,7 @@ test('ufw that keeps the cluster out is named before anything is changed, with t
   expect((await run()).outcome).toEqual({ outcome: 'succeeded' })
 })
 
-test('what cloud-init could not do is mended by hand, and forgotten with a restart', async () => {
+test('a cloud-init failure clears after a manual fix and a reboot', async () => {
   await using site = await bareSite({ prepared: false, machines: [CP_1] })
   const { hosts } = site.world
   await hosts.ready('cp-1')
@@ -361,7 +361,7 @@ test('what cloud-init could not do is mended by hand, and forgotten with a resta
   expect((await run()).outcome).toEqual({ outcome: 'succeeded' })
 })
 
-test('firewall rules are one table of our own', () => {
+test('firewall rules use a separate nftables table', () => {
   const text = nftables([
     { protocol: 'tcp', ports: '22', from: [], why: 'SSH' },
     { protocol: 'udp', ports: '8472', from: ['10.4.0.0/24', '10.5.0.0/24'], why: 'VXLAN' },

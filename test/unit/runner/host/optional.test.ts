@@ -21,7 +21,7 @@ const withPods = (maxPods: number) =>
 const prepared = (done: readonly string[]) => done.filter((line) => line.startsWith('prepare-host/')).toSorted()
 const config = () => site.world.hosts.readFile('laptop', '/etc/rancher/k3s/config.yaml')
 
-test('a laptop that is off is left out of the plan, and caught up with when it is back', async () => {
+test('leaves an offline optional machine out of the plan, and updates it when it returns', async () => {
   await site.world.hosts.crash('laptop')
   const changed = withPods(120)
   const off = await changed.plan()
@@ -40,7 +40,7 @@ test('a laptop that is off is left out of the plan, and caught up with when it i
   expect(config()).toContain('max-pods=120')
 })
 
-test('one that is switched off between plan and run stops nobody', async () => {
+test('continues if an optional machine goes offline between plan and run', async () => {
   const changed = withPods(150)
   const { plan } = await changed.plan()
   expect(plan?.steps.map(({ id }) => id)).toContain('prepare-host/laptop')

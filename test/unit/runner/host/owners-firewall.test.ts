@@ -6,7 +6,10 @@ const spec = homeSpec({
   machines: [host('cp-1', { role: 'control-plane', address: '10.4.0.11' }), host('w-1', { address: '10.4.0.21' })],
 })
 
-/** As `iptables -S` prints what ufw 0.36 makes of `ufw allow ssh` and `ufw limit 2222/tcp`, without what forwards or logs. */
+/**
+ * `iptables -S` output of ufw 0.36 after `ufw allow ssh` and `ufw limit 2222/tcp`, without forwarding and logging
+ * rules.
+ */
 const UFW = `-P INPUT DROP
 -P FORWARD DROP
 -P OUTPUT ACCEPT
@@ -65,20 +68,20 @@ test.each([
   ['pods by their bridge, nodes by their network', ['-i cni0', '-s 10.4.0.0/24'], undefined],
   ['what Kubernetes asks for', ['-p tcp -m multiport --dports 80,6000:7000', '-p udp -m udp --dport 8472'], undefined],
   ['everybody but one', ['! -s 10.9.0.0/16'], undefined],
-])('ufw that lets in: %s', (_, rules, shut) => {
+])('ufw that allows %s', (_, rules, shut) => {
   const text = [UFW, ...rules.map((rule) => `-A ufw-user-input ${rule} -j ACCEPT`)].join('\n')
   expect(commandFor(said('ufw', text))).toBe(
     shut === undefined ? undefined : `for from in ${shut}; do ufw allow from $from; done`,
   )
 })
 
-test('a worker needs the tunnel alone, and rules that drop nothing keep nobody out', () => {
+test('a worker needs only the tunnel, and rules that drop nothing are accepted', () => {
   expect(commandFor(said('ufw', UFW), 'w-1')).toContain('for from in 10.244.0.0/16 10.4.0.11/32;')
   expect(commandFor(said('ufw', UFW.replace('INPUT DROP', 'INPUT ACCEPT')))).toBeUndefined()
   expect(commandFor('needed package kubelet\nsettled check\n')).toBeUndefined()
 })
 
-test('firewalld is asked for its zones', () => {
+test('evaluates firewalld zones', () => {
   const sources = '--add-source=10.244.0.0/16 --add-source=10.4.0.21/32'
   expect(commandFor(said('firewalld', FIREWALLD))).toBe(
     `firewall-cmd --permanent --zone=trusted ${sources} && firewall-cmd --reload`,

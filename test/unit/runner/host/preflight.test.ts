@@ -2,24 +2,27 @@ import { expect, test } from 'vitest'
 import { armour } from '../../../../sim/ssh/package-catalogue.ts'
 import { bareSite, CP_1, only } from '../bare-site.ts'
 
-test.each(['kubeadm', 'k3s'])('a host without the memory cgroup is refused untouched for %s', async (distribution) => {
-  await using site = await bareSite({
-    prepared: false,
-    machines: [CP_1],
-    kubernetes: `{ distribution: ${distribution}, version: 1.36 }`,
-  })
-  const { hosts } = site.world
-  await hosts.runAsRoot('cp-1', 'mkdir -p /boot/firmware && echo cgroup_disable=memory > /boot/firmware/cmdline.txt')
-  const before = [...hosts.mutations('cp-1')]
-  const { outcome } = await site.run(site.firstPlan(), only('prepare-host'))
-  expect(JSON.stringify(outcome)).toContain('"code":"host.memory-cgroup"')
-  expect(hosts.mutations('cp-1')).toEqual(before)
+test.each(['kubeadm', 'k3s'])(
+  'rejects a host without the memory cgroup before changing it, for %s',
+  async (distribution) => {
+    await using site = await bareSite({
+      prepared: false,
+      machines: [CP_1],
+      kubernetes: `{ distribution: ${distribution}, version: 1.36 }`,
+    })
+    const { hosts } = site.world
+    await hosts.runAsRoot('cp-1', 'mkdir -p /boot/firmware && echo cgroup_disable=memory > /boot/firmware/cmdline.txt')
+    const before = [...hosts.mutations('cp-1')]
+    const { outcome } = await site.run(site.firstPlan(), only('prepare-host'))
+    expect(JSON.stringify(outcome)).toContain('"code":"host.memory-cgroup"')
+    expect(hosts.mutations('cp-1')).toEqual(before)
 
-  hosts.writeFile('cp-1', '/boot/firmware/cmdline.txt', 'cgroup_disable=memory cgroup_enable=memory\n')
-  expect((await site.run(site.firstPlan(), only('prepare-host'))).outcome).toEqual({ outcome: 'succeeded' })
-})
+    hosts.writeFile('cp-1', '/boot/firmware/cmdline.txt', 'cgroup_disable=memory cgroup_enable=memory\n')
+    expect((await site.run(site.firstPlan(), only('prepare-host'))).outcome).toEqual({ outcome: 'succeeded' })
+  },
+)
 
-test.for([{}, { os: 'debian-13' }] as const)('an expired signing key is renewed, or named: %j', async (os) => {
+test.for([{}, { os: 'debian-13' }] as const)('renews or reports an expired signing key: %j', async (os) => {
   await using site = await bareSite({ prepared: false, machines: [CP_1], ...os })
   const { hosts } = site.world
   const prepare = async () => (await site.run(site.firstPlan(), only('prepare-host'))).outcome

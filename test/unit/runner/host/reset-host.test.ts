@@ -15,7 +15,7 @@ async function endOf(site: Site): Promise<Plan> {
   return plan
 }
 
-test('existing machines are given back: nothing of ours is left, what others put there is', async () => {
+test("resets existing hosts, removing Slipway's files and keeping the user's", async () => {
   await using site = await bareSite({ prepared: false, swapMiB: 2048 })
   const { hosts } = site.world
   const ofDocker = 'disabled_plugins = ["cri"]\nroot = "/srv/containerd"\n[debug]\n  root = "no"\n'
@@ -59,7 +59,7 @@ test('existing machines are given back: nothing of ours is left, what others put
   expect((await endOf(site)).steps).toEqual([])
 })
 
-test("a machine with another cluster's mark is not given back", async () => {
+test("does not reset a host with another cluster's marker", async () => {
   await using site = await bareSite({ prepared: false })
   expect(failures(await site.run(site.firstPlan(), only('await-host', 'prepare-host')))).toEqual([])
   const plan = await endOf(site)
@@ -69,7 +69,7 @@ test("a machine with another cluster's mark is not given back", async () => {
   expect(site.world.hosts.readFile('w-1', '/var/lib/slipway/cluster')).toBe(other)
 })
 
-describe('K3s on a machine where something else is mounted', () => {
+describe('resetting K3s on a host with other mounts', () => {
   const k3s = { kubernetes: '{ distribution: k3s, version: 1.36 }', cni: '{ kind: flannel }', machines: [CP_1] }
   const DATA = '/var/lib/kubelet/pods/1/volumes/photos/data'
   const STORAGE = '/var/lib/rancher/k3s/storage/pvc-1/data'
@@ -86,14 +86,14 @@ describe('K3s on a machine where something else is mounted', () => {
     return endOf(site)
   }
 
-  test('a volume that stays mounted is not emptied', async () => {
+  test('does not empty a volume that is still mounted', async () => {
     await using site = await bareSite({ ...k3s, prepared: false })
     const plan = await mounted(site, ['/var/lib/kubelet/pods/1/volumes/photos'])
     expect(failures(await site.run(plan))).toEqual(['reset-host/cp-1: host.reset'])
     expect(site.world.hosts.readFile('cp-1', DATA)).toBe('photos')
   })
 
-  test('disks of their own for its folders stay where they are', async () => {
+  test('keeps dedicated disks mounted on K3s directories', async () => {
     await using site = await bareSite({ ...k3s, prepared: false })
     const plan = await mounted(site, ['/var/lib/kubelet', '/var/lib/rancher/k3s', '/var/lib/rancher/k3s/storage'])
     expect((await site.run(plan)).done).toEqual(['reset-host/cp-1 applied'])

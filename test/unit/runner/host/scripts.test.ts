@@ -58,6 +58,8 @@ describe('host scripts', () => {
 
   test('never use a fixed path in /tmp, which any user could replace with a symlink', () => {
     expect(scripts.length).toBeGreaterThan(10)
-    expect(files.filter((file) => readFileSync(join(RUNNER, file), 'utf8').includes('/tmp/'))).toEqual([])
+    // The verification scripts run in Pods, which have a private /tmp.
+    const hostFiles = files.filter((file) => !file.startsWith('workflows/verify/'))
+    expect(hostFiles.filter((file) => /(?<![\w.-])\/tmp\//.test(readFileSync(join(RUNNER, file), 'utf8')))).toEqual([])
   })
 })

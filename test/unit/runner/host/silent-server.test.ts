@@ -2,11 +2,11 @@ import { expect, test } from 'vitest'
 import type { Remote } from '../../../../runner/clients/remote.ts'
 import { bareSite, CP_1, only } from '../bare-site.ts'
 
-/** As apt says it on Debian 12. */
+/** apt's message on Debian 12. */
 const WORDS =
   'E: Failed to fetch http://198.18.0.1:37971/site/download.docker.com/linux/debian/gpg  Could not connect to 198.18.0.1:37971 (198.18.0.1). - connect (111: Connection refused)\nE: Download Failed\n'
 
-/** Hosts on which each preparation fails so often, and which are only looked at once it may succeed. */
+/** Hosts whose preparation fails a given number of times. Checks reach them only once it can succeed. */
 function away(remote: Remote, tries: number, stderr: string): Remote {
   let left = tries
   return {
@@ -20,7 +20,7 @@ function away(remote: Remote, tries: number, stderr: string): Remote {
   }
 }
 
-test('a mirror that is away for a minute is named, and stops no run; what a person has to mend does', async () => {
+test('reports and retries a mirror that is down for a minute, but stops on a permanent error', async () => {
   await using site = await bareSite({ prepared: false, machines: [CP_1] })
   const prepare = (tries: number, stderr: string) =>
     site.run(site.firstPlan(), only('prepare-host'), { ...site.lan, remote: away(site.lan.remote, tries, stderr) })

@@ -13,7 +13,7 @@ import type { KubeObject } from '../../../../../src/core/model/component.ts'
 import { newAgeKey } from '../../../../../src/secrets/age.ts'
 import { sampleSpec } from '../../../renderers/sample.ts'
 
-/** Secrets of a cluster, with their values as the API gives them. */
+/** A cluster's Secrets, encoded as the API returns them. */
 function secrets() {
   const kept = new Map<string, Record<string, string>>()
   const place = (namespace = '', name = ''): string => `${namespace}/${name}`
@@ -44,7 +44,7 @@ function secrets() {
 }
 
 test.each(['flux', 'argocd', 'fleet'] as const)(
-  'a runner with a new state folder leaves %s the identity that the repository is sealed to',
+  'a runner with a new state directory keeps the identity that %s decrypts the repository with',
   async (name) => {
     const folder = mkdtempSync(join(tmpdir(), 'slipway-credentials-'))
     try {

@@ -25,7 +25,7 @@ const deployment: KubeObject = {
   spec: { replicas: 1 },
 }
 
-/** A cluster with one node, and the engine's Deployment as available as `available` says. */
+/** A cluster with one node. `available` controls the availability of the engine's Deployment. */
 function site(taints: readonly object[], available: number) {
   let now = 0
   const data: Record<string, string | null> = { 'engine.pointed': 'old', 'engine.installed': 'old' }
@@ -62,14 +62,14 @@ function site(taints: readonly object[], available: number) {
   return { apply: () => installEngine.apply(step, lan, context), data, trail, elapsed: () => now }
 }
 
-test('an engine that is installed anew has to be pointed anew: its own manifests bring back their known hosts', async () => {
+test('requires point-engine again after a reinstall, which resets the known hosts', async () => {
   const { apply, data, trail } = site([], 1)
   await apply()
   expect(trail).toEqual(['apply, pointed nowhere'])
   expect(data).toMatchObject({ 'engine.pointed': null, 'engine.installed': 'new' })
 })
 
-test('pods that no node takes are told with the taints, long before the step runs out of time', async () => {
+test('reports unschedulable pods and the taints well before the step times out', async () => {
   const taint = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
   const { apply, elapsed } = site([taint], 0)
   await expect(apply()).rejects.toMatchObject({
@@ -79,7 +79,7 @@ test('pods that no node takes are told with the taints, long before the step run
   expect(elapsed()).toBeLessThan(installEngine.timeoutMs / 4)
 })
 
-test('a node that is only not ready yet is waited for', async () => {
+test('waits for a node that is not ready yet', async () => {
   const { apply } = site([{ key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' }], 0)
   await expect(apply()).rejects.toMatchObject({ code: 'gitops.not-available' })
 })

@@ -72,7 +72,7 @@ async function cluster() {
 }
 const digestOf = (objects: readonly KubeObject[]): string => String(objects.length).repeat(64)
 
-test('what a component no longer has is deleted; what others made or keep there stays', async () => {
+test('prunes removed objects, but keeps user data and objects of other managers', async () => {
   await using site = await cluster()
   const { kube, api, told, apply, names } = site
   await apply([NAMESPACE, cups('old'), cups('taken'), cups('followed'), cups('new'), cups('far', 'kitchen'), ROLE])
@@ -92,11 +92,11 @@ test('what a component no longer has is deleted; what others made or keep there 
   expect(await names('kitchen')).toEqual([])
   expect(await kube.get({ ...ROLE, name: 'tea' })).toBeDefined()
   expect(told).toEqual([
-    'no longer needed, but left as it is: ConfigMap followed, ConfigMap taken, Namespace kitchen; removed: ConfigMap far, ConfigMap old',
+    'no longer needed, but not deleted: ConfigMap followed, ConfigMap taken, Namespace kitchen; removed: ConfigMap far, ConfigMap old',
   ])
 })
 
-test('an apply that is cut off leaves nothing behind, also when the change is taken back', async () => {
+test('leaves no orphans after an interrupted apply, even if the change is reverted', async () => {
   await using site = await cluster()
   const { kube, apply, names } = site
   await apply([cups('one')])
@@ -115,7 +115,7 @@ test('an apply that is cut off leaves nothing behind, also when the change is ta
   expect(await names()).toEqual(['one'])
 })
 
-test('what versions without a list applied is known by its label and our manager', async () => {
+test('finds objects without an inventory by label and field manager', async () => {
   await using site = await cluster()
   const { kube, apply, names } = site
   await apply([cups('old'), cups('new')])
@@ -127,7 +127,7 @@ test('what versions without a list applied is known by its label and our manager
   expect(await names()).toEqual(['new', 'plain', 'theirs'])
 })
 
-test('a component that the spec no longer has is removed as a whole', async () => {
+test('removes all objects of a component that left the spec', async () => {
   await using site = await cluster()
   const { kube, context, apply, names } = site
   await apply([cups('one'), cups('two')])
@@ -141,7 +141,7 @@ test('a component that the spec no longer has is removed as a whole', async () =
   expect([...(await readRecord(kube)).keys()]).toEqual([])
 })
 
-test('Hubble and the ingress controller go when the file no longer asks for them, and nothing else does', async () => {
+test('prunes only Hubble and the ingress controller when they are disabled', async () => {
   const off = '{ kind: cilium, loadBalancer: { addresses: [10.4.0.200] } }'
   const on = off.replace('cilium,', 'cilium, gatewayApi: true, ingress: true, hubble: { ui: true },')
   await using site = await bareSite({ machines: [CP_1], cni: on })

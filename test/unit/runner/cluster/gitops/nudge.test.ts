@@ -7,7 +7,7 @@ import { sampleSpec } from '../../../renderers/sample.ts'
 
 const REFRESH = 'argocd.argoproj.io/refresh'
 
-/** A root Application whose controller takes `lookMs` to compare, and then takes off the request, whoever made it. */
+/** A root Application whose controller compares for `lookMs` and then clears any refresh request. */
 function site(lookMs: number) {
   let now = 0
   let annotations: Record<string, string> = {}
@@ -29,7 +29,7 @@ function site(lookMs: number) {
   return { looks, pass, now: () => now, ask: () => requestReconcile(lan, kube, 'now') }
 }
 
-test('Argo CD is asked again once it has answered what it was asked before, which would take the request with it', async () => {
+test("waits for Argo CD's pending refresh, which would otherwise clear the new request", async () => {
   const { ask, looks, pass } = site(3_000)
   await ask()
   pass(1_000)
@@ -37,7 +37,7 @@ test('Argo CD is asked again once it has answered what it was asked before, whic
   expect(looks).toEqual([0, 3_000])
 })
 
-test('a comparison that hangs is not waited for', async () => {
+test('stops waiting for a refresh that hangs', async () => {
   const { ask, now } = site(600_000)
   await ask()
   await ask()

@@ -20,7 +20,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
-/** What an API keeps, and what a snapshot of it brings back. */
+/** A fake API whose objects can be snapshotted and restored. */
 function cluster() {
   let kept = new Map<string, Record<string, string>>()
   const place = ({ kind, namespace = '', name }: Pick<ObjectRef, 'kind' | 'namespace' | 'name'>) =>
@@ -55,7 +55,7 @@ function cluster() {
 }
 
 test.each(['flux', 'argocd', 'fleet'] as const)(
-  'a cluster that a backup from before a rotation brought back gets the identity of its runner from %s anew',
+  'gives %s the current identity after restoring a backup from before a rotation',
   async (name) => {
     const { kube, snapshot } = cluster()
     const keys = fileLanKeys(fileKeystore(folder), '77', 'home', systemClock)

@@ -6,7 +6,7 @@ import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
 
 const KINDS = [...MAKING, 'attach-disks', 'mount-disks'] as const
 const PATH = '/var/lib/scratch'
-/** cp-1 with these further disks, and a class of volumes on the one for scratch. */
+/** cp-1 with these additional disks, and a storage class on the scratch disk. */
 const withDisks = (...disks: readonly string[]) =>
   parsed(
     clusterText()
@@ -16,7 +16,7 @@ const withDisks = (...disks: readonly string[]) =>
 const SCRATCH = '{ storage: local-lvm, size: 100GiB, purpose: scratch }'
 const MODELS = '{ storage: local-lvm, size: 10GiB, purpose: models }'
 
-test('a machine gets its further disks, and keeps what is on them while they grow and others come', async () => {
+test('attaches additional disks, and keeps their data when they grow or others are added', async () => {
   await using site = await vmSite()
   const { hosts, proxmox } = site.world
   const disksOf = () =>
@@ -87,7 +87,7 @@ test.each([
   expect(site.world.hosts.readFile(machine, '/etc/fstab')).not.toContain('slipway')
 })
 
-test('files where a disk is to be mounted are not hidden, and a disk that waits for a restart is told', async () => {
+test('does not mount over existing files, and reports a disk that needs a restart', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const spec = withDisks(SCRATCH)

@@ -15,7 +15,7 @@ const stepOf = <K extends StepKind>(plan: { steps: readonly { step: Step }[] }, 
   return found.step as unknown as Step<K>
 }
 
-/** A plan of one step that no planner would make just now. */
+/** A one-step plan that the planner would not produce in this state. */
 const alone = (site: Awaited<ReturnType<typeof vmSite>>, step: Step) => {
   const plan = site.plan()
   const [first] = plan.steps
@@ -23,7 +23,7 @@ const alone = (site: Awaited<ReturnType<typeof vmSite>>, step: Step) => {
   return { ...plan, steps: [{ ...first, id: `${step.kind}/cp-1`, step, after: [], uses: [] }] }
 }
 
-/** Template 9000, as a person would make one. */
+/** Creates template 9000 as a user would. */
 async function makeTemplate(site: Awaited<ReturnType<typeof vmSite>>): Promise<void> {
   site.world.proxmox.control.addImage('pve1', 'local', 'd.qcow2')
   const template: Step = {
@@ -40,7 +40,7 @@ async function makeTemplate(site: Awaited<ReturnType<typeof vmSite>>): Promise<v
 }
 
 describe('a machine from an image', () => {
-  test('is made, booted and reached; a second run finds all of it done', async () => {
+  test('is created, booted and reached, and a second run changes nothing', async () => {
     await using site = await vmSite()
     const plan = site.plan()
     const first = await site.run(site.lan, plan, MAKING)
@@ -73,7 +73,7 @@ describe('a machine from an image', () => {
     expect(site.world.proxmox.control.vms()).toHaveLength(1)
   })
 
-  test('is made once when the answer to the request that makes it is lost', async () => {
+  test('is created once if the response to the create request is lost', async () => {
     await using site = await vmSite({
       world: { faults: { proxmox: { timeoutAfterEffect: { calls: [1], match: 'POST /nodes/pve1/qemu' } } } },
     })
@@ -85,7 +85,7 @@ describe('a machine from an image', () => {
   test.each([
     ['every VM', {}, 'image: debian-13'],
     ['those of its pool', { tokens: [GUIDE_TOKEN] }, 'image: debian-13\n      pool: slipway'],
-  ])('is waited for when an earlier run began to make it, by a token that sees %s', async (_, proxmox, source) => {
+  ])('is awaited if an earlier run started creating it, with a token that sees %s', async (_, proxmox, source) => {
     const slow = { ...proxmox, durations: { importDisk: 20 * 60_000 } }
     await using site = await vmSite({ source, world: { proxmox: slow } })
     const api = proxmoxApi(site.lan, 'lab')
@@ -104,7 +104,7 @@ describe('a machine from an image', () => {
     expect(site.world.proxmox.control.tasks().filter(({ type }) => type === 'qmcreate')).toHaveLength(1)
   })
 
-  test('is made in the end where locks are held too long and the server stumbles', async () => {
+  test('is created despite lock timeouts and server errors', async () => {
     await using site = await vmSite({
       world: {
         faults: {
@@ -132,7 +132,7 @@ describe('a machine that has a GPU passed through', () => {
       clusterText(source === undefined ? {} : { source }).replace('disk: 40GiB', 'disk: 40GiB, passthrough: [gpu]'),
     )
 
-  test('is a modern one with UEFI, and its cloud-init drive is where the system looks for it', async () => {
+  test('uses q35 and UEFI, with the cloud-init drive where the guest finds it', async () => {
     await using site = await vmSite({ world: { proxmox: { mappings: MAPPINGS } } })
     const spec = withGpu()
     const lan = await site.lanOf(spec)
@@ -151,7 +151,7 @@ describe('a machine that has a GPU passed through', () => {
     expect(site.plan(spec, after).steps.map(({ step }) => step.kind)).not.toContain('create-vm')
   })
 
-  test('gets it as a copy of a template too', async () => {
+  test('also gets the GPU when cloned from a template', async () => {
     await using site = await vmSite({ world: { proxmox: { mappings: MAPPINGS } }, source: 'template: 9000' })
     await makeTemplate(site)
     const spec = withGpu('template: 9000')
@@ -164,10 +164,10 @@ describe('a machine that has a GPU passed through', () => {
   })
 })
 
-describe('a hypervisor whose list of VMs does not say what runs', () => {
+describe('a hypervisor with stale status in its VM list', () => {
   const HANGING = { world: { proxmox: { durations: { broadcast: 3_600_000 } } } }
 
-  test('a machine starts once, is known to run, and shuts down before it goes', async () => {
+  test('starts a VM once, sees it running, and shuts it down before deleting it', async () => {
     await using site = await vmSite(HANGING)
     const plan = site.plan()
     expect((await site.run(site.lan, plan, MAKING)).outcome).toEqual({ outcome: 'succeeded' })
@@ -180,7 +180,7 @@ describe('a hypervisor whose list of VMs does not say what runs', () => {
     expect(tasks).toContain('qmshutdown')
   })
 
-  test('one that somebody started in the same moment is as good as started', async () => {
+  test('accepts a VM that a user started concurrently', async () => {
     await using site = await vmSite()
     const plan = site.plan()
     await site.run(site.lan, plan, ['fetch-image', 'create-vm'])
@@ -203,7 +203,7 @@ describe('a hypervisor whose list of VMs does not say what runs', () => {
   })
 })
 
-describe('an id that somebody else has', () => {
+describe('an ID taken by an unrelated VM', () => {
   const FOREIGN = { vmid: 401, node: 'pve1', running: true, config: { name: 'nas', description: 'my files' } }
 
   test.each(['create-vm', 'start-vm', 'destroy-vm', 'resize-vm'] as const)('%s leaves that VM alone', async (kind) => {
@@ -223,7 +223,7 @@ describe('an id that somebody else has', () => {
     expect(site.world.proxmox.control.vm(401)).toEqual(before)
   })
 
-  test('a mark of the same cluster name from another repository is somebody else’s', async () => {
+  test('treats a marker with the same cluster name from another repository as foreign', async () => {
     await using site = await vmSite()
     const mark = ownerMark(site.spec, 'cp-1').replace('jane', 'john')
     site.world.proxmox.control.addVm({ ...FOREIGN, config: { name: 'cp-1', description: mark } })
@@ -233,7 +233,7 @@ describe('an id that somebody else has', () => {
   })
 })
 
-test('more memory and a bigger disk reach a running machine by a restart', async () => {
+test('restarts a running VM to apply more memory and a larger disk', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const grown = parsed(clusterText({ memory: '8GiB', disk: '60GiB' }))
@@ -250,7 +250,7 @@ test('more memory and a bigger disk reach a running machine by a restart', async
   })
 })
 
-test('a larger disk alone is there at once, inside the machine too', async () => {
+test('grows a disk and its file system without a restart', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const grown = parsed(clusterText({ disk: '60GiB' }))
@@ -261,7 +261,7 @@ test('a larger disk alone is there at once, inside the machine too', async () =>
   expect(site.world.hosts.mutations(machine)).toEqual(['cloud-init growpart', 'cloud-init resizefs'])
 })
 
-test('a resize that stopped before its restart is planned again, and needs nothing but that', async () => {
+test('plans only the restart after a resize was interrupted before it', async () => {
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const grown = parsed(clusterText({ memory: '8GiB' }))
@@ -274,7 +274,7 @@ test('a resize that stopped before its restart is planned again, and needs nothi
   expect((await gatherFacts(grown, lan)).machines['cp-1']?.vm?.memoryMiB).toBe(8192)
 })
 
-test('a machine goes with its disks and its host key, and stays gone', async () => {
+test('deletes a VM with its disks and host key', async () => {
   await using site = await vmSite()
   const plan = site.plan()
   await site.run(site.lan, plan, MAKING)
@@ -287,7 +287,7 @@ test('a machine goes with its disks and its host key, and stays gone', async () 
   expect((await site.run(site.lan, destroy, ['destroy-vm'])).done).toEqual(['destroy-vm/cp-1 already'])
 })
 
-test('a machine that is highly available goes when its manager has switched it off', async () => {
+test('deletes an HA-managed VM after the HA manager has stopped it', async () => {
   await using site = await vmSite()
   const plan = site.plan()
   await site.run(site.lan, plan, MAKING)
@@ -308,7 +308,7 @@ test('a machine that is highly available goes when its manager has switched it o
   expect(JSON.stringify(events)).not.toContain('trying again')
 })
 
-test('a machine that goes takes only volumes of its own configuration, and detached ones are named before', async () => {
+test("deletes only the VM's own volumes, and names detached ones in the plan", async () => {
   const exchanges: { readonly method: string; readonly path: string }[] = []
   await using site = await vmSite({ world: { proxmox: { observe: (exchange) => void exchanges.push(exchange) } } })
   const plan = site.plan()
@@ -341,7 +341,7 @@ test('a protected machine is not destroyed', async () => {
   expect(site.world.proxmox.control.vms()).toHaveLength(1)
 })
 
-test('a machine is copied from a template and becomes the one of the step', async () => {
+test("clones a template and applies the step's settings", async () => {
   await using site = await vmSite({ source: 'template: 9000' })
   expect(stepOf(site.plan(), 'create-vm').source).toEqual({ kind: 'template', vmid: 9000 })
   await makeTemplate(site)
@@ -351,7 +351,7 @@ test('a machine is copied from a template and becomes the one of the step', asyn
   expect(String(vm?.config['scsi0'])).toContain('size=40G')
 })
 
-test('a corrected address reaches a machine that was made with a wrong one, once it is off', async () => {
+test('applies a corrected address once the VM is stopped', async () => {
   await using site = await vmSite()
   const wrong = parsed(clusterText({}).replaceAll('10.4.0.11', '10.4.0.99'))
   const made = await site.run(await site.lanOf(wrong), site.plan(wrong), ['fetch-image', 'create-vm', 'start-vm'])
@@ -369,7 +369,7 @@ test('a corrected address reaches a machine that was made with a wrong one, once
   expect(vm).toMatchObject({ running: true, config: { ipconfig0: 'ip=10.4.0.11/24,gw=10.4.0.1' } })
 })
 
-test('a machine is not started at an address where another one answers', async () => {
+test('does not start a VM whose address is in use', async () => {
   await using site = await vmSite()
   await site.world.hosts.addBareHost({ name: 'nas', address: '10.4.0.11', sshKeys: [] })
   const { outcome } = await site.run(site.lan, site.plan(), MAKING)
@@ -378,7 +378,7 @@ test('a machine is not started at an address where another one answers', async (
   expect((await site.run(site.lan, site.plan(), MAKING)).outcome).toEqual({ outcome: 'succeeded' })
 })
 
-test('a copy of a template that was cut off before its settings gets them by the next plan', async () => {
+test('configures an interrupted clone in the next plan', async () => {
   await using site = await vmSite()
   const { control } = site.world.proxmox
   await site.run(site.lan, site.plan(), ['fetch-image', 'create-vm'])
@@ -388,7 +388,7 @@ test('a copy of a template that was cut off before its settings gets them by the
   expect((await proxmoxApi(site.lan, 'lab').findVm(401))?.config['net0']).toContain('bridge=vmbr0')
 })
 
-test('a storage without images for import is told with its remedy', async () => {
+test('reports a storage without the content type "import", with the fix', async () => {
   await using site = await vmSite({
     world: {
       proxmox: {

@@ -36,7 +36,7 @@ const GROWS: Plan['steps'][number] = {
   uses: [],
 }
 
-/** A hypervisor under the hosts of a site: a shutdown cuts the power, and a started machine boots once the runner waits. */
+/** A fake hypervisor for a site's hosts. Shutdown cuts the power, and a started machine boots when the runner waits. */
 function hypervisor({ lan, world }: Site) {
   const changes: string[] = []
   const size = { cores: 4, sockets: 1, memory: '8192', scsi0: 'local-lvm:vm-401-disk-0,size=40G' }
@@ -67,21 +67,21 @@ function hypervisor({ lan, world }: Site) {
       await lan.clock.sleep(ms, signal)
     },
   }
-  const hands: Lan = { ...lan, clock, providerClient: stubClient(api) }
-  return { hands, changes }
+  const fakeLan: Lan = { ...lan, clock, providerClient: stubClient(api) }
+  return { fakeLan, changes }
 }
 
-test('a control plane is rebooted when etcd goes on without it, and etcd is whole again after it', async () => {
+test('reboots a control plane only if etcd keeps quorum, then waits for etcd to be healthy', async () => {
   await using site = await bareSite(HA)
   const plan = site.firstPlan()
   expect(failures(await site.run(plan, MAKING))).toEqual([])
-  const { hands, changes } = hypervisor(site)
+  const { fakeLan, changes } = hypervisor(site)
   const resized = { ...plan, steps: [GROWS] }
   await site.world.hosts.crash('cp-3')
-  expect(failures(await site.run(resized, undefined, impatient(hands)))).toEqual(['resize-vm/cp-1: etcd.quorum'])
+  expect(failures(await site.run(resized, undefined, impatient(fakeLan)))).toEqual(['resize-vm/cp-1: etcd.quorum'])
   expect(changes).toEqual([])
   await site.world.hosts.start('cp-3')
-  const { outcome, events } = await site.run(resized, undefined, hands)
+  const { outcome, events } = await site.run(resized, undefined, fakeLan)
   expect(outcome).toEqual({ outcome: 'succeeded' })
   expect(changes).toEqual(['config', 'status/shutdown', 'status/start'].map((call) => `/nodes/pve1/qemu/401/${call}`))
   expect(events).toContainEqual(
@@ -89,9 +89,9 @@ test('a control plane is rebooted when etcd goes on without it, and etcd is whol
   )
 })
 
-test('before there is a cluster nobody is asked', async () => {
+test('skips the quorum check before the cluster exists', async () => {
   await using site = await bareSite(HA)
-  const { hands, changes } = hypervisor(site)
-  expect(failures(await site.run({ ...site.firstPlan(), steps: [GROWS] }, undefined, hands))).toEqual([])
+  const { fakeLan, changes } = hypervisor(site)
+  expect(failures(await site.run({ ...site.firstPlan(), steps: [GROWS] }, undefined, fakeLan))).toEqual([])
   expect(changes).toHaveLength(3)
 })
