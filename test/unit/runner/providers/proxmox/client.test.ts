@@ -4,12 +4,12 @@ import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import type { ProxmoxConnection } from '../../../../runner/config.ts'
-import { createDialer } from '../../../../runner/clients/dial.ts'
-import { proxmoxClient } from '../../../../runner/providers/proxmox/client.ts'
-import { createPki } from '../../../../sim/proxmox/pki.ts'
-import { vmSite, type VmSiteOptions } from '../vm-site.ts'
-import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
+import type { ProxmoxConnection } from '../../../../../runner/config.ts'
+import { createDialer } from '../../../../../runner/clients/dial.ts'
+import { proxmoxClient } from '../../../../../runner/providers/proxmox/client.ts'
+import { createPki } from '../../../../../sim/proxmox/pki.ts'
+import { vmSite, type VmSiteOptions } from '../../vm-site.ts'
+import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
 
 async function site(options: VmSiteOptions = {}) {
   const seen: string[] = []

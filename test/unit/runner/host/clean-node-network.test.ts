@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { bareSite, CP_1, only, W_1, withoutRepository } from './bare-site.ts'
-import { OWNER_RULES, PODMAN_RULES } from './owner-rules.ts'
+import { bareSite, CP_1, only, W_1, withoutRepository } from '../bare-site.ts'
+import { OWNER_RULES, PODMAN_RULES } from '../owner-rules.ts'
 
 describe.each(['kubeadm', 'k3s'])('resetting a %s node', (distribution) => {
   test("removes the virtual IP, the cluster's rules and its CNI state, and keeps the user's", async () => {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { isAddressInUse } from '../../../runner/clients/address-probe.ts'
-import { createDialer } from '../../../runner/clients/dial.ts'
-import { simLan } from '../../../sim/lan/lan.ts'
-import { bareSite, CP_1, only } from './bare-site.ts'
+import { isAddressInUse } from '../../../../runner/clients/address-probe.ts'
+import { createDialer } from '../../../../runner/clients/dial.ts'
+import { simLan } from '../../../../sim/lan/lan.ts'
+import { bareSite, CP_1, only } from '../bare-site.ts'
 
 test.each([
   ['init-control-plane', '{ distribution: kubeadm, version: 1.36.3 }'],

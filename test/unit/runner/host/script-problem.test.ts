@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { scriptProblem } from '../../../runner/host/script-problem.ts'
+import { scriptProblem } from '../../../../runner/host/script-problem.ts'
 
 test('quotes a dpkg failure with the package name', () => {
   const stderr = [
