@@ -147,7 +147,7 @@ describe('slipway doctor', () => {
     expect(found).toContain('→ Run as root on a node: pvesm set local --content iso,vztmpl,import')
     expect(found).not.toContain('SDN.Use')
     expect(found).toContain('does not allow node pve1')
-    expect(found).toContain('· proxmox lab: the clock of pve1: it needs Sys.Audit')
+    expect(found).toContain('· proxmox lab: the clock of pve1: reading it needs Sys.Audit')
   })
 
   test('reports which hosts accept the login, and why the others fail', () => {

@@ -5,7 +5,7 @@ const env = { PATH: process.env['PATH'] ?? '' }
 test('kills a command and its children on timeout', async () => {
   // Like git with ssh: a silent child keeps the output pipe open.
   const ended = await runCommand('sh', ['-c', 'sleep 600; true'], { env, timeoutMs: 200 })
-  expect(ended).toMatchObject({ exit: -1, message: 'ended with a signal' })
+  expect(ended).toMatchObject({ exit: -1, message: 'killed by a signal' })
 })
 
 test('fails with a system error for a missing command', async () => {

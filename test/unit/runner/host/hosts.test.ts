@@ -354,7 +354,7 @@ test('a cloud-init failure clears after a manual fix and a reboot', async () => 
   const result = { v1: { datasource: 'nocloud', errors: ["('scripts_user', RuntimeError('1 failed'))"] } }
   hosts.writeFile('cp-1', '/run/cloud-init/result.json', JSON.stringify(result, null, 1))
   const run = () => site.run(site.firstPlan(), only('await-host'))
-  const remedy = expect.stringContaining('restart the machine')
+  const remedy = expect.stringContaining('and reboot')
   expect((await run()).outcome).toMatchObject({ failed: [{ problem: { code: 'host.cloud-init', remedy } }] })
   await hosts.crash('cp-1')
   await hosts.start('cp-1')

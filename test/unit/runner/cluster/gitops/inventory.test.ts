@@ -165,6 +165,10 @@ test('prunes only Hubble and the ingress controller when they are disabled', asy
         ]),
       ),
     ) as Record<string, readonly string[]>
+  // Cilium's operator registers its CRDs some time after the apply.
+  await expect
+    .poll(async () => (await left())['CustomResourceDefinition'], { timeout: 30_000 })
+    .toEqual(expect.arrayContaining(['ciliuml2announcementpolicies.cilium.io', 'ciliumloadbalancerippools.cilium.io']))
   const before = await left()
   expect(before).toMatchObject({
     Deployment: expect.arrayContaining(['hubble-relay']),

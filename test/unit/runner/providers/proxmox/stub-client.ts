@@ -1,7 +1,8 @@
 import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Connector } from '../../../../../runner/providers/connector.ts'
 import type { ProxmoxApi } from '../../../../../runner/providers/proxmox/api.ts'
 
 /** A `Lan.providerClient` that returns `api` for every connection. */
 export function stubClient(api: ProxmoxApi): Lan['providerClient'] {
-  return <Client>() => api as Client
+  return <Client>(_connector: Connector<Client>) => api as Client
 }
