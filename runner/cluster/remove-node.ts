@@ -2,6 +2,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import { providerOf } from '../../src/core/providers/index.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
 import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
@@ -61,7 +62,8 @@ async function inspectOwner(target: SshTarget, lan: Lan, { signal }: ActionConte
  * is alive, the VM exists and the runner just cannot see it.
  */
 async function assertMachineLost({ node }: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<void> {
-  if (!lan.spec.machines.some(({ name, kind }) => name === node && kind === 'vm')) return
+  const machine = lan.spec.machines.find(({ name }) => name === node)
+  if (machine === undefined || providerOf(machine).infrastructure === undefined) return
   const object = await (await lan.kube()).get({ apiVersion: 'v1', kind: 'Node', name: node })
   if ((object !== undefined && isLeaving(object)) || !(await kubeletAlive(node, lan, context))) return
   throw new Problem({

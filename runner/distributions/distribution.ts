@@ -28,6 +28,8 @@ export interface DistributionFacts {
   renewsStoredKubeconfig(spec: ClusterSpec, machine: Machine): boolean
   /** The Tailscale interface that carries node traffic, if there is one. */
   tailnetInterface(spec: ClusterSpec): string | undefined
+  /** True if Slipway joins the machine to a tailnet and the address is in that tailnet's range. */
+  isTailnetAddress(spec: ClusterSpec, machine: Machine, address: string): boolean
 }
 
 /** Checks that protect etcd quorum. They throw Problem `etcd.quorum` or `etcd.silent`. */

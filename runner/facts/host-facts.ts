@@ -6,7 +6,6 @@ import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
-import { isInTailnet, joinedTailnet } from '../../src/core/distributions/k3s/tailnet.ts'
 import { HOST_FORMAT_FILE } from '../host/state-format.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import { distributionOf } from '../distributions/registry.ts'
@@ -32,7 +31,6 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const target = targetOf(machine, lan)
   const hostKey = target.hostKey.from === 'spec' ? target.hostKey.key : lan.keys.hostKey(machine.name)
   if (hostKey === undefined) return undefined
-  const tailnet = joinedTailnet(spec, machine)
   const { facts } = distributionOf(spec)
   const device = facts.tailnetInterface(spec)
   try {
@@ -59,7 +57,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     const until = z.iso.date().safeParse(/^until=(.*)$/m.exec(result.stdout)?.[1]).data
     return {
       reachable: true,
-      ...(tailnet !== undefined && tailnetAddress !== undefined && isInTailnet(tailnetAddress, tailnet)
+      ...(tailnetAddress !== undefined && facts.isTailnetAddress(spec, machine, tailnetAddress)
         ? { tailnet: tailnetAddress }
         : {}),
       ...(until === undefined ? {} : { tailnetUntil: until }),

@@ -1,3 +1,4 @@
+import { isInTailnet, joinedTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
 import type { Distribution } from '../distribution.ts'
 import { READ_CREDENTIALS, renewK3sCredentials, storeCredentials } from './credentials.ts'
 import { assertServersHealthy, awaitServers } from './etcd-quorum.ts'
@@ -27,6 +28,10 @@ export const k3s = {
     renewsStoredKubeconfig: () => false,
     tailnetInterface: ({ kubernetes }) =>
       kubernetes.distribution === 'k3s' ? kubernetes.tailnet?.interface : undefined,
+    isTailnetAddress(spec, machine, address) {
+      const tailnet = joinedTailnet(spec, machine)
+      return tailnet !== undefined && isInTailnet(address, tailnet)
+    },
   },
   etcd: {
     async assertQuorumWithout(machine, lan, context) {

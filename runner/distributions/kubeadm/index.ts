@@ -27,6 +27,7 @@ export const kubeadm = {
     renewsStoredKubeconfig: ({ machines }, machine) =>
       machines.find(({ role }) => role === 'control-plane') === machine,
     tailnetInterface: () => undefined,
+    isTailnetAddress: () => false,
   },
   etcd: {
     async assertQuorumWithout(machine, lan, context) {
