@@ -1,5 +1,5 @@
 import type { Lan } from '../clients/lan.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import type { RestoreRequest } from './restore-state.ts'
 
 /** Restores a backup as the cluster's first control plane. */

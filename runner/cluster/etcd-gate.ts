@@ -1,6 +1,6 @@
 import type { ActionContext } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 
 /**
  * Ensures that a machine is not an etcd member before it is destroyed while its cluster lives on. A missing Node proves

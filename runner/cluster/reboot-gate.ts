@@ -1,7 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ActionContext } from '../executor/action.ts'
 import type { Lan } from '../clients/lan.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 
 /** A large machine takes minutes to boot, and etcd then replays its log. */
 export const REBOOTED_WITHIN_MS = 10 * 60_000

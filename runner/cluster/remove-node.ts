@@ -7,7 +7,7 @@ import type { Action, ActionContext } from '../executor/action.ts'
 import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
 import type { Lan } from '../clients/lan.ts'
 import { isLeaving } from './node-mark.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import { kubeletAlive } from './kubelet-alive.ts'
 
 const TIMEOUT_MS = 10 * 60_000

@@ -1,5 +1,5 @@
 import type { Lan } from '../clients/lan.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import type { Action } from '../executor/action.ts'
 
 /** Covers the renewal itself, ten minutes for the host's lock, and the wait for etcd afterwards. */

@@ -1,7 +1,7 @@
 import type { HostFacts } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { distributionOf } from '../distributions/registry.ts'
+import { distributionOf } from '../distributions/index.ts'
 import type { Lan } from '../clients/lan.ts'
 
 const READ_TIMEOUT_MS = 30_000
