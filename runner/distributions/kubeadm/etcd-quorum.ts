@@ -14,8 +14,8 @@ const QUERY_TIMEOUT_MS = 180_000
 /** A restarted member is usually back in seconds, but replaying its log can take two minutes on a slow disk. */
 const HEALTHY_WITHIN_MS = 4 * 60_000
 
-const ETCD_STATUS = shellScript('distributions/kubeadm/scripts/etcd-status.sh')
-const REMOVE_MEMBER = shellScript('distributions/kubeadm/scripts/remove-etcd-member.sh')
+const ETCD_STATUS = shellScript('distributions/kubeadm/scripts/etcd/status.sh')
+const REMOVE_MEMBER = shellScript('distributions/kubeadm/scripts/etcd/remove-member.sh')
 
 export interface EtcdMember {
   /** Hexadecimal, as `etcdctl member remove` takes it. */

@@ -1,7 +1,7 @@
 # Defines `ctl`, which runs etcdctl inside the local etcd container. Hosts have no etcdctl, and the API server may be
 # down.
 
-source ./running-container.sh
+source ../running-container.sh
 in_etcd() {
   case "$socket" in
     *crio*) crictl exec "$etcd" "$@" ;;
