@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { STEP_KINDS } from '../../../src/core/model/step.ts'
 
 const RENDERERS = ['flux', 'argocd', 'fleet']
 
@@ -97,11 +98,7 @@ test('every kind of step has an action', async () => {
   const { actions } = (await import('../../../runner/executor/actions.ts')) as {
     readonly actions: Readonly<Record<string, unknown>>
   }
-  const kinds = tracked
-    .filter((file) => /^src\/core\/model\/steps\/\w+\.ts$/.test(file))
-    .flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/^ {2}'([a-z0-9-]+)': \{/gm)].map((match) => match[1]!))
-  expect(kinds.length).toBeGreaterThan(10)
-  expect(Object.keys(actions).sort()).toEqual(kinds.sort())
+  expect(Object.keys(actions).sort()).toEqual(STEP_KINDS.toSorted())
 })
 
 test('every step kind is covered by a test that asserts it', async () => {
@@ -149,11 +146,6 @@ describe('docs', () => {
 
   test('every kind of step is in the reference', () => {
     const reference = readFileSync('docs/reference/steps.md', 'utf8')
-    const kinds = tracked
-      .filter((file) => /^src\/core\/model\/steps\/\w+\.ts$/.test(file))
-      .flatMap((file) =>
-        [...readFileSync(file, 'utf8').matchAll(/^ {2}'([a-z0-9-]+)': \{/gm)].map((match) => match[1]!),
-      )
-    expect(kinds.filter((kind) => !reference.includes(`\`${kind}\``))).toEqual([])
+    expect(STEP_KINDS.filter((kind) => !reference.includes(`\`${kind}\``))).toEqual([])
   })
 })
