@@ -1,5 +1,6 @@
 import { type Row, rowOf, rowsOf, table } from './schema-table.ts'
-import { clusterJsonSchema, schemaFiles, supportOf } from '../src/blueprint/schemas.ts'
+import { clusterJsonSchema, schemaFiles } from '../src/blueprint/schemas.ts'
+import { supportOf } from './field-support.ts'
 import { type JsonSchema, policyJsonSchema } from '../src/core/spec/json-schema.ts'
 
 /** Generates the JSON schemas and reference pages for `cluster.yaml` and `slipway.policy.yaml`. */

@@ -7,7 +7,8 @@ import { specPages } from '../../../../docs/spec-pages.ts'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
 import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
-import { clusterJsonSchema, supportOf } from '../../../../src/blueprint/schemas.ts'
+import { clusterJsonSchema } from '../../../../src/blueprint/schemas.ts'
+import { supportOf } from '../../../../docs/field-support.ts'
 import { example, parse, ROOT } from './home.ts'
 
 const REFERENCE = ['a-proxmox-cilium', 'b-k3s-gpu-lab', 'c-kubespray-hosts', 'd-k3s-tailnet']

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { clusterJsonSchema, supportOf } from '../../../../src/blueprint/schemas.ts'
+import { clusterJsonSchema } from '../../../../src/blueprint/schemas.ts'
+import { supportOf } from '../../../../docs/field-support.ts'
 import type { JsonSchema } from '../../../../src/core/spec/json-schema.ts'
 import { schemaAt } from './schema-at.ts'
 import { home, parse } from './home.ts'
