@@ -42,7 +42,8 @@ test('a comment fits a narrow terminal, and long cells stay in their column', ()
   │ cp-1         join  new on pve1: 2 cores, 4 GiB, 40 GiB
   │                    disk
   │ the cluster        flannel installed; read-only deploy
-  │                    key, made on the LAN; Flux installed
+  │                    key, generated on the LAN; Flux
+  │                    installed
   │
   │ ▸ 21 steps, up to 3 at once
   │ ▸ Why this order
