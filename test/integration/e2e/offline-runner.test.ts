@@ -34,7 +34,7 @@ describe.each(['gitlab', 'github'] as const)('a runner that dies mid-run, on %s'
     const labelled = site.spec.replace('disk: 40GiB\n', 'disk: 40GiB\n      labels: { homelab/shelf: top }\n')
     const later = await site.mergedPull({ [FILE]: labelled })
     expect(await site.run(later, (body) => body.includes('waiting'))).toContain(
-      `The run of ${pullRequestPrefix(forge)}${pull.number} comes first`,
+      `The run of ${pullRequestPrefix(forge)}${pull.number} is in progress on runner \`closet\``,
     )
 
     await leaseRunsOut(site)

@@ -62,7 +62,7 @@ test('revoking a compromised key first shows the impact, then requires its finge
   expect(warned).toContain('home cannot sync from its repository until the new key is delivered')
   expect((await clusterKeys(site)).map(({ key }) => key)).toEqual([before?.key])
   await say('/slipway revoke keys home AAAAAAAA')
-  await site.run(pull, (body) => body.includes('nothing was done'))
+  await site.run(pull, (body) => body.includes('nothing was revoked'))
   expect((await clusterKeys(site)).map(({ key }) => key)).toEqual([before?.key])
 
   const [, code] = /`\/slipway revoke keys home (\S{8})`/.exec(warned) ?? []

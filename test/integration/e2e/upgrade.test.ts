@@ -25,7 +25,7 @@ describe.each(['github', 'gitlab'] as const)('a Kubernetes upgrade on %s', (forg
     const pull = await site.openPull({ [FILE]: at('1.35.3') })
     const plan = await site.plan(pull)
     expect(plan).toContain('Kubernetes cannot be downgraded')
-    expect(plan).toContain('write 1.35.4')
+    expect(plan).toContain('to 1.35.4')
   })
 
   test("the plan shows each machine's impact, the merge upgrades one node at a time, and no steps remain", async () => {
