@@ -51,6 +51,20 @@ const LAYERS = {
   },
 }
 
+/** The directories of `src/app`, from the top. */
+const APP_LAYERS = [
+  ['background', 'admin', 'dashboard'],
+  ['events', 'runner-api'],
+  ['sync', 'notify', 'drift'],
+  ['pull-requests', 'jobs'],
+  ['rotation'],
+  ['publish'],
+  ['status'],
+  ['repository', 'runners', 'deploy-keys', 'tasks'],
+  ['state'],
+  ['app.ts', 'forge-terms.ts', 'permanent-problem.ts', 'problem-response.ts'],
+]
+
 const within = (...paths) => `^(${paths.join('|')})(/|$)`
 const PACKAGE = '(^|/)node_modules/'
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
@@ -63,6 +77,23 @@ const layerRules = Object.entries(LAYERS).flatMap(([directory, { imports, packag
     ...(packages.includes('node') ? [] : [forbid(`no Node in ${directory}`, from, { dependencyTypes: ['core'] })]),
   ]
 })
+
+/** Each entry of `parent` is in one of `layers`, and imports only from the layers below its own. */
+function ordered(parent, layers) {
+  const paths = layers.map((names) => names.map((name) => `${parent}/${name}`))
+  return [
+    forbid(`no layer in ${parent}`, { path: within(parent), pathNot: within(...paths.flat()) }, {}),
+    ...paths.flatMap((layer, index) =>
+      layer.map((path) =>
+        forbid(
+          `${path} imports only lower layers`,
+          { path: within(path) },
+          { path: within(parent), pathNot: within(path, ...paths.slice(index + 1).flat()) },
+        ),
+      ),
+    ),
+  ]
+}
 
 /** The spec's schema and types are unions over all implementations, so they need a registry of their own. */
 const SCHEMA_REGISTRY = '^src/core/(distributions|providers)/schemas\\.ts$'
@@ -86,6 +117,7 @@ export default {
   forbidden: [
     forbid('no cycles', {}, { circular: true }),
     ...layerRules,
+    ...ordered('src/app', APP_LAYERS),
     forbid('src directory without a rule', { path: '^src/', pathNot: within(...Object.keys(LAYERS)) }, {}),
     forbid(
       'forges are independent',

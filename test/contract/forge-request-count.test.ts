@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { syncPullRequest } from '../../src/app/pull-requests/sync-pull-request.ts'
+import { syncPullRequest } from '../../src/app/sync/sync-pull-request.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { encryptFile } from '../../src/secrets/sops/index.ts'
 import { harness, homeSpec } from '../unit/app/harness.ts'

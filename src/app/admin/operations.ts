@@ -8,11 +8,11 @@ import { findRepositories } from '../repository/find-repositories.ts'
 import { requestIdentityRotation } from '../rotation/age-key.ts'
 import { requestCredentialRotation } from '../rotation/credential.ts'
 import { keyInUse, requestRotation } from '../rotation/deploy-key.ts'
-import { appTokenRows, keyStatus, runnerKeyRows } from '../rotation/key-status.ts'
+import { appTokenRows, keyStatus, runnerKeyRows } from '../status/key-status.ts'
 import { revokeDeployKey } from '../rotation/revoke-deploy-key.ts'
 import { createToken, revokeRunner } from '../runner-api/enroll-runner.ts'
 import { type ClusterDocument, keys, type LogDocument } from '../state/documents.ts'
-import { clusterStatus, runnerStatus } from '../state/status.ts'
+import { clusterStatus, runnerStatus } from '../status/status.ts'
 import { listAll } from '../state/update-document.ts'
 
 /** What the operations run against. Both are opened on demand, so reading a database needs no app settings. */

@@ -2,9 +2,9 @@ import { type BackupState, backupState } from '../../core/model/backup-state.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
 import type { KeyRow } from '../../core/report/key-table.ts'
 import type { App } from '../app.ts'
-import { type CurrentDrift, currentDrift, isApplied } from '../drift/current-drift.ts'
+import { type CurrentDrift, currentDrift, isApplied } from '../status/current-drift.ts'
 import { problemResponse } from '../problem-response.ts'
-import { clusterKeyStatus } from '../rotation/key-status.ts'
+import { clusterKeyStatus } from '../status/key-status.ts'
 import {
   type ClusterDocument,
   type FactsDocument,

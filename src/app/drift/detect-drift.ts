@@ -3,7 +3,7 @@ import { canonical, digest } from '../../core/canonical.ts'
 import type { Component } from '../../core/model/component.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { forgeOf } from '../app.ts'
-import { isUnplannable } from '../jobs/mark-unplannable.ts'
+import { isUnplannable } from '../tasks/mark-unplannable.ts'
 import { deriveCluster } from '../repository/derive-cluster.ts'
 import { recordRepository } from '../repository/record-repository.ts'
 import {
@@ -16,8 +16,8 @@ import {
 import { updateDocument } from '../state/update-document.ts'
 import { type ClusterKey, DETECT_DRIFT } from '../tasks/cluster-tasks.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
-import { isApplied } from './current-drift.ts'
-import { scheduleWatch, WATCH_CLUSTER } from '../notify/schedule.ts'
+import { isApplied } from '../status/current-drift.ts'
+import { scheduleWatch, WATCH_CLUSTER } from '../tasks/watch-tasks.ts'
 
 /** Compares a cluster's newest facts with its applied spec, and stores the result with a summary of the spec. */
 export const detectDriftTask: TaskDefinition<ClusterKey> = {

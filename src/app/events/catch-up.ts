@@ -1,11 +1,11 @@
 import * as z from 'zod'
 import type { Forge, ForgeName, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf, isDue } from '../app.ts'
-import { syncDefaultBranchTask } from '../jobs/sync-default-branch.ts'
+import { syncDefaultBranchTask } from '../sync/sync-default-branch.ts'
 import { planMergeQueueTask } from '../pull-requests/plan-merge-queue.ts'
-import { syncPullRequestTask } from '../pull-requests/sync-pull-request.ts'
+import { syncPullRequestTask } from '../sync/sync-pull-request.ts'
 import { recordRepository } from '../repository/record-repository.ts'
-import { gitAddress } from '../repository/sync-bundles.ts'
+import { gitAddress } from '../sync/sync-bundles.ts'
 import { StoredForgeName, StoredRepo } from '../state/document-parts.ts'
 import {
   type AppTokenDocument,

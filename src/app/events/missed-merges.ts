@@ -1,6 +1,6 @@
 import type { RepoRef } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
-import { syncPullRequestTask } from '../pull-requests/sync-pull-request.ts'
+import { syncPullRequestTask } from '../sync/sync-pull-request.ts'
 import { keys, type PullRequestDocument } from '../state/documents.ts'
 import { scheduleTask } from '../tasks/task.ts'
 import { advanceCursor, readCursor } from './cursor.ts'

@@ -21,7 +21,7 @@ import {
   type PullRequestDocument,
 } from '../state/documents.ts'
 import { approveDeletions } from '../pull-requests/approve-deletions.ts'
-import { syncPullRequest } from '../pull-requests/sync-pull-request.ts'
+import { syncPullRequest } from '../sync/sync-pull-request.ts'
 import { destroysCluster, policyBefore } from '../jobs/evaluate-policy.ts'
 import { schedulePublish } from '../publish/publish.ts'
 import { revokeKeys, rotateComponent, rotateKeys, rotateSecrets } from '../rotation/commands.ts'

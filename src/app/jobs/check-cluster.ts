@@ -10,7 +10,7 @@ import {
   START_DUE_ROTATIONS,
 } from '../tasks/cluster-tasks.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
-import { markUnplannable } from './mark-unplannable.ts'
+import { markUnplannable } from '../tasks/mark-unplannable.ts'
 import { reconcileCluster } from './reconcile-cluster.ts'
 
 /** A job that ended longer ago is not published again, so that an upgrade does not edit old comments. */

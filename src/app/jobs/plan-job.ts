@@ -12,7 +12,7 @@ import { unapprovedRootChanges } from '../repository/root-access.ts'
 import type { DesiredState, FactsDocument, StoredPlan } from '../state/documents.ts'
 import { evaluatePolicy } from './evaluate-policy.ts'
 import { abandonedProblem } from '../tasks/abandoned-problem.ts'
-import { isUnplannable } from './mark-unplannable.ts'
+import { isUnplannable } from '../tasks/mark-unplannable.ts'
 
 /** How long a queued job may wait for a runner: a long weekend, but not so long that its plan is stale. */
 export const JOB_EXPIRY_MS = 4 * 24 * 3_600_000

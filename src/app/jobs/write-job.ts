@@ -13,7 +13,7 @@ import {
 } from '../state/documents.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { scheduleRepair } from '../tasks/cluster-tasks.ts'
-import { NOTIFY_JOB, scheduleWatch } from '../notify/schedule.ts'
+import { NOTIFY_JOB, scheduleWatch } from '../tasks/watch-tasks.ts'
 
 /** `again`: the stored state has changed, so the caller must load it and decide again. */
 export type WriteOutcome = 'done' | 'again'

@@ -6,7 +6,7 @@ import type { Notification } from '../../core/model/notification.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
 import { DUE_SOON_MS, type KeyRow } from '../../core/report/key-table.ts'
 import { after } from '../app.ts'
-import type { CurrentDrift } from '../drift/current-drift.ts'
+import type { CurrentDrift } from '../status/current-drift.ts'
 import { stoppedForOutdatedFacts } from '../jobs/decide-next-job.ts'
 import { AWAITING_FACTS } from '../jobs/plan-job.ts'
 

@@ -2,8 +2,8 @@ import type * as z from 'zod'
 import { backupState } from '../../core/model/backup-state.ts'
 import { certificateRows, type KeyRow } from '../../core/report/key-table.ts'
 import { after } from '../app.ts'
-import { currentDrift } from '../drift/current-drift.ts'
-import { appTokenRows, keyStatus } from '../rotation/key-status.ts'
+import { currentDrift } from '../status/current-drift.ts'
+import { appTokenRows, keyStatus } from '../status/key-status.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
@@ -24,7 +24,7 @@ import {
   overdueKeyEvent,
   reportTime,
 } from './events.ts'
-import { NOTIFY_JOB, scheduleWatch, WATCH_CLUSTER, WATCH_RUNNER } from './schedule.ts'
+import { NOTIFY_JOB, scheduleWatch, WATCH_CLUSTER, WATCH_RUNNER } from '../tasks/watch-tasks.ts'
 import { notify } from './send.ts'
 
 /** Adding a destination does not report runs that ended longer ago. */

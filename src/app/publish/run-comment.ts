@@ -15,9 +15,9 @@ import {
   type StepDurationsDocument,
   type PullRequestDocument,
 } from '../state/documents.ts'
-import { keyStatus, appTokenRows, runnerKeyRows } from '../rotation/key-status.ts'
-import { plannerMismatch } from '../jobs/planner-mismatch.ts'
-import { eligibleRunners, enrolledRunners } from '../jobs/eligible-runners.ts'
+import { keyStatus, appTokenRows, runnerKeyRows } from '../status/key-status.ts'
+import { plannerMismatch } from '../runners/planner-mismatch.ts'
+import { eligibleRunners, enrolledRunners } from '../runners/eligible-runners.ts'
 
 /** A pull request's run comment: its jobs and the reply to the last command. `undefined` if there is neither. */
 export async function runComment(app: App, pull: PullRequestDocument, limit: number): Promise<string | undefined> {

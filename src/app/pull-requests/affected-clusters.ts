@@ -8,7 +8,7 @@ import { type ValuesChange, valuesChanges } from '../../core/values.ts'
 import type { BundleDifference } from '../repository/bundle-difference.ts'
 import { affectedClusters, type ClusterTree } from '../repository/cluster-tree.ts'
 import type { Derived } from '../repository/derive-cluster.ts'
-import type { KeyTypeMismatch } from '../rotation/deploy-key-records.ts'
+import type { KeyTypeMismatch } from '../deploy-keys/deploy-key-records.ts'
 
 /** A cluster that a pull request touches. */
 export type AffectedCluster = { readonly cluster: string } & (

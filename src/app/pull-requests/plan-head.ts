@@ -12,7 +12,7 @@ import { type ClusterTree, clusterTrees } from '../repository/cluster-tree.ts'
 import { deriveCluster } from '../repository/derive-cluster.ts'
 import { type LoadedPolicy, proposedPolicy, readPolicy } from '../repository/policy.ts'
 import { unapprovedRootChanges } from '../repository/root-access.ts'
-import { keyTypeMismatch } from '../rotation/deploy-key-records.ts'
+import { keyTypeMismatch } from '../deploy-keys/deploy-key-records.ts'
 import { type FactsDocument, keys, type StepDurationsDocument } from '../state/documents.ts'
 import {
   type AffectedCluster,

@@ -28,7 +28,7 @@ import {
 import { updateDocument } from '../state/update-document.ts'
 import { StoredRepo } from '../state/document-parts.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
-import { bundleMessage } from './bundle-pull-request.ts'
+import { bundleMessage } from '../repository/bundle-pull-request.ts'
 import { buildCheck } from './plan-check.ts'
 import { planComment } from './plan-comment.ts'
 import { planHead, type PlannedHead, withBundles } from './plan-head.ts'

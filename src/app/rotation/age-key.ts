@@ -15,7 +15,7 @@ import {
   type RotationKind,
   recordRotationFailure,
 } from './rotation-document.ts'
-import { PULL_REQUEST_POLL_MS, pullRequestStatus } from '../pull-requests/pull-request-status.ts'
+import { PULL_REQUEST_POLL_MS, pullRequestStatus } from './pull-request-status.ts'
 
 const KIND: RotationKind<IdentityRotation, IdentityEvent> = { key: keys.identityRotation, advance: advanceIdentity }
 

@@ -10,7 +10,7 @@ import { updateDocument } from '../state/update-document.ts'
 import { type ClusterDocument, type StoredRotation, keys, type RunnerDocument } from '../state/documents.ts'
 import { rotationOf } from './deploy-key.ts'
 import { credentialRotations } from './credential.ts'
-import { hasManualKeys } from './manual-deploy-keys.ts'
+import { hasManualKeys } from '../deploy-keys/manual-deploy-keys.ts'
 import { isPaused } from './rotation-document.ts'
 import { identityRotationOf } from './age-key.ts'
 

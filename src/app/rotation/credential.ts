@@ -18,7 +18,7 @@ import {
   type RotationKind,
   recordRotationFailure,
 } from './rotation-document.ts'
-import { PULL_REQUEST_POLL_MS, pullRequestStatus } from '../pull-requests/pull-request-status.ts'
+import { PULL_REQUEST_POLL_MS, pullRequestStatus } from './pull-request-status.ts'
 
 const kindOf = (component: string): RotationKind<CredentialRotation, CredentialEvent> => ({
   key: (repo, cluster) => keys.credentialRotation(repo, cluster, component),

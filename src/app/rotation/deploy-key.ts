@@ -12,7 +12,7 @@ import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
 import { forgeLabel } from '../forge-terms.ts'
 import { updateDocument, listAll } from '../state/update-document.ts'
-import { adoptDeployKey, forgetDeployKey, recordDeployKey, recordedKeys } from './deploy-key-records.ts'
+import { adoptDeployKey, forgetDeployKey, recordDeployKey, recordedKeys } from '../deploy-keys/deploy-key-records.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
@@ -20,7 +20,7 @@ import {
   type RotationDocument,
   type RunnerDocument,
 } from '../state/documents.ts'
-import { askToAdd, askToRemove, hasManualKeys, removeRecordedKey } from './manual-deploy-keys.ts'
+import { askToAdd, askToRemove, hasManualKeys, removeRecordedKey } from '../deploy-keys/manual-deploy-keys.ts'
 import {
   applyRotationEvent,
   isPaused,

@@ -10,15 +10,15 @@ import { sshFingerprint } from '../../secrets/ssh-key.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
-import { forgetDeployKey } from './deploy-key-records.ts'
-import { askToAdd } from './manual-deploy-keys.ts'
+import { forgetDeployKey } from '../deploy-keys/deploy-key-records.ts'
+import { askToAdd } from '../deploy-keys/manual-deploy-keys.ts'
 import { rotationLease } from './claim-rotation.ts'
 import { type ClusterDocument, keys, type RunnerDocument } from '../state/documents.ts'
 import { openCredentialPullRequest, openReencryptionPullRequest } from './reencryption-pull-request.ts'
 import { applyDeployKeyEvent, rotationOf, reconcileRotation, recordDeployKeyFailure } from './deploy-key.ts'
 import { credentialRotations, applyCredentialEvent, recordCredentialFailure } from './credential.ts'
 import { applyIdentityEvent, identityRotationOf, recordIdentityFailure } from './age-key.ts'
-import { repositoryOf } from '../runner-api/upload-facts.ts'
+import { repositoryOf } from '../runners/repository-of.ts'
 
 /**
  * Records the result of a rotation task, releases the lease and performs the app's next part. A duplicate report, or

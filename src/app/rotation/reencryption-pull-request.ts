@@ -13,7 +13,7 @@ import {
 import type { RepoRef } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
 import { deriveCluster } from '../repository/derive-cluster.ts'
-import { missingBundle } from '../pull-requests/bundle-pull-request.ts'
+import { missingBundle } from '../repository/bundle-pull-request.ts'
 
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
 

@@ -6,7 +6,7 @@ import { after, type App, isDue } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { RETENTION_MS, type StoredRotation } from '../state/documents.ts'
 import { schedulePublish } from '../publish/publish.ts'
-import { PULL_REQUEST_POLL_MS } from '../pull-requests/pull-request-status.ts'
+import { PULL_REQUEST_POLL_MS } from './pull-request-status.ts'
 import { CHECK_CLUSTER, scheduleRepair, START_DUE_ROTATIONS } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
 

@@ -5,7 +5,7 @@ import { dueAt } from '../../core/rotation/deploy-key.ts'
 import type { RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
-import { adoptDeployKey } from './deploy-key-records.ts'
+import { adoptDeployKey } from '../deploy-keys/deploy-key-records.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
@@ -18,7 +18,7 @@ import { readPolicy } from '../repository/policy.ts'
 import { requestRotation, keyInUse } from './deploy-key.ts'
 import { requestCredentialRotation, credentialRotations } from './credential.ts'
 import { requestIdentityRotation, identityRotationOf } from './age-key.ts'
-import { isUnplannable, markUnplannable } from '../jobs/mark-unplannable.ts'
+import { isUnplannable, markUnplannable } from '../tasks/mark-unplannable.ts'
 import { type ClusterKey, START_DUE_ROTATIONS } from '../tasks/cluster-tasks.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
 

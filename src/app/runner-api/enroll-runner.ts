@@ -5,12 +5,12 @@ import { type EnrollResponse, type EnrollRequest, type RepositoryOffer, WIRE } f
 import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
 import { forgeLabel } from '../forge-terms.ts'
-import { deployKeysPage, hasManualKeys } from '../rotation/manual-deploy-keys.ts'
+import { deployKeysPage, hasManualKeys } from '../deploy-keys/manual-deploy-keys.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { keys, type RunnerDocument, type TokenDocument } from '../state/documents.ts'
 import { isPublicKey } from '../../secrets/signing.ts'
-import { indexRunner } from '../jobs/eligible-runners.ts'
-import { scheduleWatch, WATCH_RUNNER } from '../notify/schedule.ts'
+import { indexRunner } from '../runners/eligible-runners.ts'
+import { scheduleWatch, WATCH_RUNNER } from '../tasks/watch-tasks.ts'
 
 /** An enrolment token is used right away; an hour leaves time to walk to the machine. */
 export const TOKEN_MS = 3_600_000

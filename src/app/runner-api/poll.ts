@@ -12,8 +12,8 @@ import {
   type OpenPullRequestDocument,
   type RunnerDocument,
 } from '../state/documents.ts'
-import { plannerMismatch } from '../jobs/planner-mismatch.ts'
-import { eligibleRunners, enrolledRunners } from '../jobs/eligible-runners.ts'
+import { plannerMismatch } from '../runners/planner-mismatch.ts'
+import { eligibleRunners, enrolledRunners } from '../runners/eligible-runners.ts'
 import {
   factsAreOutdated,
   isRecentlyPlanned,

@@ -2,8 +2,8 @@ import { keyTypeOf } from '../../core/rotation/key-type.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { DeployKeyRequest } from '../../core/model/wire.ts'
 import type { App } from '../app.ts'
-import { recordDeployKey } from '../rotation/deploy-key-records.ts'
-import { deployKeysPage, hasManualKeys } from '../rotation/manual-deploy-keys.ts'
+import { recordDeployKey } from '../deploy-keys/deploy-key-records.ts'
+import { deployKeysPage, hasManualKeys } from '../deploy-keys/manual-deploy-keys.ts'
 import { type ClusterDocument, type JobDocument, keys, type RunnerDocument } from '../state/documents.ts'
 
 /**

@@ -1,6 +1,5 @@
 import { digest } from '../../core/canonical.ts'
 import type { Facts } from '../../core/model/facts.ts'
-import { Problem } from '../../core/model/problem.ts'
 import { CLOCK_SKEW_MS } from '../../core/model/wire.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { redact } from '../../secrets/redact.ts'
@@ -14,23 +13,12 @@ import {
   type OpenPullRequestDocument,
   type RunnerDocument,
 } from '../state/documents.ts'
-import { replanPullRequestTask } from '../pull-requests/sync-pull-request.ts'
+import { replanPullRequestTask } from '../sync/sync-pull-request.ts'
 import { AWAITING_FACTS } from '../jobs/plan-job.ts'
+import { repositoryOf } from '../runners/repository-of.ts'
 import { RECONCILE_CLUSTER, scheduleRepair, START_DUE_ROTATIONS } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
-import { scheduleWatch, WATCH_CLUSTER } from '../notify/schedule.ts'
-
-/** The runner's repository with this id. @throws Problem `runner.repository` */
-export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
-  const repo = runner.repositories.find((candidate) => candidate.id === id)
-  if (repo) return repo
-  throw new Problem({
-    code: 'runner.repository',
-    what: `runner "${runner.id}" is not enrolled for repository ${id}`,
-    remedy: 'Enrol it for that repository: slipway token create, then slipway runner enroll.',
-    retry: 'never',
-  })
-}
+import { scheduleWatch, WATCH_CLUSTER } from '../tasks/watch-tasks.ts'
 
 /** Stores a cluster's facts and replans whatever depends on them. */
 export async function uploadFacts(app: App, runner: RunnerDocument, repository: string, facts: Facts): Promise<void> {

@@ -4,7 +4,7 @@ import type { Instant } from '../../core/model/facts.ts'
 import type { App } from '../app.ts'
 
 /**
- * A kind of background work. Add it to `registry.ts` and start it with {@link scheduleTask}.
+ * A kind of background work. Add it to `background/registry.ts` and start it with {@link scheduleTask}.
  *
  * A run may be repeated or come early, so it decides from the stored state. It works on one repository, pull request or
  * cluster and schedules one task for each further one, so that a run is short and a retry repeats little.

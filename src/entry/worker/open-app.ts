@@ -1,6 +1,6 @@
 import { createPrivateKey } from 'node:crypto'
-import { resumeWork } from '../../app/tasks/resume.ts'
-import { runTask } from '../../app/tasks/run-task.ts'
+import { resumeWork } from '../../app/background/resume.ts'
+import { runTask } from '../../app/background/run-task.ts'
 import { signerFrom } from '../../secrets/signing.ts'
 import { durableObjectStore, type SqlStorage } from '../../store/durable-object.ts'
 import { type AppConfig, readConfig, secretsOf } from '../config.ts'

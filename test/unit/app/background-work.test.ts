@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { admitRequest } from '../../../src/app/runner-api/replay-window.ts'
 import { keys } from '../../../src/app/state/documents.ts'
-import { runTask } from '../../../src/app/tasks/run-task.ts'
+import { runTask } from '../../../src/app/background/run-task.ts'
 import { LEASE_MS } from '../../../src/core/model/job.ts'
 import { TASK_LEASE_MS, taskQueue } from '../../../src/store/task-queue.ts'
 import { enrolled } from './fake-runner.ts'

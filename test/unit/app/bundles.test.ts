@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { missingBundle } from '../../../src/app/pull-requests/bundle-pull-request.ts'
-import { syncDefaultBranch } from '../../../src/app/jobs/sync-default-branch.ts'
+import { missingBundle } from '../../../src/app/repository/bundle-pull-request.ts'
+import { syncDefaultBranch } from '../../../src/app/sync/sync-default-branch.ts'
 import { deriveCluster } from '../../../src/app/repository/derive-cluster.ts'
 import { type JobDocument, keys } from '../../../src/app/state/documents.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { recordDeployKey } from '../../../src/app/rotation/deploy-key-records.ts'
+import { recordDeployKey } from '../../../src/app/deploy-keys/deploy-key-records.ts'
 import { keys } from '../../../src/app/state/documents.ts'
 import { revokeDeployKey } from '../../../src/app/rotation/revoke-deploy-key.ts'
 import { CATCH_UP_MS } from '../../../src/app/events/catch-up.ts'

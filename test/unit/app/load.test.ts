@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { keys, type RunnerDocument } from '../../../src/app/state/documents.ts'
 import { listAll } from '../../../src/app/state/update-document.ts'
-import { indexRunner } from '../../../src/app/jobs/eligible-runners.ts'
+import { indexRunner } from '../../../src/app/runners/eligible-runners.ts'
 import type { RunEventBody } from '../../../src/core/model/run-event.ts'
 import type { Store } from '../../../src/ports/store.ts'
 import { memoryStore } from '../../support/memory-store.ts'

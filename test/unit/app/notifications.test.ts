@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { recordDeployKey } from '../../../src/app/rotation/deploy-key-records.ts'
+import { recordDeployKey } from '../../../src/app/deploy-keys/deploy-key-records.ts'
 import { POLICY_FILE } from '../../../src/core/layout.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'
 import type { Notification } from '../../../src/core/model/notification.ts'

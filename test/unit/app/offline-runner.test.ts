@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { revokeRunner } from '../../../src/app/runner-api/enroll-runner.ts'
-import { clusterStatus } from '../../../src/app/state/status.ts'
+import { clusterStatus } from '../../../src/app/status/status.ts'
 import { LEASE_MS } from '../../../src/core/model/job.ts'
 import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'

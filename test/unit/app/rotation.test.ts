@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { ROTATION_LEASE_MS } from '../../../src/app/rotation/claim-rotation.ts'
-import { recordedKeys, recordDeployKey } from '../../../src/app/rotation/deploy-key-records.ts'
+import { recordedKeys, recordDeployKey } from '../../../src/app/deploy-keys/deploy-key-records.ts'
 import { revokeRunner } from '../../../src/app/runner-api/enroll-runner.ts'
 import { requestRotation, rotationOf } from '../../../src/app/rotation/deploy-key.ts'
 import { Problem, type ProblemFields } from '../../../src/core/model/problem.ts'

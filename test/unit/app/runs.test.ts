@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { createToken, enrollRunner, revokeRunner } from '../../../src/app/runner-api/enroll-runner.ts'
-import { runnerKeyRows } from '../../../src/app/rotation/key-status.ts'
+import { runnerKeyRows } from '../../../src/app/status/key-status.ts'
 import { verifyRequest } from '../../../src/app/runner-api/verify-request.ts'
 import { LEASE_MS } from '../../../src/core/model/job.ts'
 import { Problem } from '../../../src/core/model/problem.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { recordDeployKey } from '../../../src/app/rotation/deploy-key-records.ts'
+import { recordDeployKey } from '../../../src/app/deploy-keys/deploy-key-records.ts'
 import { RETENTION_MS, keys as documentKeys } from '../../../src/app/state/documents.ts'
-import { keyStatus, appTokenRows } from '../../../src/app/rotation/key-status.ts'
+import { keyStatus, appTokenRows } from '../../../src/app/status/key-status.ts'
 import { requestRotation, rotationOf } from '../../../src/app/rotation/deploy-key.ts'
 import {
   requestCredentialRotation,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { FactsDocument, RunnerDocument } from '../../../src/app/state/documents.ts'
 import { RETENTION_MS, keys } from '../../../src/app/state/documents.ts'
-import { syncDefaultBranch } from '../../../src/app/jobs/sync-default-branch.ts'
+import { syncDefaultBranch } from '../../../src/app/sync/sync-default-branch.ts'
 import { createToken } from '../../../src/app/runner-api/enroll-runner.ts'
 import { emptyFacts, enrolled, GIT_KEY, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
-import { indexRun } from '../../../src/app/state/run-index.ts'
+import { indexRun } from '../../../src/app/jobs/run-index.ts'
 import { buildHandler } from '../../../src/http/handler.ts'
 import type { RepoRef } from '../../../src/ports/forge.ts'
 import type { SignedInUser, SignInProvider } from '../../../src/ports/sign-in.ts'

@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import type { App } from '../app.ts'
-import { ClusterKey } from '../tasks/cluster-tasks.ts'
-import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
+import { ClusterKey } from './cluster-tasks.ts'
+import { scheduleTask, type TaskDefinition } from './task.ts'
 
 export const NOTIFY_JOB = { name: 'notify-job', key: z.string() }
 export const WATCH_CLUSTER = { name: 'watch-cluster', key: ClusterKey }

@@ -12,7 +12,7 @@ import { sshFingerprint } from '../../secrets/ssh-key.ts'
 import type { ForgeName, RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
 import { forEachDocument, listAll } from '../state/update-document.ts'
-import { recordedKeys } from './deploy-key-records.ts'
+import { recordedKeys } from '../deploy-keys/deploy-key-records.ts'
 import {
   type ClusterDocument,
   type CredentialRotationDocument,
@@ -26,7 +26,7 @@ import {
   type RotationDocument,
   type RunnerDocument,
 } from '../state/documents.ts'
-import { enrolledRunners } from '../jobs/eligible-runners.ts'
+import { enrolledRunners } from '../runners/eligible-runners.ts'
 
 /** One cluster's keys and their rotations. */
 export interface KeyStatus {

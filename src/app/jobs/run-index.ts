@@ -1,8 +1,8 @@
 import * as z from 'zod'
 import { after, type App } from '../app.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
-import { type JobDocument, keys, RETENTION_MS, type RunIndexDocument } from './documents.ts'
-import { updateDocument } from './update-document.ts'
+import { type JobDocument, keys, RETENTION_MS, type RunIndexDocument } from '../state/documents.ts'
+import { updateDocument } from '../state/update-document.ts'
 
 /** Jobs per run of {@link indexRunsTask}. One can be larger than 1 MB. */
 const PAGE = 20

@@ -4,11 +4,11 @@ import { bootstrappedByFlux, gitopsDirectory } from '../../core/layout.ts'
 import type { RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
 import { requestTerm } from '../forge-terms.ts'
-import { bundleDifference } from '../repository/bundle-difference.ts'
-import { type ClusterTree, clusterTrees } from '../repository/cluster-tree.ts'
-import { deriveCluster, type Derived } from '../repository/derive-cluster.ts'
+import { bundleDifference } from './bundle-difference.ts'
+import { type ClusterTree, clusterTrees } from './cluster-tree.ts'
+import { deriveCluster, type Derived } from './derive-cluster.ts'
 import { type FactsDocument, keys } from '../state/documents.ts'
-import { readPolicy } from '../repository/policy.ts'
+import { readPolicy } from './policy.ts'
 
 /**
  * Opens a pull request with the rendered bundle if the default branch's bundle does not match its spec. That happens

@@ -1,8 +1,8 @@
 import type { App } from '../app.ts'
 import { type ClusterDocument, type DesiredState, keys } from '../state/documents.ts'
 import { updateDocument } from '../state/update-document.ts'
-import { type ClusterKey, RECONCILE_CLUSTER, scheduleRepair } from '../tasks/cluster-tasks.ts'
-import { scheduleTask } from '../tasks/task.ts'
+import { type ClusterKey, RECONCILE_CLUSTER, scheduleRepair } from './cluster-tasks.ts'
+import { scheduleTask } from './task.ts'
 
 /**
  * Gives up on a merged spec that keeps crashing the app. No task reads it until the next merge or `/slipway plan`, and

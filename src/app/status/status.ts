@@ -3,8 +3,8 @@ import type { Instant } from '../../core/model/facts.ts'
 import { offlineSince } from '../../core/report/offline-runner.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
-import { type CurrentDrift, currentDrift } from '../drift/current-drift.ts'
-import { forEachDocument, listAll } from './update-document.ts'
+import { type CurrentDrift, currentDrift } from './current-drift.ts'
+import { forEachDocument, listAll } from '../state/update-document.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
@@ -12,7 +12,7 @@ import {
   type JobDocument,
   keys,
   type RunnerDocument,
-} from './documents.ts'
+} from '../state/documents.ts'
 
 export interface ClusterStatus {
   readonly repo: RepoRef

@@ -12,7 +12,7 @@ import {
   type PullRequestDocument,
   type DesiredState,
 } from '../state/documents.ts'
-import { gitAddress, scheduleBundleChecks } from '../repository/sync-bundles.ts'
+import { gitAddress, scheduleBundleChecks } from './sync-bundles.ts'
 import { acceptedCommit } from '../repository/root-access.ts'
 import { readPolicy } from '../repository/policy.ts'
 import { schedulePublish } from '../publish/publish.ts'
