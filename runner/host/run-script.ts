@@ -1,0 +1,85 @@
+import { Problem } from '../../src/core/model/problem.ts'
+import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import type { Remote, RemoteResult } from '../clients/remote.ts'
+import { scriptProblem } from './script-problem.ts'
+
+/** The status with which ssh(1) reports a failure of its own. */
+const NOT_RUN = 255
+
+interface Hosts {
+  readonly remote: Remote
+  readonly fence: number
+}
+
+interface ScriptOptions {
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal | undefined
+  /** Shell variables. Values may be secret. */
+  readonly parameters?: Readonly<Record<string, string>>
+  /** The host's ownership marker, for a script that sources `guard.sh`. Passes `MARK` and the run's `FENCE`. */
+  readonly mark?: string
+}
+
+export interface ScriptResult extends RemoteResult {
+  /** Why the script did not run or finish. The status is then 255, and `stderr` holds the reason. */
+  readonly problem?: Problem
+}
+
+/**
+ * Runs a script whose failure is an answer, such as a probe. The caller reads the exit status.
+ * @param options.tolerate - The codes of the SSH problems to return as a result. Others are thrown.
+ */
+export async function tryScript(
+  { remote, fence }: Hosts,
+  target: SshTarget,
+  script: string,
+  options: ScriptOptions & { readonly tolerate?: 'all' | readonly string[] },
+): Promise<ScriptResult> {
+  const { timeoutMs, signal, mark, tolerate = [] } = options
+  const parameters = { ...(mark === undefined ? {} : { FENCE: String(fence), MARK: mark }), ...options.parameters }
+  try {
+    return await remote.run(target, script, parameters, { timeoutMs, ...(signal === undefined ? {} : { signal }) })
+  } catch (error) {
+    const isTolerated = error instanceof Problem && (tolerate === 'all' || tolerate.includes(error.code))
+    // A cancelled run says nothing about the host.
+    if (!isTolerated || signal?.aborted === true) throw error
+    return { exit: NOT_RUN, stdout: '', stderr: error.what, problem: error }
+  }
+}
+
+/** How to report a script's failure. */
+export interface ScriptFailure {
+  /** What the script does, such as `joining w-2`. */
+  readonly operation: string
+  readonly code: string
+  readonly remedy: string
+  readonly retry?: Problem['retry']
+}
+
+interface RunOptions extends ScriptOptions {
+  readonly failure: ScriptFailure
+  /** Problems for the exit statuses that have a meaning of their own in this script. */
+  readonly exits?: Readonly<Record<number, (result: RemoteResult) => Problem>>
+  /** Matches the line that the script prints last. Without that line, the output was cut short. */
+  readonly lastLine?: RegExp
+  /** Cuts secrets out of the standard output before a problem quotes it. */
+  readonly quotable?: (stdout: string) => string
+}
+
+/**
+ * Runs a script that must succeed, and returns its standard output.
+ * @throws Problem from `exits`, from the guard (`host.fenced`, `host.another-cluster`), from `failure`, or from SSH.
+ */
+export async function runScript(hosts: Hosts, target: SshTarget, script: string, options: RunOptions): Promise<string> {
+  const { failure, exits, lastLine, quotable } = options
+  const result = await tryScript(hosts, target, script, options)
+  if (result.exit === 0 && (lastLine?.test(result.stdout) ?? true)) return result.stdout
+  const quoted = { ...result, stdout: quotable?.(result.stdout) ?? result.stdout }
+  throw exits?.[result.exit]?.(quoted) ?? scriptProblem(target.machine, failure.operation, quoted, failure)
+}
+
+/** The value of the first `name=value` line in a script's output, or an empty string. */
+export function outputField(stdout: string, name: string): string {
+  const line = stdout.split('\n').find((candidate) => candidate.startsWith(`${name}=`))
+  return line?.slice(name.length + 1) ?? ''
+}
