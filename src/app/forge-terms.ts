@@ -1,13 +1,12 @@
-import type { ForgeName } from '../ports/forge.ts'
-
-const LABELS: Readonly<Record<ForgeName, string>> = { github: 'GitHub', gitlab: 'GitLab', local: 'the Git host' }
+import { type ForgeName, FORGES } from '../core/forges.ts'
+import { pullRequestNoun, pullRequestPrefix } from '../core/report/pull-request-prefix.ts'
 
 /** The forge's name in messages. */
 export function forgeLabel({ forge }: { readonly forge: ForgeName }): string {
-  return LABELS[forge]
+  return FORGES[forge].label
 }
 
 /** What the forge calls a pull request, for messages. */
 export function requestTerm({ forge }: { readonly forge: ForgeName }): string {
-  return forge === 'gitlab' ? 'merge request' : 'pull request'
+  return pullRequestNoun(pullRequestPrefix(forge))
 }

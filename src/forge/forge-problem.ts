@@ -1,7 +1,8 @@
+import { FORGES, type HostedForgeName } from '../core/forges.ts'
 import { DeferredProblem, Problem } from '../core/model/problem.ts'
 import { redactStart } from '../secrets/redact.ts'
 
-/** The relevant parts of an error from either forge's HTTP client. */
+/** The relevant parts of an error from a forge's HTTP client. */
 export interface HttpFailure {
   readonly status: number | undefined
   readonly message: string
@@ -10,7 +11,8 @@ export interface HttpFailure {
 }
 
 /** Converts an API or network error to a Problem. `operation` describes the request. */
-export function forgeProblem(forge: string, operation: string, failure: HttpFailure, cause: unknown): Problem {
+export function forgeProblem(name: HostedForgeName, operation: string, failure: HttpFailure, cause: unknown): Problem {
+  const forge = FORGES[name].label
   const { status, retryAfter } = failure
   const detail = redactStart(failure.message, 300)
   const what = `${operation} on ${forge}: ${status === undefined ? detail : `HTTP ${status}, ${detail}`}`
@@ -40,10 +42,7 @@ export function forgeProblem(forge: string, operation: string, failure: HttpFail
       {
         code: 'forge.not-found',
         what,
-        remedy:
-          forge === 'GitHub'
-            ? 'Check that the app is installed on this repository.'
-            : 'Check that the user of the access token is a member of this project.',
+        remedy: FORGES[name].accessRemedy,
         retry: 'later',
       },
       options,

@@ -1,4 +1,5 @@
 import { type Context, Hono } from 'hono'
+import { hostedForge } from '../core/forges.ts'
 import type { App } from '../app/app.ts'
 import { countClusters } from '../app/state/cluster-counts.ts'
 import { listAll } from '../app/state/update-document.ts'
@@ -22,7 +23,7 @@ const WEBHOOK_BUDGET_BYTES = 34_000_000
 const RUNNER_BUDGET_BYTES = 32_000_000
 const SIGN_IN_BUDGET_BYTES = 1_000_000
 
-/** GitHub and GitLab give up on a delivery after 10 seconds. A runner may have a slow uplink. */
+/** Forges give up on a delivery after at most 10 seconds. A runner may have a slow uplink. */
 const WEBHOOK_TIMEOUT_MS = 15_000
 const RUNNER_TIMEOUT_MS = 120_000
 
@@ -61,9 +62,8 @@ export function buildHandler(app: App, options: HandlerOptions = {}): Hono {
   })
   handler.use('/webhooks/*', bodyBudget(WEBHOOK_BUDGET_BYTES, WEBHOOK_TIMEOUT_MS))
   handler.post('/webhooks/:forge', async (c) => {
-    const forge = c.req.param('forge')
-    if (forge !== 'github' && forge !== 'gitlab') return c.notFound()
-    return webhook(app, counter, forge, c)
+    const forge = hostedForge(c.req.param('forge'))
+    return forge === undefined ? c.notFound() : webhook(app, counter, forge, c)
   })
   handler.use('/runner/v1/*', async (c, next) => {
     await next()

@@ -1,7 +1,8 @@
+import type { ForgeName } from '../core/forges.ts'
 import type { FileProblem, Problem } from '../core/model/problem.ts'
 import type { Repository } from '../core/spec/cluster-spec.ts'
 
-export type ForgeName = 'github' | 'gitlab' | 'local'
+export type { ForgeName }
 
 /** Identifies a repository by the forge's numeric ID, because names can be transferred and re-registered. */
 export interface RepoRef {

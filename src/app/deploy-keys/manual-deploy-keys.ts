@@ -1,3 +1,4 @@
+import { FORGES } from '../../core/forges.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
 import type { RecordedKey, Rotation } from '../../core/rotation/deploy-key.ts'
 import { addKeyInstruction, removeKeysInstruction } from '../../core/rotation/manual-deploy-key.ts'
@@ -13,7 +14,7 @@ export function hasManualKeys(app: Pick<App, 'settings'>): boolean {
 /** The repository's settings page for deploy keys. */
 export async function deployKeysPage(app: App, repo: RepoRef): Promise<string> {
   const { webUrl } = await forgeOf(app, repo).repository(repo)
-  return repo.forge === 'gitlab' ? `${webUrl}/-/settings/repository#js-deploy-keys-settings` : `${webUrl}/settings/keys`
+  return `${webUrl}${FORGES[repo.forge].deployKeysPath}`
 }
 
 /** Asks the user to add the new key of a rotation. */

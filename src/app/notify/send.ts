@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { FORGES } from '../../core/forges.ts'
 import { digest } from '../../core/canonical.ts'
 import type { Notification } from '../../core/model/notification.ts'
 import { shorten, visible } from '../../core/report/escape.ts'
@@ -51,7 +52,7 @@ async function describeSource(
 ): Promise<Pick<Notification, 'repository' | 'cluster' | 'url'>> {
   const known = (await app.store.get<RepositoryDocument>(keys.repository(repo)))?.value
   if (known === undefined) return { cluster }
-  const path = pull === undefined ? '' : `/${repo.forge === 'gitlab' ? '-/merge_requests' : 'pull'}/${pull}`
+  const path = pull === undefined ? '' : `${FORGES[repo.forge].pullRequestsPath}/${pull}`
   return { repository: known.fullName, cluster, url: `${known.webUrl}${path}` }
 }
 

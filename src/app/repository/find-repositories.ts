@@ -20,7 +20,7 @@ export async function findRepositories(app: App, names: readonly string[]): Prom
     throw new Problem({
       code: 'app.repository-unknown',
       what: `the app has no access to repository "${name}"; available repositories: ${known.join(', ') || 'none'}`,
-      remedy: 'Install the GitHub App there, or give the GitLab token access to it.',
+      remedy: 'Install the GitHub App there, or give the user of the GitLab or Gitea token access to it.',
       retry: 'later',
     })
   })

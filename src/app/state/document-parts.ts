@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { FORGE_NAMES } from '../../core/forges.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import type { RunEvent } from '../../core/model/run-event.ts'
 import { IMPACTS } from '../../core/model/step.ts'
@@ -8,7 +9,7 @@ import type { Check, ForgeEvent, AppToken } from '../../ports/forge.ts'
 
 // Schemas for values that documents embed but other modules define. The compiler checks them against those types.
 
-export const StoredForgeName = z.enum(['github', 'gitlab', 'local'])
+export const StoredForgeName = z.enum(FORGE_NAMES)
 
 export const StoredRepo = z.object({ forge: StoredForgeName, id: z.string() })
 

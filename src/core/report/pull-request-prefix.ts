@@ -1,7 +1,9 @@
-/** The prefix that links a pull request number. GitLab uses `!12`, because `#12` is an issue there. */
+import { type ForgeName, FORGES } from '../forges.ts'
+
+/** The prefix that links a pull request number. */
 export type PullRequestPrefix = '#' | '!'
 
-export const pullRequestPrefix = (forge: string): PullRequestPrefix => (forge === 'gitlab' ? '!' : '#')
+export const pullRequestPrefix = (forge: ForgeName): PullRequestPrefix => FORGES[forge].pullRequestPrefix
 
 /** The forge's own term for a pull request. */
 export const pullRequestNoun = (prefix: PullRequestPrefix): string =>

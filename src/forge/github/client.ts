@@ -125,7 +125,7 @@ export function githubClient(config: GithubConfig): GithubClient {
         return await request()
       } catch (error) {
         if (error instanceof Problem) throw error
-        throw forgeProblem('GitHub', operation, failureOf(error), error)
+        throw forgeProblem('github', operation, failureOf(error), error)
       }
     },
   }

@@ -49,7 +49,7 @@ export function gitlabClient(config: GitlabConfig): GitlabClient {
       try {
         response = await request()
       } catch (error) {
-        throw error instanceof Problem ? error : forgeProblem('GitLab', operation, failureOf(error), error)
+        throw error instanceof Problem ? error : forgeProblem('gitlab', operation, failureOf(error), error)
       }
       const parsed = schema.safeParse(response)
       if (parsed.success) return parsed.data

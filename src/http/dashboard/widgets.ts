@@ -1,4 +1,5 @@
 import { html } from 'hono/html'
+import { FORGES } from '../../core/forges.ts'
 import { requestTerm } from '../../app/forge-terms.ts'
 import type { RepositoryDocument } from '../../app/state/documents.ts'
 import { formatMinute } from '../../core/model/backup-state.ts'
@@ -113,7 +114,7 @@ export function forgeLink(repository: RepositoryDocument | undefined, path: stri
 }
 
 export function commitLink(repository: RepositoryDocument | undefined, commit: string): Markup {
-  const path = `${repository?.forge === 'gitlab' ? '/-' : ''}/commit/${encodeURIComponent(commit)}`
+  const path = `${FORGES[repository?.forge ?? 'local'].commitsPath}/${encodeURIComponent(commit)}`
   return forgeLink(repository, path, html`<code title="${commit}">${commit.slice(0, 7)}</code>`)
 }
 
@@ -123,6 +124,6 @@ export function pullRequestLink(
   { pull }: Pick<JobRequest, 'pull'>,
 ): Content {
   if (pull === undefined) return undefined
-  const path = repo.forge === 'gitlab' ? `/-/merge_requests/${pull}` : `/pull/${pull}`
+  const path = `${FORGES[repo.forge].pullRequestsPath}/${pull}`
   return forgeLink(repository, path, `${requestTerm(repo)} ${pullRequestPrefix(repo.forge)}${pull}`)
 }
