@@ -65,6 +65,20 @@ const APP_LAYERS = [
   ['app.ts', 'forge-terms.ts', 'permanent-problem.ts', 'problem-response.ts'],
 ]
 
+/** The directories of `runner`, from the top. */
+const RUNNER_LAYERS = [
+  ['index.ts'],
+  ['agent'],
+  ['workflows'],
+  ['distributions', 'providers'],
+  ['backup', 'facts'],
+  ['cluster'],
+  ['host'],
+  ['lan'],
+  ['executor', 'clients'],
+  ['state', 'config.ts'],
+]
+
 const within = (...paths) => `^(${paths.join('|')})(/|$)`
 const PACKAGE = '(^|/)node_modules/'
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
@@ -118,6 +132,7 @@ export default {
     forbid('no cycles', {}, { circular: true }),
     ...layerRules,
     ...ordered('src/app', APP_LAYERS),
+    ...ordered('runner', RUNNER_LAYERS),
     forbid('src directory without a rule', { path: '^src/', pathNot: within(...Object.keys(LAYERS)) }, {}),
     forbid(
       'forges are independent',

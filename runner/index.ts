@@ -2,7 +2,7 @@
  * The runner's interface for the CLI, which imports no other runner module. It loads the SSH and Kubernetes clients, so
  * commands that do not always need it import it dynamically.
  */
-export { mirrorWarnings } from './agent/verification/mirror-policy.ts'
+export { mirrorWarnings } from './workflows/policy/mirror-policy.ts'
 export { readRunnerConfig, type ProxmoxConnection, type RunnerConfig } from './config.ts'
 
 export { enroll } from './agent/enroll.ts'
@@ -10,7 +10,8 @@ export { eventLine } from './agent/reporter.ts'
 export { runEmbeddedRunner } from './agent/embedded.ts'
 export { lockRunner, startRunner } from './agent/start.ts'
 export { assertStepsAllowed } from './agent/verification/accept-rotation.ts'
-export { bucketAddress, recipientProblems } from './agent/verification/backup-policy.ts'
+export { recipientProblems } from './workflows/policy/backup-policy.ts'
+export { bucketAddress } from './clients/buckets.ts'
 
 export { adoptCluster, type Claim } from './workflows/adopt.ts'
 export { applyCluster, localPolicyProblems, type ApplyResult } from './workflows/apply/apply-cluster.ts'
@@ -35,7 +36,7 @@ export { verifyCluster } from './workflows/verify/verify-cluster.ts'
 
 export { openBackup } from './backup/archive.ts'
 export { backupCluster } from './backup/backup-cluster.ts'
-export { type BackupDirectory, fileBackups, fileStream, invalidRecords, mebibytes } from './backup/backup-directory.ts'
+export { type BackupDirectory, fileBackups, fileStream, invalidRecords, mebibytes } from './state/backup-directory.ts'
 export { LONG_COPY_TIMEOUT_MS, tryCopyBackups } from './backup/copy-backups.ts'
 export { traceCommands } from './clients/trace.ts'
 export type { JournalEntry } from './executor/journal.ts'

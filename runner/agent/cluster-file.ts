@@ -1,5 +1,5 @@
 import { clusterFile, type PickedFile, pickFile, yamlNames } from '../../src/core/layout.ts'
-import type { GitMirror } from './git-mirror.ts'
+import type { GitMirror } from '../clients/git-mirror.ts'
 
 /**
  * Reads a cluster's `cluster.yaml` or `cluster.yml`. A commit with both must not be applied. If an earlier release

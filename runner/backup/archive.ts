@@ -1,20 +1,12 @@
 import { createHash } from 'node:crypto'
 import { Problem } from '../../src/core/model/problem.ts'
 import { decryptStream } from '../../src/secrets/age.ts'
-import { BackupManifest, KEYSTORE_PREFIX, MANIFEST, NODE_PREFIX, SNAPSHOTS } from './backup-record.ts'
+import { BackupManifest, KEYSTORE_PREFIX, MANIFEST, NODE_PREFIX, SNAPSHOTS } from '../state/backup-record.ts'
 import { readTar, type TarEntry } from './tar.ts'
+import type { BackupContents } from '../lan/backup.ts'
 
 /** The limit for all files in a backup other than the snapshot: certificates, keys and manifests. */
 const MAX_SMALL_BYTES = 8 * 2 ** 20
-
-/** Everything in a backup except the snapshot. */
-export interface BackupContents {
-  readonly manifest: BackupManifest
-  /** Path on the node → content. */
-  readonly node: ReadonlyMap<string, Uint8Array>
-  /** Name in the keystore → content. */
-  readonly keystore: ReadonlyMap<string, Uint8Array>
-}
 
 /** The entries of an archive: the manifest, the small files, then the snapshot, which is verified as it streams. */
 export async function* archiveEntries(

@@ -1,8 +1,8 @@
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import type { Lan } from '../clients/lan.ts'
-import type { BackupRecord } from './backup-record.ts'
+import type { Lan } from '../lan/lan.ts'
+import type { BackupRecord } from '../state/backup-record.ts'
 import { takeBackup } from './take-backup.ts'
 
 /** Errors that every control plane would hit. After any other error, the next control plane is tried. */

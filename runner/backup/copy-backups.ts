@@ -3,10 +3,9 @@ import { isRecord } from '../../src/core/model/conditions.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { BackupBucket } from '../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../src/secrets/redact.ts'
-import { bucketAddress } from '../agent/verification/backup-policy.ts'
-import { type BucketKey, MAX_OBJECT_BYTES } from '../clients/buckets.ts'
-import type { Lan } from '../clients/lan.ts'
-import type { BackupRecord } from './backup-record.ts'
+import { type BucketKey, MAX_OBJECT_BYTES, bucketAddress } from '../clients/buckets.ts'
+import type { Lan } from '../lan/lan.ts'
+import type { BackupRecord } from '../state/backup-record.ts'
 
 /** The location and fields of the bucket's Secret, the same that K3s uses for its own snapshots. */
 const NAMESPACE = 'kube-system'

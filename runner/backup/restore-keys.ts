@@ -1,7 +1,7 @@
 import type { Keystore } from '../state/keystore.ts'
 import { clusterDirectory } from '../state/file-keys.ts'
-import { CLUSTER_FILES, SITE_FILES } from './backup-directory.ts'
-import type { BackupContents } from './archive.ts'
+import { CLUSTER_FILES, SITE_FILES } from '../state/backup-directory.ts'
+import type { BackupContents } from '../lan/backup.ts'
 
 /** The outcome of restoring a backup's keys. */
 export interface RestoredKeys {

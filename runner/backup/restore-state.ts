@@ -1,11 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
-import type { Step } from '../../src/core/model/step.ts'
-import type { Lan } from '../clients/lan.ts'
-import type { BackupContents } from './archive.ts'
+import type { Lan } from '../lan/lan.ts'
 import { shellScript } from '../host/shell-script.ts'
-
-/** The step that would initialize a new cluster on the machine. A restore uses its configuration. */
-export type RestoreStep = Step<'init-control-plane' | 'init-k3s'>
+import type { BackupContents, RestoreStep } from '../lan/backup.ts'
 
 /** Where the snapshot is uploaded. The restore scripts use the same path. */
 export const SNAPSHOT_UPLOAD_PATH = '/var/lib/slipway/restore.db'
@@ -52,16 +48,6 @@ const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.
 /** A single-line identifier that is unique to a backup. */
 export function backupId({ manifest }: BackupContents): string {
   return `${manifest.takenAt} ${manifest.snapshot.sha256}`
-}
-
-export interface RestoreRequest<S extends RestoreStep = RestoreStep> {
-  readonly step: S
-  readonly contents: BackupContents
-  readonly snapshot: AsyncIterable<Uint8Array>
-  /** The user agreed to overwrite an existing control plane. */
-  readonly over: boolean
-  readonly progress: (text: string) => void
-  readonly signal: AbortSignal
 }
 
 /** The error for a restore script that exited with `RESTORE_OCCUPIED`. */

@@ -1,7 +1,7 @@
 import { clusterCaDigest, BACKUP_TIMEOUT_MS, takeBackup } from './take-backup.ts'
 import type { Action } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
-import { mebibytes } from './backup-directory.ts'
+import type { Lan } from '../lan/lan.ts'
+import { mebibytes } from '../state/backup-directory.ts'
 import { COPY_TIMEOUT_MS, tryCopyBackups } from './copy-backups.ts'
 
 /**

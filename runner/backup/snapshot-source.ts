@@ -1,27 +1,6 @@
 import * as z from 'zod'
 import { Problem } from '../../src/core/model/problem.ts'
-import type { BackupManifest } from './backup-record.ts'
-
-/** How to snapshot a cluster's datastore on one of its control planes. */
-export interface SnapshotSource {
-  readonly distribution: BackupManifest['distribution']
-  readonly datastore: 'etcd' | 'sqlite'
-  /** The directory on the node where the script leaves the snapshot, as `slipway-ID.db`. */
-  readonly directory: string
-  /**
-   * Takes the snapshot and prints `name=value` lines (`bytes`, `sha256`, `kubernetes`, and `status` or `revision`),
-   * then {@link FILES_BEGIN}, then `path base64` for each small file. Expects MARK, NODE and ID.
-   */
-  readonly script: string
-  /** A file on the node without which the backup cannot be restored. */
-  readonly requiredFile: string
-  /** True if the snapshot ends with its own SHA-256, as etcd's client writes it. */
-  readonly digestAtEnd: boolean
-  /** The remedy if the script fails. */
-  remedy(machine: string): string
-  /** The remedy if the script succeeds but its output is incomplete. */
-  incompleteRemedy(machine: string): string
-}
+import type { SnapshotSource } from '../lan/backup.ts'
 
 /** Separates the snapshot's metadata from the node's files in the script's output. */
 export const FILES_BEGIN = 'slipway-files-begin'

@@ -5,11 +5,10 @@ import { encryptStream } from '../../src/secrets/age.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import { caCertHash } from '../cluster/ca-certificate.ts'
 import { scriptProblem } from '../host/script-problem.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { archiveEntries, fileDigests } from './archive.ts'
-import { MAX_SNAPSHOT_BYTES, mebibytes } from './backup-directory.ts'
-import { BACKUP_FORMAT, type BackupManifest, type BackupRecord } from './backup-record.ts'
-import { distributionOf } from '../distributions/index.ts'
+import { MAX_SNAPSHOT_BYTES, mebibytes } from '../state/backup-directory.ts'
+import { BACKUP_FORMAT, type BackupManifest, type BackupRecord } from '../state/backup-record.ts'
 import { digestAtEnd } from './snapshot-digest.ts'
 import { parseSnapshotOutput } from './snapshot-source.ts'
 import { tarStream } from './tar.ts'
@@ -51,7 +50,7 @@ export async function takeBackup(
   const stop = signal === undefined ? {} : { signal }
   const takenAt = new Date(lan.clock.now()).toISOString()
   const id = randomUUID()
-  const source = distributionOf(lan.spec).backup.snapshotSource(lan.spec)
+  const source = lan.distribution.backup.snapshotSource(lan.spec)
   const file = `${source.directory}/slipway-${id}.db`
   try {
     const taken = await lan.remote.run(

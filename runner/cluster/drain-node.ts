@@ -3,10 +3,10 @@ import { conditionOf, isRecord } from '../../src/core/model/conditions.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { admitNewMachines } from '../host/firewall/admit.ts'
 import { DRAINED_ANNOTATION } from './node-mark.ts'
-import { rebootGate } from './reboot-gate.ts'
+import { rebootGate } from '../host/reboot-gate.ts'
 import { awaitHealthyVolumes } from './volume-gate.ts'
 
 /** The wait for volumes and the eviction can each take the longest drain timeout that a spec can set. */

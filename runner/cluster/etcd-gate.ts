@@ -1,6 +1,5 @@
 import type { ActionContext } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
-import { distributionOf } from '../distributions/index.ts'
+import type { Lan } from '../lan/lan.ts'
 
 /**
  * Ensures that a machine is not an etcd member before it is destroyed while its cluster lives on. A missing Node proves
@@ -9,5 +8,5 @@ import { distributionOf } from '../distributions/index.ts'
  */
 export async function assertEtcdSurvivesRemoval(machine: string, lan: Lan, context: ActionContext): Promise<void> {
   if (lan.spec.lifecycle === 'destroy' || lan.keys.kubeconfig() === undefined) return
-  await distributionOf(lan.spec).etcd.ensureNotMember(machine, lan, context)
+  await lan.distribution.etcd.ensureNotMember(machine, lan, context)
 }

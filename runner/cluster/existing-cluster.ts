@@ -1,6 +1,6 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Step } from '../../src/core/model/step.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 
 /**
  * The last check before a cluster is initialized. A second cluster would overwrite the first one's credentials in the

@@ -2,10 +2,10 @@ import { MIG_LABEL, MIG_STATE_LABEL } from '../../src/core/gpu/node-labels.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Step } from '../../src/core/model/step.ts'
-import { managedOf, taintsOf } from '../facts/kube-facts.ts'
 import type { Action } from '../executor/action.ts'
 import { withGpuType } from '../host/gpu/type-label.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
+import { managedOf, taintsOf } from './node-mark.ts'
 
 const TIMEOUT_MS = 120_000
 /** These annotations list the labels and taints that Slipway manages. No others are ever removed. */

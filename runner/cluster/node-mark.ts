@@ -1,5 +1,6 @@
 import type { KubeObject } from '../../src/core/model/component.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
+import { isRecord } from '../../src/core/model/conditions.ts'
 
 const OWNER_ANNOTATION = 'slipway.dev/owner'
 /** Set on nodes that Slipway cordoned. Only those are uncordoned again. */
@@ -7,6 +8,8 @@ export const DRAINED_ANNOTATION = 'slipway.dev/drained'
 const LEAVING_ANNOTATION = 'slipway.dev/leaving'
 /** Makes K3s on another server remove the node's etcd member. K3s clears it when the node rejoins. */
 export const K3S_REMOVE_MEMBER_ANNOTATION = 'etcd.k3s.cattle.io/remove'
+/** Maximum length of a label or taint name. Kubernetes allows 317 characters. */
+const MAX_NAME = 320
 
 /**
  * True if Slipway may remove the node. Any Slipway annotation counts, because older nodes lack the owner annotation.
@@ -45,4 +48,31 @@ export async function markLeaving(name: string, lan: Lan): Promise<void> {
 export function isLeaving({ metadata }: KubeObject): boolean {
   const annotations = metadata.annotations ?? {}
   return annotations[LEAVING_ANNOTATION] !== undefined || annotations[K3S_REMOVE_MEMBER_ANNOTATION] === 'true'
+}
+
+export type Taint = { readonly key: string; readonly value?: string; readonly effect: string }
+
+export function taintsOf(node: KubeObject): readonly Taint[] {
+  const spec = isRecord(node['spec']) ? node['spec'] : {}
+  const taints = spec['taints']
+  if (!Array.isArray(taints)) return []
+  return taints.flatMap((taint: unknown) =>
+    isRecord(taint) && typeof taint['key'] === 'string' && typeof taint['effect'] === 'string'
+      ? [
+          {
+            key: taint['key'],
+            effect: taint['effect'],
+            ...(typeof taint['value'] === 'string' && taint['value'] !== '' ? { value: taint['value'] } : {}),
+          },
+        ]
+      : [],
+  )
+}
+
+/** The sorted names in one of Slipway's annotations. */
+export function managedOf(node: KubeObject, annotation: string): readonly string[] {
+  return (node.metadata.annotations?.[annotation] ?? '')
+    .split(',')
+    .filter((name) => name !== '' && name.length <= MAX_NAME)
+    .sort()
 }

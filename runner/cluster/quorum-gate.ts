@@ -1,6 +1,6 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ActionContext } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 
 const POLL_INTERVAL_MS = 3_000
 /**

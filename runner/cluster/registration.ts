@@ -1,5 +1,5 @@
 import type { ActionContext } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { markNodes } from './node-mark.ts'
 
 /** A kubelet usually registers within seconds, but can take a minute on a small, busy machine. */

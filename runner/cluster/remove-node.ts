@@ -4,11 +4,10 @@ import type { Step } from '../../src/core/model/step.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { providerOf } from '../../src/core/providers/index.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
-import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
-import type { Lan } from '../clients/lan.ts'
+import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../host/cluster-ca.ts'
+import type { Lan } from '../lan/lan.ts'
 import { isLeaving } from './node-mark.ts'
-import { distributionOf } from '../distributions/index.ts'
-import { kubeletAlive } from './kubelet-alive.ts'
+import { kubeletAlive } from '../host/kubelet-alive.ts'
 import { assertNoLastReplica } from './volume-gate.ts'
 
 const TIMEOUT_MS = 10 * 60_000
@@ -19,7 +18,7 @@ export const removeNode: Action<'remove-node', Lan> = {
   async check(step, lan, context) {
     const node = await (await lan.kube()).get({ apiVersion: 'v1', kind: 'Node', name: step.node })
     if (node !== undefined || (await isMarked(step, lan, context))) return 'needed'
-    return (await distributionOf(lan.spec).nodes.hasEtcdMember(step, lan, context)) ? 'needed' : 'done'
+    return (await lan.distribution.nodes.hasEtcdMember(step, lan, context)) ? 'needed' : 'done'
   },
   async apply(planned, lan, context) {
     await assertMachineLost(planned, lan, context)
@@ -27,7 +26,7 @@ export const removeNode: Action<'remove-node', Lan> = {
     if (!lan.spec.machines.some(({ name }) => name === planned.node))
       await assertNoLastReplica(planned.node, await lan.kube())
     const step = await withOwnTarget(planned, lan, context)
-    await distributionOf(lan.spec).nodes.remove(step, lan, context)
+    await lan.distribution.nodes.remove(step, lan, context)
   },
 }
 

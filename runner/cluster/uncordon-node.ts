@@ -2,7 +2,7 @@ import { conditionOf, isRecord, statusOf } from '../../src/core/model/conditions
 import type { KubeObject } from '../../src/core/model/component.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { DRAINED_ANNOTATION } from './node-mark.ts'
 
 /** An upgraded kubelet restarts every container on the node and pulls any missing images. */

@@ -2,7 +2,7 @@ import type { KubeObject } from '../../src/core/model/component.ts'
 import { conditionOf, isRecord, statusOf, text } from '../../src/core/model/conditions.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import type { ActionContext } from '../executor/action.ts'
 
 // Keeps drains and removals from taking Longhorn volumes down. The cluster decides, not the spec: Longhorn stays when

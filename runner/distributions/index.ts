@@ -1,9 +1,10 @@
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import type { Distribution } from './distribution.ts'
+import type { Distribution } from '../lan/distribution.ts'
 import { k3s } from './k3s/index.ts'
 import { kubeadm } from './kubeadm/index.ts'
+import type { Lan } from '../lan/lan.ts'
 
-const distributions: Readonly<Record<ClusterSpec['kubernetes']['distribution'], Distribution>> = {
+const distributions: Readonly<Record<ClusterSpec['kubernetes']['distribution'], Distribution<Lan>>> = {
   kubeadm,
   k3s,
 }
@@ -11,6 +12,6 @@ const distributions: Readonly<Record<ClusterSpec['kubernetes']['distribution'], 
 /** Actions for the step kinds that belong to a single distribution. */
 export const distributionActions = { ...kubeadm.actions, ...k3s.actions }
 
-export function distributionOf({ kubernetes }: Pick<ClusterSpec, 'kubernetes'>): Distribution {
+export function distributionOf({ kubernetes }: Pick<ClusterSpec, 'kubernetes'>): Distribution<Lan> {
   return distributions[kubernetes.distribution]
 }

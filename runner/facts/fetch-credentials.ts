@@ -1,8 +1,7 @@
 import type { HostFacts } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { distributionOf } from '../distributions/index.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 
 const READ_TIMEOUT_MS = 30_000
 
@@ -18,7 +17,7 @@ export function isClusterMember(host: HostFacts | undefined): boolean {
  */
 export async function fetchCredentials(lan: Lan, hosts: ReadonlyMap<string, HostFacts | undefined>): Promise<void> {
   const { machines } = lan.spec
-  const { facts } = distributionOf(lan.spec)
+  const { facts } = lan.distribution
   for (const machine of machines) {
     if (machine.role !== 'control-plane' || !isClusterMember(hosts.get(machine.name))) continue
     const { stdout } = await lan.remote

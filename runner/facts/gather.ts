@@ -3,16 +3,14 @@ import type { Facts, HostFacts } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { runningVersions } from '../../src/core/catalog/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
-import { bucketAddress } from '../agent/verification/backup-policy.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { fetchCredentials, isClusterMember } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
-import { distributionOf } from '../distributions/index.ts'
 import { keystoreFacts, kubeFacts } from './kube-facts.ts'
 import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
-import { providerOf } from '../providers/index.ts'
 import { withPins } from '../host/host-names.ts'
+import { bucketAddress } from '../clients/buckets.ts'
 
 /** Hosts inspected at once. Matches the executor's limit on parallel steps. */
 const PARALLEL_HOSTS = 16
@@ -24,7 +22,7 @@ const PARALLEL_HOSTS = 16
  */
 export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Facts> {
   const takenAt = new Date(lan.clock.now()).toISOString()
-  await distributionOf(lan.spec).facts.refreshCredentials(lan)
+  await lan.distribution.facts.refreshCredentials(lan)
   const pendingHosts = allHosts(spec, [...spec.machines, ...formerHosts(spec, before)], lan)
   const [inventories, hosts, kubernetes] = await Promise.all([
     readInventories(spec, lan),
@@ -33,7 +31,7 @@ export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): 
   ])
   const machines = machineFacts(spec, inventories, hosts)
   const infrastructure = providerFacts(inventories)
-  const destroyed = 'apiSilent' in kubernetes && isDestroyed(spec, machines, infrastructure.strays)
+  const destroyed = 'apiSilent' in kubernetes && isDestroyed(spec, lan, machines, infrastructure.strays)
   if (destroyed) lan.keys.forgetKubeconfig()
   const now: Facts = {
     cluster: spec.name,
@@ -75,9 +73,9 @@ async function clusterFacts(
 }
 
 /** True if the cluster is to be destroyed, and no machine or stray VM has anything of it left. */
-function isDestroyed(spec: ClusterSpec, machines: Facts['machines'], strays: Facts['strays']): boolean {
+function isDestroyed(spec: ClusterSpec, lan: Lan, machines: Facts['machines'], strays: Facts['strays']): boolean {
   if (spec.lifecycle !== 'destroy' || strays.length > 0) return false
-  return spec.machines.every((machine) => providerOf(machine).isDestroyed(machine, machines[machine.name]))
+  return spec.machines.every((machine) => lan.providers[machine.kind].isDestroyed(machine, machines[machine.name]))
 }
 
 function backupFacts(spec: ClusterSpec, { backups, clock }: Lan): Pick<Facts, 'backup'> {

@@ -10,9 +10,8 @@ import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { inspectGpus } from '../host/gpu/inspect.ts'
 import { HOST_FORMAT_FILE } from '../host/state-format.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { distributionOf } from '../distributions/index.ts'
-import type { Lan } from '../clients/lan.ts'
-import { trustsAnotherCa } from './cluster-ca.ts'
+import type { Lan } from '../lan/lan.ts'
+import { trustsAnotherCa } from '../host/cluster-ca.ts'
 import { earliestCaExpiry, earliestCertificateExpiry } from './certificates.ts'
 import { nodeSettings } from './node-settings.ts'
 import { shellScript } from '../host/shell-script.ts'
@@ -34,7 +33,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const target = targetOf(machine, lan)
   const hostKey = target.hostKey.from === 'spec' ? target.hostKey.key : lan.keys.hostKey(machine.name)
   if (hostKey === undefined) return undefined
-  const { facts } = distributionOf(spec)
+  const { facts } = lan.distribution
   const device = facts.tailnetInterface(spec)
   try {
     const result = await lan.remote.run(

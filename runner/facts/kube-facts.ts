@@ -7,12 +7,12 @@ import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
 import { hasIdentities } from '../cluster/gitops/engine-credentials.ts'
 import { CHANGING, readRecord } from '../cluster/gitops/record.ts'
 import { GATES_RECORD, OIDC_RECORD, readStoredGates, readStoredOidc } from '../cluster/kubeadm-config.ts'
-import { DRAINED_ANNOTATION, isLeaving, isManagedNode } from '../cluster/node-mark.ts'
+import { DRAINED_ANNOTATION, isLeaving, isManagedNode, managedOf, taintsOf } from '../cluster/node-mark.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import { readKubeconfig } from '../clients/kubeconfig.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { cniVersion } from './cni-version.ts'
-import { engineStatus } from './engine-status.ts'
+import { engineStatus } from '../cluster/gitops/engine-status.ts'
 import { localVolumes } from './local-volumes.ts'
 import { FLANNEL, immutableSettings } from './immutable-settings.ts'
 
@@ -20,13 +20,9 @@ import { FLANNEL, immutableSettings } from './immutable-settings.ts'
 const MAX_VERSION = 60
 const MAX_ADDRESS = 63
 const MAX_BACKEND = 63
-/** Maximum length of a label or taint name. Kubernetes allows 317 characters. */
-const MAX_NAME = 320
 const MAX_LABELS = 200
 const MAX_TAINTS = 100
 const DIGEST = /^[0-9a-f]{64}$/
-
-export type Taint = { readonly key: string; readonly value?: string; readonly effect: string }
 
 /** Facts from the Kubernetes API and the keystore. `kubernetes` is absent if the cluster does not exist yet. */
 export async function kubeFacts(
@@ -201,29 +197,4 @@ export function addressOf(node: KubeObject): string {
     ? addresses.find((entry: unknown) => isRecord(entry) && entry['type'] === 'InternalIP')
     : undefined
   return isRecord(found) && typeof found['address'] === 'string' ? found['address'].slice(0, MAX_ADDRESS) : ''
-}
-
-export function taintsOf(node: KubeObject): readonly Taint[] {
-  const spec = isRecord(node['spec']) ? node['spec'] : {}
-  const taints = spec['taints']
-  if (!Array.isArray(taints)) return []
-  return taints.flatMap((taint: unknown) =>
-    isRecord(taint) && typeof taint['key'] === 'string' && typeof taint['effect'] === 'string'
-      ? [
-          {
-            key: taint['key'],
-            effect: taint['effect'],
-            ...(typeof taint['value'] === 'string' && taint['value'] !== '' ? { value: taint['value'] } : {}),
-          },
-        ]
-      : [],
-  )
-}
-
-/** The sorted names in one of Slipway's annotations. */
-export function managedOf(node: KubeObject, annotation: string): readonly string[] {
-  return (node.metadata.annotations?.[annotation] ?? '')
-    .split(',')
-    .filter((name) => name !== '' && name.length <= MAX_NAME)
-    .sort()
 }

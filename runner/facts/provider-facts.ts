@@ -1,14 +1,18 @@
 import type { HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import type { Lan } from '../clients/lan.ts'
-import { providerOf, providers } from '../providers/index.ts'
-import type { Inventory, Provider, ProviderFacts } from '../providers/provider.ts'
+import type { Lan } from '../lan/lan.ts'
+import type { Inventory, ProviderFacts } from '../lan/provider.ts'
 
-type Inventories = ReadonlyMap<Provider, Inventory>
+/** By kind of machine. */
+type Inventories = ReadonlyMap<string, Inventory>
 
 export async function readInventories(spec: ClusterSpec, lan: Lan): Promise<Inventories> {
   return new Map(
-    await Promise.all(providers.map(async (provider) => [provider, await provider.inventory(spec, lan)] as const)),
+    await Promise.all(
+      Object.entries(lan.providers).map(
+        async ([kind, provider]) => [kind, await provider.inventory(spec, lan)] as const,
+      ),
+    ),
   )
 }
 
@@ -20,7 +24,7 @@ export function machineFacts(
 ): Record<string, MachineFacts> {
   return Object.fromEntries(
     spec.machines.flatMap((machine) => {
-      const facts = inventories.get(providerOf(machine))?.machineFacts(machine.name, hosts.get(machine.name))
+      const facts = inventories.get(machine.kind)?.machineFacts(machine.name, hosts.get(machine.name))
       return facts === undefined ? [] : [[machine.name, facts]]
     }),
   )

@@ -2,11 +2,11 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import type { RemoteResult } from '../clients/remote.ts'
-import { awaitedProvider } from '../providers/index.ts'
 import { EXIT } from './exit-status.ts'
 import { shellScript } from './shell-script.ts'
+import type { Provider } from '../lan/provider.ts'
 
 /** Allows five minutes for the boot, more on large machines, and then time for cloud-init. */
 const TIMEOUT_MS = 15 * 60_000
@@ -45,7 +45,7 @@ export const awaitHost: Action<'await-host', Lan> = {
           code: 'host.unreachable',
           what: `${target.machine} (${target.address}) is unreachable over SSH, or cloud-init has not finished`,
           where: target.machine,
-          remedy: awaitedProvider(step).unreachableRemedy,
+          remedy: awaitedProvider(step, lan).unreachableRemedy,
           retry: 'later',
         })
       }
@@ -90,7 +90,7 @@ async function tryScript(
  */
 async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: ActionContext): Promise<void> {
   const { target } = step
-  const provider = awaitedProvider(step)
+  const provider = awaitedProvider(step, lan)
   for (;;) {
     const mac = await provider.expectedMacAddress(step, lan)
     const offered = await lan.remote.offeredHostKey(target.address, target.port, context.signal)
@@ -149,4 +149,8 @@ function assertMac({ machine, address }: SshTarget, mac: string | undefined, gue
     remedy: `Find out which machine uses ${address}, or give ${machine} another address. ${APPLYING_CORRECTIONS}`,
     retry: 'later',
   })
+}
+
+function awaitedProvider({ vm }: Step<'await-host'>, { providers }: Lan): Provider<Lan> {
+  return providers[vm === undefined ? 'host' : 'vm']
 }

@@ -1,5 +1,5 @@
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import type { ActionContext } from '../executor/action.ts'
 
 const PROBE_TIMEOUT_MS = 60_000

@@ -1,7 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { Action } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { scriptProblem } from './script-problem.ts'
 import { EXIT } from './exit-status.ts'
 import { shellScript } from './shell-script.ts'

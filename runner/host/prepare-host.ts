@@ -3,10 +3,9 @@ import type { Step } from '../../src/core/model/step.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { EVICTION_MIB, memoryMebibytes, milliCpu } from '../../src/core/spec/quantity.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import type { RemoteResult } from '../clients/remote.ts'
 import { scriptProblem } from './script-problem.ts'
-import { distributionOf } from '../distributions/index.ts'
 import { isJoined } from './is-joined.ts'
 import { keyPinLines, repositoryLines } from './repository-lines.ts'
 import { blockingFirewallProblem } from './firewall/existing-firewall.ts'
@@ -42,7 +41,7 @@ export const prepareHost: Action<'prepare-host', Lan> = {
   },
   async apply(step, lan, context) {
     await assertRunnerAdmitted(step, lan, context)
-    await distributionOf(lan.spec).nodes.guardPreparation(step, lan, context, () => prepare(step, lan, context))
+    await lan.distribution.nodes.guardPreparation(step, lan, context, () => prepare(step, lan, context))
   },
 }
 

@@ -1,8 +1,8 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
-import type { Lan } from '../clients/lan.ts'
-import { awaitKubelet } from '../cluster/kubelet-alive.ts'
-import { REBOOTED_WITHIN_MS } from '../cluster/reboot-gate.ts'
+import type { Lan } from '../lan/lan.ts'
+import { awaitKubelet } from './kubelet-alive.ts'
+import { REBOOTED_WITHIN_MS } from './reboot-gate.ts'
 import type { ActionContext } from '../executor/action.ts'
 
 /** /run is a tmpfs, so the file is gone after the reboot. */

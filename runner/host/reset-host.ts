@@ -1,8 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
-import { parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
-import type { Lan } from '../clients/lan.ts'
-import { distributionOf } from '../distributions/index.ts'
+import { parseOwnerMark, trustsAnotherCa } from './cluster-ca.ts'
+import type { Lan } from '../lan/lan.ts'
 import { virtualIp } from './virtual-ip.ts'
 import { scriptProblem } from './script-problem.ts'
 import { shellScript } from './shell-script.ts'
@@ -39,7 +38,7 @@ export const resetHost: Action<'reset-host', Lan> = {
   },
   async apply(step, lan, context) {
     const { machine } = step.target
-    const { nodes } = distributionOf(lan.spec)
+    const { nodes } = lan.distribution
     context.progress(nodes.resetProgress)
     const result = await lan.remote.run(
       step.target,

@@ -1,7 +1,7 @@
 import type { Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { providerOf } from '../../src/core/providers/index.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { withHostAddress } from '../../src/core/hosts/names.ts'
 
 /** The SSH address, user and host key source of a machine in the spec. */

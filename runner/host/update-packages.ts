@@ -1,9 +1,9 @@
 import type { Step } from '../../src/core/model/step.ts'
 import type { Action } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { isJoined } from './is-joined.ts'
 import { rebootHost } from './reboot.ts'
-import { REBOOTED_WITHIN_MS, rebootGate } from '../cluster/reboot-gate.ts'
+import { REBOOTED_WITHIN_MS, rebootGate } from './reboot-gate.ts'
 import { scriptProblem } from './script-problem.ts'
 import { shellScript } from './shell-script.ts'
 

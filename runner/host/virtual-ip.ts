@@ -1,6 +1,6 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 
 /**
  * Checks that no other device has the address that kube-vip is about to claim. Call it only before the first attempt to

@@ -4,10 +4,9 @@ import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import { scriptProblem } from '../host/script-problem.ts'
 import { shellScript } from '../host/shell-script.ts'
-import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../facts/cluster-ca.ts'
-import type { Lan } from '../clients/lan.ts'
-import { providerOf } from '../providers/index.ts'
-import type { OwnerMarkers } from '../providers/provider.ts'
+import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../host/cluster-ca.ts'
+import type { Lan } from '../lan/lan.ts'
+import type { OwnerMarkers } from '../lan/provider.ts'
 import type { RunnerConfig } from '../config.ts'
 import { readIdentity } from '../state/identity.ts'
 import { fileKeystore } from '../state/keystore.ts'
@@ -121,7 +120,7 @@ async function readMarkers(machine: Machine, lan: Lan, signal: AbortSignal): Pro
   return {
     host: output === undefined ? undefined : parseOwnerMark(output),
     inOtherCluster: output !== undefined && trustsAnotherCa(output, lan),
-    vm: await providerOf(machine).ownerMarkers(machine, lan),
+    vm: await lan.providers[machine.kind].ownerMarkers(machine, lan),
   }
 }
 

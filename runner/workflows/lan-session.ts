@@ -1,7 +1,7 @@
 import type { RunnerConfig } from '../config.ts'
 import { isAppliedSpec } from '../state/applied-spec.ts'
 import { fileKeystore } from '../state/keystore.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { repositoryWithCredentials, repositoryOfCluster } from '../state/stored-clusters.ts'

@@ -1,5 +1,5 @@
 import { ACCESS_DENIED_CODES } from '../cluster/gitops/await-access.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 
 /** Time for the user to open a page and paste a key. After that, the command must be run again. */

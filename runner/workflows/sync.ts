@@ -1,9 +1,9 @@
 import type { EngineStatus } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 import { readRecord } from '../cluster/gitops/record.ts'
 import { requestReconcile } from '../cluster/gitops/request-reconcile.ts'
-import { engineStatus } from '../facts/engine-status.ts'
+import { engineStatus } from '../cluster/gitops/engine-status.ts'
 
 const POLL_INTERVAL_MS = 2_000
 /** An engine picks up a request with a delay and shows its previous result until then. */

@@ -1,4 +1,4 @@
-import { actions } from '../../runner/executor/actions.ts'
+import { actions } from '../../runner/workflows/actions.ts'
 import { simulatedSite, CP_1 } from '../unit/runner/simulated-site.ts'
 import { hostContract } from './host-contract.ts'
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test, type TestContext } from 'vitest'
 import { requestReconcile } from '../../runner/cluster/gitops/request-reconcile.ts'
-import { engineStatus } from '../../runner/facts/engine-status.ts'
+import { engineStatus } from '../../runner/cluster/gitops/engine-status.ts'
 import { systemClock } from '../../runner/clients/system-clock.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import { engineProblem } from '../../src/core/engine-problem.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
 import { requestReconcile } from '../../runner/cluster/gitops/request-reconcile.ts'
-import { engineStatus } from '../../runner/facts/engine-status.ts'
+import { engineStatus } from '../../runner/cluster/gitops/engine-status.ts'
 import { requestIdentityRotation, identityRotationOf } from '../../src/app/rotation/age-key.ts'
 import type { IdentityRotation } from '../../src/core/rotation/age-key.ts'
 import { ageRecipient, newAgeKey } from '../../src/secrets/age.ts'

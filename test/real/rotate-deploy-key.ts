@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { requestReconcile } from '../../runner/cluster/gitops/request-reconcile.ts'
-import { engineStatus } from '../../runner/facts/engine-status.ts'
-import { probeRepository } from '../../runner/agent/git-mirror.ts'
+import { engineStatus } from '../../runner/cluster/gitops/engine-status.ts'
+import { probeRepository } from '../../runner/clients/git-mirror.ts'
 import { rotateDeployKey } from '../../runner/workflows/rotate/rotate-deploy-key.ts'
-import type { Lan } from '../../runner/clients/lan.ts'
+import type { Lan } from '../../runner/lan/lan.ts'
 import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/rotation/key-type.ts'
 import {
   advanceRotation,

@@ -13,12 +13,12 @@ import { jobText, verifySignature } from '../../../src/secrets/signing.ts'
 import type { RunnerConfig } from '../../config.ts'
 import type { FactsArchive } from '../../state/facts-archive.ts'
 import { readClusterFile } from '../cluster-file.ts'
-import type { GitMirror } from '../git-mirror.ts'
+import type { GitMirror } from '../../clients/git-mirror.ts'
 import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 import type { Keystore } from '../../state/keystore.ts'
-import { backupProblems } from './backup-policy.ts'
-import { mirrorProblems } from './mirror-policy.ts'
-import { policyProblems, siteProblems } from './policy.ts'
+import { backupProblems } from '../../workflows/policy/backup-policy.ts'
+import { mirrorProblems } from '../../workflows/policy/mirror-policy.ts'
+import { policyProblems, siteProblems } from '../../workflows/policy/policy.ts'
 
 /** A verified job. The runner computed the plan itself, from its own copy of the commit. */
 export interface AcceptedJob {

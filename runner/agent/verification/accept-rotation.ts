@@ -5,9 +5,9 @@ import { RotationTaskRequest, type SignedRotation } from '../../../src/core/mode
 import { rotationText, verifySignature } from '../../../src/secrets/signing.ts'
 import { appliedCommit, type Acceptance } from './accept-job.ts'
 import { readClusterFile } from '../cluster-file.ts'
-import { siteProblems } from './policy.ts'
+import { siteProblems } from '../../workflows/policy/policy.ts'
 import type { RunnerConfig } from '../../config.ts'
-import type { GitMirror } from '../git-mirror.ts'
+import type { GitMirror } from '../../clients/git-mirror.ts'
 import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 
 /** Kinds of steps that do what a rotation does: who may do those may do it. */

@@ -1,5 +1,5 @@
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { installComponent } from './install.ts'
 import { CHANGING, readRecord, writeRecord } from './record.ts'
 

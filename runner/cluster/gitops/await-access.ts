@@ -1,5 +1,5 @@
 import { Problem } from '../../../src/core/model/problem.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** The forge's SSH servers accept a new key within seconds. */
 const PROBE_TIMEOUT_MS = 60_000

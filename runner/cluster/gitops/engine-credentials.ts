@@ -2,7 +2,7 @@ import type { KubeObject } from '../../../src/core/model/component.ts'
 import { isRecord } from '../../../src/core/model/conditions.ts'
 import { type AgeKeyPair, ageRecipient } from '../../../src/secrets/age.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 export interface EngineCredentials {
   /** Whether the engine decrypts SOPS files. */

@@ -1,6 +1,6 @@
 import { versionOf } from '../../../src/core/bundle-directory.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { awaitCreated, awaitWorkloads, installComponent } from './install.ts'
 import { CHANGING, readRecord, writeRecord } from './record.ts'
 

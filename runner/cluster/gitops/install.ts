@@ -2,11 +2,11 @@ import { type Component, BUILT_IN_NAMESPACES, type KubeObject } from '../../../s
 import { conditionOf, isRecord, statusOf } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { SourceMirrors } from '../../../src/core/model/steps/gitops.ts'
-import { taintsOf } from '../../facts/kube-facts.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { recordInventory, pruneInventory } from './inventory.ts'
+import { taintsOf } from '../node-mark.ts'
 
 const POLL_INTERVAL_MS = 2_000
 /**

@@ -1,6 +1,6 @@
 import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { applyEngineCredentials, hasIdentities } from './engine-credentials.ts'
 import { readRecord, writeRecord } from './record.ts'
 

@@ -2,7 +2,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import { addKeyInstruction } from '../../../src/core/rotation/manual-deploy-key.ts'
 import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { awaitAccess, hasAccess } from './await-access.ts'
 
 const TIMEOUT_MS = 180_000

@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import { removeKeysInstruction } from '../../../src/core/rotation/manual-deploy-key.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { hasAccess } from './await-access.ts'
 
 const TIMEOUT_MS = 120_000

@@ -1,7 +1,7 @@
 import type { FetchRequest } from '../../../src/core/model/gitops-engine.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** Longer than a fetch takes. A fetch that hangs is not awaited beyond this. */
 const PENDING_TIMEOUT_MS = 30_000

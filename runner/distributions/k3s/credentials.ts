@@ -5,7 +5,7 @@ import { endpointUrl, withServerUrl } from './start-k3s.ts'
 import { recordTokens } from './tokens.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { readKubeconfig } from '../../clients/kubeconfig.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { earliestCertificateExpiry } from '../../facts/certificates.ts'
 import { shellScript } from '../../host/shell-script.ts'
 

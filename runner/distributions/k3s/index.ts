@@ -1,5 +1,5 @@
 import { isInTailnet, joinedTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
-import type { Distribution } from '../distribution.ts'
+import type { Distribution } from '../../lan/distribution.ts'
 import { READ_CREDENTIALS, renewK3sCredentials, storeCredentials } from './credentials.ts'
 import { assertServersHealthy, awaitServers } from './etcd-quorum.ts'
 import { guardK3sRestart } from './guard-restart.ts'
@@ -12,6 +12,7 @@ import { asRenewal, hasValidCertificates, renewK3sCertificates } from './renew-k
 import { k3sSecrets, restoreK3s } from './restore.ts'
 import { k3sEtcd, k3sSqlite } from './snapshot.ts'
 import { shellScript } from '../../host/shell-script.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 export const k3s = {
   actions: { 'init-k3s': initK3s, 'join-k3s': joinK3s, 'join-tailnet': joinTailnet },
@@ -63,4 +64,4 @@ export const k3s = {
     wipeControlPlaneCommand:
       'systemctl disable --now k3s && cd /var/lib/rancher/k3s/server && rm -rf db tls cred token /var/lib/slipway/joined && reboot',
   },
-} satisfies Distribution
+} satisfies Distribution<Lan>

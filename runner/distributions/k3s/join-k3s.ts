@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { awaitRegistration } from '../../cluster/registration.ts'
 import { awaitServers } from './etcd-quorum.ts'
 import { k3sState } from './k3s-state.ts'

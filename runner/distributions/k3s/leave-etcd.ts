@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ActionContext } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { K3S_REMOVE_MEMBER_ANNOTATION } from '../../cluster/node-mark.ts'
 import { k3sServers, assertRemainingServersHealthy } from './etcd-quorum.ts'
 

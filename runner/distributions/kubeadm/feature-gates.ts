@@ -2,7 +2,7 @@ import { changedPods } from '../../../src/core/distributions/kubeadm/feature-gat
 import { STATIC_PODS } from '../../../src/core/model/static-pods.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
 import { CHANGING, readRecord, writeRecord } from '../../cluster/gitops/record.ts'
 import { GATES_RECORD, readStoredGates, writeStoredGates } from '../../cluster/kubeadm-config.ts'

@@ -1,4 +1,4 @@
-import type { Distribution } from '../distribution.ts'
+import type { Distribution } from '../../lan/distribution.ts'
 import { assertQuorum, awaitHealthy } from './etcd-quorum.ts'
 import { setFeatureGates, storeFeatureGates } from './feature-gates.ts'
 import { initControlPlane } from './init-control-plane.ts'
@@ -12,6 +12,7 @@ import { kubeadmEtcd } from './snapshot.ts'
 import { updateKubeVip } from './update-kube-vip.ts'
 import { upgradeNode } from './upgrade-node.ts'
 import { shellScript } from '../../host/shell-script.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 export const kubeadm = {
   actions: {
@@ -66,4 +67,4 @@ export const kubeadm = {
     },
     wipeControlPlaneCommand: 'kubeadm reset -f && rm -f /var/lib/slipway/joined',
   },
-} satisfies Distribution
+} satisfies Distribution<Lan>

@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { assertVipFree } from '../../host/virtual-ip.ts'
 import { assertNoExistingCluster } from '../../cluster/existing-cluster.ts'
 import { scriptProblem } from '../../host/script-problem.ts'

@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ActionContext } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { etcdState, removeMember, assertRemainingQuorum } from './etcd-quorum.ts'
 
 /** True if the machine is an etcd member. Its Node is no evidence: it may be deleted, or not yet labeled. */

@@ -1,5 +1,5 @@
 import type { Step } from '../../../src/core/model/step.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
 import { CHANGING, readRecord, writeRecord } from '../../cluster/gitops/record.ts'
 import { OIDC_RECORD, readStoredOidc, writeStoredOidc } from '../../cluster/kubeadm-config.ts'

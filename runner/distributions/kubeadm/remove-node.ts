@@ -1,7 +1,7 @@
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { markLeaving } from '../../cluster/node-mark.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { virtualIp } from '../../host/virtual-ip.ts'

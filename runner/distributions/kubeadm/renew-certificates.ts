@@ -1,8 +1,8 @@
 import { daysUntil, RENEW_BEFORE_DAYS } from '../../../src/core/certificates.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import type { Distribution } from '../distribution.ts'
+import type { Distribution } from '../../lan/distribution.ts'
 import { earliestCertificateExpiry } from '../../facts/certificates.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitHealthy, awaitMember, assertQuorum } from './etcd-quorum.ts'
 import { ADMIN_BEGIN } from './init-control-plane.ts'
@@ -15,7 +15,7 @@ const TIMEOUT_MS = 25 * 60_000
 const INSPECT = shellScript('distributions/kubeadm/scripts/inspect-certificates.sh')
 const RENEW = shellScript('distributions/kubeadm/scripts/renew-certificates.sh')
 
-export const renewCertificates: Distribution['renewCertificates'] = {
+export const renewCertificates: Distribution<Lan>['renewCertificates'] = {
   async check(step, lan, context) {
     const result = await lan.remote.run(
       step.target,

@@ -3,19 +3,13 @@ import type { Step } from '../../../src/core/model/step.ts'
 import { fileList, kubeadmFile } from './files.ts'
 import { bootstrapToken } from './token.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
-import type { BackupContents } from '../../backup/archive.ts'
 import { RESTORE_REMEDY } from '../../backup/restore-remedy.ts'
-import {
-  backupId,
-  occupiedProblem,
-  removeLostControlPlanes,
-  type RestoreRequest,
-  SNAPSHOT_UPLOAD_PATH,
-} from '../../backup/restore-state.ts'
+import { backupId, occupiedProblem, removeLostControlPlanes, SNAPSHOT_UPLOAD_PATH } from '../../backup/restore-state.ts'
 import { EXIT } from '../../host/exit-status.ts'
 import { shellScript } from '../../host/shell-script.ts'
+import type { BackupContents, RestoreRequest } from '../../lan/backup.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const UPLOAD_TIMEOUT_MS = 20 * 60_000

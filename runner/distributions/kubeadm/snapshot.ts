@@ -1,5 +1,5 @@
-import { type SnapshotSource } from '../../backup/snapshot-source.ts'
 import { shellScript } from '../../host/shell-script.ts'
+import type { SnapshotSource } from '../../lan/backup.ts'
 
 const ETCD = '/var/lib/etcd'
 

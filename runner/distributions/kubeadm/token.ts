@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { KubeObject } from '../../../src/core/model/component.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** Long enough for slow joins, short enough to limit the damage of a leak. */
 const TOKEN_TTL_MS = 2 * 3_600_000

@@ -1,7 +1,7 @@
 import { KUBE_VIP_MANIFEST, kubeVipDigest } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { fileList } from './files.ts'

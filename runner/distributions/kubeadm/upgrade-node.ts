@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { EXIT } from '../../host/exit-status.ts'
 import { signingKeyExpired, signingKeyMismatch } from '../../host/signing-key.ts'
 import { keyPinLines, repositoryLines } from '../../host/repository-lines.ts'

@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { shellScript } from '../shell-script.ts'
 import { additionalRules } from './nftables.ts'

@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import { isCidrMember } from '../../../src/core/spec/ipv4.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
 
 const TIMEOUT_MS = 30_000

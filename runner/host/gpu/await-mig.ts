@@ -1,6 +1,6 @@
 import { MIG_STATE_LABEL } from '../../../src/core/gpu/node-labels.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { Action } from '../../executor/action.ts'
 
 /** Allows for stopping the GPU pods, a reboot, and the operator's reinstallation of its driver. */

@@ -1,7 +1,7 @@
 import { branchNumber } from '../../../src/core/gpu/driver-branch.ts'
 import type { GpuFacts, HostFacts } from '../../../src/core/model/facts.ts'
 import type { SshTarget } from '../../../src/core/model/steps/host.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { scriptProblem } from '../script-problem.ts'
 import { shellScript } from '../shell-script.ts'
 

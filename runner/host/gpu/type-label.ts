@@ -1,7 +1,7 @@
 import { GPU_TYPE_LABEL, gpuType } from '../../../src/core/gpu/node-labels.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { inspectGpus } from './inspect.ts'
 

@@ -1,5 +1,5 @@
 import { targetOf } from '../../host/ssh-target.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec, ExistingHost } from '../../../src/core/spec/cluster-spec.ts'
 import { sameSshKey } from '../../../src/secrets/ssh-key.ts'

@@ -1,6 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
-import type { Provider } from '../provider.ts'
+import type { Provider } from '../../lan/provider.ts'
 import { hostFindings } from './doctor.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** Machines that the user runs. Slipway reaches them only over SSH, and never creates or deletes them. */
 export const existingHost = {
@@ -25,4 +26,4 @@ export const existingHost = {
     })
   },
   unreachableRemedy: 'Check that the machine is running, has this address, and lets the runner reach its SSH port.',
-} satisfies Provider
+} satisfies Provider<Lan>

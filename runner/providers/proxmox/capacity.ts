@@ -5,7 +5,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import { shortages } from '../../../src/core/providers/proxmox/capacity.ts'
 import { deviceKey } from '../../../src/core/providers/proxmox/devices.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import type { Inventory } from '../provider.ts'
+import type { Inventory } from '../../lan/provider.ts'
 import type { ProxmoxApi } from './api.ts'
 
 const MAX_NODES = 100

@@ -1,5 +1,5 @@
-import type { Lan } from '../../clients/lan.ts'
-import type { Connector } from '../connector.ts'
+import type { Lan } from '../../lan/lan.ts'
+import type { Connector } from '../../lan/connector.ts'
 import type { ProxmoxApi } from './api.ts'
 import { proxmoxClient } from './client.ts'
 

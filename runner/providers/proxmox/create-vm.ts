@@ -1,7 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { ProxmoxApiError } from './client.ts'
 import { snippetRemoval, sshKeysValue } from './cloud-init.ts'

@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { assertEtcdSurvivesRemoval } from '../../cluster/etcd-gate.ts'
 import { hasOwnerMark, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
 import { shutDown } from './power.ts'

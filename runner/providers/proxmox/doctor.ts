@@ -1,5 +1,5 @@
 import type { RunnerConfig } from '../../config.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi } from './api.ts'
 import { isRecord } from '../../../src/core/model/conditions.ts'
 import type { ClusterSpec, ProxmoxProvider, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'

@@ -1,8 +1,8 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
-import type { Lan } from '../../clients/lan.ts'
-import type { OwnerMarkers } from '../provider.ts'
+import type { Lan } from '../../lan/lan.ts'
+import type { OwnerMarkers } from '../../lan/provider.ts'
 import { proxmoxApi } from './connect.ts'
 import { hasOwnerMark, vmPath } from './owned-vm.ts'
 

@@ -1,4 +1,4 @@
-import type { Provider } from '../provider.ts'
+import type { Provider } from '../../lan/provider.ts'
 import { allowListViolations } from './allow-list.ts'
 import { attachDisks } from './attach-disks.ts'
 import { createVm } from './create-vm.ts'
@@ -10,6 +10,7 @@ import { expectedMacAddress, ownerMarkers } from './identity.ts'
 import { resizeVm } from './resize-vm.ts'
 import { startVm } from './start-vm.ts'
 import { tagVm } from './tag-vm.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** VMs that Slipway creates on Proxmox VE. */
 export const proxmox = {
@@ -30,4 +31,4 @@ export const proxmox = {
   ownerMarkers,
   expectedMacAddress,
   unreachableRemedy: "Check the VM's console in Proxmox. The usual causes are a wrong address, gateway or bridge.",
-} satisfies Provider
+} satisfies Provider<Lan>

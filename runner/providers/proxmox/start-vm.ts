@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { missingVm, ownedVm, existingVm } from './owned-vm.ts'
 import { powerOn } from './power.ts'
 import { proxmoxApi } from './connect.ts'

@@ -1,7 +1,7 @@
 import type { VmFacts } from '../../../src/core/model/facts.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { tagChanges } from '../../../src/core/providers/proxmox/tags.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import type { Action } from '../../executor/action.ts'
 import type { ProxmoxVm } from './api.ts'
 import { ProxmoxApiError } from './client.ts'

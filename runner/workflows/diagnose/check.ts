@@ -2,7 +2,7 @@ import type { GitopsFacts, HostFacts, NodeFacts } from '../../../src/core/model/
 import type { Finding } from '../../../src/core/model/finding.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import type { CheckContext } from '../verify/check.ts'

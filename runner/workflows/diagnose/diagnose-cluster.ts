@@ -2,11 +2,9 @@ import type { HostFacts, KubernetesFacts } from '../../../src/core/model/facts.t
 import type { Finding } from '../../../src/core/model/finding.ts'
 import { getOwn } from '../../../src/core/planner/context.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
-import type { Lan } from '../../clients/lan.ts'
-import { distributionOf } from '../../distributions/index.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { hostFacts } from '../../facts/host-facts.ts'
 import { kubeFacts } from '../../facts/kube-facts.ts'
-import { providerOf } from '../../providers/index.ts'
 import { type Check, type Diagnosis, failedCheck, mapHosts } from './check.ts'
 import { certificates } from './checks/certificates.ts'
 import { engineSync } from './checks/engine-sync.ts'
@@ -15,6 +13,7 @@ import { ports } from './checks/ports.ts'
 import { services } from './checks/services.ts'
 import { sops } from './checks/sops.ts'
 import { tailnet } from './checks/tailnet.ts'
+import { providersByKind } from '../../providers/index.ts'
 
 /** Causes come before their effects. */
 const CHECKS: Readonly<Record<string, Check>> = {
@@ -31,7 +30,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
 export async function* diagnoseCluster(lan: Lan): AsyncGenerator<Finding> {
   const { spec } = lan
   if (lan.keys.kubeconfig() === undefined || spec.lifecycle === 'destroy') return
-  await distributionOf(spec).facts.refreshCredentials(lan)
+  await lan.distribution.facts.refreshCredentials(lan)
   const named = (finding: Finding): Finding => ({ ...finding, about: `${spec.name} ${finding.about}` })
   const [cluster, hosts] = await Promise.all([
     kubeFacts(lan).catch((error: unknown) => failedCheck('API', error)),
@@ -68,7 +67,12 @@ function nodeFault(
   if (kubernetes !== undefined && node === undefined)
     return { about, state: 'warning', what: `${name} has not joined`, remedy: `See \`slipway plan ${cluster}\`.` }
   if (host?.reachable !== true)
-    return { about, state, what: `${name} is unreachable over SSH`, remedy: providerOf(machine).unreachableRemedy }
+    return {
+      about,
+      state,
+      what: `${name} is unreachable over SSH`,
+      remedy: providersByKind[machine.kind].unreachableRemedy,
+    }
   if (node?.ready === false)
     return { about, state, what: `${name} is not Ready`, remedy: `Run \`kubectl describe node ${name}\`.` }
   return undefined

@@ -5,7 +5,7 @@ import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 export interface ComponentHealth {
   readonly name: string

@@ -1,8 +1,8 @@
 import type { Facts } from '../../../src/core/model/facts.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import type { BackupContents } from '../../backup/archive.ts'
 import type { RestoreState } from '../../backup/restore-state.ts'
+import type { BackupContents } from '../../lan/backup.ts'
 
 /**
  * Checks that the spec describes the backup's cluster, with one control plane and a version that can read its datastore.

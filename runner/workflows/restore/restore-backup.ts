@@ -6,17 +6,15 @@ import { Problem, type ProblemFields } from '../../../src/core/model/problem.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { ageRecipient } from '../../../src/secrets/age.ts'
-import { mirrorProblems } from '../../agent/verification/mirror-policy.ts'
-import { policyProblems } from '../../agent/verification/policy.ts'
-import { type BackupContents, openBackup } from '../../backup/archive.ts'
-import { fileStream } from '../../backup/backup-directory.ts'
-import { formerControlPlanes } from '../../backup/former-control-planes.ts'
-import { restoreCluster } from '../../backup/restore-cluster.ts'
+import { mirrorProblems } from '../policy/mirror-policy.ts'
+import { policyProblems } from '../policy/policy.ts'
+import { openBackup } from '../../backup/archive.ts'
+import { fileStream } from '../../state/backup-directory.ts'
+import { formerControlPlanes } from './former-control-planes.ts'
 import { restoreKeys } from '../../backup/restore-keys.ts'
 import { restoreState } from '../../backup/restore-state.ts'
 import { systemClock } from '../../clients/system-clock.ts'
 import type { RunnerConfig } from '../../config.ts'
-import { distributionOf } from '../../distributions/index.ts'
 import { readIdentity } from '../../state/identity.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'
 import { LOCAL_REPOSITORY } from '../../state/stored-clusters.ts'
@@ -30,6 +28,7 @@ import {
   mayOverwrite,
 } from './preflight.ts'
 import { restorePlan } from './restore-plan.ts'
+import type { BackupContents } from '../../lan/backup.ts'
 
 export interface RestoreBackupRequest {
   readonly config: RunnerConfig
@@ -81,7 +80,6 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
   const contents = await openBackup(fileStream(file), identities, async (found) => found)
   assertSpecMatchesBackup(spec, contents)
   const over = mayOverwrite(request.over, spec)
-  const { backup } = distributionOf(spec)
 
   const keys = fileKeystore(config.state)
   using lock = lockWriter(keys, spec.name, systemClock.now())
@@ -95,6 +93,7 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
     const { preparation, init, whole } = restorePlan(planned.plan)
     const { machine } = init.target
 
+    const { backup } = lan.distribution
     backup.assertRestorable(contents, machine)
     if (!over) assertNoExistingCluster(spec, observed, machine, await restoreState(lan, init, contents))
     const former = await formerControlPlanes(lan, contents, machine, config)
@@ -130,7 +129,7 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
       if (reread.manifest.snapshot.sha256 !== contents.manifest.snapshot.sha256)
         throw new Problem({ code: 'backup.archive', what: `${file} changed during the restore`, retry: 'later' })
       const progress = (text: string): void => ui.progress(text)
-      return restoreCluster(lan, { step: init, contents: reread, snapshot, over, progress, signal })
+      return backup.restore(lan, { step: init, contents: reread, snapshot, over, progress, signal })
     })
     const facts = await access.gather(spec, lan)
     const ageIdentities = spec.gitops.secrets.sops ? (await lan.keys.ageIdentities()).split('\n') : []

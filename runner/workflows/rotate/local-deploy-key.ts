@@ -1,6 +1,6 @@
 import type { Keystore } from '../../state/keystore.ts'
 import { clusterDirectory } from '../../state/file-keys.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { rotateDeployKey } from './rotate-deploy-key.ts'
 import { readStateDocument } from '../../state/state-document.ts'
 import type { Instant } from '../../../src/core/model/facts.ts'

@@ -1,6 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { systemClock } from '../../clients/system-clock.ts'
 import type { RunnerConfig } from '../../config.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'

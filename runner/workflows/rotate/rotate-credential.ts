@@ -23,8 +23,8 @@ import {
   withNode,
   withoutNode,
 } from '../../../src/secrets/sops/index.ts'
-import type { GitMirror } from '../../agent/git-mirror.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { GitMirror } from '../../clients/git-mirror.ts'
+import type { Lan } from '../../lan/lan.ts'
 import { ACTIVATORS } from './activate-credential.ts'
 import { checkApplied } from './rotate-identity.ts'
 

@@ -6,7 +6,7 @@ import { applyEngineCredentials } from '../../cluster/gitops/engine-credentials.
 import { sendFetchRequests } from '../../cluster/gitops/request-reconcile.ts'
 import { awaitAccess, hasAccess } from '../../cluster/gitops/await-access.ts'
 import { writeRecord } from '../../cluster/gitops/record.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** How long one action polls for a fetch. The app then requests it again, and can run jobs in between. */
 const POLL_TIMEOUT_MS = 20_000

@@ -4,8 +4,8 @@ import { MAX_ENCRYPTED_CHARACTERS, MAX_ENCRYPTED_FILES, type RotationResult } fr
 import { storedFormat, inspectFile, parseIdentities, rotateFile } from '../../../src/secrets/sops/index.ts'
 import { ageRecipient } from '../../../src/secrets/age.ts'
 import { applyEngineCredentials } from '../../cluster/gitops/engine-credentials.ts'
-import { type GitMirror, MAX_FILE_BYTES } from '../../agent/git-mirror.ts'
-import type { Lan } from '../../clients/lan.ts'
+import { type GitMirror, MAX_FILE_BYTES } from '../../clients/git-mirror.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** How long one action polls for an applied commit. The app then requests it again, and can run jobs in between. */
 const POLL_TIMEOUT_MS = 20_000

@@ -1,6 +1,6 @@
 import type { Finding } from '../../../src/core/model/finding.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
-import type { Lan } from '../../clients/lan.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** Holds the temporary test objects and nothing else. */
 export const NAMESPACE = 'slipway-verify'

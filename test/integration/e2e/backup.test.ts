@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openBackup } from '../../../runner/backup/archive.ts'
-import { fileBackups, fileStream } from '../../../runner/backup/backup-directory.ts'
+import { fileBackups, fileStream } from '../../../runner/state/backup-directory.ts'
 import { keys, type FactsDocument } from '../../../src/app/state/documents.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { FILE, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'

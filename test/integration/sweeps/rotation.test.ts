@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ALL, selectCases } from '../breadth.ts'
-import type { BackupContents } from '../../../runner/backup/archive.ts'
 import { restoreKeys } from '../../../runner/backup/restore-keys.ts'
 import { crashKindsFor, SEQUENTIAL, CONCURRENT, sweepCrashPoints } from './crash-injector.ts'
 import { CLEAN, rotationEnvironment } from './rotation-environment.ts'
+import type { BackupContents } from '../../../runner/lan/backup.ts'
 
 /** The items to try in one environment: all of them, or a sample that differs per environment. */
 function part<T>(list: readonly T[], site: number, size: number): readonly T[] {

@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { policyProblems } from '../../../runner/agent/verification/policy.ts'
+import { policyProblems } from '../../../runner/workflows/policy/policy.ts'
 import { readRunnerConfig } from '../../../runner/config.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'

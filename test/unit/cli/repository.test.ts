@@ -13,7 +13,7 @@ import {
 import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type Document, parseAllDocuments } from 'yaml'
-import { policyProblems } from '../../../runner/agent/verification/policy.ts'
+import { policyProblems } from '../../../runner/workflows/policy/policy.ts'
 import { readRunnerConfig } from '../../../runner/config.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'

@@ -95,7 +95,7 @@ test('no file has a to-do marker', () => {
 })
 
 test('every kind of step has an action', async () => {
-  const { actions } = (await import('../../../runner/executor/actions.ts')) as {
+  const { actions } = (await import('../../../runner/workflows/actions.ts')) as {
     readonly actions: Readonly<Record<string, unknown>>
   }
   expect(Object.keys(actions).sort()).toEqual(STEP_KINDS.toSorted())
@@ -105,7 +105,7 @@ test('every step kind is covered by a test that asserts it', async () => {
   const { TEST_OF_STEP } = (await import('../../e2e/step-coverage.ts')) as {
     readonly TEST_OF_STEP: Readonly<Record<string, string>>
   }
-  const { actions } = (await import('../../../runner/executor/actions.ts')) as {
+  const { actions } = (await import('../../../runner/workflows/actions.ts')) as {
     readonly actions: Readonly<Record<string, unknown>>
   }
   expect(Object.keys(TEST_OF_STEP).sort()).toEqual(Object.keys(actions).sort())

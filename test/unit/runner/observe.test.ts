@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { KubeApi } from '../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../runner/clients/lan.ts'
+import type { Lan } from '../../../runner/lan/lan.ts'
 import type { Diagnosis } from '../../../runner/workflows/diagnose/check.ts'
 import { certificates } from '../../../runner/workflows/diagnose/checks/certificates.ts'
 import { engineSync } from '../../../runner/workflows/diagnose/checks/engine-sync.ts'
@@ -12,6 +12,7 @@ import { flux } from '../../../flux/index.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import type { HostFacts } from '../../../src/core/model/facts.ts'
 import { clusterText, parsed } from './vm-site.ts'
+import { kubeadm } from '../../../runner/distributions/kubeadm/index.ts'
 
 const spec = parsed(
   clusterText().replace(
@@ -19,7 +20,12 @@ const spec = parsed(
     '{ engine: flux, secrets: { sops: true } }\n  components: { local-path: {} }',
   ),
 )
-const lan = { spec, engine: flux, clock: { now: () => Date.parse('2027-01-01') } } as unknown as Lan
+const lan = {
+  spec,
+  distribution: kubeadm,
+  engine: flux,
+  clock: { now: () => Date.parse('2027-01-01') },
+} as unknown as Lan
 
 const object = (kind: string, namespace: string, name: string, fields: object): KubeObject => ({
   apiVersion: 'v1',

@@ -2,19 +2,18 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { actions } from '../../../runner/executor/actions.ts'
-import { fileBackups } from '../../../runner/backup/backup-directory.ts'
+import { actions } from '../../../runner/workflows/actions.ts'
+import { fileBackups } from '../../../runner/state/backup-directory.ts'
 import type { Journal, JournalEntry } from '../../../runner/executor/journal.ts'
 import { runPlan } from '../../../runner/executor/run-plan.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 import { gatherFacts } from '../../../runner/facts/gather.ts'
-import { bucketAddress } from '../../../runner/agent/verification/backup-policy.ts'
-import { s3Buckets } from '../../../runner/clients/buckets.ts'
+import { s3Buckets, bucketAddress } from '../../../runner/clients/buckets.ts'
 import { createDialer } from '../../../runner/clients/dial.ts'
 import { kubeClient } from '../../../runner/clients/kube-client.ts'
 import type { KubeApi } from '../../../runner/clients/kube-api.ts'
 import type { LanKeys } from '../../../runner/state/keys.ts'
-import type { Lan } from '../../../runner/clients/lan.ts'
+import type { Lan } from '../../../runner/lan/lan.ts'
 import { fetchedSources } from '../../../runner/clients/source-fetch.ts'
 import { sshRemote } from '../../../runner/clients/ssh-remote.ts'
 import { lanWorld, MIRROR_ADDRESS, type LanFaults } from '../../../sim/lan-world/lan-world.ts'
@@ -33,6 +32,8 @@ import type { PlannedStep, StepKind } from '../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { acceleratedClock, fastForwardClock } from '../../support/fast-clock.ts'
+import { distributionOf } from '../../../runner/distributions/index.ts'
+import { providersByKind } from '../../../runner/providers/index.ts'
 
 /** The step kinds that prepare a machine. */
 const PREPARING: ReadonlySet<StepKind> = new Set(['await-host', 'prepare-host'])
@@ -199,6 +200,8 @@ export async function simulatedSite(options: SiteOptions = {}) {
     repository: 'local',
     spec,
     fence: 1,
+    distribution: distributionOf(spec),
+    providers: providersByKind,
     remote,
     providerClient: (_connector, name) => {
       throw new Error(`there is no Proxmox "${name}" here`)

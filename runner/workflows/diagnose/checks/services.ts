@@ -1,4 +1,3 @@
-import { distributionOf } from '../../../distributions/index.ts'
 import { shellScript } from '../../../host/shell-script.ts'
 import { type Check, checkMembers, inspectHost } from '../check.ts'
 
@@ -6,7 +5,7 @@ const SCRIPT = shellScript('workflows/diagnose/scripts/services.sh')
 
 /** Checks the systemd units that run Kubernetes on each host. */
 export const services: Check = ({ lan, members }) => {
-  const { facts } = distributionOf(lan.spec)
+  const { facts } = lan.distribution
   const all = new Set(members.flatMap(({ machine }) => facts.nodeUnits(lan.spec, machine)))
   return checkMembers('services', members, `active: ${[...all].join(', ')}`, async ({ machine }) => {
     const units = facts.nodeUnits(lan.spec, machine)

@@ -1,6 +1,5 @@
 import { daysUntil, RENEW_BEFORE_DAYS } from '../../../../src/core/certificates.ts'
 import type { Finding } from '../../../../src/core/model/finding.ts'
-import { distributionOf } from '../../../distributions/index.ts'
 import { shellScript } from '../../../host/shell-script.ts'
 import { type Check, checkMembers, inspectHost, type Member } from '../check.ts'
 
@@ -8,7 +7,7 @@ const SCRIPT = shellScript('workflows/diagnose/scripts/tailnet.sh')
 
 /** Checks that each host is logged in to the tailnet, with the address that its Node uses. */
 export const tailnet: Check = async ({ lan, members }) => {
-  const device = distributionOf(lan.spec).facts.tailnetInterface(lan.spec)
+  const device = lan.distribution.facts.tailnetInterface(lan.spec)
   if (device === undefined) return []
   return checkMembers('tailnet', members, 'every reachable node is connected', async (member) =>
     faults(member, await inspectHost(lan, member.machine, SCRIPT, { TAILNET: device }), lan.clock.now()),

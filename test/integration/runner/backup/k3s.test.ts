@@ -2,9 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openBackup } from '../../../../runner/backup/archive.ts'
-import { fileStream } from '../../../../runner/backup/backup-directory.ts'
-import type { BackupRecord } from '../../../../runner/backup/backup-record.ts'
-import { restoreCluster } from '../../../../runner/backup/restore-cluster.ts'
+import { fileStream } from '../../../../runner/state/backup-directory.ts'
+import type { BackupRecord } from '../../../../runner/state/backup-record.ts'
 import { takeBackup } from '../../../../runner/backup/take-backup.ts'
 import type { Step } from '../../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../../src/secrets/age.ts'
@@ -58,7 +57,7 @@ describe.each(['etcd', 'sqlite'] as const)('K3s with %s', (datastore) => {
     takeBackup(site.lan, { target: step.target, mark: step.mark, recipients: [recipient], keep: 9, reason })
   const restore = (over = false, change = (node: Map<string, Uint8Array>) => node) =>
     openBackup(fileStream(site.lan.backups.path(record)), [identity], (contents, snapshot) =>
-      restoreCluster(site.lan, {
+      site.lan.distribution.backup.restore(site.lan, {
         step,
         contents: { ...contents, node: change(new Map(contents.node)) },
         snapshot,

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
 import { backupCluster } from '../../../../runner/backup/backup-cluster.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { Problem } from '../../../../src/core/model/problem.ts'
 import { homeSpec, host } from '../../core/plan-spec.ts'
+import { kubeadm } from '../../../../runner/distributions/kubeadm/index.ts'
 
 test.each(['ssh.unreachable', 'ssh.host-key-changed', 'ssh.login', 'host.another-cluster'])(
   'falls back to the next control plane after %s',
@@ -11,6 +12,7 @@ test.each(['ssh.unreachable', 'ssh.host-key-changed', 'ssh.login', 'host.another
     const planes = ['cp-1', 'cp-2'].map((name) => ({ ...host(name), role: 'control-plane' as const }))
     const lan = {
       spec: homeSpec({ machines: planes, backup: { etcd: { schedule: '0 2 * * *', keep: 3, recipients: ['age1x'] } } }),
+      distribution: kubeadm,
       clock: { now: () => 0 },
       keys: { hostKey: () => undefined },
       remote: {

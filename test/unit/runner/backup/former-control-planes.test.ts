@@ -1,16 +1,15 @@
 import { expect, test } from 'vitest'
 import { targetOf } from '../../../../runner/host/ssh-target.ts'
 import { openBackup } from '../../../../runner/backup/archive.ts'
-import { fileStream } from '../../../../runner/backup/backup-directory.ts'
+import { fileStream } from '../../../../runner/state/backup-directory.ts'
 import { distributionOf } from '../../../../runner/distributions/index.ts'
-import { formerControlPlanes } from '../../../../runner/backup/former-control-planes.ts'
-import { restoreCluster } from '../../../../runner/backup/restore-cluster.ts'
-import type { RestoreStep } from '../../../../runner/backup/restore-state.ts'
+import { formerControlPlanes } from '../../../../runner/workflows/restore/former-control-planes.ts'
 import { takeBackup } from '../../../../runner/backup/take-backup.ts'
 import type { RunnerConfig } from '../../../../runner/config.ts'
 import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
 import { newAgeKey } from '../../../../src/secrets/age.ts'
 import { simulatedSite, CP_1, withoutRepository } from '../simulated-site.ts'
+import type { RestoreStep } from '../../../../runner/lan/backup.ts'
 
 const allowing = (hosts: readonly string[]) => ({ allow: { hosts } }) as unknown as RunnerConfig
 
@@ -51,7 +50,7 @@ test.each([
 
     const step = site.firstPlan().steps.find(({ id }) => id.startsWith('init-'))!.step as RestoreStep
     await openBackup(fileStream(site.lan.backups.path(record)), [identity], (again, snapshot) =>
-      restoreCluster(site.lan, {
+      site.lan.distribution.backup.restore(site.lan, {
         step,
         contents: again,
         snapshot,

@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import type { BackupContents } from '../../../../runner/backup/archive.ts'
-import { fileBackups } from '../../../../runner/backup/backup-directory.ts'
+import { fileBackups } from '../../../../runner/state/backup-directory.ts'
 import { restoreKeys } from '../../../../runner/backup/restore-keys.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
 import { fileLanKeys } from '../../../../runner/state/file-keys.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
+import type { BackupContents } from '../../../../runner/lan/backup.ts'
 
 let folder: string
 beforeEach(() => {

@@ -5,7 +5,7 @@ import { flux } from '../../../../flux/index.ts'
 import { awaitCluster } from '../../../../runner/cluster/await-cluster.ts'
 import type { ActionContext } from '../../../../runner/executor/action.ts'
 import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import type { GitopsEngine } from '../../../../src/core/model/gitops-engine.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { drainNode } from '../../../../runner/cluster/drain-node.ts'
 import { removeNode } from '../../../../runner/cluster/remove-node.ts'
 import { assertNoLastReplica } from '../../../../runner/cluster/volume-gate.ts'

@@ -4,7 +4,7 @@ import { gatherFacts } from '../../../../runner/facts/gather.ts'
 import { lanAccess } from '../../../../runner/workflows/lan-access.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
 import { hostFacts } from '../../../../runner/facts/host-facts.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
 import { GUIDE_TOKEN } from '../../../../sim/proxmox/guide-token.ts'
 import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
@@ -14,6 +14,7 @@ import { homeSpec, host } from '../../core/plan-spec.ts'
 import { clusterText, MAKING, parsed, vmSite } from '../vm-site.ts'
 import { stubClient } from '../providers/proxmox/stub-client.ts'
 import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
+import { kubeadm } from '../../../../runner/distributions/kubeadm/index.ts'
 
 test('reports only images before anything is created', async () => {
   await using site = await vmSite()
@@ -262,7 +263,11 @@ test('ignores an invalid date reported by a host', async () => {
   const told = async (stdout: string) => {
     const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
     const laptop = host('laptop')
-    return hostFacts(homeSpec({ machines: [laptop] }), laptop, { remote, clock: systemClock } as unknown as Lan)
+    return hostFacts(homeSpec({ machines: [laptop] }), laptop, {
+      remote,
+      clock: systemClock,
+      distribution: kubeadm,
+    } as unknown as Lan)
   }
   expect(await told('until=2026-12-31\n')).toMatchObject({ tailnetUntil: '2026-12-31' })
   expect(await told('until=2026-13-45\n')).not.toHaveProperty('tailnetUntil')

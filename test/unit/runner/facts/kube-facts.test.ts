@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { kubeFacts } from '../../../../runner/facts/kube-facts.ts'
 import type { KubeApi } from '../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
 import { FactsJson } from '../../../../src/core/model/wire.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { awaitRemoval } from '../../../../runner/workflows/manual-deploy-key.ts'
 import { Problem } from '../../../../src/core/model/problem.ts'
 

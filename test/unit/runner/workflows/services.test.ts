@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { ACTIVATORS } from '../../../../runner/workflows/rotate/activate-credential.ts'
 import type { Check } from '../../../../runner/workflows/verify/check.ts'
 import { authentik } from '../../../../runner/workflows/verify/checks/authentik.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { servers } from '../../../../runner/workflows/verify/web-server.ts'
 import { verifyCluster } from '../../../../runner/workflows/verify/verify-cluster.ts'
 import type { KubeObject } from '../../../../src/core/model/component.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { rotateDeployKey } from '../../../../runner/workflows/rotate/rotate-deploy-key.ts'
 import { flux } from '../../../../flux/index.ts'
 import { newSshKey, sshFingerprint } from '../../../../src/secrets/ssh-key.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import type { Check } from '../../../../runner/workflows/verify/check.ts'
 import { cuda } from '../../../../runner/workflows/verify/checks/cuda.ts'
 import { gpuStress } from '../../../../runner/workflows/verify/checks/gpu-stress.ts'

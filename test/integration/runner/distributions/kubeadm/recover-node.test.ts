@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
 import {

@@ -6,7 +6,7 @@ import { applyEngineCredentials } from '../../../../../runner/cluster/gitops/eng
 import { fileKeystore } from '../../../../../runner/state/keystore.ts'
 import type { KubeApi, ObjectRef } from '../../../../../runner/clients/kube-api.ts'
 import { fileLanKeys } from '../../../../../runner/state/file-keys.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import { systemClock } from '../../../../../runner/clients/system-clock.ts'
 import { engineOf } from '../../../../../src/blueprint/engines.ts'
 import type { KubeObject } from '../../../../../src/core/model/component.ts'

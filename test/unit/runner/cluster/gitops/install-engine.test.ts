@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { installEngine } from '../../../../../runner/cluster/gitops/install-engine.ts'
 import type { ActionContext } from '../../../../../runner/executor/action.ts'
 import type { KubeApi, ObjectRef } from '../../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import type { Component, KubeObject } from '../../../../../src/core/model/component.ts'
 import type { Step } from '../../../../../src/core/model/step.ts'
 

@@ -6,7 +6,7 @@ import { readRecord, writeRecord } from '../../../../../runner/cluster/gitops/re
 import type { ActionContext } from '../../../../../runner/executor/action.ts'
 import type { KubeApi } from '../../../../../runner/clients/kube-api.ts'
 import { kubeClient } from '../../../../../runner/clients/kube-client.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import { systemClock } from '../../../../../runner/clients/system-clock.ts'
 import type { Component, KubeObject } from '../../../../../src/core/model/component.ts'
 import type { Step } from '../../../../../src/core/model/step.ts'

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { argocd } from '../../../../../argocd/index.ts'
 import { requestReconcile } from '../../../../../runner/cluster/gitops/request-reconcile.ts'
 import type { KubeApi, ObjectRef } from '../../../../../runner/clients/kube-api.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import { sampleSpec } from '../../../renderers/sample.ts'
 
 const REFRESH = 'argocd.argoproj.io/refresh'

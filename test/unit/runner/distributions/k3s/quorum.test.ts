@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { assertRemainingServersHealthy } from '../../../../../runner/distributions/k3s/etcd-quorum.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import { fastForwardClock } from '../../../../support/fast-clock.ts'
 import { homeSpec, k3sOf, vm } from '../../../core/plan-spec.ts'
 

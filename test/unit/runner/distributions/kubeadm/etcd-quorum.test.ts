@@ -9,7 +9,7 @@ import {
 import type { RemoteResult } from '../../../../../runner/clients/remote.ts'
 import { Problem } from '../../../../../src/core/model/problem.ts'
 import { homeSpec, vm } from '../../../core/plan-spec.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 
 const member = (name: string, change: Partial<EtcdMember> = {}): EtcdMember => ({
   id: 'a27f6b1a6ac0c31d',

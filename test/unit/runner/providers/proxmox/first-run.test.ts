@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import { GUIDE_TOKEN } from '../../../../../sim/proxmox/guide-token.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import { GUIDE_TOKEN } from '../../../../../sim/proxmox/guide-token.ts'
 import { ownerMark } from '../../../../../src/core/model/owner-mark.ts'
 import type { Step, StepKind } from '../../../../../src/core/model/step.ts'

@@ -1,7 +1,7 @@
 import { stubClient } from './stub-client.ts'
 import { expect, test } from 'vitest'
 import type { ProxmoxApi } from '../../../../../runner/providers/proxmox/api.ts'
-import type { Lan } from '../../../../../runner/clients/lan.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
 import type { Plan } from '../../../../../src/core/model/plan.ts'
 import { simulatedSite, CP_1, impatient, only, type Site } from '../../simulated-site.ts'
 

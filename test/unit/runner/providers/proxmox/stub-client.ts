@@ -1,5 +1,5 @@
-import type { Lan } from '../../../../../runner/clients/lan.ts'
-import type { Connector } from '../../../../../runner/providers/connector.ts'
+import type { Lan } from '../../../../../runner/lan/lan.ts'
+import type { Connector } from '../../../../../runner/lan/connector.ts'
 import type { ProxmoxApi } from '../../../../../runner/providers/proxmox/api.ts'
 
 /** A `Lan.providerClient` that returns `api` for every connection. */

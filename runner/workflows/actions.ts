@@ -1,5 +1,5 @@
-import type { Actions } from './action.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Actions } from '../executor/action.ts'
+import type { Lan } from '../lan/lan.ts'
 import { snapshotEtcd } from '../backup/snapshot-etcd.ts'
 import { renewCertificates } from '../cluster/renew-certificates.ts'
 import { distributionActions } from '../distributions/index.ts'

@@ -1,16 +1,18 @@
 import type { GitopsEngine } from '../../src/core/model/gitops-engine.ts'
 import type { DeployKeyOutcome } from '../../src/core/model/wire.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import type { BackupDirectory } from '../backup/backup-directory.ts'
-import type { Buckets } from './buckets.ts'
-import type { KubeApi } from './kube-api.ts'
+import type { BackupDirectory } from '../state/backup-directory.ts'
+import type { Buckets } from '../clients/buckets.ts'
+import type { KubeApi } from '../clients/kube-api.ts'
 import type { LanKeys } from '../state/keys.ts'
-import type { Connector } from '../providers/connector.ts'
-import type { Remote } from './remote.ts'
-import type { Sources } from './sources.ts'
-import type { TailnetKey } from './tailnet-key.ts'
+import type { Connector } from './connector.ts'
+import type { Remote } from '../clients/remote.ts'
+import type { Sources } from '../clients/sources.ts'
+import type { TailnetKey } from '../clients/tailnet-key.ts'
 import type { Facts } from '../../src/core/model/facts.ts'
+import type { Distribution } from './distribution.ts'
+import type { Provider } from './provider.ts'
 
 /** The clients and state that actions use, for one cluster of one repository. */
 export interface Lan extends Pick<Facts, 'hostAddresses'> {
@@ -22,6 +24,10 @@ export interface Lan extends Pick<Facts, 'hostAddresses'> {
   readonly fence: number
   /** The name that this runner enrolled with. Absent if it works without an app. */
   readonly runner?: string
+  /** The spec's Kubernetes distribution. */
+  readonly distribution: Distribution<Lan>
+  /** The provider of each kind of machine. */
+  readonly providers: Readonly<Record<Machine['kind'], Provider<Lan>>>
   readonly remote: Remote
   /**
    * The API client for a provider's connection in `runner.yaml`. It is opened on first use and closed with the LAN.

@@ -2,12 +2,11 @@ import type { Facts, HostFacts, MachineFacts } from '../../src/core/model/facts.
 import type { Finding } from '../../src/core/model/finding.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
-import type { Lan } from '../clients/lan.ts'
 import type { RunnerConfig } from '../config.ts'
 import type { Actions } from '../executor/action.ts'
 
 /** Everything the runner does differently depending on where a machine comes from. */
-export interface Provider {
+export interface Provider<Lan> {
   /** Labels the provider in `slipway doctor`. If it has connections in `runner.yaml`, this is their `kind`. */
   readonly name: string
   /** Actions for the step kinds that only this provider plans. */

@@ -1,8 +1,8 @@
 import { readKubeconfig } from '../clients/kubeconfig.ts'
-import type { Lan } from '../clients/lan.ts'
-import { shellScript } from '../host/shell-script.ts'
+import type { Lan } from '../lan/lan.ts'
+import { shellScript } from './shell-script.ts'
 
-export const INSPECT_OWNER = shellScript('facts/scripts/inspect-owner.sh')
+export const INSPECT_OWNER = shellScript('host/scripts/inspect-owner.sh')
 
 /**
  * The host's ownership marker, or an empty string if it has none.

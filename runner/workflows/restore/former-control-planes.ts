@@ -1,9 +1,9 @@
-import { Problem } from '../../src/core/model/problem.ts'
-import { allowedHost } from '../agent/verification/policy.ts'
-import type { RunnerConfig } from '../config.ts'
-import type { Lan } from '../clients/lan.ts'
-import type { BackupContents } from './archive.ts'
-import { restoreState } from './restore-state.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { allowedHost } from '../policy/policy.ts'
+import type { RunnerConfig } from '../../config.ts'
+import type { Lan } from '../../lan/lan.ts'
+import { restoreState } from '../../backup/restore-state.ts'
+import type { BackupContents } from '../../lan/backup.ts'
 
 export interface FormerControlPlanes {
   /** Control planes that still have a datastore, as `NAME (ADDRESS)`. */

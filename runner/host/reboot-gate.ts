@@ -1,7 +1,6 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ActionContext } from '../executor/action.ts'
-import type { Lan } from '../clients/lan.ts'
-import { distributionOf } from '../distributions/index.ts'
+import type { Lan } from '../lan/lan.ts'
 
 /** A large machine takes minutes to boot, and etcd then replays its log. */
 export const REBOOTED_WITHIN_MS = 10 * 60_000
@@ -20,7 +19,7 @@ export async function rebootGate(
   const controlPlanes = lan.spec.machines.filter(({ role }) => role === 'control-plane')
   if (controlPlanes.length < 2 || !controlPlanes.some(({ name }) => name === machine)) return undefined
   if (!(await mayBeMember(machine, lan))) return undefined
-  const { etcd } = distributionOf(lan.spec)
+  const { etcd } = lan.distribution
   await etcd.assertQuorumWithout(machine, lan, context)
   return () => etcd.awaitHealthy(lan, context, REBOOTED_WITHIN_MS)
 }

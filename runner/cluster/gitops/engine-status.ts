@@ -1,7 +1,7 @@
-import type { EngineStatus } from '../../src/core/model/facts.ts'
-import { componentsOf } from '../../templates/components/index.ts'
-import type { KubeApi } from '../clients/kube-api.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { EngineStatus } from '../../../src/core/model/facts.ts'
+import { componentsOf } from '../../../templates/components/index.ts'
+import type { KubeApi } from '../../clients/kube-api.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 /** Reads the GitOps engine's sync status from its objects. An unreadable object counts as missing. */
 export async function engineStatus({ engine, spec }: Lan, kube: KubeApi): Promise<EngineStatus> {

@@ -2,7 +2,7 @@ import { conditionOf, isRecord } from '../../src/core/model/conditions.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ActionContext } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
-import type { Lan } from '../clients/lan.ts'
+import type { Lan } from '../lan/lan.ts'
 
 /** A kubelet renews its Lease every 10 s, and retries within 7 s if the API server is busy. */
 const WATCH_MS = 25_000

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Repository } from '../../src/core/spec/cluster-spec.ts'
 import type { Keystore } from '../state/keystore.ts'
-import { runCommand } from '../clients/run-command.ts'
+import { runCommand } from './run-command.ts'
 
 /** A typical fetch takes seconds. A hanging server must not block a job forever. */
 const GIT_TIMEOUT_MS = 120_000

@@ -3,27 +3,29 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { DeployKeyOutcome } from '../../src/core/model/wire.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import { fileBackups } from '../backup/backup-directory.ts'
+import { fileBackups } from '../state/backup-directory.ts'
 import type { RunnerConfig } from '../config.ts'
-import { probeRepository } from '../agent/git-mirror.ts'
+import { probeRepository } from '../clients/git-mirror.ts'
 import { readIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
-import { systemClock } from './system-clock.ts'
-import { s3Buckets } from './buckets.ts'
-import { openRoutes } from './routes.ts'
-import { agentSocket } from './ssh/agent.ts'
+import { systemClock } from '../clients/system-clock.ts'
+import { s3Buckets } from '../clients/buckets.ts'
+import { openRoutes } from '../clients/routes.ts'
+import { agentSocket } from '../clients/ssh/agent.ts'
 import { clusterDirectory, deployKeyFile, fileLanKeys } from '../state/file-keys.ts'
-import type { KubeApi } from './kube-api.ts'
-import type { Lan } from './lan.ts'
-import type { Closable, Connector } from '../providers/connector.ts'
-import { fetchedSources } from './source-fetch.ts'
-import { sudoWith } from './ssh/sudo.ts'
-import { sshRemote } from './ssh-remote.ts'
-import { readTailnetKey } from './tailnet-key.ts'
+import type { KubeApi } from '../clients/kube-api.ts'
+import type { Lan } from '../lan/lan.ts'
+import type { Closable, Connector } from '../lan/connector.ts'
+import { fetchedSources } from '../clients/source-fetch.ts'
+import { sudoWith } from '../clients/ssh/sudo.ts'
+import { sshRemote } from '../clients/ssh-remote.ts'
+import { readTailnetKey } from '../clients/tailnet-key.ts'
 import { withHostAddresses } from '../../src/core/hosts/names.ts'
-import { allowedHost } from '../agent/verification/policy.ts'
+import { allowedHost } from './policy/policy.ts'
 import { type NameResolution, resolveHostNames } from '../host/host-names.ts'
 import { factsArchive } from '../state/facts-archive.ts'
+import { distributionOf } from '../distributions/index.ts'
+import { providersByKind } from '../providers/index.ts'
 
 /** The cluster to open the LAN for. */
 export interface LanInput {
@@ -68,6 +70,8 @@ export async function openLan(
     ...addresses,
     fence,
     ...(runner === undefined ? {} : { runner }),
+    distribution: distributionOf(spec),
+    providers: providersByKind,
     remote,
     providerClient<Client>(connector: Connector<Client>, name: string) {
       const key = `${connector.kind}/${name}`
@@ -85,7 +89,7 @@ export async function openLan(
       return readTailnetKey(name, connection)
     },
     async kube() {
-      const { kubeClient } = await import('./kube-client.ts')
+      const { kubeClient } = await import('../clients/kube-client.ts')
       const kubeconfig = lanKeys.kubeconfig()
       if (kubeconfig === undefined)
         throw new Problem({

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { fileBackups, type BackupDirectory } from '../../../../runner/backup/backup-directory.ts'
-import type { BackupRecord } from '../../../../runner/backup/backup-record.ts'
+import { fileBackups, type BackupDirectory } from '../../../../runner/state/backup-directory.ts'
+import type { BackupRecord } from '../../../../runner/state/backup-record.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
 
 let state: string

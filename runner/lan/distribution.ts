@@ -1,23 +1,23 @@
 import type { Step } from '../../src/core/model/step.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
-import type { BackupContents } from '../backup/archive.ts'
-import type { RestoreRequest } from '../backup/restore-state.ts'
-import type { SnapshotSource } from '../backup/snapshot-source.ts'
-import type { Lan } from '../clients/lan.ts'
 import type { Action, ActionContext, Actions } from '../executor/action.ts'
+import type { SnapshotSource, BackupContents, RestoreRequest } from './backup.ts'
 
-/** Everything the runner does differently for each Kubernetes distribution. */
-export interface Distribution {
+/**
+ * Everything the runner does differently for each Kubernetes distribution. `Lan` is a type parameter because the LAN
+ * holds its distribution, and the two files must not import each other.
+ */
+export interface Distribution<Lan> {
   /** Actions for the step kinds that only this distribution plans. */
   readonly actions: Partial<Actions<Lan>>
   readonly renewCertificates: Omit<Action<'renew-certificates', Lan>, 'timeoutMs'>
-  readonly facts: DistributionFacts
-  readonly etcd: EtcdGates
-  readonly nodes: NodeLifecycle
-  readonly backup: DistributionBackup
+  readonly facts: DistributionFacts<Lan>
+  readonly etcd: EtcdGates<Lan>
+  readonly nodes: NodeLifecycle<Lan>
+  readonly backup: DistributionBackup<Lan>
 }
 
-export interface DistributionFacts {
+export interface DistributionFacts<Lan> {
   /** Prints a control plane's admin kubeconfig, and any other credentials that the runner stores. */
   readonly readCredentialsScript: string
   /** Stores the output of {@link readCredentialsScript} in the keystore. */
@@ -35,7 +35,7 @@ export interface DistributionFacts {
 }
 
 /** Checks that protect etcd quorum. They throw Problem `etcd.quorum` or `etcd.silent`. */
-export interface EtcdGates {
+export interface EtcdGates<Lan> {
   /** Waits until every member other than `machine` is healthy, so that `machine` can go down. */
   assertQuorumWithout(machine: string, lan: Lan, context: ActionContext): Promise<void>
   /** Waits until every member is healthy. */
@@ -44,7 +44,7 @@ export interface EtcdGates {
   ensureNotMember(machine: string, lan: Lan, context: ActionContext): Promise<void>
 }
 
-export interface NodeLifecycle {
+export interface NodeLifecycle<Lan> {
   /** Runs host preparation, with quorum and readiness checks if preparation can restart the node. */
   guardPreparation(
     step: Step<'prepare-host'>,
@@ -62,7 +62,7 @@ export interface NodeLifecycle {
   readonly resetProgress: string
 }
 
-export interface DistributionBackup {
+export interface DistributionBackup<Lan> {
   snapshotSource(spec: ClusterSpec): SnapshotSource
   /** Throws a Problem if the backup cannot be restored on this machine. Needs no access to the machine. */
   assertRestorable(contents: BackupContents, machine: string): void

@@ -1,6 +1,7 @@
 import { Problem } from '../../../src/core/model/problem.ts'
-import type { BackupBucket, ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { RunnerConfig } from '../../config.ts'
+import { bucketAddress, isAllowedBucket } from '../../clients/buckets.ts'
 
 /**
  * Checks a spec's backup recipients and bucket against `runner.yaml`.
@@ -43,17 +44,6 @@ export function recipientProblems(
         config,
       ),
     )
-}
-
-/** `https://s3.example.org/home-etcd` */
-export function bucketAddress({ endpoint, bucket }: BackupBucket): string {
-  return `${endpoint.replace(/\/+$/, '')}/${encodeURIComponent(bucket)}`
-}
-
-/** @param address - A bucket, or an object in it. */
-export function isAllowedBucket(address: string, allowed: readonly string[]): boolean {
-  const { href } = new URL(address)
-  return allowed.some((entry) => `${href}/`.startsWith(`${new URL(entry).href.replace(/\/+$/, '')}/`))
 }
 
 function denied(what: string, { file }: Pick<RunnerConfig, 'file'>): Problem {

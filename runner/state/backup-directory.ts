@@ -3,8 +3,8 @@ import { createReadStream, existsSync, readdirSync, readFileSync, statSync } fro
 import { mkdir, open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Problem } from '../../src/core/model/problem.ts'
-import type { Keystore } from '../state/keystore.ts'
-import { clusterDirectory } from '../state/file-keys.ts'
+import type { Keystore } from './keystore.ts'
+import { clusterDirectory } from './file-keys.ts'
 import { BackupRecord } from './backup-record.ts'
 
 /** etcd's recommended maximum database size is 8 GiB. Larger snapshots are rejected. */
