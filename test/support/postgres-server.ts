@@ -1,10 +1,10 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { Client } from 'pg'
+import { freePort } from './free-port.ts'
 
 /** Has characters that a URL must escape. */
 export const POSTGRES_PASSWORD = 'canary/pass@word'
@@ -91,10 +91,4 @@ function binDirectory(): string {
   const [initdb] = directories.flatMap((directory) => globSync(join(directory, 'initdb')).toSorted().toReversed())
   if (initdb === undefined) throw new Error('PostgreSQL is not installed. Run ".ci/run integration" as root.')
   return dirname(initdb)
-}
-
-async function freePort(): Promise<number> {
-  await using server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  return (server.address() as AddressInfo).port
 }
