@@ -69,10 +69,11 @@ export async function writeRepository(
   packages: readonly SmallPackage[],
   key: SigningKey,
 ): Promise<void> {
-  const pool = join(folder, suite === undefined ? 'all' : 'pool')
+  const below = suite === undefined ? 'all' : `pool/${suite.codename}`
+  const pool = join(folder, below)
   mkdirSync(pool, { recursive: true })
   for (const one of packages) await build(one, pool)
-  const list = await runCommand('env', '-C', folder, 'apt-ftparchive', 'packages', suite === undefined ? 'all' : 'pool')
+  const list = await runCommand('env', '-C', folder, 'apt-ftparchive', 'packages', below)
   const lists = suite === undefined ? folder : join(folder, 'dists', suite.codename)
   const index = suite === undefined ? lists : join(lists, suite.component, `binary-${await architecture()}`)
   mkdirSync(index, { recursive: true })

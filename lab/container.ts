@@ -57,7 +57,7 @@ export async function openContainer(options: ContainerOptions): Promise<Guest> {
   // There is no IPv6 router, and each boot would wait 13 seconds for one before starting SSH.
   write('etc/systemd/network/10-cloud-init-eth0.network.d/lab.conf', '[Network]\nIPv6AcceptRA=no\n')
   // Debian's signature was verified when the lab downloaded the index, which has not left this host since.
-  write('etc/apt/sources.list', `deb [trusted=yes] ${options.debian} bookworm main\n`)
+  write('etc/apt/sources.list', `deb [trusted=yes] ${options.debian} ${codenameOf(root)} main\n`)
   write('etc/lab/hardware-address', `${options.mac}\n`)
   const { files, inside } = containerWorkarounds(release(), groups.folders, folder)
   for (const { path, text, mode } of files) write(path, text, mode)
@@ -163,6 +163,12 @@ export async function openContainer(options: ContainerOptions): Promise<Guest> {
     },
   }
   return container
+}
+
+function codenameOf(root: string): string {
+  const codename = /^VERSION_CODENAME=(\w+)$/m.exec(readFileSync(join(root, 'usr/lib/os-release'), 'utf8'))?.[1]
+  if (codename === undefined) throw new Error(`${root} is not a Debian root file system`)
+  return codename
 }
 
 /** What `ip -json address` prints. */

@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, request, type ServerResponse } from 'node:http'
 import { join } from 'node:path'
+import type { DebianVersion } from './debian-release.ts'
 import { diskImage } from './disk-image.ts'
 import { isVirtual, openMachine, type Machine } from './machine.ts'
 import { openNetwork } from './network.ts'
@@ -83,8 +84,9 @@ export async function runDaemon(cacheDir: string, kubernetes: readonly Kubernete
         state: isOn ? 'on' : 'off',
       })),
     })
-    const up = async (count: number, kind: MachineKind): Promise<LabStatus> => {
-      const base = kind === 'qemu' ? { image: await diskImage(cacheDir) } : { root: await rootFilesystem(cacheDir) }
+    const up = async (count: number, kind: MachineKind, debian: DebianVersion): Promise<LabStatus> => {
+      const base =
+        kind === 'qemu' ? { image: await diskImage(cacheDir) } : { root: await rootFilesystem(cacheDir, debian) }
       if (!(count >= 1 && count <= MAX_MACHINES)) throw new Error(`a lab has 1 to ${MAX_MACHINES} machines`)
       for (let number = machines.size + 1; number <= count; number++) {
         const name = `n-${number}`
@@ -119,9 +121,10 @@ export async function runDaemon(cacheDir: string, kubernetes: readonly Kubernete
     }
     let end: () => void = () => undefined
     const stopped = new Promise<void>((resolve) => (end = resolve))
-    const verbs: Readonly<Record<string, (of: string, more: string) => unknown>> = {
+    const verbs: Readonly<Record<string, (of: string, ...more: readonly string[]) => unknown>> = {
       status,
-      up: (count, kind) => up(Number(count), kind === 'qemu' ? kind : 'nspawn'),
+      up: (count, kind, debian) =>
+        up(Number(count), kind === 'qemu' ? kind : 'nspawn', debian === '13' ? debian : '12'),
       crash: async (name) => (await one(name).cutPower(), status()),
       off: async (name) => (await one(name).shutDown(), status()),
       on: async (name) => (one(name).powerOn(), await one(name).waitForSsh(), status()),
@@ -131,10 +134,10 @@ export async function runDaemon(cacheDir: string, kubernetes: readonly Kubernete
       down: () => end(),
     }
     const server = createServer((incoming, response) => {
-      const [, verb = '', of = '', more = ''] = (incoming.url ?? '').split('/')
+      const [, verb = '', of = '', ...more] = (incoming.url ?? '').split('/')
       void (async () => {
         try {
-          send(response, 200, await verbs[verb]?.(of, more))
+          send(response, 200, await verbs[verb]?.(of, ...more))
         } catch (error) {
           send(response, 500, error instanceof Error ? error.message : String(error))
         }

@@ -7,8 +7,8 @@ import { architecture, writeRelease } from './apt-repository.ts'
 import { buildOnce } from './build-once.ts'
 import { fetchFromMirror } from './mirror.ts'
 import { runCommand } from './command.ts'
+import { DEBIAN_RELEASES, type DebianVersion } from './debian-release.ts'
 
-const SUITE = 'bookworm'
 const COMPONENT = 'main'
 /** From the package debian-archive-keyring, which mmdebstrap also uses. */
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg'
@@ -28,11 +28,12 @@ interface Entry {
  * Builds a Debian index with only server packages, about a seventh of the total. apt reads the whole index on every
  * run, and with all 63,000 packages that costs a quarter of the CPU time of preparing a host.
  * @param cacheDir - The cache directory. The index is rebuilt when Debian's changes.
- * @returns The suite directory, to serve at `dists/bookworm`. It is derived from Debian's signed index but is unsigned.
+ * @returns The suite directory, to serve at `dists/CODENAME`. It is derived from Debian's signed index but is unsigned.
  * @throws Error if the mirror is unreachable or the signature is invalid.
  */
-export async function debianIndex(cacheDir: string, mirror: string): Promise<string> {
-  const lists = `${mirror}/dists/${SUITE}`
+export async function debianIndex(cacheDir: string, mirror: string, version: DebianVersion = '12'): Promise<string> {
+  const { codename, suite } = DEBIAN_RELEASES[version]
+  const lists = `${mirror}/dists/${codename}`
   const release = await download(`${lists}/InRelease`)
   const key = createHash('sha256')
     .update(release)
@@ -55,8 +56,8 @@ export async function debianIndex(cacheDir: string, mirror: string): Promise<str
     await writeRelease(making, {
       Origin: 'Debian',
       Label: 'Debian',
-      Suite: 'oldstable',
-      Codename: SUITE,
+      Suite: suite,
+      Codename: codename,
       Components: COMPONENT,
     })
   })

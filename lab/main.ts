@@ -2,6 +2,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { DEBIAN_VERSIONS } from './debian-release.ts'
 import { diskImage } from './disk-image.ts'
 import { callDaemon, runDaemon, labPaths, MACHINE_KINDS, type LabStatus } from './daemon.ts'
 import { missingForLab, missingForArtifacts, missingForVirtualMachines, missingPackages } from './requirements.ts'
@@ -31,6 +32,7 @@ const USAGE = `npm run lab -- COMMAND
   status                   Show machines, mirrors and artifacts
   up N [--kubernetes V,V]  Start N blank Debian machines and the mirrors; they run until \`down\`
      [--kind qemu]         Create new machines as virtual machines instead of containers
+     [--debian 13]         Create new containers with Debian 13 instead of 12
   ssh NAME [COMMAND…]      Open a shell or run a command on a machine
   crash NAME               Cut a machine's power; its disk is preserved
   off NAME, on NAME        Shut down or start a machine
@@ -106,7 +108,7 @@ async function build(parameters: readonly string[]): Promise<number> {
   for (const { artifact, state, why } of states)
     console.log(`${artifactId(artifact)}: ${state}${why === undefined ? '' : `: ${why}`}`)
   if (names.length === 0 && missingForLab() === undefined) {
-    console.log(`${await rootFilesystem(CACHE_DIR)}: built`)
+    for (const debian of DEBIAN_VERSIONS) console.log(`${await rootFilesystem(CACHE_DIR, debian)}: built`)
     if (missingForVirtualMachines() === undefined) console.log(`${(await diskImage(CACHE_DIR)).disk}: built`)
   }
   return states.every(({ state }) => state === 'built') ? 0 : 1
@@ -124,13 +126,13 @@ async function status(): Promise<number> {
 }
 
 async function up(parameters: readonly string[]): Promise<number> {
-  const { count, kind, versions } = parseUpArguments(parameters)
+  const { count, kind, debian, versions } = parseUpArguments(parameters)
   const missing =
     missingForLab() ?? missingForArtifacts() ?? (kind === 'qemu' ? missingForVirtualMachines() : undefined)
   if (missing !== undefined) throw new Error(missing)
   const kubernetes = versions.split(',').map(parseVersion)
   if ((await callDaemon(CACHE_DIR, 'status')) === undefined) await startDaemon(kubernetes)
-  printStatus((await callDaemon(CACHE_DIR, `up/${count}/${kind}`)) as LabStatus)
+  printStatus((await callDaemon(CACHE_DIR, `up/${count}/${kind}/${debian}`)) as LabStatus)
   return 0
 }
 
@@ -142,12 +144,14 @@ function parseUpArguments(parameters: readonly string[]) {
       options: {
         kubernetes: { type: 'string', default: KUBERNETES_VERSIONS[0] },
         kind: { type: 'string', default: MACHINE_KINDS[0] },
+        debian: { type: 'string', default: '12' },
       },
     })
     const [count = '', ...more] = positionals
     const kind = MACHINE_KINDS.find((one) => one === values.kind)
-    if (kind !== undefined && /^[1-9][0-9]?$/.test(count) && more.length === 0)
-      return { count, kind, versions: values.kubernetes }
+    const debian = DEBIAN_VERSIONS.find((one) => one === values.debian && (kind !== 'qemu' || one === '12'))
+    if (kind !== undefined && debian !== undefined && /^[1-9][0-9]?$/.test(count) && more.length === 0)
+      return { count, kind, debian, versions: values.kubernetes }
   } catch {
     // Fall through to the usage message.
   }

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { debianIndex } from './debian-index.ts'
+import { DEBIAN_RELEASES, DEBIAN_VERSIONS } from './debian-release.ts'
 import { fetchFromMirror } from './mirror.ts'
 
 export interface PackageServer extends AsyncDisposable {
@@ -16,7 +17,7 @@ export interface PackageServer extends AsyncDisposable {
 }
 
 /** The path of apt's package lists. The packages themselves are in the pool. */
-const LISTS = '/debian/dists/bookworm/'
+const LISTS = '/debian/dists/'
 
 /**
  * Serves everything that lab machines can download: Debian's server packages at `/debian`, through the host's mirror,
@@ -31,7 +32,9 @@ export async function openPackageServer(
   cacheDir: string,
   ...site: readonly string[]
 ): Promise<PackageServer> {
-  const index = await debianIndex(cacheDir, mirror)
+  const indexes = new Map<string, string>()
+  for (const version of DEBIAN_VERSIONS)
+    indexes.set(DEBIAN_RELEASES[version].codename, await debianIndex(cacheDir, mirror, version))
   const requested: string[] = []
   const server = createServer((request, response) => {
     const path = new URL(request.url ?? '/', 'http://lab').pathname
@@ -42,7 +45,7 @@ export async function openPackageServer(
           ? (requested.push(path.slice('/site'.length)),
             sendFile(siteFile(decodeURIComponent(path.slice('/site'.length))), response))
           : path.startsWith(LISTS)
-            ? sendFile(join(index, decodeURIComponent(path.slice(LISTS.length))), response)
+            ? sendList(decodeURIComponent(path.slice(LISTS.length)), response)
             : path.startsWith('/debian/pool/')
               ? debian(path.slice('/debian'.length), response)
               : Promise.resolve(refuse(response, 404))
@@ -55,6 +58,12 @@ export async function openPackageServer(
   function siteFile(path: string): string {
     const files = site.map((folder) => join(folder, path))
     return files.find((file) => existsSync(file)) ?? join('/nonexistent', path)
+  }
+
+  async function sendList(path: string, response: ServerResponse): Promise<void> {
+    const [codename = '', ...below] = path.split('/')
+    const index = indexes.get(codename)
+    return index === undefined ? refuse(response, 404) : sendFile(join(index, ...below), response)
   }
 
   async function debian(path: string, response: ServerResponse): Promise<void> {

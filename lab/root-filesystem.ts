@@ -3,8 +3,8 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import { buildOnce } from './build-once.ts'
 import { runCommand } from './command.ts'
+import { DEBIAN_RELEASES, type DebianVersion } from './debian-release.ts'
 
-const SUITE = 'bookworm'
 /** The packages of a cloud image, without kernel and boot loader. They do not include curl or gnupg. */
 const PACKAGES =
   'systemd-sysv dbus udev kmod procps iproute2 iputils-ping netbase nftables openssh-server sudo cloud-init systemd-resolved python3-minimal ca-certificates unattended-upgrades'.split(
@@ -30,16 +30,17 @@ export function debianMirror(): string {
 }
 
 /**
- * Builds and caches a pristine Debian 12 root file system with mmdebstrap (about a minute, 300 MiB).
+ * Builds and caches a pristine Debian root file system with mmdebstrap (about a minute, 300 MiB).
  * @param folder - The lab's cache directory.
  * @returns The root directory, which machines use read-only.
  */
-export async function rootFilesystem(folder: string): Promise<string> {
+export async function rootFilesystem(folder: string, version: DebianVersion = '12'): Promise<string> {
+  const { codename } = DEBIAN_RELEASES[version]
   const name = createHash('sha256')
-    .update([SUITE, ...PACKAGES, ...EXCLUDED_PATHS].join(' '))
+    .update([codename, ...PACKAGES, ...EXCLUDED_PATHS].join(' '))
     .digest('hex')
     .slice(0, 12)
-  return buildOnce(join(folder, `${SUITE}-${name}`), async (making) => {
+  return buildOnce(join(folder, `${codename}-${name}`), async (making) => {
     // Use a private mount namespace: mounts left by a killed build would prevent removing its directory.
     await runCommand(
       'unshare',
@@ -52,7 +53,7 @@ export async function rootFilesystem(folder: string): Promise<string> {
       '--aptopt=Acquire::Languages "none"',
       '--dpkgopt=force-unsafe-io',
       ...EXCLUDED_PATHS.map((path) => `--dpkgopt=path-exclude=${path}`),
-      SUITE,
+      codename,
       making,
       debianMirror(),
     )

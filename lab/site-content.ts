@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { newSigningKey, writeRepository } from './apt-repository.ts'
+import { DEBIAN_RELEASES, DEBIAN_VERSIONS } from './debian-release.ts'
 import { lock, lockIfFree } from './lock.ts'
 import { buildOnce } from './build-once.ts'
 import { packImage } from './oci-image.ts'
@@ -14,7 +15,8 @@ import { registryProgram } from './artifacts/registry.ts'
 import { ensureArtifacts, artifactDirectory, artifactId, type Artifact } from './artifacts/artifact.ts'
 
 /** The source files that pack a site. A site is repacked when they change. */
-const PACKERS = '{artifacts/*.ts,artifacts/*/*.go,{apt-repository,go-environment,oci-image,site-content}.ts}'
+const PACKERS =
+  '{artifacts/*.ts,artifacts/*/*.go,{apt-repository,debian-release,go-environment,oci-image,site-content}.ts}'
 
 /** A site that is unused for this long is removed. Repacking it takes half a minute. */
 const KEEP_MS = 24 * 60 * 60_000
@@ -102,12 +104,14 @@ async function writeRepositories(folder: string, releases: readonly Release[], f
       key,
     )
   }
-  await writeRepository(
-    join(folder, 'download.docker.com/linux/debian'),
-    { codename: 'bookworm', component: 'stable' },
-    releases.map(({ containerd }) => containerdPackage(containerd, folderOf)),
-    key,
-  )
+  for (const debian of DEBIAN_VERSIONS) {
+    await writeRepository(
+      join(folder, 'download.docker.com/linux/debian'),
+      { codename: DEBIAN_RELEASES[debian].codename, component: 'stable' },
+      releases.map(({ containerd }) => containerdPackage(containerd, debian, folderOf)),
+      key,
+    )
+  }
 }
 
 async function fillRegistry(

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SmallPackage } from '../apt-repository.ts'
+import { DEBIAN_RELEASES, type DebianVersion } from '../debian-release.ts'
 import { cniPlugins } from './cni-plugins.ts'
 import { criTools } from './cri-tools.ts'
 import { debianPrograms } from './debian-programs.ts'
@@ -66,11 +67,15 @@ export function kubernetesPackages(
 }
 
 /** `containerd.io` as in Docker's repository; its runc is Debian's. */
-export function containerdPackage(containerd: Artifact, folderOf: (artifact: Artifact) => string): SmallPackage {
+export function containerdPackage(
+  containerd: Artifact,
+  debian: DebianVersion,
+  folderOf: (artifact: Artifact) => string,
+): SmallPackage {
   const { version } = containerd
   return {
     name: 'containerd.io',
-    version: `${version}-1~debian.12~bookworm`,
+    version: `${version}-1~debian.${debian}~${DEBIAN_RELEASES[debian].codename}`,
     depends: ['libc6', 'libseccomp2 (>= 2.5.0)'],
     fields: ['Provides: containerd, runc', 'Conflicts: containerd, runc', 'Replaces: containerd, runc'],
     description: 'An open and reliable container runtime',

@@ -1,6 +1,18 @@
+import { DEBIAN_VERSIONS, type DebianVersion } from '../../lab/debian-release.ts'
 import type { LabNetwork } from '../../lab/network.ts'
 import { buildSeed, type Seed } from '../../lab/seed.ts'
 import type { MachineSpec } from '../machine.ts'
+
+/**
+ * The Debian release of a machine's cloud image.
+ * @param offered - The releases that the back end can boot.
+ * @throws Error for any other image.
+ */
+export function labRelease({ image }: MachineSpec, offered: readonly DebianVersion[] = DEBIAN_VERSIONS): DebianVersion {
+  const version = offered.find((one) => image.includes(`debian-${one}`))
+  if (version === undefined) throw new Error(`the lab has Debian ${offered.join(' and ')} only, not ${image}`)
+  return version
+}
 
 /**
  * Builds a lab machine's cloud-init seed from the values set through the API.
@@ -8,8 +20,7 @@ import type { MachineSpec } from '../machine.ts'
  * @throws Error if the lab cannot create such a machine.
  */
 export function labSeed(spec: MachineSpec, network: LabNetwork): { readonly number: number; readonly seed: Seed } {
-  const { name, mac, cloudInit, image } = spec
-  if (!image.includes('debian-12')) throw new Error(`the lab has Debian 12 only, not ${image}`)
+  const { name, mac, cloudInit } = spec
   const [address = '', prefix = ''] = cloudInit.address?.split('/') ?? []
   const number = Number(address.split('.')[3])
   if (network.address(number) !== address) throw new Error(`${name}: ${address} is not in the lab's network`)

@@ -2,13 +2,14 @@ import { join } from 'node:path'
 import type { Guest } from '../../lab/guest.ts'
 import { openContainer } from '../../lab/container.ts'
 import type { LabNetwork } from '../../lab/network.ts'
+import { rootFilesystem } from '../../lab/root-filesystem.ts'
 import type { Machines, MachineSpec } from '../machine.ts'
-import { labSeed } from './lab-seed.ts'
+import { labRelease, labSeed } from './lab-seed.ts'
 
 export interface NspawnMachinesOptions {
   readonly network: LabNetwork
-  /** Root file system of Debian 12. */
-  readonly root: string
+  /** The lab's cache directory, which holds the root file systems. */
+  readonly cacheDir: string
   /** Directory for the machines' disks. */
   readonly folder: string
   /** `http://…/debian`, reachable from the machines. */
@@ -34,7 +35,8 @@ export function nspawnMachines(options: NspawnMachinesOptions): NspawnMachines {
     const { name, mac } = spec
     const { number, seed } = labSeed(spec, network)
     const folder = join(options.folder, spec.generation)
-    const { root, debian } = options
+    const { cacheDir, debian } = options
+    const root = await rootFilesystem(cacheDir, labRelease(spec))
     return openContainer({ name, number, network, mac, root, folder, seed, debian })
   }
 

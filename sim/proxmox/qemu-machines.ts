@@ -3,7 +3,7 @@ import type { DiskImage } from '../../lab/disk-image.ts'
 import type { LabNetwork } from '../../lab/network.ts'
 import { openVirtualMachine, type VirtualMachine } from '../../lab/virtual-machine.ts'
 import type { Machines, MachineSpec } from '../machine.ts'
-import { labSeed } from './lab-seed.ts'
+import { labRelease, labSeed } from './lab-seed.ts'
 
 export interface QemuMachinesOptions {
   readonly network: LabNetwork
@@ -35,6 +35,7 @@ export function qemuMachines(options: QemuMachinesOptions): QemuMachines {
 
   async function make(spec: MachineSpec): Promise<VirtualMachine> {
     const { name, mac } = spec
+    labRelease(spec, ['12'])
     const { number, seed } = labSeed(spec, network)
     const folder = join(options.folder, spec.generation)
     return openVirtualMachine({ name, number, network, mac, image, folder, debian, ...sizes(spec), seed })

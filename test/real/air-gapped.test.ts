@@ -1,19 +1,14 @@
 import { spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { FLUX_CONTROLLERS, fluxManifests } from '../../lab/controllers/flux.ts'
 import { openMachine, type Machine } from '../../lab/machine.ts'
 import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { openNetwork } from '../../lab/network.ts'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
-import { openSite } from '../../lab/site.ts'
-import { gitopsProgram } from '../../lab/artifacts/gitops.ts'
-import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
-import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import { prepareHost } from '../../runner/host/prepare-host.ts'
 import { readRunnerConfig } from '../../runner/config.ts'
 import { fileKeystore } from '../../runner/state/keystore.ts'
@@ -26,10 +21,10 @@ import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import { openFluxSite } from './flux-site.ts'
 import { codeBlocks } from './guide.ts'
 
 const PAGE = 'air-gapped.md'
-const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
 const missing = missingForLab() ?? missingForArtifacts()
 
 /** Stand-ins for the upstream servers, a mirror machine, and a machine that can reach only the mirror. */
@@ -41,28 +36,7 @@ async function site() {
     )
     const network = parts.use(await openNetwork())
     const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'mirrors')).path
-    const more = join(folder, 'files')
-    const world = parts.use(
-      await openSite({
-        network,
-        cacheDir: ARTIFACT_CACHE,
-        kubernetes: ['1.36.3'],
-        extraFiles: more,
-        controllers: CONTROLLERS.map((name) => ({
-          reference: `ghcr.io/fluxcd/${name}:${FLUX_CONTROLLERS[name]}`,
-          artifact: gitopsProgram(name),
-        })),
-        report: (line) => console.log(line),
-      }),
-    )
-    const install = join(more, 'github.com/fluxcd/flux2/releases/download/v2.9.4/install.yaml')
-    mkdirSync(dirname(install), { recursive: true })
-    const manifests = await fluxManifests(
-      '2.9.4',
-      join(artifactDirectory(ARTIFACT_CACHE, kubernetes('1.36.3')), 'kubectl'),
-    )
-    const offered = (document: string): boolean => !document.includes('ghcr.io/fluxcd/notification-controller')
-    writeFileSync(install, manifests.split(/^---$/m).filter(offered).join('---'))
+    const world = parts.use(await openFluxSite(network, join(folder, 'files'), { kubernetes: ['1.36.3'] }))
 
     writeFileSync(join(folder, 'runner.yaml'), 'connections: {}\n', { mode: 0o600 })
     const config = readRunnerConfig(join(folder, 'runner.yaml'))

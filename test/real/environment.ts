@@ -1,20 +1,14 @@
 import { execFile } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { openBalancer } from '../../lab/balancer.ts'
-import { FLUX_CONTROLLERS, fluxManifests } from '../../lab/controllers/flux.ts'
 import type { Guest } from '../../lab/guest.ts'
 import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { openNetwork, type LabNetwork } from '../../lab/network.ts'
-import { rootFilesystem } from '../../lab/root-filesystem.ts'
-import { openSite, type Site } from '../../lab/site.ts'
-import type { ControllerImage } from '../../lab/site-content.ts'
-import { gitopsProgram } from '../../lab/artifacts/gitops.ts'
-import { kubernetes, type KubernetesVersion } from '../../lab/artifacts/kubernetes.ts'
-import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
+import type { Site } from '../../lab/site.ts'
 import { targetOf } from '../../runner/host/ssh-target.ts'
 import { readRunnerConfig } from '../../runner/config.ts'
 import { gatherFacts } from '../../runner/facts/gather.ts'
@@ -39,6 +33,7 @@ import { appEnvironment } from '../support/app-environment.ts'
 import { starterPolicy } from '../../templates/starters/repository.ts'
 import { checkoutCommand, startChild, type Child, type Command } from '../../tour/child.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import { mirrorsOf, openFluxSite, type FluxSiteOptions } from './flux-site.ts'
 
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
@@ -51,19 +46,13 @@ const POLL_MS = 300
 /** Speeds up only the hypervisor's own tasks. The machines run in real time. */
 const HYPERVISOR_SPEED = 60
 const SCRIPT_MS = 120_000
-const FLUX = '2.9.4'
 const FLANNEL = '0.28.9'
 const SIZES = {
   'control-plane': 'cores: 2, memory: 4GiB, disk: 40GiB',
   worker: 'cores: 4, memory: 8GiB, disk: 60GiB',
 } as const
-/** The controllers in the lab's minimal artifact set. The fourth one's Deployment is removed from Flux's manifests. */
-const CONTROLLERS = ['source-controller', 'kustomize-controller', 'helm-controller'] as const
 
-export interface RealOptions {
-  readonly kubernetes: readonly KubernetesVersion[]
-  /** Additional controllers in the local registry. */
-  readonly controllers?: readonly ControllerImage[]
+export interface RealOptions extends FluxSiteOptions {
   /** Changes to `allow` of `runner.yaml`. */
   readonly allow?: Readonly<Record<string, unknown>>
   /** The `slipway` command for the app and the runner. Defaults to the checkout's. */
@@ -121,32 +110,9 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
       rmSync(path, { recursive: true, force: true }),
     )
     const [newest = '1.36.3'] = options.kubernetes
-    const root = await rootFilesystem(ARTIFACT_CACHE)
     const network = parts.use(await openNetwork())
     const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'story')).path
-    const more = join(folder, 'files')
-    const lab = parts.use(
-      await openSite({
-        network,
-        cacheDir: ARTIFACT_CACHE,
-        kubernetes: options.kubernetes,
-        extraFiles: more,
-        controllers: [
-          ...CONTROLLERS.map((name) => ({
-            reference: `ghcr.io/fluxcd/${name}:${FLUX_CONTROLLERS[name]}`,
-            artifact: gitopsProgram(name),
-          })),
-          ...(options.controllers ?? []),
-        ],
-        report: (line) => console.log(line),
-      }),
-    )
-    const install = join(more, `github.com/fluxcd/flux2/releases/download/v${FLUX}/install.yaml`)
-    mkdirSync(dirname(install), { recursive: true })
-    const manifests = await fluxManifests(FLUX, join(artifactDirectory(ARTIFACT_CACHE, kubernetes(newest)), 'kubectl'))
-    const kept = manifests.split(/^---$/m).filter(hasImage).join('---')
-    // Without a receiver for their events, the controllers retry for 15 seconds before they continue.
-    writeFileSync(install, kept.replace(/^ +- --events-addr=.*\n/gm, ''))
+    const lab = parts.use(await openFluxSite(network, join(folder, 'files'), options))
 
     const balancer = parts.use(
       await openBalancer(
@@ -154,7 +120,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
         [11, 12, 13].map((number) => network.address(number)),
       ),
     )
-    const machines = parts.use(nspawnMachines({ network, root, folder: disks, debian: lab.debian }))
+    const machines = parts.use(nspawnMachines({ network, cacheDir: ARTIFACT_CACHE, folder: disks, debian: lab.debian }))
     const exchanges: Exchange[] = []
     const proxmox = parts.use(
       await simProxmox({
@@ -323,11 +289,7 @@ ${endpoint}  network:
       nameservers: [${network.gateway}]
   machines:
 ${list.join('')}  gitops: { engine: flux }
-  mirrors:
-    packages: { 'https://pkgs.k8s.io': '${lab.files}/pkgs.k8s.io', 'https://download.docker.com': '${lab.files}/download.docker.com' }
-    manifests: { 'https://github.com': '${lab.files}/github.com' }
-    containerImages: { registry.k8s.io: '${lab.registry}', docker.io: '${lab.registry}', ghcr.io: '${lab.registry}' }
-${further}`
+${mirrorsOf(lab)}${further}`
       },
       machine: (name) => machines.container(name),
       facts: (text) => looking(text, (lan, spec) => gatherFacts(spec, lan)),
@@ -407,11 +369,6 @@ ${further}`
     await parts.disposeAsync()
     throw error
   }
-}
-
-/** False for a manifest's Deployment whose image is not in the local registry. */
-function hasImage(manifest: string): boolean {
-  return !/^kind: Deployment$/m.test(manifest) || CONTROLLERS.some((name) => manifest.includes(`/${name}:`))
 }
 
 const lastOf = (file: string): string => readFileSync(file, 'utf8').split('\n').slice(-40).join('\n')
