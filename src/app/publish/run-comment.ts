@@ -2,10 +2,10 @@ import type { QueuedChange } from '../../core/report/queued.ts'
 import type { KeyRow } from '../../core/report/key-table.ts'
 import { reportRun } from '../../core/report/run.ts'
 import { credentialSection } from '../../core/report/credential-rotation.ts'
-import { identitySection, rotationPullRequest } from '../../core/report/age-key-rotation.ts'
+import { identitySection } from '../../core/report/age-key-rotation.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { rotationSection } from '../../core/report/deploy-key-rotation.ts'
-import type { Cause } from '../../core/rotation/deploy-key.ts'
+import { type AnyRotation, requestingPullRequest } from '../../core/rotation/base.ts'
 import type { App } from '../app.ts'
 import {
   type ClusterDocument,
@@ -67,15 +67,13 @@ async function keySections(
   pull: PullRequestDocument,
 ): Promise<{ readonly rotations: readonly string[]; readonly keys: readonly KeyRow[] }> {
   const all = await keyStatus(app, pull.repo)
-  const ours = ({ cause }: { readonly cause: Cause }): boolean =>
-    cause.kind !== 'calendar' && cause.pull === pull.number
+  const ours = (rotation: AnyRotation): boolean =>
+    requestingPullRequest(rotation) === pull.number || rotation.pull === pull.number
   const prefix = pullRequestPrefix(pull.repo.forge)
   const sections = all.flatMap(({ cluster, rotation, identityRotation, credentialRotations }) => [
-    ...credentialRotations
-      .filter((one) => ours(one) || ('pull' in one && one.pull === pull.number))
-      .map((one) => ({ cluster, text: credentialSection(one, prefix) })),
+    ...credentialRotations.filter(ours).map((one) => ({ cluster, text: credentialSection(one, prefix) })),
     ...(rotation && ours(rotation) ? [{ cluster, text: rotationSection(rotation) }] : []),
-    ...(identityRotation && (ours(identityRotation) || rotationPullRequest(identityRotation) === pull.number)
+    ...(identityRotation && ours(identityRotation)
       ? [{ cluster, text: identitySection(identityRotation, prefix) }]
       : []),
   ])

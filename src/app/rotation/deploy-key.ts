@@ -1,7 +1,7 @@
 import { Problem, type ProblemFields } from '../../core/model/problem.ts'
+import type { Cause } from '../../core/rotation/base.ts'
 import {
   advanceRotation,
-  type Cause,
   isFinished,
   nextAction,
   type RecordedKey,
@@ -13,21 +13,16 @@ import type { App } from '../app.ts'
 import { forgeLabel } from '../forge-terms.ts'
 import { updateDocument, listAll } from '../state/update-document.ts'
 import { adoptDeployKey, forgetDeployKey, recordDeployKey, recordedKeys } from '../deploy-keys/deploy-key-records.ts'
-import {
-  type ClusterDocument,
-  type FactsDocument,
-  keys,
-  type RotationDocument,
-  type RunnerDocument,
-} from '../state/documents.ts'
+import { type ClusterDocument, type FactsDocument, keys, type RotationDocument } from '../state/documents.ts'
 import { askToAdd, askToRemove, hasManualKeys, removeRecordedKey } from '../deploy-keys/manual-deploy-keys.ts'
 import {
   applyRotationEvent,
   isPaused,
-  type RotationKind,
+  type RotationSlot,
   recordRotationFailure,
   ROTATION_RETRY_MS,
 } from './rotation-document.ts'
+import { assertRotatable, rotationProblem } from './rotatable.ts'
 import { CHECK_CLUSTER, recheckTime, scheduleRepair } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
 
@@ -54,12 +49,12 @@ export async function requestRotation(
   const existing = await rotationOf(app, repo, cluster)
   if (existing && !isFinished(existing.rotation) && !isObsolete(existing, inUse, cause)) {
     if (cause.kind !== 'compromise' || existing.rotation.cause.kind === 'compromise') return 'going-on'
-    await applyDeployKeyEvent(app, repo, cluster, { kind: 'compromised', cause })
+    await applyRotationEvent(app, deployKeySlot(repo, cluster), { kind: 'compromised', cause })
     await reconcileRotation(app, repo, cluster)
     return 'hurried'
   }
   if (!(await adoptDeployKey(app, repo, cluster, inUse.fingerprint)))
-    throw problem(
+    throw rotationProblem(
       'rotation.key-unknown',
       `${forgeLabel(repo)} lists no deploy key ${inUse.fingerprint} that Slipway registered for ${cluster}`,
       'Comment `/slipway apply` to register it, then rotate it.',
@@ -102,27 +97,6 @@ interface KeyInUse {
 }
 
 /**
- * Asserts that the cluster exists and that the runner with its keys is not revoked.
- * @throws Problem `rotation.no-cluster` or `rotation.no-runner`
- */
-export async function assertRotatable(app: App, repo: RepoRef, cluster: string, runner: string): Promise<void> {
-  const document = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value
-  if (!document?.wanted || document.orphaned)
-    throw problem(
-      'rotation.no-cluster',
-      `there is no cluster ${cluster} on the default branch`,
-      'Check the cluster name.',
-    )
-  const known = (await app.store.get<RunnerDocument>(keys.runner(runner)))?.value
-  if (!known || known.revoked !== undefined)
-    throw problem(
-      'rotation.no-runner',
-      `the keys of ${cluster} are stored on runner "${runner}", which is revoked`,
-      'Enrol the runner again with its existing state directory.',
-    )
-}
-
-/**
  * The key that a cluster uses and the runner that stores it: from the last rotation, unless the facts are newer.
  * @throws Problem `rotation.no-key`
  */
@@ -130,7 +104,7 @@ export async function keyInUse(app: Pick<App, 'store'>, repo: RepoRef, cluster: 
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value
   const observed = facts?.facts.gitops?.deployKey
   if (!facts || observed?.registered !== true)
-    throw problem(
+    throw rotationProblem(
       'rotation.no-key',
       `no runner has reported a registered deploy key for ${cluster} yet`,
       'Merge the cluster and let its plan run; the run creates the key.',
@@ -155,6 +129,7 @@ export async function rotationOf(
  * later, with all keys unchanged.
  */
 export async function reconcileRotation(app: App, repo: RepoRef, cluster: string): Promise<void> {
+  const slot = deployKeySlot(repo, cluster)
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const document = await rotationOf(app, repo, cluster)
     if (!document) return
@@ -166,26 +141,18 @@ export async function reconcileRotation(app: App, repo: RepoRef, cluster: string
     }
     try {
       const event = action.act === 'register' ? await register(app, document) : await removeOld(app, document)
-      await applyDeployKeyEvent(app, repo, cluster, event)
+      await applyRotationEvent(app, slot, event)
       if (event.kind === 'registered' && hasManualKeys(app))
-        await applyDeployKeyEvent(app, repo, cluster, await waitFor(app, askToAdd(app, repo, event.key)))
+        await applyRotationEvent(app, slot, await waitFor(app, askToAdd(app, repo, event.key)))
     } catch (error) {
       if (!(error instanceof Problem)) throw error
-      await recordDeployKeyFailure(app, repo, cluster, error.toJSON())
+      await recordRotationFailure(app, slot, error.toJSON())
     }
   }
 }
 
-const KIND: RotationKind<Rotation, RotationEvent> = { key: keys.rotation, advance: advanceRotation }
-
-/** Applies an event to the rotation and publishes the result. */
-export function applyDeployKeyEvent(app: App, repo: RepoRef, cluster: string, event: RotationEvent): Promise<void> {
-  return applyRotationEvent(app, KIND, repo, cluster, event)
-}
-
-/** Records why a rotation is blocked and delays the next attempt. */
-export function recordDeployKeyFailure(app: App, repo: RepoRef, cluster: string, why: ProblemFields): Promise<void> {
-  return recordRotationFailure(app, KIND, repo, cluster, why)
+export function deployKeySlot(repo: RepoRef, cluster: string): RotationSlot<Rotation, RotationEvent> {
+  return { repo, cluster, key: keys.rotation(repo, cluster), advance: advanceRotation }
 }
 
 async function register(app: App, { repo, rotation }: RotationDocument): Promise<RotationEvent> {
@@ -199,7 +166,7 @@ async function removeOld(app: App, { repo, rotation }: RotationDocument): Promis
     if (key.fingerprint === newFingerprint(rotation)) continue
     const other = await clusterSharingKey(app, repo, cluster, key)
     if (other !== undefined)
-      throw problem(
+      throw rotationProblem(
         'rotation.key-shared',
         `cluster ${other} also uses deploy key ${key.fingerprint}`,
         `Rotate the key of ${other} first: /slipway rotate keys ${other}`,
@@ -234,8 +201,4 @@ export async function clusterSharingKey(
     if (facts?.gitops?.deployKey?.fingerprint === key.fingerprint) return value.cluster
   }
   return undefined
-}
-
-function problem(code: string, what: string, remedy: string): Problem {
-  return new Problem({ code, what, remedy, retry: 'later' })
 }

@@ -1,6 +1,7 @@
 import type { CredentialRotation } from '../../core/rotation/credential.ts'
 import type { IdentityRotation } from '../../core/rotation/age-key.ts'
 import { deployKeyEvent, VERIFY_WITHIN_MS } from '../../core/rotation/deploy-key-event.ts'
+import type { Instant } from '../../core/model/facts.ts'
 import { Problem, type ProblemFields } from '../../core/model/problem.ts'
 import type { Rotation } from '../../core/rotation/deploy-key.ts'
 import { REMOVE_KEY } from '../../core/rotation/manual-deploy-key.ts'
@@ -15,9 +16,11 @@ import { askToAdd } from '../deploy-keys/manual-deploy-keys.ts'
 import { rotationLease } from './claim-rotation.ts'
 import { type ClusterDocument, keys, type RunnerDocument } from '../state/documents.ts'
 import { openCredentialPullRequest, openReencryptionPullRequest } from './reencryption-pull-request.ts'
-import { applyDeployKeyEvent, rotationOf, reconcileRotation, recordDeployKeyFailure } from './deploy-key.ts'
-import { credentialRotations, applyCredentialEvent, recordCredentialFailure } from './credential.ts'
-import { applyIdentityEvent, identityRotationOf, recordIdentityFailure } from './age-key.ts'
+import { deployKeySlot, rotationOf, reconcileRotation } from './deploy-key.ts'
+import { credentialRotations, credentialSlot, finishCredentialRotation } from './credential.ts'
+import { identityRotationOf, identitySlot } from './age-key.ts'
+import { openPullRequest } from './pull-request-rotation.ts'
+import { applyRotationEvent, recordRotationFailure } from './rotation-document.ts'
 import { repositoryOf } from '../runners/repository-of.ts'
 
 /**
@@ -65,27 +68,27 @@ async function recordDeployKey(
   result: RotationReport['result'],
 ): Promise<void> {
   const { cluster } = rotation
+  const slot = deployKeySlot(repo, cluster)
   const at = await app.store.now()
   switch (result.kind) {
     case 'minted':
     case 'delivered':
     case 'fetched':
     case 'forgotten':
-      return applyDeployKeyEvent(app, repo, cluster, await deployKeyEvent(result, rotation, at, sshFingerprint))
+      return applyRotationEvent(app, slot, await deployKeyEvent(result, rotation, at, sshFingerprint))
     case 'old-removed':
       if (rotation.trouble?.problem.code !== REMOVE_KEY) throw unexpectedResult(cluster)
       for (const { id } of rotation.old) await forgetDeployKey(app, repo, cluster, id)
-      return applyDeployKeyEvent(app, repo, cluster, { kind: 'old-removed', at })
+      return applyRotationEvent(app, slot, { kind: 'old-removed', at })
     case 'trouble':
       // The wire and core types differ only in absent versus `undefined` fields, which JSON does not distinguish.
-      return recordDeployKeyFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
+      return recordRotationFailure(app, slot, redactValue(result.problem) as ProblemFields)
     case 'waiting':
       if (rotation.trouble?.problem.code === REMOVE_KEY)
-        return recordDeployKeyFailure(app, repo, cluster, rotation.trouble.problem)
-      if (rotation.state === 'added')
-        return recordDeployKeyFailure(app, repo, cluster, await askToAdd(app, repo, rotation.fresh))
-      if (rotation.state === 'delivered' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
-        await recordDeployKeyFailure(app, repo, cluster, notFetched(rotation, result.message))
+        return recordRotationFailure(app, slot, rotation.trouble.problem)
+      if (rotation.state === 'added') return recordRotationFailure(app, slot, await askToAdd(app, repo, rotation.fresh))
+      if (rotation.state === 'delivered' && isStalled(rotation.at, at, result.message))
+        await recordRotationFailure(app, slot, notFetched(rotation, result.message))
       return
     case 'identity-added':
     case 'sealed':
@@ -106,33 +109,33 @@ async function recordIdentity(
   result: RotationReport['result'],
 ): Promise<void> {
   const { cluster, id } = rotation
+  const slot = identitySlot(repo, cluster)
   const at = await app.store.now()
   switch (result.kind) {
     case 'identity-added':
-      return applyIdentityEvent(app, repo, cluster, { kind: 'delivered', old: result.old, fresh: result.fresh, at })
+      return applyRotationEvent(app, slot, { kind: 'delivered', old: result.old, fresh: result.fresh, at })
     case 'sealed': {
       if (rotation.state !== 'delivered') return
-      const { old, fresh: created } = rotation
-      try {
-        const { commit, files } = result
-        const pull = await openReencryptionPullRequest(app, repo, { id, cluster, old, fresh: created, commit, files })
-        if (pull !== undefined) await applyIdentityEvent(app, repo, cluster, { kind: 'offered', pull, at })
-      } catch (error) {
-        if (!(error instanceof Problem)) throw error
-        await recordIdentityFailure(app, repo, cluster, error.toJSON())
+      const encrypted = {
+        id,
+        cluster,
+        old: rotation.old,
+        fresh: rotation.fresh,
+        commit: result.commit,
+        files: result.files,
       }
-      return
+      return openPullRequest(app, slot, () => openReencryptionPullRequest(app, repo, encrypted))
     }
     case 'nothing-sealed':
     case 'stale':
     case 'applied':
     case 'forgotten':
-      return applyIdentityEvent(app, repo, cluster, { kind: result.kind, at })
+      return applyRotationEvent(app, slot, { kind: result.kind, at })
     case 'trouble':
-      return recordIdentityFailure(app, repo, cluster, redactValue(result.problem) as ProblemFields)
+      return recordRotationFailure(app, slot, redactValue(result.problem) as ProblemFields)
     case 'waiting':
-      if (rotation.state === 'merged' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
-        await recordIdentityFailure(app, repo, cluster, notApplied(rotation, result.message))
+      if (rotation.state === 'merged' && isStalled(rotation.at, at, result.message))
+        await recordRotationFailure(app, slot, notApplied(rotation, result.message))
       return
     case 'minted':
     case 'delivered':
@@ -152,26 +155,21 @@ async function recordCredential(
   result: RotationReport['result'],
 ): Promise<void> {
   const { cluster, component, id } = rotation
+  const slot = credentialSlot(repo, rotation)
   const at = await app.store.now()
   switch (result.kind) {
-    case 'sealed':
+    case 'sealed': {
       if (rotation.state !== 'asked') return
-      try {
-        const { commit, files } = result
-        const pull = await openCredentialPullRequest(app, repo, { id, cluster, component, commit, files })
-        if (pull !== undefined) await applyCredentialEvent(app, repo, rotation, { kind: 'offered', pull, at })
-      } catch (error) {
-        if (!(error instanceof Problem)) throw error
-        await recordCredentialFailure(app, repo, rotation, error.toJSON())
-      }
-      return
+      const encrypted = { id, cluster, component, commit: result.commit, files: result.files }
+      return openPullRequest(app, slot, () => openCredentialPullRequest(app, repo, encrypted))
+    }
     case 'restarted':
-      return applyCredentialEvent(app, repo, rotation, { kind: 'restarted', at })
+      return finishCredentialRotation(app, repo, rotation)
     case 'trouble':
-      return recordCredentialFailure(app, repo, rotation, redactValue(result.problem) as ProblemFields)
+      return recordRotationFailure(app, slot, redactValue(result.problem) as ProblemFields)
     case 'waiting':
-      if (rotation.state === 'merged' && (result.message !== undefined || after(rotation.at, VERIFY_WITHIN_MS) < at))
-        await recordCredentialFailure(app, repo, rotation, {
+      if (rotation.state === 'merged' && isStalled(rotation.at, at, result.message))
+        await recordRotationFailure(app, slot, {
           code: 'rotation.not-restarted',
           what: `the new credential of ${component} is merged but not in use in ${cluster} yet; ${redact(result.message ?? 'no newer status was reported')}`,
           remedy: 'Check that the GitOps engine and the component are running. The rotation continues automatically.',
@@ -191,6 +189,11 @@ async function recordCredential(
     default:
       return result satisfies never
   }
+}
+
+/** True if the GitOps engine reports an error, or has not acted in time. */
+function isStalled(since: Instant, now: Instant, message: string | undefined): boolean {
+  return message !== undefined || after(since, VERIFY_WITHIN_MS) < now
 }
 
 function unexpectedResult(cluster: string): Problem {
@@ -216,7 +219,7 @@ function notApplied({ cluster }: IdentityRotation, message: string | undefined):
   }
 }
 
-export function notFetched({ cluster }: Rotation, message: string | undefined): ProblemFields {
+function notFetched({ cluster }: Rotation, message: string | undefined): ProblemFields {
   const status =
     message === undefined
       ? 'its GitOps engine has reported no newer status'

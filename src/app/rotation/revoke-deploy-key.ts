@@ -1,5 +1,5 @@
 import type { ProblemFields } from '../../core/model/problem.ts'
-import type { Cause } from '../../core/rotation/deploy-key.ts'
+import type { Cause } from '../../core/rotation/base.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
 import { requestRotation, rotationOf } from './deploy-key.ts'

@@ -1,58 +1,48 @@
 import type { Instant } from '../../core/model/facts.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
-import type { Cause } from '../../core/rotation/deploy-key.ts'
+import { type AnyRotation, type FailureEvent, requestingPullRequest } from '../../core/rotation/base.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App, isDue } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { RETENTION_MS, type StoredRotation } from '../state/documents.ts'
 import { schedulePublish } from '../publish/publish.ts'
-import { PULL_REQUEST_POLL_MS } from './pull-request-status.ts'
 import { CHECK_CLUSTER, scheduleRepair, START_DUE_ROTATIONS } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
 
 /** Delay after a failure: long enough to spare the forge, short enough to resume within a minute. */
 export const ROTATION_RETRY_MS = 30_000
 
+/** Poll interval for a pull request that a rotation waits for. Its webhook triggers an immediate check. */
+export const PULL_REQUEST_POLL_MS = 60_000
+
 /** True if the rotation's next attempt is not due yet. */
 export function isPaused({ notBefore }: Pick<StoredRotation<unknown>, 'notBefore'>, now: Instant): boolean {
   return !isDue(notBefore, now, Math.max(ROTATION_RETRY_MS, PULL_REQUEST_POLL_MS))
 }
 
-/** One kind of rotation: its store key and its pure transition function. */
-export interface RotationKind<R, E> {
-  key(repo: RepoRef, cluster: string): string
-  advance(rotation: R, event: E | FailureEvent): R
-}
-
-interface FailureEvent {
-  readonly kind: 'trouble'
-  readonly problem: ProblemFields
-  readonly at: Instant
-}
-
-interface BaseRotation {
-  readonly state: string
-  readonly cause: Cause
-  readonly trouble?: unknown
+/** Where the current rotation of one key or credential is stored, and its pure transition function. */
+export interface RotationSlot<R, E> {
+  readonly repo: RepoRef
+  readonly cluster: string
+  readonly key: string
+  readonly advance: (rotation: R, event: E | FailureEvent) => R
 }
 
 /** Applies an event to a rotation and publishes the result. */
-export async function applyRotationEvent<R extends BaseRotation, E extends { readonly kind: string }>(
+export async function applyRotationEvent<R extends AnyRotation, E extends { readonly kind: string }>(
   app: App,
-  kind: RotationKind<R, E>,
-  repo: RepoRef,
-  cluster: string,
-  event: E | FailureEvent,
+  { repo, cluster, key, advance }: RotationSlot<R, E>,
+  event: NoInfer<E | FailureEvent>,
 ): Promise<void> {
   // A failure is followed by another attempt anyway.
   if (event.kind !== 'trouble') await scheduleRepair(app, repo, cluster)
   const at = await app.store.now()
   const { document, changed } = await updateDocument<StoredRotation<R>>(
     app.store,
-    kind.key(repo, cluster),
+    key,
     (current) => {
       if (!current) return undefined
-      const rotation = kind.advance(current.rotation, event)
+      const rotation = advance(current.rotation, event)
       return rotation === current.rotation ? undefined : { ...current, rotation, notBefore: at }
     },
     // A rotation in progress never expires. A finished one stays in the key table as long as jobs are retained.
@@ -63,52 +53,33 @@ export async function applyRotationEvent<R extends BaseRotation, E extends { rea
   app.log.info('rotation advanced', { cluster, state: rotation.state, event: event.kind })
   if (rotation.state === 'done') await scheduleTask(app, START_DUE_ROTATIONS, { repo, cluster })
   if (event.kind === 'offered') await scheduleTask(app, CHECK_CLUSTER, { repo, cluster }, after(at, ROTATION_RETRY_MS))
-  const pull = rotation.cause.kind === 'calendar' ? undefined : rotation.cause.pull
+  const pull = requestingPullRequest(rotation)
   if (pull !== undefined) await schedulePublish(app, { repo, kind: 'run', number: pull })
 }
 
 /** Records why a rotation is blocked and delays the next attempt. */
-export async function recordRotationFailure<R extends BaseRotation, E extends { readonly kind: string }>(
+export async function recordRotationFailure<R extends AnyRotation, E extends { readonly kind: string }>(
   app: App,
-  kind: RotationKind<R, E>,
-  repo: RepoRef,
-  cluster: string,
+  slot: RotationSlot<R, E>,
   why: ProblemFields,
 ): Promise<void> {
-  await applyRotationEvent(app, kind, repo, cluster, { kind: 'trouble', problem: why, at: await app.store.now() })
+  await applyRotationEvent(app, slot, { kind: 'trouble', problem: why, at: await app.store.now() })
   // A new request in the meantime has cleared the failure and must not be delayed.
-  await pauseRotation(app, kind, repo, cluster, ROTATION_RETRY_MS, ({ trouble }) => trouble !== undefined)
-}
-
-/**
- * The document after a rotation is requested: a new rotation, or the one in progress. If the runner was replaced, the
- * rotation in progress moves to the runner that now holds the cluster's keys.
- * @returns `undefined` when nothing changes.
- */
-export function requestedRotation<R extends BaseRotation>(
-  now: StoredRotation<R> | undefined,
-  requested: StoredRotation<R>,
-): StoredRotation<R> | undefined {
-  if (now === undefined || now.rotation.state === 'done') return requested
-  return now.runner === requested.runner
-    ? undefined
-    : { ...now, runner: requested.runner, notBefore: requested.notBefore }
+  await pauseRotation(app, slot, ROTATION_RETRY_MS, ({ trouble }) => trouble !== undefined)
 }
 
 /**
  * Delays a rotation's next attempt.
  * @param holds - Whether the reason for the pause still applies; another writer may have advanced the rotation.
  */
-export async function pauseRotation<R extends BaseRotation, E>(
+export async function pauseRotation<R extends AnyRotation, E>(
   app: App,
-  kind: RotationKind<R, E>,
-  repo: RepoRef,
-  cluster: string,
+  { key }: RotationSlot<R, E>,
   ms: number,
   holds: (rotation: R) => boolean,
 ): Promise<void> {
   const at = await app.store.now()
-  await updateDocument<StoredRotation<R>>(app.store, kind.key(repo, cluster), (current) =>
+  await updateDocument<StoredRotation<R>>(app.store, key, (current) =>
     current && current.rotation.state !== 'done' && holds(current.rotation)
       ? { ...current, notBefore: after(at, ms) }
       : undefined,

@@ -7,8 +7,7 @@ import { keys, RETENTION_MS, type PullRequestDocument } from '../state/documents
 import { recordMerged } from '../pull-requests/record-merged.ts'
 import { loadPullRequest, planPullRequest, type PlanOptions } from '../pull-requests/plan-pull-request.ts'
 import { schedulePublish } from '../publish/publish.ts'
-import { reconcileCredentialRotations } from '../rotation/credential.ts'
-import { reconcileIdentityForPullRequest } from '../rotation/age-key.ts'
+import { continueRotationsAwaiting } from '../rotation/continue-rotations.ts'
 import { StoredRepo } from '../state/document-parts.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
 import { abandonPlan } from '../pull-requests/abandon-plan.ts'
@@ -52,7 +51,6 @@ export async function syncPullRequest(
   const open = await app.store.get(keys.openPullRequest(repo, number))
   if (open) await app.store.delete(open.key, open.version)
   if (document) await schedulePublish(app, { repo, kind: 'plan', number })
-  await reconcileIdentityForPullRequest(app, repo, number)
-  await reconcileCredentialRotations(app, { repo, pull: number })
+  await continueRotationsAwaiting(app, repo, number)
   if (pull.state === 'merged') await syncDefaultBranch(app, repo)
 }

@@ -1,8 +1,8 @@
 import { nextAction, type Rotation, shortFingerprint } from '../rotation/deploy-key.ts'
 import { ADD_KEY, REMOVE_KEY } from '../rotation/manual-deploy-key.ts'
 import { inlineCode, plainText } from './escape.ts'
+import { checklist, stagesDone } from './rotation-stages.ts'
 
-/** The stages of a rotation in order, each with the state that completes it. */
 const STAGES = [
   ['minted', 'Generate a key pair on the runner'],
   ['added', 'Register the public key as read-only'],
@@ -14,8 +14,6 @@ const STAGES = [
 
 /** In characters. An RSA public key that the user must copy has about 730. */
 const MAX_PROBLEM_TEXT = 1_500
-
-const STATES = ['asked', ...STAGES.map(([state]) => state)] as const
 
 /** The comment section for a deploy key rotation: its progress, last error and next action. */
 export function rotationSection(rotation: Rotation): string {
@@ -37,7 +35,7 @@ export function describeRotation(rotation: Rotation): string {
   const action = nextAction(rotation)
   const isManual = [ADD_KEY, REMOVE_KEY].includes(rotation.trouble?.problem.code ?? '')
   const waitingFor = action.by === 'nobody' ? '' : `, waiting for ${isManual ? 'you' : `the ${action.by}`}`
-  return `its deploy key is being rotated (${STATES.indexOf(rotation.state)} of ${STAGES.length} stages done${waitingFor}).`
+  return `its deploy key is being rotated (${stagesDone(STAGES, rotation)} of ${STAGES.length} stages done${waitingFor}).`
 }
 
 function title(rotation: Rotation): string {
@@ -61,12 +59,8 @@ function describeCause({ cause, oldGone }: Rotation): string {
 }
 
 function progress(rotation: Rotation): string {
-  const reached = STATES.indexOf(rotation.state)
   const key = 'fresh' in rotation ? ` ${inlineCode(shortFingerprint(rotation.fresh.fingerprint))}` : ''
-  return STAGES.map(([state, label], at) => {
-    const done = at < reached || (state === 'removed' && rotation.oldGone)
-    return `${done ? '✔' : at === reached ? '◐' : '○'} ${label}${at === 0 ? key : ''}`
-  }).join('<br>\n')
+  return checklist(STAGES, rotation, { minted: key }, rotation.oldGone ? 'removed' : undefined)
 }
 
 /** Whether the cluster can still fetch while the rotation is blocked. */

@@ -1,7 +1,6 @@
 import * as z from 'zod'
 import type { Instant } from '../model/facts.ts'
-import type { ProblemFields } from '../model/problem.ts'
-import { RotationBase } from './deploy-key.ts'
+import { type FailureEvent, type PullRequestEvent, RotationBase, withFailure } from './base.ts'
 import { type Infer, Timestamp } from '../model/stored.ts'
 
 /** Recipients only; identities stay on the runner and in the cluster. */
@@ -30,15 +29,12 @@ export type IdentityRotation = Infer<typeof IdentityRotation>
 
 export type IdentityEvent =
   | { readonly kind: 'delivered'; readonly old: string; readonly fresh: string; readonly at: Instant }
-  | { readonly kind: 'offered'; readonly pull: number; readonly at: Instant }
   /** No file in the repository is encrypted to the old recipient. */
   | { readonly kind: 'nothing-sealed'; readonly at: Instant }
-  | { readonly kind: 'merged'; readonly commit: string; readonly at: Instant }
-  /** The pull request was closed, or a file was encrypted to the old recipient since. A new one is opened. */
-  | { readonly kind: 'stale'; readonly at: Instant }
   | { readonly kind: 'applied'; readonly at: Instant }
   | { readonly kind: 'forgotten'; readonly at: Instant }
-  | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
+  | PullRequestEvent
+  | FailureEvent
 
 export const IDENTITY_ACTIONS = ['add-identity', 'seal-anew', 'await-applied', 'drop-identity'] as const
 export type IdentityAction = (typeof IDENTITY_ACTIONS)[number]
@@ -71,12 +67,7 @@ export function nextIdentityAction({ state }: IdentityRotation): NextIdentityAct
 export function advanceIdentity(rotation: IdentityRotation, event: IdentityEvent): IdentityRotation {
   const { id, cluster, cause, askedAt } = rotation
   const base = { id, cluster, cause, askedAt }
-  if (event.kind === 'trouble') {
-    const { trouble } = rotation
-    if (rotation.state === 'done') return rotation
-    if (trouble?.problem.code === event.problem.code && trouble.problem.what === event.problem.what) return rotation
-    return { ...rotation, trouble: { problem: event.problem, since: trouble?.since ?? event.at } }
-  }
+  if (event.kind === 'trouble') return withFailure(rotation, event)
   const { at } = event
   if (event.kind === 'delivered')
     return rotation.state === 'asked' && event.old !== event.fresh

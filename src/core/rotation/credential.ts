@@ -1,7 +1,6 @@
 import * as z from 'zod'
 import type { Instant } from '../model/facts.ts'
-import type { ProblemFields } from '../model/problem.ts'
-import { RotationBase } from './deploy-key.ts'
+import { type FailureEvent, type PullRequestEvent, RotationBase, withFailure } from './base.ts'
 import { type Infer, Timestamp } from '../model/stored.ts'
 
 const CredentialState = z.discriminatedUnion('state', [
@@ -22,13 +21,7 @@ export type CredentialState = Infer<typeof CredentialState>
 export const CredentialRotation = RotationBase.extend({ component: z.string() }).and(CredentialState)
 export type CredentialRotation = Infer<typeof CredentialRotation>
 
-export type CredentialEvent =
-  | { readonly kind: 'offered'; readonly pull: number; readonly at: Instant }
-  | { readonly kind: 'merged'; readonly commit: string; readonly at: Instant }
-  /** The pull request was closed. A new one is opened. */
-  | { readonly kind: 'stale'; readonly at: Instant }
-  | { readonly kind: 'restarted'; readonly at: Instant }
-  | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
+export type CredentialEvent = { readonly kind: 'restarted'; readonly at: Instant } | PullRequestEvent | FailureEvent
 
 export const CREDENTIAL_ACTIONS = ['seal-credential', 'restart-readers'] as const
 export type CredentialAction = (typeof CREDENTIAL_ACTIONS)[number]
@@ -64,12 +57,8 @@ export function advanceCredential(rotation: CredentialRotation, event: Credentia
       return state === 'offered' ? { ...base, state: 'asked' } : rotation
     case 'restarted':
       return state === 'merged' ? { ...base, state: 'done', at } : rotation
-    case 'trouble': {
-      const { trouble } = rotation
-      if (state === 'done') return rotation
-      if (trouble?.problem.code === event.problem.code && trouble.problem.what === event.problem.what) return rotation
-      return { ...rotation, trouble: { problem: event.problem, since: trouble?.since ?? event.at } }
-    }
+    case 'trouble':
+      return withFailure(rotation, event)
     default:
       return event satisfies never
   }

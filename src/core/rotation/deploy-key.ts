@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import type { Instant } from '../model/facts.ts'
-import type { ProblemFields } from '../model/problem.ts'
-import { type Infer, StoredProblem, Timestamp } from '../model/stored.ts'
+import { type Infer, Timestamp } from '../model/stored.ts'
+import { type Cause, type FailureEvent, RotationBase, withFailure } from './base.ts'
 import { REMOVE_KEY } from './manual-deploy-key.ts'
 
 /**
@@ -22,28 +22,6 @@ export const RecordedKey = z.object({
   registeredAt: Timestamp,
 })
 export type RecordedKey = Infer<typeof RecordedKey>
-
-/** Why a key is rotated. */
-const Cause = z.discriminatedUnion('kind', [
-  z.object({ kind: z.literal('person'), login: z.string(), pull: z.int().exactOptional() }),
-  z.object({ kind: z.literal('calendar'), every: z.string() }),
-  z.object({ kind: z.literal('compromise'), login: z.string(), pull: z.int().exactOptional() }),
-])
-export type Cause = Infer<typeof Cause>
-
-/** The last error of a rotation, and when it first occurred. */
-const RotationFailure = z.object({ problem: StoredProblem, since: Timestamp })
-export type RotationFailure = Infer<typeof RotationFailure>
-
-/** The fields that every kind of rotation has. */
-export const RotationBase = z.object({
-  id: z.string(),
-  cluster: z.string(),
-  cause: Cause,
-  askedAt: Timestamp,
-  /** Cleared by the next transition. */
-  trouble: RotationFailure.exactOptional(),
-})
 
 const RotationState = z.discriminatedUnion('state', [
   /** Waiting for the runner to generate a key pair. The private key stays there. */
@@ -80,7 +58,7 @@ export type RotationEvent =
   | { readonly kind: 'old-removed'; readonly at: Instant }
   | { readonly kind: 'forgotten'; readonly fingerprint: string; readonly at: Instant }
   | { readonly kind: 'compromised'; readonly cause: Cause }
-  | { readonly kind: 'trouble'; readonly problem: ProblemFields; readonly at: Instant }
+  | FailureEvent
 
 /** The next action and who performs it. */
 export type NextAction =
@@ -162,12 +140,8 @@ export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotat
         : rotation
     case 'compromised':
       return isFinished(rotation) || cause.kind === 'compromise' ? rotation : { ...rotation, cause: event.cause }
-    case 'trouble': {
-      if (isFinished(rotation)) return rotation
-      const { trouble } = rotation
-      if (trouble?.problem.code === event.problem.code && trouble.problem.what === event.problem.what) return rotation
-      return { ...rotation, trouble: { problem: event.problem, since: trouble?.since ?? event.at } }
-    }
+    case 'trouble':
+      return withFailure(rotation, event)
     default:
       return event satisfies never
   }

@@ -1,11 +1,8 @@
 import { parse } from 'yaml'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { selectCases } from '../breadth.ts'
-import {
-  requestCredentialRotation,
-  credentialRotations,
-  reconcileCredentialRotations,
-} from '../../../src/app/rotation/credential.ts'
+import { continueRotationsAwaiting } from '../../../src/app/rotation/continue-rotations.ts'
+import { requestCredentialRotation, credentialRotations } from '../../../src/app/rotation/credential.ts'
 import { manifest, yamlDocument } from '../../../src/core/manifest.ts'
 import { secretManifest, secretSelection } from '../../../src/core/encrypted-secret.ts'
 import { decryptFile, encryptFile, parseIdentities } from '../../../src/secrets/sops/index.ts'
@@ -94,7 +91,7 @@ describe.each(selectCases(SITES, 1))('the credential of a component with %s on %
     })
     expect(await password()).toBe(before)
     await site.forge.merge(REPOSITORY, offered.pull, 'ada')
-    await ignoringCrash(reconcileCredentialRotations(app, { repo, pull: offered.pull }))
+    await ignoringCrash(continueRotationsAwaiting(app, repo, offered.pull))
     await site.until('the rotation to end', async () => {
       const now = await state()
       await site.goOn(now?.trouble)

@@ -1,10 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { selectCases } from '../breadth.ts'
-import {
-  requestIdentityRotation,
-  identityRotationOf,
-  reconcileIdentityForPullRequest,
-} from '../../../src/app/rotation/age-key.ts'
+import { continueRotationsAwaiting } from '../../../src/app/rotation/continue-rotations.ts'
+import { requestIdentityRotation, identityRotationOf } from '../../../src/app/rotation/age-key.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { ageRecipient, newAgeKey } from '../../../src/secrets/age.ts'
 import { decryptFile, encryptFile, inspectFile, parseIdentities } from '../../../src/secrets/sops/index.ts'
@@ -131,7 +128,7 @@ describe.each(selectCases(SITES, 1))('the age key of a cluster with %s on %s', C
         if (now?.state === 'offered' && merged !== now.pull) {
           merged = now.pull
           await site.forge.merge(REPOSITORY, now.pull, 'ada')
-          await ignoringCrash(reconcileIdentityForPullRequest(site.app, site.repo, now.pull))
+          await ignoringCrash(continueRotationsAwaiting(site.app, site.repo, now.pull))
         }
         await site.goOn(now?.trouble)
         return now?.state === 'done' ? now : undefined

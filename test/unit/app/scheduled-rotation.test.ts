@@ -6,8 +6,10 @@ import { requestRotation, rotationOf } from '../../../src/app/rotation/deploy-ke
 import {
   requestCredentialRotation,
   credentialRotations,
-  applyCredentialEvent,
+  credentialSlot,
+  finishCredentialRotation,
 } from '../../../src/app/rotation/credential.ts'
+import { applyRotationEvent } from '../../../src/app/rotation/rotation-document.ts'
 import { identityRotationOf } from '../../../src/app/rotation/age-key.ts'
 import { POLICY_FILE } from '../../../src/core/layout.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
@@ -77,9 +79,9 @@ test('rotates each kind of key at the age that the policy sets, and not before',
 
   // From then on it counts from its rotation.
   const at = await h.store.now()
-  await applyCredentialEvent(h.app, repo, asked!, { kind: 'offered', pull: 9, at })
-  await applyCredentialEvent(h.app, repo, asked!, { kind: 'merged', commit: 'a'.repeat(40), at })
-  await applyCredentialEvent(h.app, repo, asked!, { kind: 'restarted', at })
+  await applyRotationEvent(h.app, credentialSlot(repo, asked!), { kind: 'offered', pull: 9, at })
+  await applyRotationEvent(h.app, credentialSlot(repo, asked!), { kind: 'merged', commit: 'a'.repeat(40), at })
+  await finishCredentialRotation(h.app, repo, asked!)
   h.advance(29 * DAY_MS)
   await look(h)
   expect(await credential(h)).toMatchObject({ id: asked?.id, state: 'done' })
@@ -104,11 +106,11 @@ test('a key’s age counts from its rotation even after the rotation’s documen
   await requestCredentialRotation(app, forge.repo, 'home', 'valkey', { kind: 'person', login: 'ada' })
   const asked = (await credential(h))!
   const at = await h.store.now()
-  await applyCredentialEvent(app, forge.repo, asked, { kind: 'offered', pull: 9, at })
-  await applyCredentialEvent(app, forge.repo, asked, { kind: 'merged', commit: 'a'.repeat(40), at })
+  await applyRotationEvent(app, credentialSlot(forge.repo, asked), { kind: 'offered', pull: 9, at })
+  await applyRotationEvent(app, credentialSlot(forge.repo, asked), { kind: 'merged', commit: 'a'.repeat(40), at })
   h.advance(RETENTION_MS + 1)
   expect(await credential(h)).toMatchObject({ state: 'merged' })
-  await applyCredentialEvent(app, forge.repo, asked, { kind: 'restarted', at: await h.store.now() })
+  await finishCredentialRotation(app, forge.repo, asked)
   expect(await credential(h)).toMatchObject({ state: 'done' })
   h.advance(RETENTION_MS + 1)
   await look(h)

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { requestIdentityRotation, applyIdentityEvent } from '../../../src/app/rotation/age-key.ts'
+import { requestIdentityRotation, identitySlot } from '../../../src/app/rotation/age-key.ts'
+import { applyRotationEvent } from '../../../src/app/rotation/rotation-document.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { encryptFile, formatOf, type Selection } from '../../../src/secrets/sops/index.ts'
 import type { Check } from '../../../src/ports/forge.ts'
@@ -266,10 +267,10 @@ describe('recipients', () => {
     expect(await outcome()).toBe(true)
     const at = await h.store.now()
     const [old, fresh] = [cluster.recipient, bob.recipient]
-    await applyIdentityEvent(app, forge.repo, 'home', { kind: 'delivered', old, fresh, at })
+    await applyRotationEvent(app, identitySlot(forge.repo, 'home'), { kind: 'delivered', old, fresh, at })
     expect([await outcome(), await outcome(old), await outcome(fresh)]).toEqual([true, false, false])
-    await applyIdentityEvent(app, forge.repo, 'home', { kind: 'nothing-sealed', at })
-    await applyIdentityEvent(app, forge.repo, 'home', { kind: 'forgotten', at })
+    await applyRotationEvent(app, identitySlot(forge.repo, 'home'), { kind: 'nothing-sealed', at })
+    await applyRotationEvent(app, identitySlot(forge.repo, 'home'), { kind: 'forgotten', at })
     expect([await outcome(old), await outcome(fresh)]).toEqual([true, false])
   })
 

@@ -1,0 +1,29 @@
+import { Problem } from '../../core/model/problem.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import type { App } from '../app.ts'
+import { type ClusterDocument, keys, type RunnerDocument } from '../state/documents.ts'
+
+/**
+ * Asserts that the cluster exists and that the runner with its keys is not revoked.
+ * @throws Problem `rotation.no-cluster` or `rotation.no-runner`
+ */
+export async function assertRotatable(app: App, repo: RepoRef, cluster: string, runner: string): Promise<void> {
+  const document = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value
+  if (!document?.wanted || document.orphaned)
+    throw rotationProblem(
+      'rotation.no-cluster',
+      `there is no cluster ${cluster} on the default branch`,
+      'Check the cluster name.',
+    )
+  const known = (await app.store.get<RunnerDocument>(keys.runner(runner)))?.value
+  if (!known || known.revoked !== undefined)
+    throw rotationProblem(
+      'rotation.no-runner',
+      `the keys of ${cluster} are stored on runner "${runner}", which is revoked`,
+      'Enrol the runner again with its existing state directory.',
+    )
+}
+
+export function rotationProblem(code: string, what: string, remedy: string): Problem {
+  return new Problem({ code, what, remedy, retry: 'later' })
+}
