@@ -1,12 +1,13 @@
 import { canonical } from '../core/canonical.ts'
+import { differingKeys } from '../core/differing-keys.ts'
 import { clusterFile, clusterOfFile, gitopsDirectory, pickFile, POLICY_FILE, yamlNames } from '../core/layout.ts'
+import { type ManifestCache, ReviewParser } from '../core/manifests/cache.ts'
 import { compareManifests, type DataLoss, type ManifestChanges, possibleLoss } from '../core/manifests/changes.ts'
 import { parseManifest, textAt } from '../core/manifests/documents.ts'
 import { lossOf } from '../core/manifests/kinds.ts'
 import type { RepositoryFiles, ResolvedManifests, SyncTarget } from '../core/manifests/model.ts'
 import { joinPath } from '../core/manifests/paths.ts'
-import { ParseCache } from '../core/manifests/reader.ts'
-import { resolveManifests } from '../core/manifests/resolve.ts'
+import { resolveChange } from '../core/manifests/resolve.ts'
 import { Problem } from '../core/model/problem.ts'
 import type { ManifestReview } from '../core/report/manifests.ts'
 import type { ClusterSpec, Repository } from '../core/spec/cluster-spec.ts'
@@ -24,12 +25,15 @@ export interface RepositoryChange {
 const OWN_FILE = /^clusters\/[^/]+\/(?:cluster\.ya?ml$|gitops\/)/
 
 /** For each existing cluster, what its engine will add, change and delete. Clusters without changes are left out. */
-export async function reviewManifests(change: RepositoryChange): Promise<readonly ManifestReview[]> {
+export async function reviewManifests(
+  change: RepositoryChange,
+  cache?: ManifestCache,
+): Promise<readonly ManifestReview[]> {
   const { before, after } = change
-  const changed = (['files', 'links'] as const).flatMap((type) => {
-    const paths = new Set([...(before[type]?.keys() ?? []), ...(after[type]?.keys() ?? [])])
-    return [...paths].filter((path) => before[type]?.get(path) !== after[type]?.get(path))
-  })
+  const changed = [
+    ...differingKeys(before.files, after.files),
+    ...differingKeys(before.links ?? new Map(), after.links ?? new Map()),
+  ]
   const userFiles = new Set(changed.filter((path) => !OWN_FILE.test(path) && !yamlNames(POLICY_FILE).includes(path)))
   const isTouched = (cluster: string): boolean => changed.some((path) => path.startsWith(`clusters/${cluster}/`))
   const clusters = [...new Set([...before.files.keys()].flatMap((path) => clusterOfFile(path) ?? []))]
@@ -41,7 +45,7 @@ export async function reviewManifests(change: RepositoryChange): Promise<readonl
     before: await readExisting(before, [...specFiles(clusters), ...clusters.map(appsComponentFile)]),
     after: await readExisting(after, specFiles(touched)),
   }
-  const context = { ...change, userFiles, cache: new ParseCache() }
+  const context = { ...change, userFiles, parser: new ReviewParser(cache) }
   const reviews: ManifestReview[] = []
   for (const cluster of clusters) {
     const old = syncOf(cluster, texts.before, change.repository)
@@ -100,16 +104,20 @@ function syncOf(cluster: string, texts: ReadonlyMap<string, string>, repository:
 
 interface ReviewContext extends RepositoryChange {
   readonly userFiles: ReadonlySet<string>
-  readonly cache: ParseCache
+  readonly parser: ReviewParser
 }
 
 async function compareSyncs(context: ReviewContext, old: ClusterSync, now: ClusterSync): Promise<ManifestChanges> {
-  const { before, after, userFiles, cache } = context
+  const { before, after, userFiles, parser } = context
   if (userFiles.size === 0 && canonical(old.target) === canonical(now.target) && sourceOf(old) === sourceOf(now))
     return { losses: [], objects: [], notes: [] }
   try {
-    const previous = await resolveManifests(before, old.target, cache)
-    const changes = compareManifests(previous, await resolveManifests(after, now.target, cache))
+    const [previous, next] = await resolveChange(
+      { repository: before, target: old.target },
+      { repository: after, target: now.target },
+      parser,
+    )
+    const changes = compareManifests(previous, next)
     return { ...changes, losses: [...changes.losses, ...sourceLoss(previous, old, now)] }
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'manifests.too-complex') throw error

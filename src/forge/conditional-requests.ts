@@ -1,4 +1,4 @@
-import { LimitedMap } from './limited-cache.ts'
+import { LimitedMap } from '../core/limited-map.ts'
 import { urlOf } from './rate-limit.ts'
 
 /** Characters in all cached responses of one forge, and in a single one. */

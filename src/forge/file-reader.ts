@@ -1,6 +1,6 @@
 import { Problem } from '../core/model/problem.ts'
 import type { FileBatch, ForgeReader, RepoFile, RepoRef } from '../ports/forge.ts'
-import { LimitedMap } from './limited-cache.ts'
+import { LimitedMap } from '../core/limited-map.ts'
 
 const MIB = 1024 * 1024
 /** The largest file that is read. A file may come from a fork and be as large as the forge allows. */

@@ -97,6 +97,7 @@ async function filesAt(app: App, info: RepoInfo, commit: string): Promise<Requir
   const texts = new Map<string, string | undefined>()
   let characters = 0
   return {
+    commit,
     files: await forge.listFiles(info, commit, ''),
     links: await forge.listLinks(info, commit),
     async read(paths) {

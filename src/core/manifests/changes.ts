@@ -1,5 +1,5 @@
 import { canonical, digest } from '../canonical.ts'
-import { groupKind, textAt } from './documents.ts'
+import { groupKind, isSameJson, textAt } from './documents.ts'
 import { ENGINE_RULES } from './engines.ts'
 import { dataAnchors, lossOf, storageSize } from './kinds.ts'
 import type { ManifestObject, ResolvedManifests, UnresolvedInput } from './model.ts'
@@ -40,7 +40,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
   const deleted = new Set(removed.filter((object) => isPruned(object, old, now)))
   const containers = new Set([...deleted].flatMap(containerKey))
   const inDeleted = ({ namespace, body }: ManifestObject): boolean =>
-    containers.has(`namespace ${namespace}`) || containers.has(`kind ${groupKind(body)}`)
+    containers.size > 0 && (containers.has(`namespace ${namespace}`) || containers.has(`kind ${groupKind(body)}`))
   const changedInputs = after.unresolved.filter((input) => old.inputs.get(inputKey(input))?.revision !== input.revision)
   const obstacles = new Map(
     changedInputs.filter(({ reason }) => reason !== 'missing').map((input) => [input.name, input]),
@@ -65,7 +65,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     ...after.objects.flatMap((object) => {
       const previous = old.objects.get(object.id)
       if (previous === undefined) return [change('added', object)]
-      return contentOf(previous) === contentOf(object) ? [] : [change('changed', object)]
+      return hasSameContent(previous, object) ? [] : [change('changed', object)]
     }),
   ]
   const repaired = [...old.inputs.values()].filter((input) => input.reason === 'invalid' && isResolved(input, now))
@@ -108,6 +108,10 @@ function indexed({ objects, unresolved, files }: ResolvedManifests): Index {
 const inputKey = ({ name, scope }: UnresolvedInput): string => canonical([name, scope])
 const isResolved = ({ name }: UnresolvedInput, { files, named }: Index): boolean => files.has(name) && !named.has(name)
 const contentOf = ({ body, patches, transformers }: ManifestObject): string => canonical([body, patches, transformers])
+const hasSameContent = (one: ManifestObject, other: ManifestObject): boolean =>
+  isSameJson(one.body, other.body) &&
+  isSameJson(one.patches, other.patches) &&
+  isSameJson(one.transformers, other.transformers)
 const displayName = ({ namespace, name }: ManifestObject): string => (namespace === '' ? name : `${namespace}/${name}`)
 const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
 
@@ -144,11 +148,12 @@ function replacementRisk(before: ManifestObject, after: ManifestObject, old: Ind
   const moves = before.owner.id !== after.owner.id || before.owner.release !== after.owner.release
   if (moves && isPruned(before, old, now))
     return 'it moves to another Kustomization, Application or bundle, and the old one may prune it first'
-  if (canonical(before.transformers) !== canonical(after.transformers))
+  if (!isSameJson(before.transformers, after.transformers))
     return 'a kustomize transformer, replacement or unread patch that can rename it has changed'
   const rules = ENGINE_RULES[after.owner.engine]
-  if ((rules.recreates(before.body) || rules.recreates(after.body)) && contentOf(before) !== contentOf(after))
+  if ((rules.recreates(before.body) || rules.recreates(after.body)) && !hasSameContent(before, after))
     return 'its sync options make the engine delete and recreate it'
+  if (before.body === after.body) return undefined
   if (before.kind === 'PersistentVolumeClaim' && !isForced(after, now)) return undefined
   const followed = old.owners.has(before.id)
   const anchors = new Set(dataAnchors(after.body, followed))

@@ -10,9 +10,12 @@ export interface ParsedFile {
   readonly invalidLine?: number
   /** The file exceeds an input limit and was not parsed. */
   readonly oversized?: true
+  /** The size of the documents with their aliases expanded: roughly how many values, and their length as JSON. */
+  readonly values: number
+  readonly characters: number
 }
 
-export const OVERSIZED: ParsedFile = { documents: [], invalidLine: 1, oversized: true }
+export const OVERSIZED: ParsedFile = { documents: [], invalidLine: 1, oversized: true, values: 0, characters: 0 }
 
 /** Deeper than any CRD schema. Aliases can nest values further than the text does. */
 const MAX_DEPTH = 200
@@ -39,7 +42,16 @@ export function parseManifest(text: string): ParsedFile {
       invalidLine ??= start
     }
   }
-  return { documents, ...(invalidLine !== undefined && { invalidLine }) }
+  // The YAML library builds quoted strings by concatenation, at 32 bytes a character. A copy through JSON is compact.
+  const json = JSON.stringify(documents)
+  let values = 0
+  for (const separators = /[,[{]/g; separators.test(json);) values += 1
+  return {
+    documents: JSON.parse(json) as ParsedFile['documents'],
+    ...(invalidLine !== undefined && { invalidLine }),
+    values,
+    characters: json.length,
+  }
 }
 
 /** Resolves merge keys, as the engines do. */
@@ -92,15 +104,33 @@ export function groupOf(object: unknown): string {
 
 /** `Kind.group`, as kubectl writes it. */
 export function groupKind(object: unknown): string {
-  return [textAt(object, 'kind'), groupOf(object)].filter((part) => part !== '').join('.')
+  const [kind, group] = [textAt(object, 'kind'), groupOf(object)]
+  return kind === '' || group === '' ? kind + group : `${kind}.${group}`
 }
 
-/** Applies a JSON merge patch (RFC 7386). */
+/** Applies a JSON merge patch (RFC 7386). The result shares the values that the patch leaves alone. */
 export function mergePatch(target: unknown, patch: Fields): Fields {
-  const result = new Map(Object.entries(isFields(target) ? target : {}))
-  for (const [key, value] of Object.entries(patch)) {
-    if (value === null) result.delete(key)
-    else result.set(key, isFields(value) ? mergePatch(result.get(key), value) : value)
+  const result: Record<string, unknown> = isFields(target) ? { ...target } : {}
+  for (const key of Object.keys(patch)) {
+    const value = patch[key]
+    const merged = isFields(value) ? mergePatch(valueAt(result, key), value) : value
+    if (merged === null) delete result[key]
+    // An assignment to this key would set the prototype.
+    else if (key === '__proto__')
+      Object.defineProperty(result, key, { value: merged, enumerable: true, writable: true, configurable: true })
+    else result[key] = merged
   }
-  return Object.fromEntries(result)
+  return result
+}
+
+/** True if two values have the same canonical JSON. Values that they share are not visited. */
+export function isSameJson(one: unknown, other: unknown): boolean {
+  if (one === other) return true
+  if (Array.isArray(one) && Array.isArray(other))
+    return one.length === other.length && one.every((item, index) => isSameJson(item ?? null, other[index] ?? null))
+  if (!isFields(one) || !isFields(other)) return false
+  return (
+    Object.keys(one).every((key) => isSameJson(one[key], Object.hasOwn(other, key) ? other[key] : undefined)) &&
+    Object.keys(other).every((key) => other[key] === undefined || Object.hasOwn(one, key))
+  )
 }

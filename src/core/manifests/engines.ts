@@ -49,6 +49,8 @@ const flux: EngineRules = {
   read(reader, directory) {
     const isPresent = (path: string): boolean =>
       !FLUX_EXCLUDED.test(path) && !reader.isIgnored(path, '.sourceignore', '', ignoreRules)
+    const own = kustomizationIn(reader, directory)
+    if (own !== undefined && isPresent(own)) return kustomize(reader, own)
     const entries = new Map<string, 'kustomization' | 'manifest'>()
     for (const path of reader.below(directory)) {
       const kustomization = ancestors(path)

@@ -33,6 +33,11 @@ export function kustomize(
   parents: readonly string[] = [],
   input: Build = EMPTY_BUILD,
 ): Build {
+  const compute = (): Build => buildKustomization(reader, file, parents, input)
+  return input === EMPTY_BUILD ? reader.reuse(['kustomize', file, ...parents].join('\0'), compute) : compute()
+}
+
+function buildKustomization(reader: ManifestReader, file: string, parents: readonly string[], input: Build): Build {
   const text = reader.text(file)
   const parsed = text === undefined ? undefined : reader.parse(text)
   if (
@@ -229,6 +234,7 @@ function markTransformers(reader: ManifestReader, { fields, directory }: Kustomi
         }))
     })
   const all = [...transformers, ...replacements]
+  if (all.length === 0) return build
   reader.spend(all.length * build.resources.length)
   const resources = build.resources.map((one) => {
     const ids = all.filter(({ selects }) => selects(one)).map(({ id }) => id)

@@ -3,6 +3,8 @@ import type { Fields } from './documents.ts'
 
 /** The files of a commit or a working tree. */
 export interface RepositoryFiles {
+  /** The commit, if these are exactly its files. */
+  readonly commit?: string
   /** Path → a value that changes with the content, such as the blob ID. */
   readonly files: ReadonlyMap<string, string>
   /** The symbolic links and submodules in the same form. They cannot be read. */
@@ -90,10 +92,15 @@ export interface Build {
 export const EMPTY_BUILD: Build = { resources: [], unresolved: [] }
 
 export function concatBuilds(builds: readonly Build[]): Build {
-  return {
-    resources: builds.flatMap(({ resources }) => resources),
-    unresolved: builds.flatMap(({ unresolved }) => unresolved),
+  const filled = builds.filter(({ resources, unresolved }) => resources.length + unresolved.length > 0)
+  if (filled.length <= 1) return filled[0] ?? EMPTY_BUILD
+  // This runs for every file and level of bases, and `flatMap` is ten times as slow.
+  const all = { resources: [] as Resource[], unresolved: [] as UnresolvedInput[] }
+  for (const { resources, unresolved } of filled) {
+    for (const one of resources) all.resources.push(one)
+    for (const one of unresolved) all.unresolved.push(one)
   }
+  return all
 }
 
 export function unresolvedBuild(input: Pick<UnresolvedInput, 'reason' | 'name'> & Partial<UnresolvedInput>): Build {

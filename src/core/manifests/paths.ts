@@ -2,6 +2,7 @@ import { RE2JS } from 're2js'
 
 /** Resolves a relative path against a directory. The root is the empty string; `undefined` is outside the repository. */
 export function joinPath(directory: string, relative: string): string | undefined {
+  if (/^[\w-][^/]*$/.test(relative)) return childPath(directory, relative)
   const parts = directory === '' ? [] : directory.split('/')
   for (const part of relative.split('/')) {
     if (part === '..' && parts.pop() === undefined) return undefined
@@ -16,8 +17,9 @@ export const childPath = (directory: string, name: string): string => (directory
 
 /** The directories that contain a path, from the root down. */
 export function ancestors(path: string): readonly string[] {
-  const parts = path.split('/')
-  return parts.map((_, length) => parts.slice(0, length).join('/'))
+  const directories = ['']
+  for (let end = path.indexOf('/'); end >= 0; end = path.indexOf('/', end + 1)) directories.push(path.slice(0, end))
+  return directories
 }
 
 /** Compiles a user's regular expression with a linear-time engine. An invalid one matches nothing. */

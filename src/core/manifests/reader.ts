@@ -1,30 +1,19 @@
-import { type Fields, isFields, OVERSIZED, type ParsedFile, parseManifest, textAt } from './documents.ts'
+import { type Fields, isFields, type ParsedFile, textAt } from './documents.ts'
 import { mentionsData } from './kinds.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
+import {
+  type FindBuild,
+  type Observation,
+  type PassInput,
+  type PassRecord,
+  PassRecorder,
+  unaffectedBuilds,
+} from './pass-record.ts'
 import { ancestors, childPath, type IgnoreRule } from './paths.ts'
-import { countTokens } from '../input-limits.ts'
 import { Problem } from '../model/problem.ts'
 
 /** Files visited, objects transformed and ignore rules matched in one pass. A base may be included many times. */
 const MAX_STEPS = 500_000
-
-/** YAML tokens that one cache parses: about 3,000 ordinary manifests. Further files count as oversized. */
-const MAX_TOKENS = 1_500_000
-
-/** Parses each text once, within one budget. Share it between the commits and clusters of a pull request. */
-export class ParseCache {
-  readonly #parsed = new Map<string, ParsedFile>()
-  #tokens = 0
-
-  parse(text: string): ParsedFile {
-    const known = this.#parsed.get(text)
-    if (known !== undefined) return known
-    if (this.#tokens <= MAX_TOKENS) this.#tokens += countTokens(text)
-    const parsed = this.#tokens <= MAX_TOKENS ? parseManifest(text) : OVERSIZED
-    this.#parsed.set(text, parsed)
-    return parsed
-  }
-}
 
 /** One pass over a repository, with the files that have been fetched so far. */
 export class ManifestReader {
@@ -34,22 +23,45 @@ export class ManifestReader {
   readonly needed = new Set<string>()
   readonly #files: ReadonlyMap<string, string>
   readonly #texts: ReadonlyMap<string, string | undefined>
-  readonly #parsed: ParseCache
-  readonly #below = new Map<string, string[]>()
+  readonly #parse: (text: string) => ParsedFile
+  readonly #findEarlier: FindBuild | undefined
+  readonly #recorder = new PassRecorder()
+  #sorted: readonly string[] | undefined
+  #directories: readonly string[] | undefined
   readonly #rules = new Map<string, readonly IgnoreRule[]>()
   #steps = 0
 
-  /** @param texts - `undefined` for a file that could not be read. */
-  constructor(files: ReadonlyMap<string, string>, texts: ReadonlyMap<string, string | undefined>, parsed: ParseCache) {
+  /** @param earlier - A pass over a similar commit, whose builds are reused. */
+  constructor({ files, texts }: PassInput, parse: (text: string) => ParsedFile, earlier?: PassRecord) {
     this.#files = files
     this.#texts = texts
-    this.#parsed = parsed
-    for (const path of [...files.keys()].sort())
-      for (const directory of ancestors(path)) {
-        const paths = this.#below.get(directory) ?? []
-        this.#below.set(directory, paths)
-        paths.push(path)
-      }
+    this.#parse = parse
+    this.#findEarlier = earlier && unaffectedBuilds(earlier, { files, texts })
+  }
+
+  /** What a later pass can reuse. `undefined` if this one lacked files or was too large. */
+  record(): PassRecord | undefined {
+    return this.needed.size > 0 ? undefined : this.#recorder.finish({ files: this.#files, texts: this.#texts })
+  }
+
+  /**
+   * Takes a build from the earlier pass if nothing that it read there has changed.
+   * @param key - Everything that `compute` depends on, besides what it reads from this reader.
+   */
+  reuse(key: string, compute: () => Build): Build {
+    const [start, steps] = [this.#recorder.position, this.#steps]
+    const earlier = this.#findEarlier?.(key)
+    for (const observation of earlier?.observations ?? []) this.#observe(observation)
+    this.spend(earlier?.steps ?? 0)
+    const build = earlier?.build ?? compute()
+    this.#recorder.addBuild(key, { build, start, end: this.#recorder.position, steps: this.#steps - steps })
+    return build
+  }
+
+  /** Every method that looks at the files or their texts must call this, or {@link reuse} returns outdated builds. */
+  #observe(observation: Observation): void {
+    this.#recorder.addObservation(observation)
+    if (observation.of === 'content') this.used.add(observation.path)
   }
 
   /** @throws Problem `manifests.too-complex` */
@@ -65,36 +77,48 @@ export class ManifestReader {
   }
 
   isFile(path: string): boolean {
+    this.#observe({ of: 'existence', path })
     return this.#files.has(path)
   }
 
   /** All files below a directory, sorted. Empty if it does not exist. */
   below(directory: string): readonly string[] {
-    const paths = this.#below.get(directory) ?? []
+    this.#observe({ of: 'directory', path: directory })
+    const all = this.#paths()
+    // `0` is the character after `/`.
+    const paths = directory === '' ? all : all.slice(lowerBound(all, `${directory}/`), lowerBound(all, `${directory}0`))
     this.spend(1 + paths.length / 10)
     return paths
   }
 
   directories(): readonly string[] {
-    this.spend(this.#below.size)
-    return [...this.#below.keys()]
+    this.#observe({ of: 'directory', path: '' })
+    this.#directories ??= [...new Set(this.#paths().flatMap(ancestors))]
+    this.spend(this.#directories.length)
+    return this.#directories
+  }
+
+  #paths(): readonly string[] {
+    return (this.#sorted ??= [...this.#files.keys()].sort())
   }
 
   /** Records that the engine reads a file, without fetching it, and returns its revision. */
   revision(path: string): string {
-    if (this.isFile(path)) this.used.add(path)
-    return this.#files.get(path) ?? ''
+    const revision = this.#files.get(path)
+    this.#observe({ of: revision === undefined ? 'existence' : 'content', path })
+    return revision ?? ''
   }
 
   text(path: string): string | undefined {
-    if (!this.isFile(path)) return undefined
-    this.used.add(path)
+    const exists = this.#files.has(path)
+    this.#observe({ of: exists ? 'content' : 'existence', path })
+    if (!exists) return undefined
     if (!this.#texts.has(path)) this.needed.add(path)
     return this.#texts.get(path)
   }
 
   parse(text: string): ParsedFile {
-    const parsed = this.#parsed.parse(text)
+    const parsed = this.#parse(text)
     this.spend(1 + parsed.documents.length)
     return parsed
   }
@@ -102,7 +126,7 @@ export class ManifestReader {
   /** The objects in a manifest file. Documents that are not Kubernetes objects are skipped. */
   manifest(file: string): Build {
     const text = this.text(file)
-    const revision = this.revision(file)
+    const revision = this.#files.get(file) ?? ''
     if (text === undefined) return unresolvedBuild({ reason: 'unread', name: file, revision })
     const { documents, invalidLine: line, oversized } = this.parse(text)
     if (oversized) return unresolvedBuild({ reason: 'unread', name: file, revision, mayHoldData: mentionsData(text) })
@@ -139,6 +163,17 @@ export class ManifestReader {
     }
     return ignored
   }
+}
+
+/** The index of the first entry that is not less than `value`. */
+function lowerBound(sorted: readonly string[], value: string): number {
+  let [low, high] = [0, sorted.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((sorted[middle] ?? '') < value) low = middle + 1
+    else high = middle
+  }
+  return low
 }
 
 export function resource(body: Fields, file: string, line: number): Resource {

@@ -1,8 +1,11 @@
-import { groupKind, mergePatch, textAt, valueAt } from './documents.ts'
+import { canonical } from '../canonical.ts'
+import { type Resolution, ReviewParser, type Round } from './cache.ts'
+import { groupKind, mergePatch, type ParsedFile, textAt, valueAt } from './documents.ts'
 import { ENGINE_RULES } from './engines.ts'
 import { isClusterScoped, lossOf } from './kinds.ts'
 import { KUSTOMIZATION_FILES, transform } from './kustomize.ts'
 import {
+  type Build,
   type ManifestObject,
   type RepositoryFiles,
   type ResolvedManifests,
@@ -13,7 +16,7 @@ import {
 } from './model.ts'
 import { isSameRepository, type NestedSync, nestedSyncs } from './nested-syncs.ts'
 import { ancestors, baseName } from './paths.ts'
-import { ManifestReader, ParseCache } from './reader.ts'
+import { ManifestReader } from './reader.ts'
 
 /** Batches of reads, one for each level of references that leaves the files read so far. */
 const MAX_ROUNDS = 12
@@ -34,18 +37,70 @@ const MAX_CHARACTERS = 16 * 1024 * 1024
 export async function resolveManifests(
   repository: RepositoryFiles,
   target: SyncTarget,
-  parsed: ParseCache = new ParseCache(),
+  parser = new ReviewParser(),
 ): Promise<ResolvedManifests> {
+  return (await resolveCached(repository, target, parser)).resolved
+}
+
+interface Side {
+  readonly repository: RepositoryFiles
+  readonly target: SyncTarget
+}
+
+/**
+ * Resolves a directory before and after a change. The second side starts with the files that the first one needed, so
+ * it usually takes one pass, and builds only the kustomizations that read something that has changed.
+ * @throws Problem `manifests.too-complex`
+ */
+export async function resolveChange(
+  before: Side,
+  after: Side,
+  parser: ReviewParser,
+): Promise<readonly [before: ResolvedManifests, after: ResolvedManifests]> {
+  const old = await resolveCached(before.repository, before.target, parser)
+  const earlier = before.target.directory === after.target.directory ? old : undefined
+  return [old.resolved, (await resolveInRounds(after.repository, after.target, parser, earlier)).resolved]
+}
+
+async function resolveCached(
+  repository: RepositoryFiles,
+  target: SyncTarget,
+  parser: ReviewParser,
+): Promise<Resolution> {
+  if (repository.commit === undefined) return resolveInRounds(repository, target, parser)
+  const key = canonical([repository.commit, target])
+  const cached = parser.cache.resolution(key)
+  if (cached !== undefined && (await hasSameInput(cached, repository, parser))) return cached
+  const resolution = await resolveInRounds(repository, target, parser)
+  parser.cache.saveResolution(key, resolution)
+  return resolution
+}
+
+/**
+ * Repeats the reads and parses of a resolution, up to the first with another result. That charges the review's budgets
+ * as resolving would, and notices a file that a budget excluded only then or only now.
+ */
+async function hasSameInput(cached: Resolution, repository: RepositoryFiles, parser: ReviewParser): Promise<boolean> {
+  for (const { paths, texts, parsed } of cached.rounds) {
+    const read = await repository.read(paths)
+    if (paths.some((path) => read.get(path) !== texts.get(path))) return false
+    for (const [text, file] of parsed) if (parser.parse(text) !== file) return false
+  }
+  return true
+}
+
+/** Alternates between reading files and a pass over those read so far, until a pass needs no further file. */
+async function resolveInRounds(
+  repository: RepositoryFiles,
+  target: SyncTarget,
+  parser: ReviewParser,
+  earlier?: Resolution,
+): Promise<Resolution> {
   const texts = new Map<string, string | undefined>()
-  // Reading the kustomizations ahead saves a round for each level of bases.
-  const kustomizations = [...repository.files.keys()].filter((path) => KUSTOMIZATION_FILES.includes(baseName(path)))
+  const rounds: Round[] = []
   let characters = 0
-  for (let round = 0; ; round += 1) {
-    const reader = new ManifestReader(repository.files, texts, parsed)
-    const resolved = resolveOnce(reader, target, repository.links ?? new Map())
-    if (reader.needed.size === 0 || round === MAX_ROUNDS || texts.size >= MAX_FILES) return resolved
-    const ahead = round === 0 ? kustomizations.slice(0, MAX_FILES / 5) : []
-    const paths = [...new Set([...reader.needed, ...ahead])].slice(0, MAX_FILES - texts.size)
+  const known = earlier?.rounds.flatMap(({ paths }) => paths) ?? []
+  for (let paths = known.filter((path) => repository.files.has(path)); ;) {
     const read = await repository.read(paths)
     for (const path of paths) {
       const text = read.get(path)
@@ -53,7 +108,25 @@ export async function resolveManifests(
       if (fits) characters += text.length
       texts.set(path, fits ? text : undefined)
     }
+    const parsed = new Map<string, ParsedFile>()
+    rounds.push({ paths, texts: read, parsed })
+    const parse = (text: string): ParsedFile => {
+      const file = parser.parse(text)
+      parsed.set(text, file)
+      return file
+    }
+    const reader = new ManifestReader({ files: repository.files, texts }, parse, earlier?.record)
+    const resolved = resolveOnce(reader, target, repository.links ?? new Map())
+    if (reader.needed.size === 0 || rounds.length > MAX_ROUNDS || texts.size >= MAX_FILES)
+      return { resolved, rounds, record: reader.record() }
+    // Reading the kustomizations ahead saves a round for each level of bases.
+    const ahead = rounds.length === 1 ? unreadKustomizations(repository, texts).slice(0, MAX_FILES / 5) : []
+    paths = [...new Set([...reader.needed, ...ahead])].slice(0, MAX_FILES - texts.size)
   }
+}
+
+function unreadKustomizations({ files }: RepositoryFiles, texts: ReadonlyMap<string, unknown>): readonly string[] {
+  return [...files.keys()].filter((path) => KUSTOMIZATION_FILES.includes(baseName(path)) && !texts.has(path))
 }
 
 function resolveOnce(
@@ -68,8 +141,7 @@ function resolveOnce(
   const queue: { readonly sync: NestedSync; readonly parent?: ManifestObject }[] = [{ sync: root }]
   for (const { sync, parent } of queue) {
     const file = parent?.file ?? directory
-    const read = ENGINE_RULES[sync.engine].read(reader, sync.directory, sync.options)
-    const build = transform(reader, { fields: sync.overrides, file, directory: sync.directory }, read)
+    const build = reader.reuse(JSON.stringify([sync, file]), () => buildSync(reader, sync, file))
     unresolved.push(...build.unresolved)
     if (reader.below(sync.directory).length === 0)
       unresolved.push({
@@ -98,6 +170,14 @@ function resolveOnce(
   const missing = unresolved.filter(({ reason }) => reason === 'missing').map(({ name }) => name)
   const reached = reachedLinks(reader, links, [...queue.map(({ sync }) => sync.directory), ...missing])
   return { files: [...reader.used].sort(), objects: [...objects.values()], unresolved: [...unresolved, ...reached] }
+}
+
+function buildSync(reader: ManifestReader, { engine, directory, options, overrides }: NestedSync, file: string): Build {
+  return transform(
+    reader,
+    { fields: overrides, file, directory },
+    ENGINE_RULES[engine].read(reader, directory, options),
+  )
 }
 
 /** The symbolic links and submodules that are at, below or above any of the paths. */
@@ -137,7 +217,7 @@ function toObject(resource: Resource, sync: NestedSync, parent: ManifestObject |
     file,
     line,
     via: parent === undefined ? via : [...via, parent.file, ...parent.via],
-    body: mergePatch(body, { metadata: { namespace } }),
+    body: valueAt(body, 'metadata', 'namespace') === namespace ? body : mergePatch(body, { metadata: { namespace } }),
     patches,
     transformers: [...transformers, ...(parent?.transformers ?? [])],
     owner: {

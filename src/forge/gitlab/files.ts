@@ -10,7 +10,7 @@ import {
   textContent,
 } from '../file-reader.ts'
 import { withRetry } from '../forge-problem.ts'
-import { LimitedMap } from '../limited-cache.ts'
+import { LimitedMap } from '../../core/limited-map.ts'
 import type { GitlabClient } from './client.ts'
 
 /** Paths whose blob ID and size are cached. */

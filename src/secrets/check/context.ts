@@ -1,4 +1,5 @@
 import { clusterOfFile } from '../../core/layout.ts'
+import { ManifestCache } from '../../core/manifests/cache.ts'
 import type { RepositoryFiles } from '../../core/manifests/model.ts'
 import { baseName, ignoreRules } from '../../core/manifests/paths.ts'
 import { type FileProblem, Problem, type ProblemFields } from '../../core/model/problem.ts'
@@ -28,10 +29,12 @@ export const isSopsConfig = (path: string): boolean => baseName(path) === '.sops
 const isContextFile = (path: string): boolean =>
   isSopsConfig(path) || hasReferences(path) || path === IGNORE_FILE || clusterOfFile(path) !== undefined
 
-export async function loadContext(repository: RepositoryFiles): Promise<CheckContext> {
+export async function loadContext(repository: RepositoryFiles, cache = new ManifestCache()): Promise<CheckContext> {
   const paths = [...repository.files.keys()].filter(isContextFile)
   const texts = await repository.read(paths)
-  const references = paths.filter(hasReferences).flatMap((path) => referencesIn(path, texts.get(path) ?? ''))
+  const references = paths
+    .filter(hasReferences)
+    .flatMap((path) => referencesIn(path, cache.parse(texts.get(path) ?? '')))
   const { configs, problems } = parseConfigs(paths.filter(isSopsConfig), texts)
   const ignored = texts.get(IGNORE_FILE) ?? ''
   const isTooLong = ignored.length > MAX_IGNORE_CHARACTERS

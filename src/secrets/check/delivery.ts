@@ -1,9 +1,9 @@
 import { decryptionDisabledMessage, undecryptableProblem } from '../../core/encrypted-secret.ts'
 import { secretsDirectory } from '../../core/layout.ts'
+import { type ManifestCache, ReviewParser } from '../../core/manifests/cache.ts'
 import { parseManifest, textAt, valueAt } from '../../core/manifests/documents.ts'
 import type { ManifestObject, RepositoryFiles, ResolvedManifests } from '../../core/manifests/model.ts'
 import { resolveManifests } from '../../core/manifests/resolve.ts'
-import { ParseCache } from '../../core/manifests/reader.ts'
 import { type FileProblem, Problem } from '../../core/model/problem.ts'
 import { SOPS_OPERATOR_KIND } from '../../core/sops-operator.ts'
 import type { ClusterSpec, EngineName } from '../../core/spec/cluster-spec.ts'
@@ -49,9 +49,10 @@ export async function checkDelivery(
   clusters: readonly ClusterSpec[],
   repository: RepositoryFiles,
   context: CheckContext,
+  cache?: ManifestCache,
 ): Promise<DeliveryResult> {
   const verdicts: Verdict[] = []
-  const cache = new ParseCache()
+  const parser = new ReviewParser(cache)
   const files = withStubs(repository, encrypted)
   const syncs = clusters.flatMap((spec) =>
     [spec.gitops.apps, ...(spec.gitops.secrets.separate === true ? [secretsDirectory(spec)] : [])].map((directory) => ({
@@ -64,7 +65,7 @@ export async function checkDelivery(
     if (engine === 'none') continue
     let resolved: ResolvedManifests
     try {
-      resolved = await resolveManifests(files, { engine, directory, repositoryUrl: source.sshUrl }, cache)
+      resolved = await resolveManifests(files, { engine, directory, repositoryUrl: source.sshUrl }, parser)
     } catch (error) {
       if (!(error instanceof Problem) || error.code !== 'manifests.too-complex') throw error
       verdicts.push({ warning: atLine(directory, 1, error.toJSON()) })

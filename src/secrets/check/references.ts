@@ -1,4 +1,4 @@
-import { listAt, parseManifest, textAt, textsAt, valueAt } from '../../core/manifests/documents.ts'
+import { listAt, type ParsedFile, textAt, textsAt, valueAt } from '../../core/manifests/documents.ts'
 import { KUSTOMIZATION_FILES } from '../../core/manifests/kustomize.ts'
 import { baseName, directoryOf, joinPath } from '../../core/manifests/paths.ts'
 
@@ -14,8 +14,8 @@ export const hasReferences = (path: string): boolean =>
   KUSTOMIZATION_FILES.includes(baseName(path)) || isFleetFile(path)
 
 /** The files that a kustomization or `fleet.yaml` names. Some may be directories or URLs. */
-export function referencesIn(from: string, text: string): readonly Reference[] {
-  const fields = parseManifest(text).documents[0]?.value
+export function referencesIn(from: string, { documents }: ParsedFile): readonly Reference[] {
+  const fields = documents[0]?.value
   const as = (role: Reference['role'], entries: readonly string[]): readonly Reference[] =>
     entries.flatMap((entry) => {
       const file = entry === '' ? undefined : joinPath(directoryOf(from), entry)
