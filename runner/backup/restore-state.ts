@@ -2,6 +2,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { Lan } from '../lan/lan.ts'
 import { shellScript } from '../host/shell-script.ts'
 import type { BackupContents, RestoreStep } from '../lan/backup.ts'
+import { tryScript } from '../host/run-script.ts'
 
 /** Where the snapshot is uploaded. The restore scripts use the same path. */
 export const SNAPSHOT_UPLOAD_PATH = '/var/lib/slipway/restore.db'
@@ -30,20 +31,16 @@ export async function restoreState(
   { target }: Pick<RestoreStep, 'target'>,
   contents: BackupContents,
 ): Promise<RestoreState> {
-  const result = await lan.remote
-    .run(target, INSPECT, { ID: backupId(contents) }, { timeoutMs: INSPECT_TIMEOUT_MS })
-    .catch((error: unknown) => {
-      if (error instanceof Problem && UNREACHABLE_CODES.has(error.code)) return undefined
-      throw error
-    })
-  if (result === undefined) return 'unseen'
-  const output = result.stdout.trim()
-  return REPORTED_STATES.find((state) => state === output) ?? 'free'
+  const { stdout, problem } = await tryScript(lan, target, INSPECT, {
+    timeoutMs: INSPECT_TIMEOUT_MS,
+    parameters: { ID: backupId(contents) },
+    tolerate: ['ssh.unreachable', 'ssh.host-key-unknown'],
+  })
+  if (problem !== undefined) return 'unseen'
+  return REPORTED_STATES.find((state) => state === stdout.trim()) ?? 'free'
 }
 
 const REPORTED_STATES = ['begun', 'begun-other', 'done', 'occupied'] as const satisfies readonly RestoreState[]
-
-const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.host-key-unknown'])
 
 /** A single-line identifier that is unique to a backup. */
 export function backupId({ manifest }: BackupContents): string {

@@ -4,7 +4,6 @@ import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { encryptStream } from '../../src/secrets/age.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import { caCertHash } from '../cluster/ca-certificate.ts'
-import { scriptProblem } from '../host/script-problem.ts'
 import type { Lan } from '../lan/lan.ts'
 import { archiveEntries, fileDigests } from './archive.ts'
 import { MAX_SNAPSHOT_BYTES, mebibytes } from '../state/backup-directory.ts'
@@ -13,6 +12,7 @@ import { digestAtEnd } from './snapshot-digest.ts'
 import { parseSnapshotOutput } from './snapshot-source.ts'
 import { tarStream } from './tar.ts'
 import { EXIT } from '../host/exit-status.ts'
+import { runScript, tryScript } from '../host/run-script.ts'
 
 /** Writing 8 GiB to a slow disk takes minutes. */
 const SNAPSHOT_TIMEOUT_MS = 10 * 60_000
@@ -53,36 +53,29 @@ export async function takeBackup(
   const source = lan.distribution.backup.snapshotSource(lan.spec)
   const file = `${source.directory}/slipway-${id}.db`
   try {
-    const taken = await lan.remote.run(
-      target,
-      source.script,
-      { MARK: mark, NODE: target.machine, ID: id },
-      { timeoutMs: SNAPSHOT_TIMEOUT_MS, ...stop },
-    )
-    if (taken.exit === EXIT.TOO_MANY_FILES)
-      throw new Problem({
-        code: 'backup.files-too-large',
-        what: `backing up ${target.machine}: ${taken.stderr.trim().slice(-QUOTED_CHARACTERS)}`,
-        where: target.machine,
-        remedy: `Move files that do not belong to the cluster out of the directory that contains ${source.requiredFile}.`,
-        retry: 'later',
-      })
-    if (taken.exit !== 0)
+    const output = await runScript(lan, target, source.script, {
+      timeoutMs: SNAPSHOT_TIMEOUT_MS,
+      signal,
+      parameters: { MARK: mark, NODE: target.machine, ID: id },
+      failure: {
+        operation: `taking a snapshot of ${source.datastore} on ${target.machine}`,
+        code: 'backup.snapshot',
+        remedy: source.remedy(target.machine),
+      },
+      exits: {
+        [EXIT.TOO_MANY_FILES]: ({ stderr }) =>
+          new Problem({
+            code: 'backup.files-too-large',
+            what: `backing up ${target.machine}: ${stderr.trim().slice(-QUOTED_CHARACTERS)}`,
+            where: target.machine,
+            remedy: `Move files that do not belong to the cluster out of the directory that contains ${source.requiredFile}.`,
+            retry: 'later',
+          }),
+      },
       // stdout contains private keys, so only stderr is quoted.
-      throw scriptProblem(
-        target.machine,
-        `taking a snapshot of ${source.datastore} on ${target.machine}`,
-        { ...taken, stdout: '' },
-        {
-          code: 'backup.snapshot',
-          remedy: source.remedy(target.machine),
-        },
-      )
-    const { bytes, sha256, revision, status, kubernetesVersion, node } = parseSnapshotOutput(
-      taken.stdout,
-      target.machine,
-      source,
-    )
+      quotable: () => '',
+    })
+    const { bytes, sha256, revision, status, kubernetesVersion, node } = parseSnapshotOutput(output, target.machine, source)
     if (bytes > MAX_SNAPSHOT_BYTES)
       throw new Problem({
         code: 'backup.too-large',
@@ -131,7 +124,7 @@ export async function takeBackup(
     return record
   } finally {
     // If the host is unreachable, its next snapshot removes the leftover file.
-    await lan.remote.run(target, REMOVE, { FILE: file }, { timeoutMs: REMOVE_TIMEOUT_MS }).catch(() => undefined)
+    await tryScript(lan, target, REMOVE, { timeoutMs: REMOVE_TIMEOUT_MS, parameters: { FILE: file }, tolerate: 'all' })
   }
 }
 

@@ -10,6 +10,7 @@ import type { Lan } from '../lan/lan.ts'
 import { requestReconcile } from './gitops/request-reconcile.ts'
 import { readRecord } from './gitops/record.ts'
 import { markNodes, unmarkedNodes } from './node-mark.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
 /** Covers pulling a CNI of several hundred megabytes and the engine's first sync over a slow connection. */
 const TIMEOUT_MS = 20 * 60_000
@@ -49,13 +50,13 @@ export const awaitCluster: Action<'await-cluster', Lan> = {
     let failing: { readonly since: number; readonly lastSeen: number } | undefined
     let wasReady = false
     let last = { summary: '', since: requestedAt, stalledAfterMs: STALLED_AFTER_MS }
-    for (;;) {
+    const intervalMs = (): number => (wasReady ? PICKUP_DELAY_MS : POLL_INTERVAL_MS)
+    await waitFor(lan.clock, { ...context, intervalMs }, async () => {
       const { waiting, engine, marked } = await readiness(step, lan)
       if (!marked) await markNodes(lan)
       // An engine picks up a request with a delay, so it must be ready on two consecutive polls.
-      if (waiting.length === 0 && (wasReady || engine === undefined)) return
+      if (waiting.length === 0 && (wasReady || engine === undefined)) return undefined
       wasReady = waiting.length === 0
-      if (!wasReady) context.progress(`waiting for ${waiting.slice(0, 4).join(', ')}`)
       const failure = lan.engine.name === 'none' ? undefined : engineProblem(lan.engine.name, engine, lan.spec.name)
       const now = lan.clock.now()
       const summary = waiting.join(', ')
@@ -76,15 +77,13 @@ export const awaitCluster: Action<'await-cluster', Lan> = {
           await requestReconcile(lan, kube, String(requestedAt), context.signal)
         }
       }
-      if (lan.clock.now() > context.deadline - POLL_INTERVAL_MS * 2)
-        throw new Problem({
-          code: 'kube.not-ready',
-          what: `still waiting for ${waiting.join(', ')}`,
-          remedy: 'Check `kubectl get nodes` and `kubectl -n kube-system get pods`, then comment `/slipway apply`.',
-          retry: 'later',
-        })
-      await lan.clock.sleep(wasReady ? PICKUP_DELAY_MS : POLL_INTERVAL_MS, context.signal)
-    }
+      const awaited = wasReady ? [`${lan.engine.name} to stay ready`] : waiting
+      return pending(`waiting for ${awaited.slice(0, 4).join(', ')}`, {
+        code: 'kube.not-ready',
+        what: `still waiting for ${awaited.join(', ')}`,
+        remedy: 'Check `kubectl get nodes` and `kubectl -n kube-system get pods`, then comment `/slipway apply`.',
+      })
+    })
   },
 }
 

@@ -8,10 +8,10 @@ import { admitNewMachines } from '../host/firewall/admit.ts'
 import { DRAINED_ANNOTATION } from './node-mark.ts'
 import { rebootGate } from '../host/reboot-gate.ts'
 import { awaitHealthyVolumes } from './volume-gate.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
 /** The wait for volumes and the eviction can each take the longest drain timeout that a spec can set. */
 const TIMEOUT_MS = 125 * 60_000
-const POLL_INTERVAL_MS = 2_000
 
 export const drainNode: Action<'drain-node', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -36,38 +36,33 @@ export const drainNode: Action<'drain-node', Lan> = {
         metadata: { annotations: { [DRAINED_ANNOTATION]: 'yes' } },
         spec: { unschedulable: true },
       })
-    const until = lan.clock.now() + step.timeoutSeconds * 1_000
     const initialPods = new Set((await evictablePods(kube, node)).map(uidOf))
-    for (;;) {
+    await waitFor(lan.clock, { ...context, withinMs: step.timeoutSeconds * 1_000 }, async () => {
       const now = await kube.get(ref)
-      if (now === undefined) return
+      if (now === undefined) return undefined
       // A pod that tolerates the cordon may come straight back, so each is evicted only once.
       const pods = (await evictablePods(kube, now)).filter(
         (pod) => !toleratesCordon(pod) || initialPods.has(uidOf(pod)),
       )
       assertNoUnmanagedPods(now, pods)
-      if (pods.length === 0) return
+      if (pods.length === 0) return undefined
       const blocked: string[] = []
       for (const pod of pods) {
         const outcome = await kube.evict(pod.metadata.namespace ?? 'default', pod.metadata.name)
-        if (outcome === 'budget') blocked.push(`${pod.metadata.namespace ?? 'default'}/${pod.metadata.name}`)
+        if (outcome === 'budget') blocked.push(nameOf(pod))
       }
-      context.progress(
-        blocked.length === 0
+      const reason = blocked.length === 0
           ? `evicting ${pods.length} pods`
-          : `waiting for the PodDisruptionBudget of ${blocked.slice(0, 5).join(', ')}`,
-      )
-      if (lan.clock.now() > until)
-        throw new Problem({
-          code: 'kube.drain-blocked',
-          what: `${step.node} could not be drained within ${step.timeoutSeconds} s: ${(blocked.length > 0 ? blocked : pods.map((pod) => `${pod.metadata.namespace ?? 'default'}/${pod.metadata.name}`)).slice(0, 10).join(', ')}`,
-          where: step.node,
-          remedy:
-            'Find the PodDisruptionBudget that blocks the eviction (`kubectl get pdb -A`), then comment `/slipway apply`. The node stays cordoned until then.',
-          retry: 'later',
-        })
-      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-    }
+          : `waiting for the PodDisruptionBudget of ${blocked.slice(0, 5).join(', ')}`
+      const remaining = blocked.length > 0 ? blocked : pods.map(nameOf)
+      return pending(reason, {
+        code: 'kube.drain-blocked',
+        what: `${step.node} could not be drained within ${step.timeoutSeconds} s: ${remaining.slice(0, 10).join(', ')}`,
+        where: step.node,
+        remedy:
+          'Find the PodDisruptionBudget that blocks the eviction (`kubectl get pdb -A`), then comment `/slipway apply`. The node stays cordoned until then.',
+      })
+    })
   },
 }
 
@@ -83,7 +78,7 @@ function assertNoUnmanagedPods(node: KubeObject, pods: readonly KubeObject[]): v
       const { ownerReferences, deletionTimestamp } = metadataOf(pod)
       return deletionTimestamp === undefined && ownerReferences?.some(({ controller }) => controller === true) !== true
     })
-    .map(({ metadata }) => `${metadata.namespace ?? 'default'}/${metadata.name}`)
+    .map(nameOf)
   if (names.length === 0) return
   throw new Problem({
     code: 'kube.drain-unmanaged',
@@ -123,6 +118,10 @@ function toleratesCordon(pod: KubeObject): boolean {
         (toleration['operator'] === 'Exists' && (toleration['key'] ?? '') === '')) &&
       [undefined, '', 'NoSchedule'].includes(toleration['effect'] as string | undefined),
   )
+}
+
+function nameOf({ metadata }: KubeObject): string {
+  return `${metadata.namespace ?? 'default'}/${metadata.name}`
 }
 
 function uidOf({ metadata }: KubeObject): string {

@@ -1,6 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ActionContext } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
 const POLL_INTERVAL_MS = 3_000
 /**
@@ -16,8 +17,8 @@ interface QuorumGate<State> {
   readonly blockers: (state: State) => readonly string[]
   /** Completes the error message, such as `cp-1 was not changed`. */
   readonly consequence: string
-  /** A command that shows the user the same state. `state` is absent if no member responded. */
-  readonly command: (state?: State) => string
+  /** A command that shows the user the same state. */
+  readonly command: (state: State) => string
   readonly withinMs: number
 }
 
@@ -30,23 +31,18 @@ export async function awaitQuorum<State>(
   { clock }: Pick<Lan, 'clock'>,
   context: ActionContext,
 ): Promise<State> {
-  const until = clock.now() + withinMs
-  for (;;) {
-    const timedOut = clock.now() > until
+  return await waitFor(clock, { ...context, withinMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const state = await query().catch((error: unknown) => {
-      if (!timedOut && error instanceof Problem && error.code === 'etcd.silent') return error
+      if (error instanceof Problem && error.code === 'etcd.silent') return error
       throw error
     })
-    const reasons = state instanceof Problem ? [state.what] : blockers(state)
-    if (!(state instanceof Problem) && reasons.length === 0) return state
-    if (timedOut)
-      throw new Problem({
-        code: 'etcd.quorum',
-        what: `etcd could lose quorum, so ${consequence}: ${reasons.join(', ')}`,
-        remedy: `Fix etcd first. Check it with \`${command(state instanceof Problem ? undefined : state)}\`.`,
-        retry: 'later',
-      })
-    context.progress(`waiting for etcd: ${reasons.join(', ')}`)
-    await clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
+    if (state instanceof Problem) return pending(`waiting for etcd: ${state.what}`, state)
+    const reasons = blockers(state)
+    if (reasons.length === 0) return state
+    return pending(`waiting for etcd: ${reasons.join(', ')}`, {
+      code: 'etcd.quorum',
+      what: `etcd could lose quorum, so ${consequence}: ${reasons.join(', ')}`,
+      remedy: `Fix etcd first. Check it with \`${command(state)}\`.`,
+    })
+  })
 }

@@ -1,9 +1,10 @@
 import type { ActionContext } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
 import { markNodes } from './node-mark.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
 /** A kubelet usually registers within seconds, but can take a minute on a small, busy machine. */
-const MAX_POLLS = 60
+const REGISTERED_WITHIN_MS = 60_000
 const POLL_INTERVAL_MS = 1_000
 
 /**
@@ -13,12 +14,11 @@ const POLL_INTERVAL_MS = 1_000
  */
 export async function awaitRegistration(machine: string, lan: Lan, context: ActionContext): Promise<boolean> {
   const kube = await lan.kube()
-  for (let poll = 0; poll < MAX_POLLS; poll++) {
-    if ((await kube.get({ apiVersion: 'v1', kind: 'Node', name: machine })) !== undefined) {
-      await markNodes(lan)
-      return true
-    }
-    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
-  return false
+  const options = { ...context, withinMs: REGISTERED_WITHIN_MS, intervalMs: POLL_INTERVAL_MS, orElse: () => false }
+  return await waitFor(lan.clock, options, async () => {
+    const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: machine })
+    if (node === undefined) return pending(`waiting for ${machine} to register`)
+    await markNodes(lan)
+    return true
+  })
 }

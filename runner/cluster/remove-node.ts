@@ -9,6 +9,7 @@ import type { Lan } from '../lan/lan.ts'
 import { isLeaving } from './node-mark.ts'
 import { kubeletAlive } from '../host/kubelet-alive.ts'
 import { assertNoLastReplica } from './volume-gate.ts'
+import { tryScript } from '../host/run-script.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 const INSPECT_TIMEOUT_MS = 60_000
@@ -52,12 +53,9 @@ async function withOwnTarget(
 
 /** The host's ownership marker and trusted CA. `undefined` if it is unreachable. */
 async function inspectOwner(target: SshTarget, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
-  try {
-    return (await lan.remote.run(target, INSPECT_OWNER, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal })).stdout
-  } catch (error) {
-    if (error instanceof Problem && error.code === 'ssh.unreachable') return undefined
-    throw error
-  }
+  const options = { timeoutMs: INSPECT_TIMEOUT_MS, signal, tolerate: ['ssh.unreachable'] }
+  const { stdout, problem } = await tryScript(lan, target, INSPECT_OWNER, options)
+  return problem === undefined ? stdout : undefined
 }
 
 /**

@@ -1,13 +1,12 @@
 import { conditionOf, isRecord, statusOf } from '../../src/core/model/conditions.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
-import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
 import { DRAINED_ANNOTATION } from './node-mark.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
 /** An upgraded kubelet restarts every container on the node and pulls any missing images. */
 const TIMEOUT_MS = 10 * 60_000
-const POLL_INTERVAL_MS = 2_000
 
 export const uncordonNode: Action<'uncordon-node', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -21,29 +20,20 @@ export const uncordonNode: Action<'uncordon-node', Lan> = {
   async apply(step, lan, context) {
     const kube = await lan.kube()
     const ref = { apiVersion: 'v1', kind: 'Node', name: step.node }
-    for (;;) {
-      const node = await kube.get(ref)
-      const waiting = unmetConditions(node, step.kubernetesVersion)
-      if (waiting.length === 0) {
-        // A node that the user cordoned stays cordoned.
-        if (node?.metadata.annotations?.[DRAINED_ANNOTATION] === undefined) return
-        await kube.patch(ref, {
-          metadata: { annotations: { [DRAINED_ANNOTATION]: null } },
-          spec: { unschedulable: null },
-        })
-        return
-      }
-      context.progress(`waiting for ${waiting.join(' and ')}`)
-      if (lan.clock.now() > context.deadline - POLL_INTERVAL_MS * 2)
-        throw new Problem({
-          code: 'kube.node-not-back',
-          what: `${step.node} did not come back: still waiting for ${waiting.join(' and ')}`,
-          where: step.node,
-          remedy: `Check \`journalctl -u kubelet\` on ${step.node}, then comment \`/slipway apply\`. No other node is changed until it is back.`,
-          retry: 'later',
-        })
-      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-    }
+    const node = await waitFor(lan.clock, context, async () => {
+      const live = await kube.get(ref)
+      const waiting = unmetConditions(live, step.kubernetesVersion).join(' and ')
+      if (waiting === '') return live
+      return pending(`waiting for ${waiting}`, {
+        code: 'kube.node-not-back',
+        what: `${step.node} did not come back: still waiting for ${waiting}`,
+        where: step.node,
+        remedy: `Check \`journalctl -u kubelet\` on ${step.node}, then comment \`/slipway apply\`. No other node is changed until it is back.`,
+      })
+    })
+    // A node that the user cordoned stays cordoned.
+    if (node?.metadata.annotations?.[DRAINED_ANNOTATION] === undefined) return
+    await kube.patch(ref, { metadata: { annotations: { [DRAINED_ANNOTATION]: null } }, spec: { unschedulable: null } })
   },
 }
 

@@ -4,6 +4,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { ActionContext } from '../executor/action.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
 // Keeps drains and removals from taking Longhorn volumes down. The cluster decides, not the spec: Longhorn stays when
 // its component is removed, and users install it themselves.
@@ -33,22 +34,17 @@ export async function awaitHealthyVolumes(
   context: ActionContext,
 ): Promise<void> {
   const kube = await lan.kube()
-  const until = lan.clock.now() + timeoutSeconds * 1_000
-  for (;;) {
+  await waitFor(lan.clock, { ...context, withinMs: timeoutSeconds * 1_000, intervalMs: POLL_INTERVAL_MS }, async () => {
     const waiting = (await readVolumes(kube)).filter(({ degraded, healthyOn }) => degraded && healthyOn.includes(node))
-    if (waiting.length === 0) return
-    context.progress(`waiting for Longhorn to rebuild ${listVolumes(waiting)}`)
-    if (lan.clock.now() > until)
-      throw new Problem({
+    if (waiting.length === 0) return undefined
+    return pending(`waiting for Longhorn to rebuild ${listVolumes(waiting)}`, {
         code: 'kube.volumes-degraded',
         what: `${node} was not drained, because these Longhorn volumes are still degraded after ${timeoutSeconds} s: ${listVolumes(waiting)}`,
         where: node,
         remedy:
           'Wait until `kubectl -n longhorn-system get volumes` shows them healthy, or lower their replica count if too few nodes remain. Then comment `/slipway apply`.',
-        retry: 'later',
-      })
-    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
+    })
+  })
 }
 
 /** @throws Problem `kube.last-replica` if the node stores a volume that has no healthy replica elsewhere. */

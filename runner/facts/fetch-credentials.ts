@@ -1,7 +1,7 @@
 import type { HostFacts } from '../../src/core/model/facts.ts'
-import { Problem } from '../../src/core/model/problem.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import type { Lan } from '../lan/lan.ts'
+import { tryScript } from '../host/run-script.ts'
 
 const READ_TIMEOUT_MS = 30_000
 
@@ -20,12 +20,8 @@ export async function fetchCredentials(lan: Lan, hosts: ReadonlyMap<string, Host
   const { facts } = lan.distribution
   for (const machine of machines) {
     if (machine.role !== 'control-plane' || !isClusterMember(hosts.get(machine.name))) continue
-    const { stdout } = await lan.remote
-      .run(targetOf(machine, lan), facts.readCredentialsScript, {}, { timeoutMs: READ_TIMEOUT_MS })
-      .catch((error: unknown) => {
-        if (error instanceof Problem) return { stdout: '' }
-        throw error
-      })
+    const options = { timeoutMs: READ_TIMEOUT_MS, tolerate: 'all' } as const
+    const { stdout } = await tryScript(lan, targetOf(machine, lan), facts.readCredentialsScript, options)
     if (!stdout.includes('certificate-authority-data')) continue
     facts.storeCredentials(stdout, lan)
     return

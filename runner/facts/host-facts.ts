@@ -15,6 +15,7 @@ import { trustsAnotherCa } from '../host/cluster-ca.ts'
 import { earliestCaExpiry, earliestCertificateExpiry } from './certificates.ts'
 import { nodeSettings } from './node-settings.ts'
 import { shellScript } from '../host/shell-script.ts'
+import { tryScript } from '../host/run-script.ts'
 
 /** Enough for a login and a few file reads. Waiting longer would not wake a sleeping laptop. */
 const INSPECT_TIMEOUT_MS = 30_000
@@ -36,12 +37,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const { facts } = lan.distribution
   const device = facts.tailnetInterface(spec)
   try {
-    const result = await lan.remote.run(
-      target,
-      HOST_FACTS,
-      { TAILNET: device ?? '' },
-      { timeoutMs: INSPECT_TIMEOUT_MS },
-    )
+    const result = await tryScript(lan, target, HOST_FACTS, { timeoutMs: INSPECT_TIMEOUT_MS, parameters: { TAILNET: device ?? '' } })
     // Partial output from a failing host would look like a freshly installed one.
     if (result.exit !== 0) return UNREACHABLE
     const { address, port, user } = target
@@ -124,12 +120,8 @@ async function updateFacts(
   const which = upgrades.osPackages
   if (which === undefined) return {}
   const now = String(Math.round(lan.clock.now() / 1_000))
-  const { stdout } = await lan.remote
-    .run(target, LIST_UPDATES, { WHICH: which, NOW: now }, { timeoutMs: UPDATES_TIMEOUT_MS })
-    .catch((error: unknown) => {
-      if (error instanceof Problem) return { stdout: '' }
-      throw error
-    })
+  const { stdout } = await tryScript(lan, target, LIST_UPDATES, {
+    timeoutMs: UPDATES_TIMEOUT_MS, parameters: { WHICH: which, NOW: now }, tolerate: 'all' })
   const listed = /^updates=(.*)$/m.exec(stdout)?.[1]
   const packages = (listed ?? '').split(' ').filter((name) => /^[a-z0-9][a-z0-9+.:-]{1,99}$/.test(name))
   return {

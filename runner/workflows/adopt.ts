@@ -2,7 +2,6 @@ import { ownerMark, readMark, repositoryPath } from '../../src/core/model/owner-
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { targetOf } from '../host/ssh-target.ts'
-import { scriptProblem } from '../host/script-problem.ts'
 import { shellScript } from '../host/shell-script.ts'
 import { INSPECT_OWNER, parseOwnerMark, trustsAnotherCa } from '../host/cluster-ca.ts'
 import type { Lan } from '../lan/lan.ts'
@@ -11,6 +10,7 @@ import type { RunnerConfig } from '../config.ts'
 import { readIdentity } from '../state/identity.ts'
 import { fileKeystore } from '../state/keystore.ts'
 import { withExistingCluster } from './lan-session.ts'
+import { runScript, tryScript } from '../host/run-script.ts'
 
 const SCRIPT_TIMEOUT_MS = 30_000
 
@@ -90,14 +90,16 @@ export async function adoptMachines(lan: Lan, signal: AbortSignal): Promise<void
 }
 
 async function markHost(machine: Machine, before: string, lan: Lan, signal: AbortSignal): Promise<void> {
-  const parameters = { BEFORE: before, MARK: ownerMark(lan.spec, machine.name) }
-  const options = { timeoutMs: SCRIPT_TIMEOUT_MS, signal }
-  const result = await lan.remote.run(targetOf(machine, lan), REPLACE_MARKER, parameters, options)
-  if (result.exit !== 0)
-    throw scriptProblem(machine.name, `writing the ownership marker of ${machine.name}`, result, {
+  await runScript(lan, targetOf(machine, lan), REPLACE_MARKER, {
+    timeoutMs: SCRIPT_TIMEOUT_MS,
+    signal,
+    parameters: { BEFORE: before, MARK: ownerMark(lan.spec, machine.name) },
+    failure: {
+      operation: `writing the ownership marker of ${machine.name}`,
       code: 'adopt.mark',
       remedy: 'Fix the reported error on the machine, then run this again.',
-    })
+    },
+  })
 }
 
 interface Markers {
@@ -109,17 +111,11 @@ interface Markers {
 }
 
 async function readMarkers(machine: Machine, lan: Lan, signal: AbortSignal): Promise<Markers> {
-  const options = { timeoutMs: SCRIPT_TIMEOUT_MS, signal }
-  const output = await lan.remote.run(targetOf(machine, lan), INSPECT_OWNER, {}, options).then(
-    ({ stdout }) => stdout,
-    (error: unknown) => {
-      if (error instanceof Problem) return undefined
-      throw error
-    },
-  )
+  const options = { timeoutMs: SCRIPT_TIMEOUT_MS, signal, tolerate: 'all' } as const
+  const { stdout, problem } = await tryScript(lan, targetOf(machine, lan), INSPECT_OWNER, options)
   return {
-    host: output === undefined ? undefined : parseOwnerMark(output),
-    inOtherCluster: output !== undefined && trustsAnotherCa(output, lan),
+    host: problem === undefined ? parseOwnerMark(stdout) : undefined,
+    inOtherCluster: trustsAnotherCa(stdout, lan),
     vm: await lan.providers[machine.kind].ownerMarkers(machine, lan),
   }
 }

@@ -1,6 +1,7 @@
 import { ACCESS_DENIED_CODES } from '../cluster/gitops/await-access.ts'
 import type { Lan } from '../lan/lan.ts'
-import { Problem } from '../../src/core/model/problem.ts'
+import { Problem, type ProblemFields } from '../../src/core/model/problem.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
 /** Time for the user to open a page and paste a key. After that, the command must be run again. */
 const WAIT_MS = 30 * 60_000
@@ -40,8 +41,7 @@ export async function awaitDeployKey(
       '',
     ].join('\n'),
   )
-  if (await pollUntil(at, isKeyAccepted)) return
-  throw new Problem({
+  await awaitUser(at, isKeyAccepted, {
     code: 'apply.deploy-key',
     what: 'the deploy key was not registered within 30 minutes',
     where: at.page,
@@ -69,8 +69,7 @@ export async function awaitRemoval(at: ManualKeyContext, fingerprint: string): P
       '',
     ].join('\n'),
   )
-  if (await pollUntil(at, isGone)) return
-  throw new Problem({
+  await awaitUser(at, isGone, {
     code: 'rotation.old-key-stays',
     what: `the old deploy key ${fingerprint} still works after 30 minutes`,
     where: at.page,
@@ -79,13 +78,10 @@ export async function awaitRemoval(at: ManualKeyContext, fingerprint: string): P
   })
 }
 
-async function pollUntil({ lan, signal }: ManualKeyContext, check: () => Promise<boolean>): Promise<boolean> {
-  const until = lan.clock.now() + WAIT_MS
-  while (lan.clock.now() < until) {
-    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
-    if (await check()) return true
-  }
-  return false
+async function awaitUser({ lan, signal }: ManualKeyContext, isDone: () => Promise<boolean>, timeout: ProblemFields): Promise<void> {
+  await waitFor(lan.clock, { signal, withinMs: WAIT_MS, intervalMs: POLL_INTERVAL_MS }, async () =>
+    (await isDone()) ? undefined : pending('waiting for the user', timeout),
+  )
 }
 
 async function isAccepted(lan: ManualKeyContext['lan'], which?: 'next'): Promise<boolean> {

@@ -4,8 +4,8 @@ import type { Lan } from '../lan/lan.ts'
 import { readRecord } from '../cluster/gitops/record.ts'
 import { requestReconcile } from '../cluster/gitops/request-reconcile.ts'
 import { engineStatus } from '../cluster/gitops/engine-status.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 
-const POLL_INTERVAL_MS = 2_000
 /** An engine picks up a request with a delay and shows its previous result until then. */
 const STABLE_POLLS = { ready: 3, failed: 8 }
 
@@ -25,15 +25,14 @@ export async function syncCluster(lan: Lan, waitMs: number, signal: AbortSignal)
         engine.name === 'none' ? 'Set `gitops.engine` and apply it.' : `Finish the cluster: slipway apply ${spec.name}`,
       retry: 'never',
     })
-  const deadline = clock.now() + waitMs
   await requestReconcile(lan, kube, String(clock.now()), signal)
-  let status = await engineStatus(lan, kube)
-  for (let unchanged = 0; clock.now() < deadline && !signal.aborted;) {
-    await clock.sleep(POLL_INTERVAL_MS, signal)
-    const previous = status
-    status = await engineStatus(lan, kube)
-    unchanged = status.state === previous.state && status.commit === previous.commit ? unchanged + 1 : 0
-    if ((status.state === 'ready' || status.state === 'failed') && unchanged >= STABLE_POLLS[status.state]) break
-  }
-  return status
+  let last: EngineStatus | undefined
+  let unchanged = 0
+  return await waitFor(clock, { signal, withinMs: waitMs, orElse: () => engineStatus(lan, kube) }, async () => {
+    const status = await engineStatus(lan, kube)
+    unchanged = status.state === last?.state && status.commit === last.commit ? unchanged + 1 : 0
+    last = status
+    const isFinal = (status.state === 'ready' || status.state === 'failed') && unchanged >= STABLE_POLLS[status.state]
+    return isFinal ? status : pending(`waiting for ${engine.name}`)
+  })
 }

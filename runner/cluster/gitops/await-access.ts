@@ -1,9 +1,9 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 
 /** The forge's SSH servers accept a new key within seconds. */
 const PROBE_TIMEOUT_MS = 60_000
-const PROBE_INTERVAL_MS = 2_000
 
 /** Problem codes for a rejected key or an unreachable Git server. */
 export const ACCESS_DENIED_CODES: ReadonlySet<string> = new Set(['git.refused', 'git.unreachable'])
@@ -17,16 +17,12 @@ export async function awaitAccess(
   which: 'next' | undefined,
   { progress, signal }: { readonly progress: (text: string) => void; readonly signal: AbortSignal },
 ): Promise<void> {
-  const deadline = lan.clock.now() + PROBE_TIMEOUT_MS
-  for (;;) {
-    try {
-      return await lan.forge.probeDeployKey(which)
-    } catch (error) {
-      if (!(error instanceof Problem) || !ACCESS_DENIED_CODES.has(error.code) || lan.clock.now() > deadline) throw error
-      progress('registered; waiting for the Git server to accept the key')
-      await lan.clock.sleep(PROBE_INTERVAL_MS, signal)
-    }
-  }
+  await waitFor(lan.clock, { progress, signal, withinMs: PROBE_TIMEOUT_MS }, () =>
+    lan.forge.probeDeployKey(which).catch((error: unknown) => {
+      if (!(error instanceof Problem) || !ACCESS_DENIED_CODES.has(error.code)) throw error
+      return pending('registered; waiting for the Git server to accept the key', error)
+    }),
+  )
 }
 
 /**

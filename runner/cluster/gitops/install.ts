@@ -7,8 +7,8 @@ import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { recordInventory, pruneInventory } from './inventory.ts'
 import { taintsOf } from '../node-mark.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 
-const POLL_INTERVAL_MS = 2_000
 /**
  * How long pods may be unscheduled before taints are checked. Scheduling takes seconds, but the first workers take
  * longer.
@@ -54,10 +54,9 @@ export async function awaitWorkloads(
   const kube = await lan.kube()
   const workloads = objects.filter(({ kind }) => kind === 'Deployment' || kind === 'StatefulSet')
   const checkTaintsAfter = lan.clock.now() + SCHEDULING_GRACE_MS
-  for (;;) {
+  await waitFor(lan.clock, context, async () => {
     const waiting = await unavailable(workloads, namespace, kube)
-    if (waiting.length === 0) return
-    context.progress(`waiting for ${waiting.slice(0, 4).join(', ')}`)
+    if (waiting.length === 0) return undefined
     const tainted = lan.clock.now() > checkTaintsAfter ? await taintedNodes(namespace, kube) : []
     if (tainted.length > 0)
       throw new Problem({
@@ -66,15 +65,12 @@ export async function awaitWorkloads(
         remedy: 'Add a worker or remove a taint, then comment `/slipway apply`.',
         retry: 'later',
       })
-    if (lan.clock.now() > context.deadline - POLL_INTERVAL_MS * 2)
-      throw new Problem({
-        code: 'gitops.not-available',
-        what: `${waiting.join(', ')} did not become available`,
-        remedy: `Check their pods with \`kubectl -n ${namespace} get pods\`, then comment \`/slipway apply\`.`,
-        retry: 'later',
-      })
-    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
+    return pending(`waiting for ${waiting.slice(0, 4).join(', ')}`, {
+      code: 'gitops.not-available',
+      what: `${waiting.join(', ')} did not become available`,
+      remedy: `Check their pods with \`kubectl -n ${namespace} get pods\`, then comment \`/slipway apply\`.`,
+    })
+  })
 }
 
 /**
@@ -84,17 +80,14 @@ export async function awaitWorkloads(
 export async function awaitCreated(component: Component, lan: Lan, context: ActionContext): Promise<void> {
   const kube = await lan.kube()
   for (const ref of component.creates ?? [])
-    while ((await kube.get(ref)) === undefined) {
-      context.progress(`waiting for ${component.name} to create ${ref.kind} ${ref.name}`)
-      if (lan.clock.now() > context.deadline - POLL_INTERVAL_MS * 2)
-        throw new Problem({
-          code: 'gitops.not-available',
-          what: `${component.name} did not create ${ref.kind} ${ref.name}`,
-          remedy: `Check the pods and their logs in the namespace ${component.namespace}, then comment \`/slipway apply\`.`,
-          retry: 'later',
-        })
-      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-    }
+    await waitFor(lan.clock, context, async () => {
+      if ((await kube.get(ref)) !== undefined) return undefined
+      return pending(`waiting for ${component.name} to create ${ref.kind} ${ref.name}`, {
+        code: 'gitops.not-available',
+        what: `${component.name} did not create ${ref.kind} ${ref.name}`,
+        remedy: `Check the pods and their logs in the namespace ${component.namespace}, then comment \`/slipway apply\`.`,
+      })
+    })
 }
 
 /**

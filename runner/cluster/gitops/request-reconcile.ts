@@ -2,6 +2,7 @@ import type { FetchRequest } from '../../../src/core/model/gitops-engine.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 
 /** Longer than a fetch takes. A fetch that hangs is not awaited beyond this. */
 const PENDING_TIMEOUT_MS = 30_000
@@ -27,10 +28,12 @@ export async function sendFetchRequests(
 ): Promise<void> {
   const deadline = clock.now() + PENDING_TIMEOUT_MS
   for (const { target, patch, pendingAnnotation } of requests) {
-    const isPending = async (): Promise<boolean> =>
-      pendingAnnotation !== undefined &&
-      (await kube.get(target))?.metadata.annotations?.[pendingAnnotation] !== undefined
-    while ((await isPending()) && clock.now() < deadline) await clock.sleep(POLL_INTERVAL_MS, signal)
+    const options = { signal, deadline, intervalMs: POLL_INTERVAL_MS, orElse: () => undefined }
+    if (pendingAnnotation !== undefined)
+      await waitFor(clock, options, async () => {
+        const request = (await kube.get(target))?.metadata.annotations?.[pendingAnnotation]
+        return request === undefined ? undefined : pending('waiting for the previous fetch')
+      })
     if (typeof patch === 'function') {
       const live = await kube.get(target)
       // Controllers write timestamps in whole seconds. Waiting one makes every later timestamp distinguishable.

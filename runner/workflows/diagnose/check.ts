@@ -3,9 +3,9 @@ import type { Finding } from '../../../src/core/model/finding.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import type { CheckContext } from '../verify/check.ts'
+import { runScript } from '../../host/run-script.ts'
 
 const SCRIPT_TIMEOUT_MS = 30_000
 const PARALLEL_HOSTS = 16
@@ -36,11 +36,10 @@ export async function inspectHost(
   script: string,
   parameters: Readonly<Record<string, string>>,
 ): Promise<string> {
-  const result = await lan.remote.run(targetOf(machine, lan), script, parameters, { timeoutMs: SCRIPT_TIMEOUT_MS })
-  if (result.exit === 0) return result.stdout
-  throw scriptProblem(machine.name, `inspecting ${machine.name}`, result, {
-    code: 'doctor.inspect',
-    remedy: 'Fix the reported error on the machine.',
+  return await runScript(lan, targetOf(machine, lan), script, {
+    timeoutMs: SCRIPT_TIMEOUT_MS,
+    parameters,
+    failure: { operation: `inspecting ${machine.name}`, code: 'doctor.inspect', remedy: 'Fix the reported error on the machine.' },
   })
 }
 

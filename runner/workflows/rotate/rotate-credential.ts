@@ -27,13 +27,12 @@ import type { GitMirror } from '../../clients/git-mirror.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { ACTIVATORS } from './activate-credential.ts'
 import { checkApplied } from './rotate-identity.ts'
+import { pending } from '../../clients/wait-for.ts'
+import { pollRotation } from './poll-rotation.ts'
 
 const CONFIG = '.sops.yaml'
 /** The number of random bytes in a generated value. */
 const GENERATED_BYTES = 32
-/** How long one action polls. The app then requests it again, and can run jobs in between. */
-const POLL_TIMEOUT_MS = 20_000
-const POLL_INTERVAL_MS = 1_000
 
 /** One action of a credential rotation. */
 export interface CredentialTask {
@@ -153,17 +152,14 @@ async function identitiesOf(lan: Lan): Promise<readonly Identity[]> {
 
 async function restartReaders(task: CredentialTask, declared: Declared, lan: Lan): Promise<RotationResult> {
   const { mirror, commit = '', signal } = task
-  const until = lan.clock.now() + POLL_TIMEOUT_MS
-  for (;;) {
+  return await pollRotation(lan.clock, signal, async () => {
     const check = await checkApplied(commit, mirror, lan)
     // The file may have changed since the merge, so compare with the commit that the engine has applied.
     const missing =
       check.applied === undefined ? check.missing : await secretMismatch(check.applied, declared, mirror, lan)
     const waiting = missing ?? (await activate(task, declared, lan))
-    if (waiting === undefined) return { kind: 'restarted' }
-    if (lan.clock.now() > until) return { kind: 'waiting', ...(waiting === '' ? {} : { message: waiting }) }
-    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
-  }
+    return waiting === undefined ? { kind: 'restarted' as const } : pending(waiting)
+  })
 }
 
 /** Compares the cluster's Secrets with the files of a commit, in memory. Returns `undefined` if they match. */

@@ -7,10 +7,9 @@ import { sendFetchRequests } from '../../cluster/gitops/request-reconcile.ts'
 import { awaitAccess, hasAccess } from '../../cluster/gitops/await-access.ts'
 import { writeRecord } from '../../cluster/gitops/record.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { pending } from '../../clients/wait-for.ts'
+import { pollRotation } from './poll-rotation.ts'
 
-/** How long one action polls for a fetch. The app then requests it again, and can run jobs in between. */
-const POLL_TIMEOUT_MS = 20_000
-const POLL_INTERVAL_MS = 1_000
 /** An engine picks up a fetch request within seconds. After this long, the request was lost and is repeated. */
 const REPEAT_REQUEST_MS = 300_000
 
@@ -86,20 +85,17 @@ async function deliver(fingerprint: string, { manual, signal }: RotationTask, la
 async function verify(fingerprint: string, stamp: string, signal: AbortSignal, lan: Lan): Promise<DeployKeyResult> {
   await assertKeyInUse(fingerprint, lan)
   const kube = await lan.kube()
-  const until = lan.clock.now() + POLL_TIMEOUT_MS
   if (lan.clock.now() > Date.parse(stamp) + REPEAT_REQUEST_MS)
     await sendFetchRequests(lan.engine.requestFetch(lan.spec, stamp), lan, kube, signal)
-  for (;;) {
+  return await pollRotation(lan.clock, signal, async () => {
     const objects = await Promise.all(lan.engine.watched(lan.spec).map((ref) => kube.get(ref)))
     const fetch = lan.engine.readFetch(
       objects.filter((object) => object !== undefined),
       stamp,
     )
-    if (fetch.state === 'fetched') return { kind: 'fetched' }
-    if (lan.clock.now() > until)
-      return { kind: 'waiting', ...(fetch.state === 'failed' ? { message: fetch.message } : {}) }
-    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
-  }
+    if (fetch.state === 'fetched') return { kind: 'fetched' as const }
+    return pending(fetch.state === 'failed' ? fetch.message : '')
+  })
 }
 
 /** A compromised key is removed before the switch, so it may still be the current one. */

@@ -6,10 +6,9 @@ import { ageRecipient } from '../../../src/secrets/age.ts'
 import { applyEngineCredentials } from '../../cluster/gitops/engine-credentials.ts'
 import { type GitMirror, MAX_FILE_BYTES } from '../../clients/git-mirror.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { pending } from '../../clients/wait-for.ts'
+import { pollRotation } from './poll-rotation.ts'
 
-/** How long one action polls for an applied commit. The app then requests it again, and can run jobs in between. */
-const POLL_TIMEOUT_MS = 20_000
-const POLL_INTERVAL_MS = 1_000
 
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
 
@@ -159,13 +158,10 @@ async function awaitApplied(task: IdentityTask, lan: Lan): Promise<RotationResul
   const { mirror, commit = '', signal } = task
   const { old } = pairOf(task)
   if (await isUsedAtTip(mirror, old)) return { kind: 'stale' }
-  const until = lan.clock.now() + POLL_TIMEOUT_MS
-  for (;;) {
+  return await pollRotation(lan.clock, signal, async () => {
     const check = await checkApplied(commit, mirror, lan)
-    if (check.applied !== undefined) return { kind: 'applied' }
-    if (lan.clock.now() > until) return { kind: 'waiting', ...(check.missing === '' ? {} : { message: check.missing }) }
-    await lan.clock.sleep(POLL_INTERVAL_MS, signal)
-  }
+    return check.applied === undefined ? pending(check.missing) : { kind: 'applied' as const }
+  })
 }
 
 /** True if any file or creation rule at the tip of the default branch uses the recipient. */

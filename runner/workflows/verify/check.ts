@@ -1,11 +1,11 @@
 import type { Finding } from '../../../src/core/model/finding.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 
 /** Holds the temporary test objects and nothing else. */
 export const NAMESPACE = 'slipway-verify'
 
-const POLL_INTERVAL_MS = 2_000
 
 export interface CheckContext {
   readonly lan: Lan
@@ -27,10 +27,5 @@ export async function until<T>(
   withinMs: number,
   check: () => Promise<T | undefined>,
 ): Promise<T | undefined> {
-  const end = clock.now() + withinMs
-  for (;;) {
-    const result = await check()
-    if (result !== undefined || clock.now() > end) return result
-    await clock.sleep(POLL_INTERVAL_MS, signal)
-  }
+  return await waitFor(clock, { signal, withinMs, orElse: () => undefined }, async () => (await check()) ?? pending(''))
 }
