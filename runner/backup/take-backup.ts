@@ -75,7 +75,11 @@ export async function takeBackup(
       // stdout contains private keys, so only stderr is quoted.
       quotable: () => '',
     })
-    const { bytes, sha256, revision, status, kubernetesVersion, node } = parseSnapshotOutput(output, target.machine, source)
+    const { bytes, sha256, revision, status, kubernetesVersion, node } = parseSnapshotOutput(
+      output,
+      target.machine,
+      source,
+    )
     if (bytes > MAX_SNAPSHOT_BYTES)
       throw new Problem({
         code: 'backup.too-large',

@@ -51,7 +51,8 @@ export const drainNode: Action<'drain-node', Lan> = {
         const outcome = await kube.evict(pod.metadata.namespace ?? 'default', pod.metadata.name)
         if (outcome === 'budget') blocked.push(nameOf(pod))
       }
-      const reason = blocked.length === 0
+      const reason =
+        blocked.length === 0
           ? `evicting ${pods.length} pods`
           : `waiting for the PodDisruptionBudget of ${blocked.slice(0, 5).join(', ')}`
       const remaining = blocked.length > 0 ? blocked : pods.map(nameOf)

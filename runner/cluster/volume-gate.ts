@@ -38,11 +38,11 @@ export async function awaitHealthyVolumes(
     const waiting = (await readVolumes(kube)).filter(({ degraded, healthyOn }) => degraded && healthyOn.includes(node))
     if (waiting.length === 0) return undefined
     return pending(`waiting for Longhorn to rebuild ${listVolumes(waiting)}`, {
-        code: 'kube.volumes-degraded',
-        what: `${node} was not drained, because these Longhorn volumes are still degraded after ${timeoutSeconds} s: ${listVolumes(waiting)}`,
-        where: node,
-        remedy:
-          'Wait until `kubectl -n longhorn-system get volumes` shows them healthy, or lower their replica count if too few nodes remain. Then comment `/slipway apply`.',
+      code: 'kube.volumes-degraded',
+      what: `${node} was not drained, because these Longhorn volumes are still degraded after ${timeoutSeconds} s: ${listVolumes(waiting)}`,
+      where: node,
+      remedy:
+        'Wait until `kubectl -n longhorn-system get volumes` shows them healthy, or lower their replica count if too few nodes remain. Then comment `/slipway apply`.',
     })
   })
 }

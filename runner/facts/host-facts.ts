@@ -37,7 +37,10 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const { facts } = lan.distribution
   const device = facts.tailnetInterface(spec)
   try {
-    const result = await tryScript(lan, target, HOST_FACTS, { timeoutMs: INSPECT_TIMEOUT_MS, parameters: { TAILNET: device ?? '' } })
+    const result = await tryScript(lan, target, HOST_FACTS, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      parameters: { TAILNET: device ?? '' },
+    })
     // Partial output from a failing host would look like a freshly installed one.
     if (result.exit !== 0) return UNREACHABLE
     const { address, port, user } = target
@@ -121,7 +124,10 @@ async function updateFacts(
   if (which === undefined) return {}
   const now = String(Math.round(lan.clock.now() / 1_000))
   const { stdout } = await tryScript(lan, target, LIST_UPDATES, {
-    timeoutMs: UPDATES_TIMEOUT_MS, parameters: { WHICH: which, NOW: now }, tolerate: 'all' })
+    timeoutMs: UPDATES_TIMEOUT_MS,
+    parameters: { WHICH: which, NOW: now },
+    tolerate: 'all',
+  })
   const listed = /^updates=(.*)$/m.exec(stdout)?.[1]
   const packages = (listed ?? '').split(' ').filter((name) => /^[a-z0-9][a-z0-9+.:-]{1,99}$/.test(name))
   return {

@@ -2,7 +2,7 @@ import { readKubeconfig } from '../clients/kubeconfig.ts'
 import type { Lan } from '../lan/lan.ts'
 import { shellScript } from './shell-script.ts'
 
-export const INSPECT_OWNER = shellScript('host/scripts/inspect-owner.sh')
+export const INSPECT_OWNER = shellScript('host/scripts/owner/inspect-owner.sh')
 
 /**
  * The host's ownership marker, or an empty string if it has none.
@@ -15,7 +15,7 @@ export function parseOwnerMark(output: string): string {
 /**
  * True if a host is a node of another cluster, regardless of its marker. A manual reset leaves the marker in place, and
  * the user may have reused the host since. Always false without this cluster's kubeconfig.
- * @param output - The output of `scripts/trusted-ca.sh`.
+ * @param output - The output of `scripts/owner/trusted-ca.sh`.
  */
 export function trustsAnotherCa(output: string, { keys }: Pick<Lan, 'keys'>): boolean {
   const trusted = [...output.matchAll(/^trusted=(.*)$/gm)].map(([, line]) => line).join('')

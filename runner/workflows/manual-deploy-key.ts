@@ -78,7 +78,11 @@ export async function awaitRemoval(at: ManualKeyContext, fingerprint: string): P
   })
 }
 
-async function awaitUser({ lan, signal }: ManualKeyContext, isDone: () => Promise<boolean>, timeout: ProblemFields): Promise<void> {
+async function awaitUser(
+  { lan, signal }: ManualKeyContext,
+  isDone: () => Promise<boolean>,
+  timeout: ProblemFields,
+): Promise<void> {
   await waitFor(lan.clock, { signal, withinMs: WAIT_MS, intervalMs: POLL_INTERVAL_MS }, async () =>
     (await isDone()) ? undefined : pending('waiting for the user', timeout),
   )

@@ -41,6 +41,6 @@ source ../../host/scripts/tailnet-state.sh
 if [ -n "$TAILNET" ]; then tailnet_state "$TAILNET"; fi
 source ../../host/scripts/mounted-disks.sh
 mounted_disks
-source ../../host/scripts/trusted-ca.sh
+source ../../host/scripts/owner/trusted-ca.sh
 source ./certificates.sh
 exit 0

@@ -39,7 +39,11 @@ export async function inspectHost(
   return await runScript(lan, targetOf(machine, lan), script, {
     timeoutMs: SCRIPT_TIMEOUT_MS,
     parameters,
-    failure: { operation: `inspecting ${machine.name}`, code: 'doctor.inspect', remedy: 'Fix the reported error on the machine.' },
+    failure: {
+      operation: `inspecting ${machine.name}`,
+      code: 'doctor.inspect',
+      remedy: 'Fix the reported error on the machine.',
+    },
   })
 }
 

@@ -9,7 +9,6 @@ import type { Lan } from '../../lan/lan.ts'
 import { pending } from '../../clients/wait-for.ts'
 import { pollRotation } from './poll-rotation.ts'
 
-
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
 
 /** Appears in every file that is encrypted to an age recipient, in any format. */

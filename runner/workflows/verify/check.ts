@@ -6,7 +6,6 @@ import { pending, waitFor } from '../../clients/wait-for.ts'
 /** Holds the temporary test objects and nothing else. */
 export const NAMESPACE = 'slipway-verify'
 
-
 export interface CheckContext {
   readonly lan: Lan
   readonly kube: KubeApi
