@@ -49,12 +49,13 @@ export function partOf(kind: StepKind): Part | undefined {
   return kind in proxmoxSteps ? 'vms' : kind in hostSteps ? 'hosts' : kind in gitopsSteps ? 'gitops' : 'kubernetes'
 }
 
-export function hasRole(kind: StepKind, role: StepRole): boolean {
-  return STEPS[kind].role === role
+/** True if the kind has one of the roles. */
+export function hasRole(kind: StepKind, ...roles: readonly StepRole[]): boolean {
+  return roles.some((role) => stepDefinition(kind)?.role === role)
 }
 
-export function kindsWithRole(role: StepRole): readonly StepKind[] {
-  return STEP_KINDS.filter((kind) => hasRole(kind, role))
+export function kindsWithRole(...roles: readonly StepRole[]): readonly StepKind[] {
+  return STEP_KINDS.filter((kind) => hasRole(kind, ...roles))
 }
 
 /** A step's effect on its machine or cluster, from least to most disruptive. */

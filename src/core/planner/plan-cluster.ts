@@ -4,7 +4,7 @@ import type { Blueprint } from '../model/blueprint.ts'
 import type { Facts } from '../model/facts.ts'
 import { digestSpec, finalizePlan, type Plan } from '../model/plan.ts'
 import type { ProblemFields } from '../model/problem.ts'
-import { hasRole, type StepKind } from '../model/step.ts'
+import { hasRole } from '../model/step.ts'
 import { rootAccessNotes } from '../policy/root-access.ts'
 import { infrastructures } from '../providers/index.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
@@ -76,11 +76,9 @@ export function planCluster(
   return { plan: toPlan(context, draft), problems: [] }
 }
 
-/** Steps that download software or give keys access. */
-const INSTALLS: ReadonlySet<StepKind> = new Set(['prepare-host', 'apply-component', 'install-engine'])
-
 function toPlan(context: PlanContext, { steps }: PlanDraft): Plan {
-  const installs = steps.some(({ step }) => INSTALLS.has(step.kind) || hasRole(step.kind, 'upgrade'))
+  // These steps download software or give keys access.
+  const installs = steps.some(({ step }) => hasRole(step.kind, 'prepare', 'install', 'upgrade'))
   const notes = [...planNotes(context), ...(installs ? rootAccessNotes(context.spec) : [])]
   return finalizePlan({
     cluster: context.spec.name,

@@ -112,8 +112,8 @@ function isHostWithoutNode({ node, instance }: LeavingMachine): boolean {
 function planRemoval(context: PlanContext, draft: PlanDraft, leaving: LeavingMachine): void {
   const { name, node, instance, target } = leaving
   const { spec } = context
-  const joins = draft.ids(...kindsWithRole('join'), 'uncordon-node')
-  const previous = draft.ids('drain-node', 'remove-node', ...kindsWithRole('destroy')).slice(-1)
+  const joins = draft.ids(...kindsWithRole('join', 'uncordon'))
+  const previous = draft.ids(...kindsWithRole('drain', 'remove', 'destroy')).slice(-1)
   if (node !== undefined) {
     // An instance is destroyed without a reset, unless the distribution has to be stopped first.
     const resets = instance === undefined || distributionOf(spec).removal.mustStop(node)

@@ -1,5 +1,6 @@
 import type { Destruction, Plan } from '../model/plan.ts'
-import { IMPACTS, type Impact, type StepKind, moreDisruptive } from '../model/step.ts'
+import { IMPACTS, type Impact, moreDisruptive, hasRole } from '../model/step.ts'
+import type { StepRole } from '../model/steps/definition.ts'
 
 /** A destruction as it was reviewed. Format version 1 stored no fingerprint, so those reviews cover no destruction. */
 type ReviewedDestruction = Pick<Destruction, 'kind' | 'name'> & { readonly fingerprint?: string }
@@ -40,8 +41,8 @@ export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] 
 
 /** Some distributions upgrade during host preparation, which is then followed by an uncordon. */
 function upgrades({ steps }: Plan, machine: string): boolean {
-  const has = (kind: StepKind) => steps.some((planned) => planned.step.kind === kind && planned.machine === machine)
-  return has('upgrade-node') || (has('prepare-host') && has('uncordon-node'))
+  const has = (role: StepRole) => steps.some((planned) => planned.machine === machine && hasRole(planned.step.kind, role))
+  return has('upgrade') || (has('prepare') && has('uncordon'))
 }
 
 /**

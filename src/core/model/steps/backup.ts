@@ -23,6 +23,7 @@ export const backupSteps = {
     seconds: 10,
     part: 'any',
     textField: 'reason',
+    role: 'observe',
   }),
   /**
    * With kubeadm, renews one control plane's certificates and restarts its four static pods. With K3s, restarts K3s on
@@ -47,5 +48,6 @@ export const backupSteps = {
   }>({
     label: ['renewing its certificates', 'certificates renewed'],
     seconds: 60,
+    role: 'configure',
   }),
 }

@@ -1,9 +1,34 @@
 /**
- * What the neutral planner needs to know about a distribution's or a provider's step.
- * - `init` creates the cluster, `join` adds a node, and `upgrade` moves a node to another Kubernetes version.
- * - `boot` only brings a machine online, and `destroy` deletes its instance.
+ * What a step does to its machine or cluster. The planner and the safety checks go by role, never by a list of kinds, so
+ * they cover a new kind of step as soon as it is defined.
  */
-export type StepRole = 'init' | 'join' | 'upgrade' | 'boot' | 'destroy'
+export type StepRole =
+  /** Creates a machine's instance. */
+  | 'create'
+  /** Only brings a machine online. */
+  | 'boot'
+  /** Installs a node's software on a host. On a node, that can be an upgrade. */
+  | 'prepare'
+  /** Creates the cluster. The runner rejects it if the cluster turns out to exist. */
+  | 'init'
+  /** Adds a node to the cluster. */
+  | 'join'
+  /** Moves a node to another Kubernetes version. */
+  | 'upgrade'
+  /** Installs software in the cluster. */
+  | 'install'
+  /** Evicts a node's pods. */
+  | 'drain'
+  /** Returns a node to service. */
+  | 'uncordon'
+  /** Takes a node out of the cluster. */
+  | 'remove'
+  /** Deletes a machine's instance or wipes the host. It counts against `allow.destroys`. */
+  | 'destroy'
+  /** Changes something in place, and does none of the above. */
+  | 'configure'
+  /** Reads or waits, and changes nothing. */
+  | 'observe'
 
 /** Progress text for a step: what it acts on, and the phrases that follow while it runs and when it is done. */
 export interface StepLabels {
@@ -20,7 +45,7 @@ export interface StepDefinition<Fields = unknown> {
   readonly seconds: number
   /** Replaces `seconds` on a control plane. */
   readonly controlPlaneSeconds?: number
-  readonly role?: StepRole
+  readonly role: StepRole
   /** Overrides the part that the step's file implies; see `partOf`. `any`: it runs with whichever part needs it. */
   readonly part?: 'components' | 'any'
   /** A field that only labels the step's result for people. It is left out of the plan digest. */

@@ -14,6 +14,7 @@ export const destroySteps = {
   }>({
     label: ['being reset', 'reset'],
     seconds: 20,
+    role: 'destroy',
   }),
   /** Has the cluster's deploy key removed from the repository. No other key is touched. */
   'remove-deploy-key': defineStep<{
@@ -22,5 +23,6 @@ export const destroySteps = {
   }>({
     label: ['removing the deploy key', 'deploy key removed'],
     seconds: 3,
+    role: 'configure',
   }),
 }

@@ -19,6 +19,7 @@ export const gitopsSteps = {
     label: ['being installed', 'installed'],
     seconds: 60,
     part: 'components',
+    role: 'install',
   }),
   /**
    * Deletes the objects of a component that is no longer in the spec. Keeps the same objects that `apply-component`
@@ -31,6 +32,7 @@ export const gitopsSteps = {
     label: ['being removed', 'removed'],
     seconds: 5,
     part: 'components',
+    role: 'configure',
   }),
   /** Generates the cluster's deploy key on the LAN if there is none, and has it registered as read-only. */
   'register-deploy-key': defineStep<{
@@ -41,6 +43,7 @@ export const gitopsSteps = {
     label: ['registering the deploy key', 'read-only deploy key registered'],
     seconds: 3,
     textField: 'title',
+    role: 'configure',
   }),
   /**
    * Installs the engine's manifests or charts like `apply-component`, and waits until its controllers are available.
@@ -56,6 +59,7 @@ export const gitopsSteps = {
   }>({
     label: ['being installed', 'installed'],
     seconds: 60,
+    role: 'install',
   }),
   /**
    * Gives the engine the deploy key, the known hosts and the age identity (generated on the LAN), and applies the
@@ -71,6 +75,7 @@ export const gitopsSteps = {
   }>({
     label: ['connecting to the repository', 'syncs from the repository'],
     seconds: 20,
+    role: 'configure',
   }),
 }
 

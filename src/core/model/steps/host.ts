@@ -158,6 +158,7 @@ export const hostSteps = {
   }>({
     label: ['being prepared', 'prepared'],
     seconds: 100,
+    role: 'prepare',
   }),
   /** Mounts additional disks and grows their file systems. A disk is formatted only while it is completely empty. */
   'mount-disks': defineStep<{
@@ -168,6 +169,7 @@ export const hostSteps = {
   }>({
     label: ['mounting additional disks', 'additional disks mounted'],
     seconds: 10,
+    role: 'configure',
   }),
   /**
    * Installs pending OS updates, then reboots if the kernel changed or the OS requires it. Held packages (Kubernetes
@@ -182,6 +184,7 @@ export const hostSteps = {
   }>({
     label: ['installing OS updates', 'OS updated'],
     seconds: 120,
+    role: 'configure',
   }),
   /**
    * Installs the NVIDIA driver and the newest kernel that it is built for, disables nouveau, reboots and runs
@@ -199,6 +202,7 @@ export const hostSteps = {
   }>({
     label: ['installing the GPU driver', 'GPU driver installed'],
     seconds: 300,
+    role: 'configure',
   }),
   /** Checks that the host's repositories offer a driver branch, before any node is drained for it. */
   'find-gpu-driver': defineStep<{
@@ -209,5 +213,6 @@ export const hostSteps = {
   }>({
     label: ['looking for the GPU driver', 'GPU driver found'],
     seconds: 15,
+    role: 'configure',
   }),
 }

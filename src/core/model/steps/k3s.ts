@@ -25,6 +25,7 @@ export const k3sSteps = {
   }>({
     label: ['joining the tailnet', 'joined the tailnet'],
     seconds: 10,
+    role: 'configure',
   }),
   /**
    * Creates the cluster on its first server. Never runs on a host with a K3s installation that Slipway did not create.

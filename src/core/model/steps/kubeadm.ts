@@ -79,6 +79,7 @@ export const kubeadmSteps = {
   }>({
     label: ['updating kube-vip', 'kube-vip updated'],
     seconds: 30,
+    role: 'configure',
   }),
   /**
    * Sets the feature gates in the static pods of one control plane. Each changed pod restarts and must become ready, or
@@ -92,6 +93,7 @@ export const kubeadmSteps = {
   }>({
     label: ['setting feature gates', 'feature gates set'],
     seconds: 120,
+    role: 'configure',
   }),
   /** Stores the feature gates in kubeadm's ConfigMaps, for later joins and upgrades, and restarts kube-proxy if needed. */
   'store-feature-gates': defineStep<{
@@ -100,6 +102,7 @@ export const kubeadmSteps = {
   }>({
     label: ['storing feature gates', 'feature gates stored'],
     seconds: 2,
+    role: 'configure',
   }),
   /** Sets the OIDC flags of one API server. It restarts and must become ready, or its previous manifest is restored. */
   'set-oidc': defineStep<{
@@ -111,6 +114,7 @@ export const kubeadmSteps = {
   }>({
     label: ['setting OIDC', 'OIDC set'],
     seconds: 45,
+    role: 'configure',
   }),
   /** Stores the OIDC flags in kubeadm's ConfigMap, for later joins and upgrades. */
   'store-oidc': defineStep<{
@@ -119,6 +123,7 @@ export const kubeadmSteps = {
   }>({
     label: ['storing OIDC settings', 'OIDC settings stored'],
     seconds: 2,
+    role: 'configure',
   }),
 }
 

@@ -21,6 +21,7 @@ export const nodeSteps = {
     label: ['draining', 'drained'],
     seconds: 60,
     part: 'any',
+    role: 'drain',
   }),
   /** Waits until the node is Ready with the desired kubelet version, then uncordons it if Slipway drained it. */
   'uncordon-node': defineStep<{
@@ -31,6 +32,7 @@ export const nodeSteps = {
     label: ['returning to service', 'uncordoned'],
     seconds: 20,
     part: 'any',
+    role: 'uncordon',
   }),
   /** Removes a drained node from the cluster and resets its host. `target` is absent if the machine is gone. */
   'remove-node': defineStep<{
@@ -41,6 +43,7 @@ export const nodeSteps = {
   }>({
     label: ['leaving the cluster', 'left the cluster'],
     seconds: 10,
+    role: 'remove',
   }),
   /** Sets the labels and taints from the spec. Those that Slipway did not set are left alone. */
   'label-node': defineStep<{
@@ -55,6 +58,7 @@ export const nodeSteps = {
   }>({
     label: ['setting labels and taints', 'labels and taints set'],
     seconds: 2,
+    role: 'configure',
   }),
   /** Waits until the GPU operator has partitioned a node's GPUs. */
   'await-mig': defineStep<{
@@ -64,6 +68,7 @@ export const nodeSteps = {
   }>({
     label: ['waiting for the MIG layout', 'MIG layout applied'],
     seconds: 300,
+    role: 'observe',
   }),
   /** Waits until every node is Ready, CoreDNS responds and the GitOps engine, if there is one, reports the commit. */
   'await-cluster': defineStep<{
@@ -73,5 +78,6 @@ export const nodeSteps = {
     label: ['waiting for everything to be ready', 'everything ready'],
     seconds: 30,
     part: 'any',
+    role: 'observe',
   }),
 }

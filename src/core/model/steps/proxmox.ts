@@ -17,6 +17,7 @@ export const proxmoxSteps = {
       return { target: file.join(':'), doing: `being downloaded to ${node}`, done: `downloaded to ${node}` }
     },
     seconds: 60,
+    role: 'configure',
   }),
   /**
    * Creates a VM from an image or a template. One call sets its disk, network, cloud-init settings and owner marker.
@@ -56,6 +57,7 @@ export const proxmoxSteps = {
   }>({
     label: ['being created', 'created'],
     seconds: 30,
+    role: 'create',
   }),
   /** Resizes an existing VM. Cores and memory take effect after a restart. A disk can only grow. */
   'resize-vm': defineStep<{
@@ -70,6 +72,7 @@ export const proxmoxSteps = {
   }>({
     label: ['being resized', 'resized'],
     seconds: 15,
+    role: 'configure',
   }),
   /** Attaches additional disks to a VM and grows existing ones. Never removes or shrinks a disk. */
   'attach-disks': defineStep<{
@@ -82,6 +85,7 @@ export const proxmoxSteps = {
   }>({
     label: ['attaching additional disks', 'additional disks attached'],
     seconds: 5,
+    role: 'configure',
   }),
   /** Adds these tags to a VM, and removes those that Slipway added and the list no longer has. */
   'tag-vm': defineStep<{
@@ -93,6 +97,7 @@ export const proxmoxSteps = {
   }>({
     label: ['setting tags', 'tags set'],
     seconds: 1,
+    role: 'configure',
   }),
   /** Starts a VM. */
   'start-vm': defineStep<{
