@@ -1,3 +1,4 @@
+import { formatStopwatch } from '../../core/duration.ts'
 import type { Plan } from '../../core/model/plan.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
 import { shorten, visible } from '../../core/report/escape.ts'
@@ -59,7 +60,7 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
     [...running].flatMap(([id, { since, text }]) => {
       if (screen.now() - since < ms) return []
       const { doing } = stepLabels(id)
-      return line('◐', '', id, text === undefined ? doing : `${doing}: ${text}`, elapsed(screen.now() - since))
+      return line('◐', '', id, text === undefined ? doing : `${doing}: ${text}`, formatStopwatch(screen.now() - since))
     })
   const draw = (finished: readonly string[]): void => {
     if (!screen.interactive) {
@@ -99,12 +100,12 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
           if (event.outcome === 'away')
             return draw([line('○', `${ended}/${plan.steps.length}`, event.step, 'skipped: the machine is offline', '')])
           const words = event.outcome === 'already' ? `${done} (unchanged)` : done
-          return draw([line('✔', `${ended}/${plan.steps.length}`, event.step, words, seconds(event.tookMs))])
+          return draw([line('✔', `${ended}/${plan.steps.length}`, event.step, words, formatStopwatch(event.tookMs, 1))])
         }
         case 'step-failed': {
           running.delete(event.step)
           return draw([
-            line('✖', '', event.step, `${event.step} failed`, seconds(event.tookMs)),
+            line('✖', '', event.step, `${event.step} failed`, formatStopwatch(event.tookMs, 1)),
             ...problemLines(event.problem),
           ])
         }
@@ -129,14 +130,3 @@ function problemLines({ what, code, remedy }: ProblemFields): readonly string[] 
   return [`    ${visible(what)} (${code})`, ...(remedy === undefined ? [] : [`    → ${visible(remedy)}`])]
 }
 
-/** `12.4 s`, `3 min 05 s` */
-function seconds(ms: number): string {
-  if (ms < 60_000) return `${(ms / 1000).toFixed(1)} s`
-  return elapsed(ms)
-}
-
-function elapsed(ms: number): string {
-  const total = Math.max(0, Math.floor(ms / 1000))
-  if (total < 60) return `${total} s`
-  return `${Math.floor(total / 60)} min ${String(total % 60).padStart(2, '0')} s`
-}

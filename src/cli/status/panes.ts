@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '../../../runner/index.ts'
-import { age } from './age.ts'
+import { formatAge } from '../../core/duration.ts'
 import { POD_COLUMNS, podCells } from './pods.ts'
 
 export interface Row {
@@ -56,7 +56,7 @@ export function panesOf({ nodes, components, pods, events }: ClusterSnapshot, no
       columns: ['age', 'type', 'reason', 'object', 'message'],
       rows: events.map(({ id, at, type, reason, object, message }) => ({
         id,
-        cells: [age(at, now), type, reason, object, message],
+        cells: [formatAge(at, now), type, reason, object, message],
         healthy: type !== 'Warning',
       })),
     },

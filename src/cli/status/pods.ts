@@ -1,4 +1,5 @@
 import type { PodSummary, RunnerConfig } from '../../../runner/index.ts'
+import { formatAge } from '../../core/duration.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
 import { count } from '../../core/report/plan-summary.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
@@ -6,13 +7,12 @@ import type { Call } from '../call.ts'
 import { asProblem } from '../output/failure.ts'
 import { table } from '../output/table.ts'
 import type { ParsedCluster } from '../workspace/clusters.ts'
-import { age } from './age.ts'
 
 export const POD_COLUMNS = ['namespace', 'name', 'ready', 'status', 'restarts', 'age', 'node']
 
 export function podCells(pod: PodSummary, now: number): readonly string[] {
   const { namespace, name, ready, containers, status, restarts, createdAt, node = '-' } = pod
-  return [namespace, name, `${ready}/${containers}`, status, String(restarts), age(createdAt, now), node]
+  return [namespace, name, `${ready}/${containers}`, status, String(restarts), formatAge(createdAt, now), node]
 }
 
 interface ClusterPods {

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot, JobSummary } from '../../../runner/index.ts'
+import { formatAge } from '../../core/duration.ts'
 import { shorten, visible } from '../../core/report/escape.ts'
 import { count } from '../../core/report/plan-summary.ts'
-import { age } from './age.ts'
 import { type Pane, panesOf } from './panes.ts'
 
 /** What is known about the cluster. The last snapshot is kept while the API is unreachable. */
@@ -82,7 +82,7 @@ function rowIndex({ rows }: Pane, { row }: Selection): number {
 }
 
 function headerLines({ cluster, engineTitle, last, failure, job }: Observation, now: number): readonly Line[] {
-  const updated = last === undefined ? 'connecting' : `updated ${age(last.at, now)} ago`
+  const updated = last === undefined ? 'connecting' : `updated ${formatAge(last.at, now)} ago`
   const lines: Line[] = [{ text: `${cluster}: ${updated}`, style: 'title' }]
   if (failure !== undefined) lines.push({ text: `✖ Cannot read the cluster, retrying: ${failure}`, style: 'alert' })
   if (last !== undefined && engineTitle !== undefined) {
@@ -95,7 +95,7 @@ function headerLines({ cluster, engineTitle, last, failure, job }: Observation, 
 
 function jobLine(job: JobSummary | undefined, now: number): Line {
   if (job === undefined) return { text: 'Job: none on this runner', style: 'dim' }
-  const progress = `${count(job.done, 'step')} done, last activity ${age(job.at, now)} ago (${job.id})`
+  const progress = `${count(job.done, 'step')} done, last activity ${formatAge(job.at, now)} ago (${job.id})`
   if (job.running.length > 0) return { text: `Job: running ${job.running.join(', ')}; ${progress}` }
   if (job.failed.length > 0) return { text: `Job: failed at ${job.failed.join(', ')}; ${progress}`, style: 'alert' }
   return { text: `Job: ${progress}` }

@@ -1,3 +1,4 @@
+import { formatDuration } from '../duration.ts'
 import type { Bundle, BundleChange } from '../model/bundle.ts'
 import { estimate, formatEstimate } from '../planner/estimate.ts'
 import type { Instant } from '../model/facts.ts'
@@ -373,14 +374,6 @@ function footer({ commit, now, docsUrl }: PlanReport, { plan, facts, next, merge
 
 function describeFacts(facts: ClusterPlanReport['facts'], now: number): string {
   if (facts === undefined) return 'not yet inspected by a runner'
-  return `inspected ${age(now - Date.parse(facts.takenAt))} ago by runner ${inlineCode(facts.runner)}`
+  return `inspected ${formatDuration(now - Date.parse(facts.takenAt))} ago by runner ${inlineCode(facts.runner)}`
 }
 
-/** `40 s`, `12 min`, `3 h`, `2 days`. */
-export function age(ms: number): string {
-  const seconds = Math.max(0, Math.round(ms / 1000))
-  if (seconds < 90) return `${seconds} s`
-  if (seconds < 90 * 60) return `${Math.round(seconds / 60)} min`
-  if (seconds < 36 * 3600) return `${Math.round(seconds / 3600)} h`
-  return `${Math.round(seconds / 86_400)} days`
-}

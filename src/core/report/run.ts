@@ -1,3 +1,4 @@
+import { formatDuration } from '../duration.ts'
 import { engineProblem } from '../engine-problem.ts'
 import { estimateRemaining, formatEstimate } from '../planner/estimate.ts'
 import type { Facts, Instant } from '../model/facts.ts'
@@ -10,7 +11,6 @@ import { certificateExpiry } from './certificates.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
 import { type KeyRow, keyTable } from './key-table.ts'
-import { age } from './plan.ts'
 import { count } from './plan-summary.ts'
 import { problemLocation } from './problem.ts'
 import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
@@ -234,7 +234,7 @@ function progressLines(progress: Progress, now: number): string {
     ...progress.running.map(({ step, since, text }) => {
       const { target, doing } = escapedLabels(step)
       const detail = text === undefined ? '' : `: ${plainText(text)}`
-      return `◐ ${inlineCode(target)} ${doing}${detail} (${age(now - Date.parse(since))})`
+      return `◐ ${inlineCode(target)} ${doing}${detail} (${formatDuration(now - Date.parse(since))})`
     }),
   ].join('<br>\n')
 }
@@ -401,5 +401,5 @@ function totalDuration({ startedAt, endedAt }: Progress): string {
 
 /** Empty if it would read `in 0 s`. */
 function took(ms: number): string {
-  return ms < 500 ? '' : ` in ${age(ms)}`
+  return ms < 500 ? '' : ` in ${formatDuration(ms)}`
 }

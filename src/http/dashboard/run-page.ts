@@ -3,10 +3,10 @@ import type { App } from '../../app/app.ts'
 import { readableRepository, type Viewer } from '../../app/dashboard/sessions.ts'
 import { type JobDocument, keys, type LogDocument, type StoredPlan } from '../../app/state/documents.ts'
 import { listAll } from '../../app/state/update-document.ts'
+import { formatDuration } from '../../core/duration.ts'
 import { noProgress, type Progress } from '../../core/model/job.ts'
 import { offlineSince } from '../../core/report/offline-runner.ts'
 import { count, headline } from '../../core/report/plan-summary.ts'
-import { age } from '../../core/report/plan.ts'
 import { type Markup, page } from './layout.ts'
 import { activeRefresh, duration, progressBar, RUN_STATES, runNotice } from './run-status.ts'
 import { timeline, timelineRows } from './timeline.ts'
@@ -104,7 +104,7 @@ function stepStatuses({ running, failed, done }: Progress): ReadonlyMap<string, 
       step,
       outcome === 'away'
         ? ['quiet', 'skipped: the machine is offline']
-        : ['good', outcome === 'already' ? 'unchanged' : age(tookMs)],
+        : ['good', outcome === 'already' ? 'unchanged' : formatDuration(tookMs)],
     )
   return statuses
 }

@@ -1,7 +1,7 @@
 import { html } from 'hono/html'
+import { formatDuration } from '../../core/duration.ts'
 import type { Job } from '../../core/model/job.ts'
 import { formatTime, offlineSince } from '../../core/report/offline-runner.ts'
-import { age } from '../../core/report/plan.ts'
 import { type Content, notice, type Status } from './widgets.ts'
 
 export const RUN_STATES: { readonly [S in Job['state']]: Status } = {
@@ -35,7 +35,7 @@ export function duration(job: Job, now: number): string | undefined {
   if (!('progress' in job) || job.progress.startedAt === undefined) return undefined
   const { startedAt, endedAt } = job.progress
   const end = job.state === 'running' ? now : Date.parse(endedAt ?? '')
-  return Number.isNaN(end) ? undefined : age(end - Date.parse(startedAt))
+  return Number.isNaN(end) ? undefined : formatDuration(end - Date.parse(startedAt))
 }
 
 /** The job's state in a sentence, or its problem and remedy. */

@@ -1,7 +1,7 @@
 import { html } from 'hono/html'
 import type { StoredPlan } from '../../app/state/documents.ts'
+import { formatDuration } from '../../core/duration.ts'
 import type { Progress } from '../../core/model/job.ts'
-import { age } from '../../core/report/plan.ts'
 import type { Markup } from './layout.ts'
 import type { Tone } from './widgets.ts'
 
@@ -97,14 +97,14 @@ export function timeline(rows: readonly Row[]): Markup {
       width="${percent(Math.max(end - start, span * MIN_BAR_SHARE))}"
       height="${LANE_PX - 2}"
     >
-      <title>${step}: ${age(end - start)}</title>
+      <title>${step}: ${formatDuration(end - start)}</title>
       <rect width="100%" height="100%" rx="4" />
       ${label && html`<text x="7" y="16">${label}</text>`}
     </svg>`
   }
   return html`<div class="card timeline">
     <svg class="axis" height="20" aria-hidden="true">
-      ${ticks.map((ms) => html`<text x="${percent(ms)}" y="12">${ms % 60_000 === 0 && ms > 0 && ms < 3_600_000 ? `${ms / 60_000} min` : age(ms)}</text>`)}
+      ${ticks.map((ms) => html`<text x="${percent(ms)}" y="12">${ms % 60_000 === 0 && ms > 0 && ms < 3_600_000 ? `${ms / 60_000} min` : formatDuration(ms)}</text>`)}
     </svg>
     ${rows.map(({ machine, done, total, lanes }) => {
       const name = machine ?? 'Cluster'

@@ -1,4 +1,5 @@
 import { html } from 'hono/html'
+import { formatDuration } from '../../core/duration.ts'
 import { FORGES } from '../../core/forges.ts'
 import { requestTerm } from '../../app/forge-terms.ts'
 import type { RepositoryDocument } from '../../app/state/documents.ts'
@@ -6,7 +7,6 @@ import { formatMinute } from '../../core/model/backup-state.ts'
 import type { Instant } from '../../core/model/facts.ts'
 import type { JobRequest } from '../../core/model/job.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
-import { age } from '../../core/report/plan.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { Markup } from './layout.ts'
@@ -99,7 +99,7 @@ export function inline(text: string): Markup {
 /** For example `2 h ago` or `in 12 days`, with the exact time as a tooltip. */
 export function relativeTime(instant: Instant, now: number): Markup {
   const ms = Date.parse(instant) - now
-  const text = Math.abs(ms) < 5_000 ? 'just now' : ms < 0 ? `${age(-ms)} ago` : `in ${age(ms)}`
+  const text = Math.abs(ms) < 5_000 ? 'just now' : ms < 0 ? `${formatDuration(-ms)} ago` : `in ${formatDuration(ms)}`
   return html`<time datetime="${instant}" title="${formatMinute(instant)}">${text}</time>`
 }
 
