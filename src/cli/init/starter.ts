@@ -10,7 +10,7 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/spec/ipv4.ts'
 import { hostOrAddress, userName } from '../../core/spec/notation.ts'
 import { knownHostKey } from '../workspace/known-host-key.ts'
-import { allowedFor, allowedForHosts, starterRunner, starterRunnerForHosts } from '../workspace/starter-runner.ts'
+import { type StarterRunner, starterRunner, starterRunnerForHosts } from '../workspace/starter-runner.ts'
 import { freeAddress, freeId } from './free-ranges.ts'
 import { invalidOption } from './invalid-option.ts'
 import { ownPublicKey } from './own-key.ts'
@@ -40,13 +40,9 @@ interface UserFiles {
   readonly knownHosts: string | undefined
 }
 
-interface Starter {
+interface Starter extends StarterRunner {
   /** The text of `cluster.yaml`, with backups encrypted to these recipients. */
   cluster(recovery: readonly string[] | undefined): string
-  /** The text of `runner.example.yaml`. */
-  readonly runner: string
-  /** The entries to add to an existing `runner.yaml`, by field. */
-  readonly allowed: Readonly<Record<string, string>>
   /** What the user should know about the generated files. */
   readonly notes: readonly string[]
 }
@@ -80,8 +76,7 @@ export function starterOf(
     const names = hosts.map(({ address }) => address).filter((address) => parseAddress(address) === undefined)
     return {
       cluster: (recovery) => starterOnHosts({ ...answers, ...(recovery && { recovery }) }),
-      runner: starterRunnerForHosts(answers),
-      allowed: allowedForHosts(answers),
+      ...starterRunnerForHosts(answers),
       notes:
         names.length === 0
           ? []
@@ -100,8 +95,7 @@ export function starterOf(
   } as const
   return {
     cluster: (recovery) => starterCluster({ ...answers, ...(recovery && { recovery }) }),
-    runner: starterRunner(answers),
-    allowed: allowedFor(answers),
+    ...starterRunner(answers),
     notes: own === undefined ? [] : [`The key in ${own.file} may log in to the VMs as the user slipway, with sudo.`],
   }
 }

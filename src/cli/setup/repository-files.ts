@@ -12,11 +12,11 @@ import type { Call } from '../call.ts'
 import { init } from '../commands/init.ts'
 import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
 import { clustersIn, readCluster, readClusters, type Workspace } from '../workspace/clusters.ts'
+import { runnerYaml, settingsFor } from '../workspace/runner-yaml.ts'
 import { cancelled, type Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 import { proposeProxmoxCluster } from './proxmox-cluster.ts'
 import { connectProxmox } from './proxmox-connection.ts'
-import { runnerYaml } from './runner-yaml.ts'
 
 export interface SetupContext {
   readonly call: Call<SetupOptions>
@@ -61,13 +61,13 @@ export async function writeRepositoryFiles(
     )
     const site = {
       app: context.publicUrl,
-      proxy: call.options.proxy,
       state: fromFile(keys.directory),
-      repository,
-      connections: Object.fromEntries(portable),
+      proxy: call.options.proxy,
+      repositories: [repository],
+      ...(await settingsFor(spec, Object.fromEntries(portable))),
     }
     await ignoreRunnerFile(root, runnerFile)
-    writeFileSync(runnerFile, await runnerYaml(site, spec), { flag: 'wx', mode: 0o600 })
+    writeFileSync(runnerFile, runnerYaml(site), { flag: 'wx', mode: 0o600 })
     written.push(relative(root, runnerFile))
   } else warnAboutRunner(dialog, runner, repository, name)
 
