@@ -1,3 +1,4 @@
+import { tryScript } from '../../host/run-script.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
@@ -46,7 +47,7 @@ async function hostFinding(host: ExistingHost, lan: Lan): Promise<Finding> {
         'If the host was reinstalled, put this key in the spec. Otherwise, find out which machine has this address.',
     }
   try {
-    const result = await lan.remote.run(targetOf(host, lan), 'id -u', {}, { timeoutMs: SCRIPT_TIMEOUT_MS })
+    const result = await tryScript(lan, targetOf(host, lan), 'id -u', { timeoutMs: SCRIPT_TIMEOUT_MS })
     if (result.exit === 0 && result.stdout.trim() === '0')
       return { about, state: 'fine', what: `${host.user}@${place} accepts the login and has root access` }
     return {

@@ -4,6 +4,7 @@ import { isRecord } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { redact, redactStart } from '../../../src/secrets/redact.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ProxmoxConnection } from '../../config.ts'
 import { httpsAgent, type Dial, type ServerTrust } from '../../clients/https-agent.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
@@ -19,6 +20,8 @@ const GET_RETRY_DELAYS_MS = [500, 2_000, 5_000] as const
 /** The poll interval for a task grows from the first value to the last. */
 const FIRST_POLL_MS = 500
 const LAST_POLL_MS = 2_000
+/** The log of a shorter task is not worth the requests. */
+const LOG_AFTER_MS = 4_000
 /** A node may not list a task immediately after it has started. */
 const UNKNOWN_TASK_MS = 5_000
 /** Task log lines read per request. */
@@ -179,7 +182,8 @@ export function proxmoxClient(
     const kind = upid.split(':')[5] ?? 'task'
     const started = clock.now()
     let logOffset = 0
-    for (let poll = FIRST_POLL_MS; ; poll = Math.min(poll * 1.5, LAST_POLL_MS)) {
+    const intervalMs = (pauses: number) => Math.min(FIRST_POLL_MS * 1.5 ** pauses, LAST_POLL_MS)
+    await waitFor(clock, { signal: options.signal, withinMs: options.timeoutMs, intervalMs }, async () => {
       const status = await get(`${path}/status`, options.signal).catch((error: unknown) => {
         const justStarted = clock.now() - started < UNKNOWN_TASK_MS
         if (justStarted && error instanceof ProxmoxApiError && /no such task/.test(error.what)) return {}
@@ -188,7 +192,7 @@ export function proxmoxClient(
       const { status: state, exitstatus } = isRecord(status) ? status : {}
       if (state === 'stopped') {
         const outcome = typeof exitstatus === 'string' ? exitstatus : 'no result'
-        if (outcome === 'OK' || outcome.startsWith('WARNINGS')) return
+        if (outcome === 'OK' || outcome.startsWith('WARNINGS')) return undefined
         throw new Problem({
           code: 'proxmox.task-failed',
           what: `Proxmox "${name}": ${kind} on ${node}: ${redactStart(outcome, 1_000)}`,
@@ -196,17 +200,14 @@ export function proxmoxClient(
           retry: isTransient(outcome) ? 'now' : 'later',
         })
       }
-      if (clock.now() - started > options.timeoutMs)
-        throw new Problem({
-          code: 'proxmox.task-slow',
-          what: `Proxmox "${name}": ${kind} on ${node} did not finish within ${Math.round(options.timeoutMs / 1000)} s`,
-          remedy: `Check the task's log on ${node}. When the task has finished or you have stopped it, comment \`/slipway apply\`.`,
-          retry: 'later',
-        })
-      if (options.progress !== undefined && poll === LAST_POLL_MS)
+      if (options.progress !== undefined && clock.now() - started >= LOG_AFTER_MS)
         logOffset = await reportLog(path, logOffset, options.progress)
-      await clock.sleep(poll, options.signal)
-    }
+      return pending(`waiting for ${kind} on ${node}`, {
+        code: 'proxmox.task-slow',
+        what: `Proxmox "${name}": ${kind} on ${node} did not finish within ${Math.round(options.timeoutMs / 1000)} s`,
+        remedy: `Check the task's log on ${node}. When the task has finished or you have stopped it, comment \`/slipway apply\`.`,
+      })
+    })
   }
 
   /** Reports the latest line of a task's log and returns the next offset. An unreadable log is ignored. */

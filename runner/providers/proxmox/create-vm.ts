@@ -1,5 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
@@ -13,7 +14,6 @@ import { tagList } from './tag-vm.ts'
 
 /** Allows for a full clone onto a slow disk. An import from an image takes about a minute. */
 const TIMEOUT_MS = 20 * 60_000
-const CREATION_POLL_MS = 2_000
 
 export const createVm: Action<'create-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -70,24 +70,21 @@ async function awaitPendingCreation(
 ): Promise<void> {
   const { machine, vmid, node, source } = step
   const template = source.kind === 'template' ? source.vmid : undefined
-  let creating = true
-  for (;;) {
-    if ((await api.findVm(vmid)) !== undefined || !(await api.isTaken(vmid))) return
-    // The VM is checked once more after the task is gone, because the task may have finished between the two requests.
-    if (!creating)
-      throw new Problem({
-        code: 'proxmox.vmid-taken',
-        what: `ID ${vmid} is taken by a VM that the runner's token cannot see`,
-        where: machine,
-        remedy: 'Comment `/slipway plan` to see the options.',
-        retry: 'later',
-      })
-    creating = await isCreatingVm(api, node, vmid, template)
-    if (creating) {
-      context.progress(`waiting for VM ${vmid}, which is already being created`)
-      await lan.clock.sleep(CREATION_POLL_MS, context.signal)
-    }
-  }
+  const isSettled = async () => (await api.findVm(vmid)) !== undefined || !(await api.isTaken(vmid))
+  await waitFor(lan.clock, context, async () => {
+    if (await isSettled()) return undefined
+    if (await isCreatingVm(api, node, vmid, template))
+      return pending(`waiting for VM ${vmid}, which is already being created`)
+    // The task may have finished between the two requests.
+    if (await isSettled()) return undefined
+    throw new Problem({
+      code: 'proxmox.vmid-taken',
+      what: `ID ${vmid} is taken by a VM that the runner's token cannot see`,
+      where: machine,
+      remedy: 'Comment `/slipway plan` to see the options.',
+      retry: 'later',
+    })
+  })
 }
 
 async function create(api: ProxmoxApi, step: Step<'create-vm'>, lan: Lan, context: ActionContext): Promise<void> {

@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/model/problem.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { isTaskRunning } from './running-tasks.ts'
@@ -6,7 +7,6 @@ import { proxmoxApi } from './connect.ts'
 
 /** Allows for 700 MB over a slow connection, after waiting for another download on the same node. */
 const TIMEOUT_MS = 45 * 60_000
-const RUNNING_POLL_MS = 3_000
 
 export const fetchImage: Action<'fetch-image', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -24,7 +24,9 @@ export const fetchImage: Action<'fetch-image', Lan> = {
         retry: 'later',
       })
     // The response to an earlier request may have been lost, so wait for any running download of this file.
-    while (await isTaskRunning(api, node, 'download', file)) await lan.clock.sleep(RUNNING_POLL_MS, context.signal)
+    await waitFor(lan.clock, context, async () =>
+      (await isTaskRunning(api, node, 'download', file)) ? pending(`waiting for ${node} to download ${file}`) : undefined,
+    )
     if ((await api.images(node, storage)).includes(file)) return
     context.progress(`downloading ${url} on ${node}`)
     await api.change(

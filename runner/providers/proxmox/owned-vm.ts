@@ -1,11 +1,10 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 
 /** Poll interval for a locked VM. */
-const LOCK_POLL_MS = 2_000
-const POLLS_PER_PROGRESS = 5
 
 /** Identifies the VM of a step. */
 export interface VmName {
@@ -54,20 +53,16 @@ export async function unlockedVm(
   clock: Clock,
   context: ActionContext,
 ): Promise<ProxmoxVm | undefined> {
-  for (let poll = 0; ; poll++) {
+  return await waitFor(clock, context, async () => {
     const vm = await ownedVm(api, name)
     if (vm?.lock === undefined) return vm
-    if (clock.now() + LOCK_POLL_MS > context.deadline)
-      throw new Problem({
-        code: 'proxmox.locked',
-        what: `VM ${name.vmid} on ${vm.node} is still locked (${vm.lock})`,
-        where: name.machine,
-        remedy: `If no task is running for it, run as root on ${vm.node}: qm unlock ${name.vmid}`,
-        retry: 'later',
-      })
-    if (poll % POLLS_PER_PROGRESS === 0) context.progress(`VM ${name.vmid} is locked (${vm.lock}), waiting`)
-    await clock.sleep(LOCK_POLL_MS, context.signal)
-  }
+    return pending(`VM ${name.vmid} is locked (${vm.lock}), waiting`, {
+      code: 'proxmox.locked',
+      what: `VM ${name.vmid} on ${vm.node} is still locked (${vm.lock})`,
+      where: name.machine,
+      remedy: `If no task is running for it, run as root on ${vm.node}: qm unlock ${name.vmid}`,
+    })
+  })
 }
 
 /**

@@ -1,10 +1,10 @@
 import { Problem } from '../../../src/core/model/problem.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { vmPath } from './owned-vm.ts'
 
-const POLL_MS = 2_000
 /** The HA manager works in rounds of 10 s. */
 const HA_START_WITHIN_MS = 2 * 60_000
 
@@ -17,9 +17,9 @@ export async function powerOn(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context:
     if (!(error instanceof Problem) || !/already running/.test(error.what)) throw error
   }
   // For an HA-managed VM, the task only queues a request. If the VM stays off, the step's check reports it.
-  const until = lan.clock.now() + HA_START_WITHIN_MS
-  while ((await api.findVm(vm.vmid))?.running === false && lan.clock.now() < until)
-    await lan.clock.sleep(POLL_MS, signal)
+  await waitFor(lan.clock, { signal, withinMs: HA_START_WITHIN_MS, orElse: () => undefined }, async () =>
+    (await api.findVm(vm.vmid))?.running === false ? pending(`waiting for VM ${vm.vmid} to start`) : undefined,
+  )
 }
 
 /** Shuts a VM down, and powers it off if the guest takes longer than `graceSeconds`. */
@@ -33,5 +33,7 @@ export async function shutDown(
   const options = { timeoutMs: deadline - lan.clock.now(), signal }
   await api.change('POST', `${vmPath(vm)}/status/shutdown`, { timeout: graceSeconds, forceStop: 1 }, options)
   // For an HA-managed VM, the task only queues a request.
-  while ((await api.findVm(vm.vmid))?.running === true) await lan.clock.sleep(POLL_MS, signal)
+  await waitFor(lan.clock, { signal, deadline }, async () =>
+    (await api.findVm(vm.vmid))?.running === true ? pending(`waiting for VM ${vm.vmid} to stop`) : undefined,
+  )
 }

@@ -2,6 +2,7 @@ import { isRecord } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
+import { tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { targetOf } from '../../host/ssh-target.ts'
@@ -82,17 +83,8 @@ async function growFileSystem({ machine, mark }: Step<'resize-vm'>, lan: Lan, co
     code: 'host.disk',
     remedy: `The disk has its new size. Restart ${machine} to grow the file system, then comment \`/slipway apply\`.`,
   }
-  const result = await lan.remote
-    .run(
-      targetOf(desired, lan),
-      GROW,
-      { FENCE: String(lan.fence), MARK: mark },
-      { timeoutMs: GROW_TIMEOUT_MS, signal: context.signal },
-    )
-    .catch((error: unknown) => {
-      if (!(error instanceof Problem)) throw error
-      return { exit: 1, stdout: '', stderr: error.what }
-    })
+  const options = { timeoutMs: GROW_TIMEOUT_MS, signal: context.signal, mark, tolerate: 'all' } as const
+  const result = await tryScript(lan, targetOf(desired, lan), GROW, options)
   if (result.exit !== 0) throw scriptProblem(machine, operation, result, hint)
 }
 
