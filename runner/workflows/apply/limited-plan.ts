@@ -1,7 +1,7 @@
 import { digest } from '../../../src/core/canonical.ts'
 import { type Plan, finalizePlan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
-import { type Part, partOf, type PlannedStep, type StepId } from '../../../src/core/model/step.ts'
+import { type Part, partOf, type PlannedStep, type StepId, hasRole } from '../../../src/core/model/step.ts'
 
 /**
  * Limits a plan to the steps of some machines and their dependencies.
@@ -33,7 +33,7 @@ export function planOfParts(plan: Plan, parts: readonly Part[]): Plan {
     size = blocked.size
     for (const planned of plan.steps) {
       const { id, step, machine, after } = planned
-      const staysCordoned = step.kind === 'drain-node' && blocked.has(`uncordon-node/${machine}`)
+      const staysCordoned = hasRole(step.kind, 'drain') && blocked.has(`uncordon-node/${machine}`)
       if (isExcluded(planned) || staysCordoned || after.some((other) => blocked.has(other))) blocked.add(id)
     }
   }
@@ -49,7 +49,7 @@ export function planOfParts(plan: Plan, parts: readonly Part[]): Plan {
   }
   const ids = new Set(runnable.map(({ id }) => id))
   const steps = withDependencies(plan, ({ id, step, machine }) =>
-    ids.has(step.kind === 'uncordon-node' ? `drain-node/${machine}` : id),
+    ids.has(hasRole(step.kind, 'uncordon') ? `drain-node/${machine}` : id),
   )
   return partialPlan(plan, steps, { parts }, 'skipped by --only or --skip')
 }

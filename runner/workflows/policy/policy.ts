@@ -2,12 +2,9 @@ import type { Facts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { IMPACTS, type PlannedStep, type Step, type StepKind } from '../../../src/core/model/step.ts'
+import { IMPACTS, type PlannedStep, type Step, hasRole } from '../../../src/core/model/step.ts'
 import type { RunnerConfig } from '../../config.ts'
 import { providers } from '../../providers/index.ts'
-
-/** Steps that count against `allow.destroys` and are exempt from `allow.impact`. */
-const DESTROYS: readonly StepKind[] = ['destroy-vm', 'reset-host']
 
 /**
  * Checks a plan against `runner.yaml`. Anything that is not listed is denied.
@@ -24,7 +21,7 @@ export function policyProblems(
   const { allow } = config
   for (const planned of plan.steps)
     violations.push(...stepViolations(planned, facts, config).map((why) => `${planned.id}: ${why}`))
-  const destroyed = plan.steps.filter(({ step }) => DESTROYS.includes(step.kind)).length
+  const destroyed = plan.steps.filter(({ step }) => hasRole(step.kind, 'destroy')).length
   if (destroyed > allow.destroys)
     violations.push(`it destroys ${destroyed} machines, \`allow.destroys\` is ${allow.destroys}`)
   return violations.map((why) => denied(`this runner's policy denies the plan: ${why}`, config))
@@ -74,7 +71,8 @@ function stepViolations(
   const violations: string[] = []
   if (allow.steps !== 'all' && !allow.steps.includes(step.kind))
     violations.push(`steps of kind ${step.kind} are not in \`allow.steps\``)
-  if (IMPACTS.indexOf(impact) > IMPACTS.indexOf(allow.impact) && !DESTROYS.includes(step.kind))
+  // `allow.destroys` limits the steps that destroy.
+  if (IMPACTS.indexOf(impact) > IMPACTS.indexOf(allow.impact) && !hasRole(step.kind, 'destroy'))
     violations.push(`its impact is ${impact}, \`allow.impact\` is ${allow.impact}`)
   if ('connection' in step) {
     const kind = providers.find(({ actions }) => step.kind in actions)?.name ?? 'tailnet'
@@ -82,7 +80,7 @@ function stepViolations(
     if (known?.kind !== kind) violations.push(`there is no connection "${step.connection}" of kind ${kind}`)
   }
   for (const provider of providers) violations.push(...provider.allowListViolations(step, facts, allow))
-  if (step.kind === 'create-vm' && !allowedHost(step.address.split('/')[0] ?? '', allow.hosts))
+  if ('address' in step && !allowedHost(step.address.split('/')[0] ?? '', allow.hosts))
     violations.push(`${step.address} is not in \`allow.hosts\``)
   const address = addressOf(step)
   // A host name is checked when it is resolved, and the SSH client dials only addresses.
