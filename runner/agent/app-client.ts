@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { isIP } from 'node:net'
 import * as z from 'zod'
+import { tryJson } from '../../src/core/json.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { describeIssues } from '../../src/core/model/stored.ts'
 import {
@@ -215,10 +216,3 @@ function sha256(text: string): string {
   return createHash('sha256').update(text).digest('hex')
 }
 
-function tryJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}

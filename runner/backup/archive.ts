@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { tryJson } from '../../src/core/json.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { decryptStream } from '../../src/secrets/age.ts'
 import { BackupManifest, KEYSTORE_PREFIX, MANIFEST, NODE_PREFIX, SNAPSHOTS } from '../state/backup-record.ts'
@@ -116,14 +117,6 @@ function bufferEntry(name: string, content: Uint8Array): TarEntry {
 }
 
 const sha256 = (content: Uint8Array): string => createHash('sha256').update(content).digest('hex')
-
-function tryJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
 
 function invalidBackup(reason: string, cause?: unknown): Problem {
   return new Problem(

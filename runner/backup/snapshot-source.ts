@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { tryJson } from '../../src/core/json.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { SnapshotSource } from '../lan/backup.ts'
 
@@ -74,10 +75,3 @@ export function parseSnapshotOutput(stdout: string, machine: string, source: Sna
   }
 }
 
-function tryJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}

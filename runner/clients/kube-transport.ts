@@ -1,7 +1,7 @@
 import type { RequestContext } from '@kubernetes/client-node'
 import { ResponseContext, SelfDecodingBody } from '@kubernetes/client-node/dist/gen/http/http.js'
 import { request } from 'undici'
-import { isRecord } from '../../src/core/model/conditions.ts'
+import { parseBody } from '../../src/core/json.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import { redact, redactStart } from '../../src/secrets/redact.ts'
@@ -104,17 +104,6 @@ export function kubeTransport({ server, ca, clientCertificate }: Kubeconfig, dia
       await agent.destroy()
     },
   }
-}
-
-/** Parses a JSON object. Other text, such as a proxy's error page, becomes its `message`. */
-export function parseBody(text: string): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(text)
-    if (isRecord(value)) return value
-  } catch {
-    // The parser's error would quote the body, which may hold a Secret.
-  }
-  return { message: text.slice(0, 500) }
 }
 
 function describe(context: RequestContext): string {

@@ -1,6 +1,7 @@
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
+import { tryJson } from '../../src/core/json.ts'
 import type { Keystore } from './keystore.ts'
 import type { RunEvent } from '../../src/core/model/run-event.ts'
 import { RunEventJson } from '../../src/core/model/wire.ts'
@@ -67,10 +68,3 @@ export function readRun(keys: Keystore, job: string): StoredRun | undefined {
   return { ...header.data, events }
 }
 
-function tryJson(line: string): unknown {
-  try {
-    return JSON.parse(line)
-  } catch {
-    return undefined
-  }
-}

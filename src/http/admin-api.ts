@@ -2,6 +2,7 @@ import { Hono } from 'hono'
 import { runAdminOperation } from '../app/admin/operations.ts'
 import type { App } from '../app/app.ts'
 import { problemResponse } from '../app/problem-response.ts'
+import { tryJson } from '../core/json.ts'
 import { Problem, type ProblemFields } from '../core/model/problem.ts'
 import { hasBearerToken } from './bearer-token.ts'
 import { rawBody } from './raw-body.ts'
@@ -53,9 +54,5 @@ export function adminApi(app: App, token: string | undefined): Hono {
 
 /** An empty body is an empty input. Anything else that is not JSON fails the operation's schema. */
 function parseJson(body: Uint8Array): unknown {
-  try {
-    return body.length === 0 ? {} : JSON.parse(new TextDecoder().decode(body))
-  } catch {
-    return undefined
-  }
+  return body.length === 0 ? {} : tryJson(new TextDecoder().decode(body))
 }

@@ -1,3 +1,4 @@
+import { tryJson } from '../core/json.ts'
 import { Problem } from '../core/model/problem.ts'
 
 /** Maximum key length; the app's keys stay below 200. Postgres and D1 can index keys of this length. */
@@ -40,11 +41,7 @@ export function toText(key: string, value: unknown): string {
 
 /** One damaged row must not fail a whole listing, so text that is not JSON becomes `undefined`. */
 export function fromText(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  return tryJson(text)
 }
 
 export function checkExpiry(expiresAt: string | undefined): string | null {

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { tryJson } from '../../../src/core/json.ts'
 import { conditionOf } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
@@ -169,7 +170,7 @@ async function query(machine: Machine, lan: Lan, context: ActionContext): Promis
     })
   if (result instanceof Problem) return { name, failure: result.what }
   const field = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
-  const list = Nodes.safeParse(parseJson(field('nodes')))
+  const list = Nodes.safeParse(tryJson(field('nodes')))
   return {
     name,
     ...(field('etcd') === 'ok' ? {} : { failure: redact(field('etcd')) || 'no response' }),
@@ -187,10 +188,3 @@ function readNode({ metadata, status }: z.infer<typeof Nodes>['items'][number]):
   }
 }
 
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}

@@ -1,3 +1,5 @@
+import { tryJson } from '../../../src/core/json.ts'
+
 import * as z from 'zod'
 
 const EXIT_ROUTES: ReadonlySet<string> = new Set(['0.0.0.0/0', '::/0'])
@@ -36,7 +38,7 @@ const Prefs = z
  * @see https://github.com/tailscale/tailscale/blob/main/cmd/tailscale/cli/up.go (checkForAccidentalSettingReverts)
  */
 export function settingFlags(json: string): readonly string[] {
-  const prefs = parsePrefs(json)
+  const prefs = Prefs.safeParse(tryJson(json)).data
   if (prefs === undefined) return []
   const routes = prefs.AdvertiseRoutes ?? []
   const exitNode = prefs.ExitNodeIP ?? ''
@@ -66,10 +68,3 @@ export function settingFlags(json: string): readonly string[] {
   )
 }
 
-function parsePrefs(json: string): z.infer<typeof Prefs> | undefined {
-  try {
-    return Prefs.safeParse(JSON.parse(json)).data
-  } catch {
-    return undefined
-  }
-}

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { tryJson } from '../../../src/core/json.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
@@ -247,9 +248,5 @@ function readState(stdout: string): EtcdState | undefined {
 
 /** Parses numbers as strings, because etcd's 64-bit IDs would lose precision. */
 function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text.replace(/([:[,])(\d+)(?=[,}\]])/g, '$1"$2"'))
-  } catch {
-    return undefined
-  }
+  return tryJson(text.replace(/([:[,])(\d+)(?=[,}\]])/g, '$1"$2"'))
 }

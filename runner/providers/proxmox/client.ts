@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { request, type Dispatcher } from 'undici'
+import { parseBody } from '../../../src/core/json.ts'
 import { isRecord } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { redact, redactStart } from '../../../src/secrets/redact.ts'
@@ -108,7 +109,7 @@ export function proxmoxClient(
       return {
         status: response.statusCode,
         reason: response.statusText,
-        body: jsonObject(Buffer.concat(chunks).toString('utf8')),
+        body: parseBody(Buffer.concat(chunks).toString('utf8')),
       }
     } catch (error) {
       if (error instanceof Problem && error.code === 'tls.untrusted')
@@ -381,11 +382,3 @@ function records(value: unknown): readonly Readonly<Record<string, unknown>>[] {
   return Array.isArray(value) ? value.filter((entry: unknown) => isRecord(entry)) : []
 }
 
-function jsonObject(text: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(text)
-    return isRecord(value) ? value : {}
-  } catch {
-    return { message: text.slice(0, 500) }
-  }
-}

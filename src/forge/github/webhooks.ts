@@ -1,5 +1,6 @@
 import { Webhooks } from '@octokit/webhooks'
 import { Probot } from 'probot'
+import { tryJson } from '../../core/json.ts'
 import { isRecord } from '../../core/model/conditions.ts'
 import type { ForgeEvent, ForgeWebhooks } from '../../ports/forge.ts'
 import type { GithubConfig } from './client.ts'
@@ -57,10 +58,3 @@ function exactText(body: Uint8Array): string | undefined {
   }
 }
 
-function tryJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { tryJson } from '../../core/json.ts'
 import { concatBytes, equalBytes, fromBase64 } from '../../secrets/bytes.ts'
 import type { ForgeEvent, ForgeWebhooks, WebhookRequest } from '../../ports/forge.ts'
 import type { GitlabClient } from './client.ts'
@@ -105,10 +106,3 @@ function eventOf(name: string, delivery: string, text: string): ForgeEvent | und
   return undefined
 }
 
-function tryJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
