@@ -1,5 +1,5 @@
+import { valueAt } from '../src/core/json.ts'
 import type { Component, KubeObject, Values } from '../src/core/model/component.ts'
-import { valueAt } from '../src/core/spec/schema-problem.ts'
 
 /** Marks an Application that later sync waves wait for. */
 export const GATES_WAVE = 'slipway.dev/gates-wave'
@@ -50,7 +50,7 @@ return { status = "Healthy" }
  */
 export function applicationHealthCheck(namespace: string, values: Values | undefined): KubeObject {
   // The runner applies the user's own check, if there is one. The two must agree, or each would overwrite the other.
-  const own = valueAt(values, ['ConfigMap/argocd-cm', 'data', HEALTH_CHECK_KEY])
+  const own = valueAt(values, 'ConfigMap/argocd-cm', 'data', HEALTH_CHECK_KEY)
   return {
     apiVersion: 'v1',
     kind: 'ConfigMap',

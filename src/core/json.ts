@@ -14,3 +14,13 @@ export function parseBody(text: string): Readonly<Record<string, unknown>> {
   const value = tryJson(text)
   return isRecord(value) ? value : { message: text.slice(0, 500) }
 }
+
+/** The value at a path of own keys and list indexes, or `undefined`. Only a number indexes a list. */
+export function valueAt(value: unknown, ...path: readonly (string | number)[]): unknown {
+  let at = value
+  for (const key of path) {
+    if (Array.isArray(at)) at = typeof key === 'number' ? at[key] : undefined
+    else at = isRecord(at) && Object.hasOwn(at, key) ? at[key] : undefined
+  }
+  return at
+}

@@ -1,12 +1,12 @@
 import * as z from 'zod'
 import { isBundled } from '../../src/core/distributions/index.ts'
+import { valueAt } from '../../src/core/json.ts'
 import type { Advisory, EarlierComponent } from '../../src/core/model/blueprint.ts'
 import type { Component } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { ComponentRegistry } from '../../src/core/spec/component-registry.ts'
 import type { ComponentSettings } from '../../src/core/spec/component-settings.ts'
 import { spelled, SWITCH } from '../../src/core/spec/normalize/spelling.ts'
-import { valueAt } from '../../src/core/spec/schema-problem.ts'
 import { apps, secrets } from './apps.ts'
 import { authentik } from './authentik.ts'
 import { cephfs } from './cephfs.ts'
@@ -145,7 +145,7 @@ function hostNamesOf(spec: ClusterSpec): readonly string[] {
 
 function versionAdvisories(spec: ClusterSpec): readonly Advisory[] {
   return componentCharts.flatMap(({ name, chart }) => {
-    const version = valueAt(spec.components, [name, 'version'])
+    const version = valueAt(spec.components, name, 'version')
     return typeof version === 'string' ? (versionAdvisory(spec, name, chart, version) ?? []) : []
   })
 }

@@ -1,12 +1,12 @@
 import * as z from 'zod'
 import { minorOf } from '../../src/core/catalog/catalog.ts'
+import { valueAt } from '../../src/core/json.ts'
 import type { Advisory } from '../../src/core/model/blueprint.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { type Draft, problemAt } from '../../src/core/spec/draft.ts'
 import { hostName, secretName } from '../../src/core/spec/notation.ts'
-import { valueAt } from '../../src/core/spec/schema-problem.ts'
 import type { Path } from '../../src/core/spec/source-text.ts'
 import { engineChart } from './engine-component.ts'
 import { type Chart, chartVersion } from './shared/chart.ts'
@@ -101,7 +101,7 @@ const OLDEST_ENGINE = '2.15'
 
 function checkAsEngine(context: ValidationContext, version: string | undefined): readonly FileProblem[] {
   const unused = (path: Path, what: string, remedy: string) =>
-    valueAt(context.source.value, path) === undefined
+    valueAt(context.source.value, ...path) === undefined
       ? []
       : [problemAt(context, path, ['spec.unused-field', what, remedy], 'key')]
   const minor = minorOf(chartVersion(CHART, version) ?? CHART.version)

@@ -1,7 +1,7 @@
+import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { statusOf } from '../../../src/core/model/conditions.ts'
 import type { WatchedObject } from '../../../src/core/model/gitops-engine.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
@@ -46,7 +46,7 @@ export async function componentHealth({ spec, engine }: Lan, kube: KubeApi): Pro
 
 function describeUnready(workload: KubeObject): readonly string[] {
   const status = statusOf(workload)
-  const desired = Number(status['desiredNumberScheduled'] ?? valueAt(workload, ['spec', 'replicas']) ?? 1)
+  const desired = Number(status['desiredNumberScheduled'] ?? valueAt(workload, 'spec', 'replicas') ?? 1)
   const ready = Number(status['numberReady'] ?? status['readyReplicas'] ?? 0)
   return ready >= desired ? [] : [`${workload.metadata.name} ${ready}/${desired} ready`]
 }

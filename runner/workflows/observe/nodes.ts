@@ -1,6 +1,6 @@
+import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { conditionOf, text } from '../../../src/core/model/conditions.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 
 export interface NodeSummary {
   readonly name: string
@@ -26,8 +26,8 @@ export function summarizeNodes(nodes: readonly KubeObject[], metrics: readonly K
     const condition = conditionOf(node, 'Ready')
     const ready = condition?.status === 'True'
     const percent = (resource: string): number | undefined => {
-      const used = amount(valueAt(usage.get(name), [resource]))
-      const share = used / amount(valueAt(node, ['status', 'allocatable', resource]))
+      const used = amount(valueAt(usage.get(name), resource))
+      const share = used / amount(valueAt(node, 'status', 'allocatable', resource))
       return Number.isFinite(share) ? Math.round(share * 100) : undefined
     }
     return {
@@ -36,10 +36,10 @@ export function summarizeNodes(nodes: readonly KubeObject[], metrics: readonly K
       status: [
         ready ? 'Ready' : 'NotReady',
         ...PRESSURES.filter((type) => conditionOf(node, type)?.status === 'True'),
-        ...(valueAt(node, ['spec', 'unschedulable']) === true ? ['SchedulingDisabled'] : []),
+        ...(valueAt(node, 'spec', 'unschedulable') === true ? ['SchedulingDisabled'] : []),
       ].join(','),
       role: 'node-role.kubernetes.io/control-plane' in labels ? 'control-plane' : 'worker',
-      version: text(valueAt(node, ['status', 'nodeInfo', 'kubeletVersion'])),
+      version: text(valueAt(node, 'status', 'nodeInfo', 'kubeletVersion')),
       message: condition?.message ?? '',
       cpu: percent('cpu'),
       memory: percent('memory'),

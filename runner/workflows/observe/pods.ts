@@ -1,7 +1,7 @@
+import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { conditionOf, isRecord, statusOf, text } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 
@@ -48,23 +48,23 @@ const records = (value: unknown): readonly Fields[] => (Array.isArray(value) ? v
 function summarize(pod: KubeObject): PodSummary {
   const status = statusOf(pod)
   // An init container that restarts is a sidecar, and counts as an ordinary container.
-  const initContainers = records(valueAt(pod, ['spec', 'initContainers']))
+  const initContainers = records(valueAt(pod, 'spec', 'initContainers'))
   const sidecars = new Set(initContainers.filter((one) => one['restartPolicy'] === 'Always').map((one) => one['name']))
   const allInit = records(status['initContainerStatuses'])
   const init = allInit.filter((one) => !sidecars.has(one['name']))
   const main = [...records(status['containerStatuses']), ...allInit.filter((one) => sidecars.has(one['name']))]
-  const terminating = valueAt(pod, ['metadata', 'deletionTimestamp']) !== undefined
+  const terminating = valueAt(pod, 'metadata', 'deletionTimestamp') !== undefined
   const { reason, message } = podState(pod, init, main)
-  const node = text(valueAt(pod, ['spec', 'nodeName']))
+  const node = text(valueAt(pod, 'spec', 'nodeName'))
   return {
     namespace: pod.metadata.namespace ?? '',
     name: pod.metadata.name,
     status: terminating ? 'Terminating' : reason,
     healthy: status['phase'] === 'Succeeded' || (!terminating && conditionOf(pod, 'Ready')?.status === 'True'),
     ready: main.filter((one) => one['ready'] === true).length,
-    containers: records(valueAt(pod, ['spec', 'containers'])).length + sidecars.size,
+    containers: records(valueAt(pod, 'spec', 'containers')).length + sidecars.size,
     restarts: [...init, ...main].reduce((sum, one) => sum + Number(one['restartCount'] ?? 0), 0),
-    createdAt: text(valueAt(pod, ['metadata', 'creationTimestamp'])),
+    createdAt: text(valueAt(pod, 'metadata', 'creationTimestamp')),
     ...(node === '' ? {} : { node }),
     ...(message === '' ? {} : { message: redact(message) }),
   }
@@ -79,7 +79,7 @@ function podState(pod: KubeObject, init: readonly Fields[], main: readonly Field
   const status = statusOf(pod)
   if (status['phase'] === 'Succeeded') return { reason: 'Completed', message: '' }
   if (text(status['reason']) !== '') return { reason: text(status['reason']), message: text(status['message']) }
-  const initializing = init.findIndex((one) => valueAt(one, ['state', 'terminated', 'exitCode']) !== 0)
+  const initializing = init.findIndex((one) => valueAt(one, 'state', 'terminated', 'exitCode') !== 0)
   if (initializing >= 0) {
     const fault = containerFault(init[initializing])
     return { reason: `Init:${fault?.reason ?? `${initializing}/${init.length}`}`, message: fault?.message ?? '' }
@@ -93,7 +93,7 @@ function podState(pod: KubeObject, init: readonly Fields[], main: readonly Field
 }
 
 function containerFault(container: Fields | undefined): State | undefined {
-  const state = valueAt(container, ['state', 'waiting']) ?? valueAt(container, ['state', 'terminated'])
+  const state = valueAt(container, 'state', 'waiting') ?? valueAt(container, 'state', 'terminated')
   if (!isRecord(state) || state['exitCode'] === 0 || state['reason'] === 'PodInitializing') return undefined
   return { reason: text(state['reason']) || 'Error', message: text(state['message']) }
 }

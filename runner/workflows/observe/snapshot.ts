@@ -1,7 +1,7 @@
+import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { text } from '../../../src/core/model/conditions.ts'
 import type { EngineStatus } from '../../../src/core/model/facts.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { engineStatus } from '../../cluster/gitops/engine-status.ts'
@@ -58,15 +58,15 @@ export async function readSnapshot(lan: Lan, namespace?: string): Promise<Cluste
 /** Which field is set depends on the API version that the event's source uses. */
 function lastSeen(event: KubeObject): string {
   return text(
-    valueAt(event, ['series', 'lastObservedTime']) ??
+    valueAt(event, 'series', 'lastObservedTime') ??
       event['lastTimestamp'] ??
       event['eventTime'] ??
-      valueAt(event, ['metadata', 'creationTimestamp']),
+      valueAt(event, 'metadata', 'creationTimestamp'),
   )
 }
 
 function summarizeEvent(event: KubeObject): EventSummary {
-  const involved = (field: string): string => text(valueAt(event, ['involvedObject', field]))
+  const involved = (field: string): string => text(valueAt(event, 'involvedObject', field))
   return {
     id: `${event.metadata.namespace}/${event.metadata.name}`,
     at: lastSeen(event),

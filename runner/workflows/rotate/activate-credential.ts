@@ -1,7 +1,7 @@
 import { PREVIOUS_GRAFANA_PASSWORD, type RotatedComponent } from '../../../src/blueprint/credentials.ts'
+import { valueAt } from '../../../src/core/json.ts'
 import { isRecord, statusOf, text } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 import { VERIFY_USER } from '../../../templates/components/jupyterhub/verify-service.ts'
 import { databaseOf } from '../../../templates/components/shared/databases.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
@@ -76,12 +76,12 @@ export const ACTIVATORS: Readonly<Record<RotatedComponent, (activation: Activati
     const waiting = restarts.find((one) => one !== undefined)
     if (waiting !== undefined) return waiting
     const server = await kube.get({ apiVersion: 'apps/v1', kind: 'Deployment', namespace, name: 'authentik-server' })
-    const pod = valueAt(server, ['spec', 'template', 'spec'])
-    const container = valueAt(pod, ['containers', 0])
+    const pod = valueAt(server, 'spec', 'template', 'spec')
+    const container = valueAt(pod, 'containers', 0)
     return confirm(activation, {
       namespace,
       script: 'authentik-password',
-      image: text(valueAt(container, ['image'])),
+      image: text(valueAt(container, 'image')),
       env: {},
       container: {
         ...pick(container, ['env', 'envFrom']),
@@ -101,7 +101,7 @@ async function restart({ id, kube, namespace }: Activation, name: string): Promi
   const ref = { apiVersion: 'apps/v1', kind: 'Deployment', namespace, name }
   const live = await kube.get(ref)
   if (live === undefined) return `Deployment ${name} does not exist`
-  const isRestarted = valueAt(live, ['spec', 'template', 'metadata', 'annotations', ROTATION]) === id
+  const isRestarted = valueAt(live, 'spec', 'template', 'metadata', 'annotations', ROTATION) === id
   const now = isRestarted
     ? live
     : await kube.patch(ref, { spec: { template: { metadata: { annotations: { [ROTATION]: id } } } } })
@@ -111,7 +111,7 @@ async function restart({ id, kube, namespace }: Activation, name: string): Promi
 /** True if every replica is updated and available. */
 function isRolledOut(workload: KubeObject): boolean {
   const { generation } = workload.metadata as { readonly generation?: number }
-  const desired = Number(valueAt(workload, ['spec', 'replicas']) ?? 1)
+  const desired = Number(valueAt(workload, 'spec', 'replicas') ?? 1)
   const status = statusOf(workload)
   return (
     Number(status['observedGeneration'] ?? 0) >= (generation ?? 1) &&
@@ -141,7 +141,7 @@ async function confirm({ id, kube, lan, namespace, secret }: Activation, probe: 
     await kube.delete(ref)
     return undefined
   }
-  const createdAt = Date.parse(text(valueAt(live, ['metadata', 'creationTimestamp'])))
+  const createdAt = Date.parse(text(valueAt(live, 'metadata', 'creationTimestamp')))
   const isOld = lan.clock.now() - createdAt > RETRY_AFTER_MS
   if (!hasTerminated(live)) return isOld ? `pod ${namespace}/${ref.name} has not finished: ${failureReason(live)}` : ''
   if (isOld) await kube.delete(ref)

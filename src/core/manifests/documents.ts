@@ -1,3 +1,4 @@
+import { valueAt } from '../json.ts'
 import { boundedDocuments } from '../yaml-documents.ts'
 
 /** A parsed mapping from a user's file. Nothing is known about its fields. */
@@ -75,10 +76,6 @@ function itemsOf(value: unknown): readonly unknown[] {
 
 export function isFields(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-export function valueAt(value: unknown, ...path: readonly string[]): unknown {
-  return path.reduce((at, key) => (isFields(at) && Object.hasOwn(at, key) ? at[key] : undefined), value)
 }
 
 /** The scalar at a path as text; empty if there is none. */

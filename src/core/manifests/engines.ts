@@ -1,6 +1,7 @@
 import { digest } from '../canonical.ts'
+import { valueAt } from '../json.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
-import { type Fields, groupKind, isFields, mergePatch, textAt, valueAt } from './documents.ts'
+import { type Fields, groupKind, isFields, mergePatch, textAt } from './documents.ts'
 import { mentionsData, persistenceFlags } from './kinds.ts'
 import { kustomizationIn, kustomize, transform } from './kustomize.ts'
 import { type Build, concatBuilds, unresolvedBuild } from './model.ts'

@@ -1,5 +1,6 @@
 import { canonical } from '../canonical.ts'
-import { type Fields, groupKind, groupOf, isFields, listAt, textAt, valueAt } from './documents.ts'
+import { valueAt } from '../json.ts'
+import { type Fields, groupKind, groupOf, isFields, listAt, textAt } from './documents.ts'
 
 /** The built-in kinds that kustomize knows to be cluster-scoped. It gives every other kind a namespace. */
 const BUILT_IN_CLUSTER_SCOPED = new Set([

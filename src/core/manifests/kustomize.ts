@@ -1,5 +1,6 @@
 import { digest } from '../canonical.ts'
-import { type Fields, groupKind, isFields, listAt, mergePatch, textAt, textsAt, valueAt } from './documents.ts'
+import { valueAt } from '../json.ts'
+import { type Fields, groupKind, isFields, listAt, mergePatch, textAt, textsAt } from './documents.ts'
 import { isClusterScoped } from './kinds.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
 import { applyPatch, selector, withBody, withScope } from './patches.ts'

@@ -1,5 +1,6 @@
+import { valueAt } from '../json.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
-import { type Fields, groupKind, listAt, textAt, textsAt, valueAt } from './documents.ts'
+import { type Fields, groupKind, listAt, textAt, textsAt } from './documents.ts'
 import { fleetRelease } from './engines.ts'
 import { applicationSources } from './kinds.ts'
 import { baseName, directoryOf, globPattern, joinPath, wholeMatcher } from './paths.ts'

@@ -1,5 +1,6 @@
 import { digest } from '../canonical.ts'
-import { type Fields, groupKind, groupOf, isFields, mergePatch, textAt, valueAt } from './documents.ts'
+import { valueAt } from '../json.ts'
+import { type Fields, groupKind, groupOf, isFields, mergePatch, textAt } from './documents.ts'
 import type { Build, Resource } from './model.ts'
 import { wholeMatcher } from './paths.ts'
 

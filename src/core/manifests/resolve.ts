@@ -1,6 +1,7 @@
 import { canonical } from '../canonical.ts'
+import { valueAt } from '../json.ts'
 import { type Resolution, ReviewParser, type Round } from './cache.ts'
-import { groupKind, mergePatch, type ParsedFile, textAt, valueAt } from './documents.ts'
+import { groupKind, mergePatch, type ParsedFile, textAt } from './documents.ts'
 import { ENGINE_RULES } from './engines.ts'
 import { isClusterScoped, lossOf } from './kinds.ts'
 import { KUSTOMIZATION_FILES, transform } from './kustomize.ts'

@@ -1,4 +1,5 @@
-import { isFields, valueAt } from '../manifests/documents.ts'
+import { valueAt } from '../json.ts'
+import { isFields } from '../manifests/documents.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
 
 /** A setting that decides what runs as root on the machines, or who can log in to them. */

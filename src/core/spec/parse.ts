@@ -1,5 +1,6 @@
 import { DEFAULT_KUBERNETES } from '../catalog/catalog.ts'
 import { placeholderDistribution } from '../distributions/schemas.ts'
+import { valueAt } from '../json.ts'
 import { placeholderMachine, placeholderProviderFields } from '../providers/schemas.ts'
 import type { FileProblem } from '../model/problem.ts'
 import { checks } from './check/index.ts'
@@ -8,7 +9,7 @@ import type { ClusterSpec } from './cluster-spec.ts'
 import type { ComponentRegistry } from './component-registry.ts'
 import type { Assumed, Check } from './draft.ts'
 import { resolve, type SpecContext } from './resolve.ts'
-import { closestChoice, flatten, type FlatIssue, documentProblems, errorMap, valueAt } from './schema-problem.ts'
+import { closestChoice, flatten, type FlatIssue, documentProblems, errorMap } from './schema-problem.ts'
 import { type Path, readSource } from './source-text.ts'
 
 /** The maximum number of problems reported for one file. The rest are only counted. */
@@ -142,7 +143,7 @@ function parseLeniently({ schema }: Rules, value: unknown): Lenient {
 function correctChoice(value: unknown, found: FlatIssue): boolean {
   const suggestion = found.issue.code === 'invalid_union' ? closestChoice(found, value) : undefined
   if (suggestion === undefined) return false
-  const holder = valueAt(value, found.path.slice(0, -1)) as Record<string, unknown>
+  const holder = valueAt(value, ...found.path.slice(0, -1)) as Record<string, unknown>
   holder[String(found.path.at(-1))] = suggestion
   return true
 }
@@ -179,7 +180,7 @@ function removeInvalid(value: unknown, path: Path, origins: number[]): boolean {
 /** Replaces the section that contains `path` with its placeholder. */
 function assume(value: unknown, path: Path, assumed: Set<Assumed>): boolean {
   const found = PLACEHOLDERS.find((one) => one.path.every((part, i) => part === path[i]))
-  const holder = found === undefined ? undefined : valueAt(value, found.path.slice(0, -1))
+  const holder = found === undefined ? undefined : valueAt(value, ...found.path.slice(0, -1))
   if (found === undefined || typeof holder !== 'object' || holder === null) return false
   ;(holder as Record<string, unknown>)[String(found.path.at(-1))] = found.value
   if (found.part !== undefined) assumed.add(found.part)

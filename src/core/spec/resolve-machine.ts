@@ -1,3 +1,4 @@
+import { valueAt } from '../json.ts'
 import type { FileProblem } from '../model/problem.ts'
 import { providers } from '../providers/index.ts'
 import type { MachineDocument } from '../providers/schemas.ts'
@@ -7,7 +8,6 @@ import { problemAt } from './draft.ts'
 import { expandName, MAX_MACHINES_PER_ENTRY } from './expansion.ts'
 import { resolveReservation } from './node-settings.ts'
 import { parseTaint } from './notation.ts'
-import { valueAt } from './schema-problem.ts'
 import type { Path, SourceText } from './source-text.ts'
 
 /**
@@ -38,7 +38,7 @@ export function expandMachine(
   if (rules === undefined) throw new Error(`no provider accepts the machine "${entry.name}"`)
   const expands = `"${entry.name}" expands to ${names.length} machine${names.length === 1 ? '' : 's'}`
   for (const field of rules.perMachineFields) {
-    const list = valueAt(entry, [field])
+    const list = valueAt(entry, field)
     if (Array.isArray(list) && list.length !== names.length)
       return reject(
         field,

@@ -1,6 +1,7 @@
 import { type Addon, addonRelease, defaultAddonRelease, minorOf } from '../catalog/catalog.ts'
 import type { DistributionSpec } from '../distributions/distribution-spec.ts'
 import { distributions } from '../distributions/index.ts'
+import { valueAt } from '../json.ts'
 import { providerOf, providers } from '../providers/index.ts'
 import { DEFAULT_KEY_TYPE } from '../rotation/key-type.ts'
 import type { FileProblem } from '../model/problem.ts'
@@ -15,7 +16,6 @@ import { parseAddress, parseRange } from './ipv4.ts'
 import { durationSeconds } from './notation.ts'
 import { expandMachine } from './resolve-machine.ts'
 import type { Path, SourceText } from './source-text.ts'
-import { valueAt } from './schema-problem.ts'
 
 /** Information about a cluster file that is not in its text. */
 export interface SpecContext {
@@ -262,7 +262,7 @@ function resolveGitops(
       secrets: { sops: false },
     }
   const { repository } = input
-  const interval = valueAt(source.value, ['spec', 'gitops', 'interval']) === undefined ? undefined : input.interval
+  const interval = valueAt(source.value, 'spec', 'gitops', 'interval') === undefined ? undefined : input.interval
   const argocd = input.engine === 'argocd' ? { project: input.project, domain: input.domain, interval } : {}
   return {
     engine: input.engine,

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { valueAt } from '../json.ts'
 import type { FileProblem } from '../model/problem.ts'
 import { didYouMean } from './edit-distance.ts'
 import { fieldOf } from './normalize/words.ts'
@@ -108,17 +109,17 @@ const KUBESPRAY_REMOVED = {
 
 /** Converts an issue to problems, each positioned at the offending key or value. */
 function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonly FileProblem[] {
-  const written = valueAt(source.value, path)
+  const written = valueAt(source.value, ...path)
   const { name, owner } = nameOf(path, source.value)
   if (path.join('.') === 'spec.kubernetes.distribution' && written === 'kubespray')
     return [source.problemAt(path, KUBESPRAY_REMOVED)]
   if (issue.code === 'unrecognized_keys') {
     const known = issue.message.split(' ')
     return issue.keys.map((key) => {
-      const removed = removedOption([...path, key], valueAt(written, [key]))
+      const removed = removedOption([...path, key], valueAt(written, key))
       if (removed !== undefined) return source.problemAt([...path, key], removed, 'key')
       const field = fieldOf(key, known)
-      if (field !== undefined && valueAt(source.value, [...path, field]) !== undefined) {
+      if (field !== undefined && valueAt(source.value, ...path, field) !== undefined) {
         const what = `"${clip(key)}" and "${field}"${ownerOf(path, source.value)} are the same field`
         const remedy = `Remove one of them.`
         return source.problemAt([...path, key], { code: 'spec.duplicate-field', what, remedy, retry: 'never' }, 'key')
@@ -236,7 +237,7 @@ function commonCause(
       remedy: `Use kubeadm or k3s on ${SUPPORTED_SYSTEMS}.`,
     }
   const holder = path.slice(0, path.lastIndexOf(field ?? ''))
-  const isSplit = ['user', 'port'].some((name) => valueAt(source.value, [...holder, name]) !== undefined)
+  const isSplit = ['user', 'port'].some((name) => valueAt(source.value, ...holder, name) !== undefined)
   if (field === 'host' && holder[1] === 'machines' && (isSplit || typeof path.at(-1) === 'number'))
     if (texts.some((text) => /^(?:[\w.-]+@[\w.-]+(?::[0-9]+)?|[\w.-]+:[0-9]+)$/.test(text)))
       return {
@@ -260,7 +261,7 @@ function ownerOf(path: Path, value: unknown): string {
   const inside = path[0] === 'spec' ? path.slice(1) : path
   if (inside.length === 0) return ''
   if (inside[0] === 'machines' && typeof inside[1] === 'number') {
-    const name = valueAt(value, ['spec', 'machines', inside[1], 'name'])
+    const name = valueAt(value, ...['spec', 'machines', inside[1], 'name'])
     const machine = typeof name === 'string' ? `machine "${clip(name)}"` : `machine ${inside[1] + 1} of the list`
     const rest = inside.slice(2)
     return rest.length === 0 ? ` in ${machine}` : ` in ${rest.map(String).join('.')} of ${machine}`
@@ -268,18 +269,9 @@ function ownerOf(path: Path, value: unknown): string {
   return ` in ${clip(inside.map(String).join('.'))}`
 }
 
-export function valueAt(value: unknown, path: Path): unknown {
-  let at = value
-  for (const part of path) {
-    if (typeof at !== 'object' || at === null || !Object.hasOwn(at, part)) return undefined
-    at = (at as Record<string | number, unknown>)[part]
-  }
-  return at
-}
-
 /** The allowed value that the written one is probably a misspelling of. */
 export function closestChoice({ issue, path }: FlatIssue, value: unknown): string | undefined {
-  const written = valueAt(value, path)
+  const written = valueAt(value, ...path)
   return typeof written === 'string' ? didYouMean(written, choicesOf(issue) ?? []) : undefined
 }
 

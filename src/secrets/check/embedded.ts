@@ -1,12 +1,5 @@
-import {
-  type Fields,
-  isFields,
-  listAt,
-  parseManifest,
-  textAt,
-  textsAt,
-  valueAt,
-} from '../../core/manifests/documents.ts'
+import { valueAt } from '../../core/json.ts'
+import { type Fields, isFields, listAt, parseManifest, textAt, textsAt } from '../../core/manifests/documents.ts'
 import { exposedValues, isCredentialKey, isExposed, literalDefaults, type SecretValue } from '../secret-values.ts'
 
 /** Plaintext credentials in one place of a YAML or JSON file. */

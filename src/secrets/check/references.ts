@@ -1,4 +1,5 @@
-import { listAt, type ParsedFile, textAt, textsAt, valueAt } from '../../core/manifests/documents.ts'
+import { valueAt } from '../../core/json.ts'
+import { listAt, type ParsedFile, textAt, textsAt } from '../../core/manifests/documents.ts'
 import { KUSTOMIZATION_FILES } from '../../core/manifests/kustomize.ts'
 import { baseName, directoryOf, joinPath } from '../../core/manifests/paths.ts'
 

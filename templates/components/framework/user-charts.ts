@@ -1,9 +1,9 @@
+import { valueAt } from '../../../src/core/json.ts'
 import { mirrored } from '../../../src/core/mirror.ts'
 import type { Component } from '../../../src/core/model/component.ts'
 import type { FileProblem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { type Draft, problemAt } from '../../../src/core/spec/draft.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 
 type Charts = NonNullable<ClusterSpec['charts']>
 
@@ -57,7 +57,7 @@ export function checkUserCharts(draft: Draft, builtIn: readonly Component[]): re
   const { charts = {} } = draft.spec
   const names = builtIn.map(({ name }) => name)
   // An entry with a schema error is missing from the spec, and is still a valid dependency.
-  const known = [...names, ...Object.keys(valueAt(draft.source.value, ['spec', 'charts']) ?? {})]
+  const known = [...names, ...Object.keys(valueAt(draft.source.value, 'spec', 'charts') ?? {})]
   const problems: FileProblem[] = []
   for (const [name, { dependsOn }] of Object.entries(charts)) {
     const path = ['spec', 'charts', name]

@@ -7,9 +7,9 @@ import { type ApiResponse, type LocalApi, openLocalApi } from '../../../lab/cont
 import { startProcess } from '../../../lab/controllers/local-process.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { engineOf } from '../../../src/blueprint/engines.ts'
+import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { ciliumWithEverything, sampleSpec } from '../../unit/renderers/sample.ts'
 import { upstream } from '../upstream.ts'
@@ -140,9 +140,9 @@ async function openCluster(spec: ClusterSpec) {
       const outcome = async () => {
         await provisionVolumes()
         const { body } = await api.call('GET', path)
-        const node = valueAt(body, ['spec', 'nodeName'])
+        const node = valueAt(body, 'spec', 'nodeName')
         if (node !== undefined) return { node }
-        const reason = valueAt(body, ['status', 'conditions', 0, 'message'])
+        const reason = valueAt(body, 'status', 'conditions', 0, 'message')
         // The scheduler may not have seen all Nodes and claims yet, and then tries again.
         const isFinal =
           typeof reason === 'string' &&
@@ -172,7 +172,7 @@ async function provisionVolumes(): Promise<void> {
       spec: {
         accessModes,
         storageClassName,
-        capacity: valueAt(resources, ['requests']),
+        capacity: valueAt(resources, 'requests'),
         claimRef: { name, namespace, uid },
         csi: { driver: 'test.slipway.dev', volumeHandle: uid },
       },
@@ -205,7 +205,7 @@ async function installCrd({ apiVersion, kind }: KubeObject): Promise<void> {
   const crd = globSync(`${CRDS}/*/${apiVersion.split('/')[0]}_${kind.toLowerCase().slice(0, -1)}*.yaml`)
     .filter((file) => !file.includes('experimental'))
     .map((file) => parse(readFileSync(file, 'utf8')) as KubeObject)
-    .find(({ spec }) => valueAt(spec, ['names', 'kind']) === kind)
+    .find(({ spec }) => valueAt(spec, 'names', 'kind') === kind)
   if (crd === undefined) throw new Error(`${CRDS} has no CRD for ${kind} in ${apiVersion}`)
   const { status, body } = await api.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', crd)
   if (status !== 201) throw new Error(`The API server rejected the CRD of ${kind}: ${String(body['message'])}`)

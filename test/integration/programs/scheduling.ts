@@ -1,8 +1,8 @@
 import { isBundled } from '../../../src/core/distributions/index.ts'
+import { valueAt } from '../../../src/core/json.ts'
 import type { Component, KubeObject, Values } from '../../../src/core/model/component.ts'
 import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { milliCpu, quantityBytes } from '../../../src/core/spec/quantity.ts'
-import { valueAt } from '../../../src/core/spec/schema-problem.ts'
 
 // The Nodes and Pods that a spec leads to, for a real scheduler.
 
@@ -67,12 +67,12 @@ const hubValues = (components: readonly Component[]): Values | undefined =>
 export function podsOf(components: readonly Component[]): readonly KubeObject[] {
   const values = hubValues(components)
   const chartPod = (name: string, path: readonly string[]) =>
-    pod('jupyter', name, { containers: [{ name, image: name, resources: valueAt(values, [...path, 'resources']) }] })
+    pod('jupyter', name, { containers: [{ name, image: name, resources: valueAt(values, ...path, 'resources') }] })
   return [
     ...inlineObjects(components)
       .filter(({ kind }) => ['Deployment', 'StatefulSet', 'DaemonSet'].includes(kind))
       .map(({ metadata, spec }) =>
-        pod(metadata.namespace, metadata.name, valueAt(spec, ['template', 'spec']) as object),
+        pod(metadata.namespace, metadata.name, valueAt(spec, 'template', 'spec') as object),
       ),
     ...(values === undefined ? [] : [chartPod('hub', ['hub']), chartPod('proxy', ['proxy', 'chp'])]),
   ]
@@ -92,18 +92,18 @@ interface Override {
  * @see jupyterhub/kubespawner, kubespawner/objects.py (make_pod)
  */
 export function notebooksOf(components: readonly Component[]): readonly KubeObject[] {
-  const user = valueAt(hubValues(components), ['singleuser'])
-  const profiles = (valueAt(user, ['profileList']) ?? []) as readonly { readonly kubespawner_override: Override }[]
+  const user = valueAt(hubValues(components), 'singleuser')
+  const profiles = (valueAt(user, 'profileList') ?? []) as readonly { readonly kubespawner_override: Override }[]
   const bytes = (size?: string | number) => (typeof size === 'string' ? `${size}i` : size)
   return profiles.map(({ kubespawner_override: profile }, i) => {
     const resources = {
       requests: { memory: bytes(profile.mem_guarantee ?? '1G') },
       limits: { cpu: profile.cpu_limit, memory: bytes(profile.mem_limit), ...profile.extra_resource_limits },
     }
-    const volumeMounts = valueAt(user, ['storage', 'extraVolumeMounts'])
+    const volumeMounts = valueAt(user, 'storage', 'extraVolumeMounts')
     return pod('jupyter', `profile-${i}`, {
       containers: [{ name: 'notebook', image: 'notebook', resources, volumeMounts }],
-      volumes: valueAt(user, ['storage', 'extraVolumes']),
+      volumes: valueAt(user, 'storage', 'extraVolumes'),
       tolerations: profile.tolerations,
       ...profile.extra_pod_config,
     })

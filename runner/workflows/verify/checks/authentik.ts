@@ -1,5 +1,5 @@
+import { valueAt } from '../../../../src/core/json.ts'
 import { text } from '../../../../src/core/model/conditions.ts'
-import { valueAt } from '../../../../src/core/spec/schema-problem.ts'
 import { hasCertificate, ingressIssuer, SELF_SIGNED } from '../../../../templates/components/shared/routing.ts'
 import { CURL } from '../../probes/probe.ts'
 import type { Check, CheckContext } from '../check.ts'
@@ -45,5 +45,5 @@ async function privateCa({ kube, lan }: CheckContext, namespace: string): Promis
       ? { namespace: 'cert-manager', name: `${SELF_SIGNED}-ca` }
       : { namespace, name: 'authentik-tls' }
   const secret = await kube.get({ apiVersion: 'v1', kind: 'Secret', ...source })
-  return Buffer.from(text(valueAt(secret, ['data', 'ca.crt'])), 'base64').toString()
+  return Buffer.from(text(valueAt(secret, 'data', 'ca.crt')), 'base64').toString()
 }

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto'
+import { valueAt } from '../../../../src/core/json.ts'
 import type { KubeObject } from '../../../../src/core/model/component.ts'
 import { conditionOf, shortMessage, text } from '../../../../src/core/model/conditions.ts'
 import type { Finding } from '../../../../src/core/model/finding.ts'
-import { valueAt } from '../../../../src/core/spec/schema-problem.ts'
 import { issuersOf } from '../../../../templates/components/shared/routing.ts'
 import type { Check, CheckContext } from '../check.ts'
 import { notInstalled } from '../run-probe.ts'
@@ -41,9 +41,9 @@ function whyNotReady(object: KubeObject): string | undefined {
 
 async function chainFault({ kube, lan }: CheckContext, certificate: KubeObject): Promise<string | undefined> {
   const { namespace = 'default' } = certificate.metadata
-  const name = text(valueAt(certificate, ['spec', 'secretName']))
+  const name = text(valueAt(certificate, 'spec', 'secretName'))
   const secret = await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name })
-  const chain = parseChain(Buffer.from(text(valueAt(secret, ['data', 'tls.crt'])), 'base64').toString())
+  const chain = parseChain(Buffer.from(text(valueAt(secret, 'data', 'tls.crt')), 'base64').toString())
   if (chain.length === 0) return `has no readable certificate in Secret ${name}`
   for (const [at, link] of chain.entries()) {
     if (link.validToDate.getTime() < lan.clock.now())

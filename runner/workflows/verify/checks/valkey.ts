@@ -1,5 +1,5 @@
+import { valueAt } from '../../../../src/core/json.ts'
 import { text } from '../../../../src/core/model/conditions.ts'
-import { valueAt } from '../../../../src/core/spec/schema-problem.ts'
 import { databaseOf } from '../../../../templates/components/shared/databases.ts'
 import type { Check } from '../check.ts'
 import { databaseLogins } from '../database-logins.ts'
@@ -13,7 +13,7 @@ export const valkey: Check = async (context) => {
   const { namespace } = database
   const server = await context.kube.get({ apiVersion: 'apps/v1', kind: 'Deployment', namespace, name: 'valkey' })
   if (server === undefined) return [notInstalled(context, 'Valkey')]
-  const image = text(valueAt(server, ['spec', 'template', 'spec', 'containers', 0, 'image']))
+  const image = text(valueAt(server, 'spec', 'template', 'spec', 'containers', 0, 'image'))
   const REDISCLI_AUTH = { secret: spec.components.valkey?.secret ?? 'valkey', key: 'password' }
   return databaseLogins(context, 'Valkey', database, (HOST, PORT) => ({
     namespace,

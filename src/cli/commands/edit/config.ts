@@ -1,7 +1,8 @@
 import { stringify } from 'yaml'
+import { valueAt } from '../../../core/json.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { resolveKey } from '../../../core/spec/edit/key-path.ts'
-import { parseYaml, setValue, textAt, valueAt } from '../../../core/spec/edit/splice.ts'
+import { parseYaml, setValue, textAt } from '../../../core/spec/edit/splice.ts'
 import type { CommandSpec } from '../../command.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
@@ -19,7 +20,7 @@ export const configGet: CommandSpec<unknown> = {
     const { cluster = name, file = '', text = '' } = found ?? {}
     const data = parseYaml(text)?.data
     const path = resolveKey(data, key)
-    const value = valueAt(data, path)
+    const value = valueAt(data, ...path)
     if (value === undefined)
       throw new Problem({
         code: 'cli.key',

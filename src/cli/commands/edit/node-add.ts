@@ -1,7 +1,8 @@
 import { resolve } from 'node:path'
+import { valueAt } from '../../../core/json.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { MACHINES } from '../../../core/spec/edit/remove-machine.ts'
-import { appendToList, parseYaml, valueAt } from '../../../core/spec/edit/splice.ts'
+import { appendToList, parseYaml } from '../../../core/spec/edit/splice.ts'
 import type { Call } from '../../call.ts'
 import type { CommandSpec } from '../../command.ts'
 import { nextVm } from '../../init/free-ranges.ts'
@@ -70,9 +71,9 @@ async function vmFields(
   cluster: ParsedCluster,
   workspace: Workspace,
 ): Promise<Entry> {
-  const written = valueAt(parseYaml(cluster.text)?.data, MACHINES)
+  const written = valueAt(parseYaml(cluster.text)?.data, ...MACHINES)
   const vms = (Array.isArray(written) ? (written as readonly Entry[]) : []).filter(
-    (entry) => valueAt(entry, ['provider']) !== undefined,
+    (entry) => valueAt(entry, 'provider') !== undefined,
   )
   const like = vms.findLast((entry) => entry['role'] === role) ?? vms.at(-1)
   const specs = (await readClusters(workspace, [])).flatMap(({ spec }) => spec ?? [])

@@ -1,10 +1,10 @@
+import { valueAt } from '../../json.ts'
 import type { FileProblem } from '../../model/problem.ts'
 import { duplicates } from '../../spec/check/duplicates.ts'
 import { type Check, type Draft, problemAt } from '../../spec/draft.ts'
 import { didYouMean } from '../../spec/edit-distance.ts'
 import { formatAddress, formatSubnet, parseAddress, rangeOf, subnetOf, within } from '../../spec/ipv4.ts'
 import { EVICTION_MIB, memoryMebibytes, milliCpu } from '../../spec/quantity.ts'
-import { valueAt } from '../../spec/schema-problem.ts'
 import type { VirtualMachine } from './schema.ts'
 import { SUPPORTED_SYSTEMS, unsupportedFamily } from '../../hosts/unsupported-os.ts'
 
@@ -68,7 +68,7 @@ function checkVm(draft: Draft, machine: VirtualMachine): readonly FileProblem[] 
   const path = draft.placeOf(machine)
   const problems: FileProblem[] = []
   // Read the source, because an invalid provider is removed from the spec.
-  const known = Object.keys(valueAt(draft.source.value, ['spec', 'providers']) ?? {})
+  const known = Object.keys(valueAt(draft.source.value, 'spec', 'providers') ?? {})
   if (!known.includes(machine.provider)) {
     const meant = didYouMean(machine.provider, known)
     problems.push(

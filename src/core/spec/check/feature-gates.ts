@@ -1,8 +1,8 @@
 import { minorOf } from '../../catalog/catalog.ts'
 import { invalidGates } from '../../catalog/feature-gates.ts'
+import { valueAt } from '../../json.ts'
 import type { ComponentGates } from '../cluster-spec.ts'
 import { type Check, problemAt } from '../draft.ts'
-import { valueAt } from '../schema-problem.ts'
 
 const COMPONENTS: readonly (readonly [field: keyof ComponentGates, title: string])[] = [
   ['apiServer', 'the API server'],
@@ -20,7 +20,7 @@ export const featureGates: Check = (draft) => {
   const found = COMPONENTS.flatMap(([field, title]) =>
     invalidGates(minorOf(version), gates[field] ?? {}).map(({ gate, what, remedy }) => {
       const own = ['spec', 'kubernetes', field, 'featureGates', gate]
-      const path = valueAt(draft.source.value, own) === undefined ? ['spec', 'kubernetes', 'featureGates', gate] : own
+      const path = valueAt(draft.source.value, ...own) === undefined ? ['spec', 'kubernetes', 'featureGates', gate] : own
       return { path, what, remedy, title }
     }),
   )

@@ -1,7 +1,7 @@
+import { valueAt } from '../../json.ts'
 import type { FileProblem } from '../../model/problem.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
 import { schedulableMachines } from '../schedulable-machines.ts'
-import { valueAt } from '../schema-problem.ts'
 import type { Path } from '../source-text.ts'
 import { isControlPlaneTaint } from '../../hosts/scheduling.ts'
 
@@ -125,10 +125,10 @@ function entriesOf(draft: Draft) {
     const path = draft.placeOf(machine)
     const key = path.join('.')
     if (seen.has(key)) continue
-    const taints = valueAt(draft.source.value, [...path, 'taints'])
+    const taints = valueAt(draft.source.value, ...path, 'taints')
     seen.set(key, {
       path,
-      name: String(valueAt(draft.source.value, [...path, 'name'])),
+      name: String(valueAt(draft.source.value, ...path, 'name')),
       labels: machine.labels,
       taints: Array.isArray(taints) ? taints.map(String) : [],
     })

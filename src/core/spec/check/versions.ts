@@ -7,9 +7,9 @@ import {
   minorOf,
   runsOn,
 } from '../../catalog/catalog.ts'
+import { valueAt } from '../../json.ts'
 import type { FileProblem } from '../../model/problem.ts'
 import { type Check, type Draft, problemAt } from '../draft.ts'
-import { valueAt } from '../schema-problem.ts'
 import type { Path } from '../source-text.ts'
 
 /** Checks add-on versions against the Kubernetes version, which the distribution checks. */
@@ -67,7 +67,7 @@ function addonProblems(
 function proxy(draft: Draft): readonly FileProblem[] {
   if (draft.spec.network.cni.kind !== 'cilium') return []
   return ['proxyMode', 'kubeProxy']
-    .filter((field) => valueAt(draft.source.value, ['spec', 'kubernetes', field]) !== undefined)
+    .filter((field) => valueAt(draft.source.value, 'spec', 'kubernetes', field) !== undefined)
     .map((field) =>
       problemAt(
         draft,

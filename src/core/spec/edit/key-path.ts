@@ -1,7 +1,7 @@
+import { valueAt } from '../../json.ts'
 import { Problem } from '../../model/problem.ts'
 import { expandName } from '../expansion.ts'
 import type { Path } from '../yaml-value.ts'
-import { valueAt } from './splice.ts'
 
 /** A key in brackets, or up to the next dot outside a name range. */
 const SEGMENT = /\[["']?(.+?)["']?\]|((?:\{[^}]*\}|[^.[\]])+)/g
@@ -17,7 +17,7 @@ export function resolveKey(data: unknown, key: string): Path {
   const path: (string | number)[] = []
   for (const [at, segment] of segments.entries()) {
     if (path.at(-1) === 'labels') return [...path, segments.slice(at).join('.')]
-    const list = valueAt(data, path)
+    const list = valueAt(data, ...path)
     path.push(Array.isArray(list) ? indexIn(list, segment, path) : segment)
   }
   return path
@@ -25,7 +25,7 @@ export function resolveKey(data: unknown, key: string): Path {
 
 /** The names of a list's items, as written. */
 export function itemNames(list: readonly unknown[]): readonly string[] {
-  return list.map((item) => valueAt(item, ['name'])).map((name) => (typeof name === 'string' ? name : ''))
+  return list.map((item) => valueAt(item, 'name')).map((name) => (typeof name === 'string' ? name : ''))
 }
 
 function indexIn(list: readonly unknown[], segment: string, path: Path): number {

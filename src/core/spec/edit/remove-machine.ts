@@ -1,8 +1,9 @@
+import { valueAt } from '../../json.ts'
 import { Problem } from '../../model/problem.ts'
 import { providers } from '../../providers/index.ts'
 import { expandName, NAME_RANGE, nthAddress, nthId } from '../expansion.ts'
 import { itemNames } from './key-path.ts'
-import { flowText, parseYaml, repeatItem, setValue, valueAt } from './splice.ts'
+import { flowText, parseYaml, repeatItem, setValue } from './splice.ts'
 
 export const MACHINES = ['spec', 'machines'] as const
 
@@ -17,7 +18,7 @@ const PER_MACHINE: ReadonlySet<string> = new Set(
  * @throws Problem `cli.machine`, `cli.edit`
  */
 export function removeMachine(text: string, name: string): string {
-  const entries = valueAt(parseYaml(text)?.data, MACHINES)
+  const entries = valueAt(parseYaml(text)?.data, ...MACHINES)
   const written = itemNames(Array.isArray(entries) ? entries : [])
   const expanded = written.map((one) => expandName(one.toLowerCase()) ?? [])
   const index = expanded.findIndex((names) => names.includes(name))
@@ -32,7 +33,7 @@ export function removeMachine(text: string, name: string): string {
   const position = names.indexOf(name)
   const parts = [names.slice(0, position), names.slice(position + 1)].filter((part) => part.length > 0)
   let edited = parts.length === 1 ? text : repeatItem(text, MACHINES, index, parts.length === 0 ? 0 : 2)
-  const entry = Object.entries(valueAt(entries, [index]) ?? {})
+  const entry = Object.entries(valueAt(entries, index) ?? {})
   for (const [offset, part] of parts.entries()) {
     const positions = part.map((one) => names.indexOf(one))
     for (const [field, value] of entry) {

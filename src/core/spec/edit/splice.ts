@@ -11,6 +11,7 @@ import {
   type YAMLSeq,
 } from 'yaml'
 import { canonical } from '../../canonical.ts'
+import { valueAt } from '../../json.ts'
 import { Problem } from '../../model/problem.ts'
 import type { Path } from '../yaml-value.ts'
 
@@ -31,12 +32,6 @@ export function parseYaml(text: string): ParsedYaml | undefined {
   } catch {
     return undefined
   }
-}
-
-export function valueAt(data: unknown, path: Path): unknown {
-  let value = data
-  for (const key of path) value = isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined
-  return value
 }
 
 /** The text of the value at `path`, unless it is absent or comes from an alias. */
@@ -61,7 +56,7 @@ export function setValue(text: string, path: Path, written: string): string {
   const typed = parseYaml(`value: ${written}`)
   // Text that is not one YAML value, or that would lose a comment, is a string.
   const isLiteral = typed === undefined || /(?:^|\s)#|\n/.test(written) || written.trim() === ''
-  const value = isLiteral ? written : valueAt(typed.data, ['value'])
+  const value = isLiteral ? written : valueAt(typed.data, 'value')
   const { node, rest } = descend(root, path)
   const candidates = [...(isLiteral ? [] : [written.trim()]), flowText(value), JSON.stringify(value)].map((inner) => {
     const nested = (keys: Path): string =>
@@ -128,7 +123,7 @@ function parsed(text: string): ParsedYaml {
 function listAt(text: string, path: Path): { list: YAMLSeq; items: readonly unknown[]; data: unknown } {
   const { root, data } = parsed(text)
   const { node, rest } = descend(root, path)
-  const items = valueAt(data, path)
+  const items = valueAt(data, ...path)
   if (rest.length > 0 || !isSeq(node) || !Array.isArray(items)) throw cannotEdit(path)
   return { list: node, items, data }
 }
@@ -183,7 +178,7 @@ function newlineOf(text: string): string {
 
 function withValue(data: unknown, [key, ...rest]: Path, value: unknown): unknown {
   if (key === undefined) return value
-  const inner = withValue(valueAt(data, [key]), rest, value)
+  const inner = withValue(valueAt(data, key), rest, value)
   if (Array.isArray(data) && typeof key === 'number') return data.with(key, inner)
   return { ...(isObject(data) ? data : {}), [key]: inner }
 }
