@@ -215,4 +215,3 @@ function clean(problem: z.infer<typeof ErrorResponse>['problem']): ConstructorPa
 function sha256(text: string): string {
   return createHash('sha256').update(text).digest('hex')
 }
-

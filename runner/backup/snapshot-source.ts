@@ -74,4 +74,3 @@ export function parseSnapshotOutput(stdout: string, machine: string, source: Sna
     kubernetesVersion: (fields.get('kubernetes') ?? '').replace(/^v/, ''),
   }
 }
-

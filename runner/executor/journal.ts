@@ -94,4 +94,3 @@ function contents(path: string): string {
     throw error
   }
 }
-

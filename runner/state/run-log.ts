@@ -67,4 +67,3 @@ export function readRun(keys: Keystore, job: string): StoredRun | undefined {
   })
   return { ...header.data, events }
 }
-

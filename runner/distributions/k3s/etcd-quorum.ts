@@ -187,4 +187,3 @@ function readNode({ metadata, status }: z.infer<typeof Nodes>['items'][number]):
     ...(voter === undefined ? {} : { votes: voter === 'True' }),
   }
 }
-

@@ -67,4 +67,3 @@ export function settingFlags(json: string): readonly string[] {
     value === undefined || value === false || value === '' ? [] : [`--${name}=${value}`],
   )
 }
-

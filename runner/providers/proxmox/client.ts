@@ -381,4 +381,3 @@ function queryOf(body: Readonly<Record<string, unknown>>): string {
 function records(value: unknown): readonly Readonly<Record<string, unknown>>[] {
   return Array.isArray(value) ? value.filter((entry: unknown) => isRecord(entry)) : []
 }
-

@@ -25,7 +25,9 @@ export const fetchImage: Action<'fetch-image', Lan> = {
       })
     // The response to an earlier request may have been lost, so wait for any running download of this file.
     await waitFor(lan.clock, context, async () =>
-      (await isTaskRunning(api, node, 'download', file)) ? pending(`waiting for ${node} to download ${file}`) : undefined,
+      (await isTaskRunning(api, node, 'download', file))
+        ? pending(`waiting for ${node} to download ${file}`)
+        : undefined,
     )
     if ((await api.images(node, storage)).includes(file)) return
     context.progress(`downloading ${url} on ${node}`)

@@ -1,6 +1,7 @@
 import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { conditionOf, text } from '../../../src/core/model/conditions.ts'
+import { parseQuantity } from '../../../src/core/spec/quantity.ts'
 
 export interface NodeSummary {
   readonly name: string
@@ -16,7 +17,6 @@ export interface NodeSummary {
 }
 
 const PRESSURES = ['MemoryPressure', 'DiskPressure', 'PIDPressure']
-const DECIMAL_EXPONENTS: Readonly<Record<string, number>> = { n: -9, u: -6, m: -3, k: 3, M: 6, G: 9, T: 12, P: 15 }
 
 /** @param metrics - `NodeMetrics` objects. */
 export function summarizeNodes(nodes: readonly KubeObject[], metrics: readonly KubeObject[]): readonly NodeSummary[] {
@@ -26,8 +26,8 @@ export function summarizeNodes(nodes: readonly KubeObject[], metrics: readonly K
     const condition = conditionOf(node, 'Ready')
     const ready = condition?.status === 'True'
     const percent = (resource: string): number | undefined => {
-      const used = amount(valueAt(usage.get(name), resource))
-      const share = used / amount(valueAt(node, 'status', 'allocatable', resource))
+      const used = parseQuantity(text(valueAt(usage.get(name), resource)))
+      const share = used / parseQuantity(text(valueAt(node, 'status', 'allocatable', resource)))
       return Number.isFinite(share) ? Math.round(share * 100) : undefined
     }
     return {
@@ -45,13 +45,4 @@ export function summarizeNodes(nodes: readonly KubeObject[], metrics: readonly K
       memory: percent('memory'),
     }
   })
-}
-
-/** A quantity in cores or bytes, or NaN. The metrics API uses units that a spec may not, such as nanocores. */
-function amount(quantity: unknown): number {
-  const [, number, unit = ''] = /^(\d+(?:\.\d+)?)([KMGTP]i|[numkMGTP])?$/.exec(text(quantity)) ?? []
-  const factor = unit.endsWith('i')
-    ? 1024 ** ('KMGTP'.indexOf(unit.charAt(0)) + 1)
-    : 10 ** (DECIMAL_EXPONENTS[unit] ?? 0)
-  return Number(number) * factor
 }

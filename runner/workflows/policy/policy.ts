@@ -3,6 +3,7 @@ import type { Plan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { IMPACTS, type PlannedStep, type Step, hasRole } from '../../../src/core/model/step.ts'
+import { isCidrMember } from '../../../src/core/spec/ipv4.ts'
 import type { RunnerConfig } from '../../config.ts'
 import { providers } from '../../providers/index.ts'
 
@@ -95,19 +96,5 @@ function addressOf(step: Step): string | undefined {
 
 /** Whether an IPv4 address or name is listed itself or lies in a listed CIDR. */
 export function allowedHost(host: string, list: readonly string[]): boolean {
-  return list.some((entry) => {
-    const [network, bits] = entry.split('/')
-    if (bits === undefined) return entry === host
-    const [a, b] = [ipv4(host), ipv4(network ?? '')]
-    const length = Number(bits)
-    if (a === undefined || b === undefined || !(length >= 0 && length <= 32)) return false
-    const mask = length === 0 ? 0 : (0xffffffff << (32 - length)) >>> 0
-    return (a & mask) >>> 0 === (b & mask) >>> 0
-  })
-}
-
-function ipv4(text: string): number | undefined {
-  const parts = text.split('.')
-  if (parts.length !== 4 || !parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) <= 255)) return undefined
-  return parts.reduce((value, part) => value * 256 + Number(part), 0)
+  return list.some((entry) => (entry.includes('/') ? isCidrMember(host, entry) : entry === host))
 }

@@ -129,4 +129,3 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
 function problemLines({ what, code, remedy }: ProblemFields): readonly string[] {
   return [`    ${visible(what)} (${code})`, ...(remedy === undefined ? [] : [`    → ${visible(remedy)}`])]
 }
-

@@ -38,7 +38,10 @@ const COMMENTS = new Map(
 
 /** The text of a `runner.yaml` with these settings. Mirrors and deletions stay denied. */
 export function runnerYaml({ allow, ...site }: RunnerSettings): string {
-  const document = new Document({ ...site, allow: { ...allow, mirrors: [], steps: 'all', impact: 'reboot', destroys: 0 } })
+  const document = new Document({
+    ...site,
+    allow: { ...allow, mirrors: [], steps: 'all', impact: 'reboot', destroys: 0 },
+  })
   document.commentBefore = HEADER
   document.comment = FOOTER
   visit(document, {

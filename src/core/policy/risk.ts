@@ -41,7 +41,8 @@ export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] 
 
 /** Some distributions upgrade during host preparation, which is then followed by an uncordon. */
 function upgrades({ steps }: Plan, machine: string): boolean {
-  const has = (role: StepRole) => steps.some((planned) => planned.machine === machine && hasRole(planned.step.kind, role))
+  const has = (role: StepRole) =>
+    steps.some((planned) => planned.machine === machine && hasRole(planned.step.kind, role))
   return has('upgrade') || (has('prepare') && has('uncordon'))
 }
 

@@ -376,4 +376,3 @@ function describeFacts(facts: ClusterPlanReport['facts'], now: number): string {
   if (facts === undefined) return 'not yet inspected by a runner'
   return `inspected ${formatDuration(now - Date.parse(facts.takenAt))} ago by runner ${inlineCode(facts.runner)}`
 }
-

@@ -23,11 +23,20 @@ export function milliCpu(text: string): number | undefined {
 /** A Kubernetes quantity of bytes with a binary (`8Gi`) or decimal (`8G`) unit. */
 export const QUANTITY = /^([0-9]+)([KMGT]i|[kMGT])$/
 
-/** Converts a Kubernetes quantity to bytes. `undefined` if malformed. */
+const DECIMAL_EXPONENTS: Readonly<Record<string, number>> = { n: -9, u: -6, m: -3, k: 3, M: 6, G: 9, T: 12, P: 15 }
+
+/** A Kubernetes quantity in cores or bytes, or NaN. It takes units that a spec may not use, such as nanocores. */
+export function parseQuantity(text: string): number {
+  const [, number, unit = ''] = /^(\d+(?:\.\d+)?)([KMGTP]i|[numkMGTP])?$/.exec(text) ?? []
+  const factor = unit.endsWith('i')
+    ? 1024 ** ('KMGTP'.indexOf(unit.charAt(0)) + 1)
+    : 10 ** (DECIMAL_EXPONENTS[unit] ?? 0)
+  return Number(number) * factor
+}
+
+/** Converts a {@link QUANTITY} to bytes. `undefined` if malformed. */
 export function quantityBytes(text: string): number | undefined {
-  const [, number, unit] = QUANTITY.exec(text) ?? []
-  if (unit === undefined) return undefined
-  return Number(number) * (unit.endsWith('i') ? 1024 : 1000) ** ('KMGT'.indexOf(unit.charAt(0).toUpperCase()) + 1)
+  return QUANTITY.test(text) ? parseQuantity(text) : undefined
 }
 
 /** Converts a Kubernetes memory quantity to MiB, rounded up: `8Gi` → 8192. `undefined` if malformed. */

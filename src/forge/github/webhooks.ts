@@ -57,4 +57,3 @@ function exactText(body: Uint8Array): string | undefined {
     return undefined
   }
 }
-

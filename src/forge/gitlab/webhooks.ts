@@ -105,4 +105,3 @@ function eventOf(name: string, delivery: string, text: string): ForgeEvent | und
     return { ...base, kind: 'branch-pushed', branch: ref.slice('refs/heads/'.length), commit: after }
   return undefined
 }
-

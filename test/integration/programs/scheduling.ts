@@ -71,9 +71,7 @@ export function podsOf(components: readonly Component[]): readonly KubeObject[] 
   return [
     ...inlineObjects(components)
       .filter(({ kind }) => ['Deployment', 'StatefulSet', 'DaemonSet'].includes(kind))
-      .map(({ metadata, spec }) =>
-        pod(metadata.namespace, metadata.name, valueAt(spec, 'template', 'spec') as object),
-      ),
+      .map(({ metadata, spec }) => pod(metadata.namespace, metadata.name, valueAt(spec, 'template', 'spec') as object)),
     ...(values === undefined ? [] : [chartPod('hub', ['hub']), chartPod('proxy', ['proxy', 'chp'])]),
   ]
 }

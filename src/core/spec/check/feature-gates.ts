@@ -20,7 +20,8 @@ export const featureGates: Check = (draft) => {
   const found = COMPONENTS.flatMap(([field, title]) =>
     invalidGates(minorOf(version), gates[field] ?? {}).map(({ gate, what, remedy }) => {
       const own = ['spec', 'kubernetes', field, 'featureGates', gate]
-      const path = valueAt(draft.source.value, ...own) === undefined ? ['spec', 'kubernetes', 'featureGates', gate] : own
+      const path =
+        valueAt(draft.source.value, ...own) === undefined ? ['spec', 'kubernetes', 'featureGates', gate] : own
       return { path, what, remedy, title }
     }),
   )

@@ -21,6 +21,10 @@ function problems(text: string, spec = homeSpec()): readonly string[] {
 
 const GIVEN = 'repositories: [jane/homelab]\nclusters: [home]\nallow: { hosts: [10.4.0.0/24] }\n'
 
+test.each(['10.4.0.0/', '010.4.0.0/24', '10.4.0.0/33'])('the malformed CIDR %s allows no host', (cidr) => {
+  expect(problems(GIVEN.replace('10.4.0.0/24', cidr)).join()).toContain('is not in `allow.hosts`')
+})
+
 test('inspects only the machines that runner.yaml allows', () => {
   expect(problems(GIVEN)).toEqual([])
   expect(problems(GIVEN.replace('home]', 'other]')).join()).toContain('"home" is not in `clusters`')
