@@ -1,5 +1,5 @@
 import { type Component, BUILT_IN_NAMESPACES, type KubeObject } from '../../../src/core/model/component.ts'
-import { conditionOf, isRecord, statusOf } from '../../../src/core/model/conditions.ts'
+import { conditionOf } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { SourceMirrors } from '../../../src/core/model/steps/gitops.ts'
 import type { ActionContext } from '../../executor/action.ts'
@@ -8,6 +8,7 @@ import type { Lan } from '../../lan/lan.ts'
 import { recordInventory, pruneInventory } from './inventory.ts'
 import { taintsOf } from '../node-mark.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
+import { isRolledOut } from '../rollout.ts'
 
 /**
  * How long pods may be unscheduled before taints are checked. Scheduling takes seconds, but the first workers take
@@ -42,7 +43,7 @@ export async function installComponent(
 }
 
 /**
- * Waits until every Deployment and StatefulSet among the objects has its replicas available.
+ * Waits until every Deployment and StatefulSet among the objects is rolled out.
  * @throws Problem `gitops.nowhere-to-run` if no node can run their pods, `gitops.not-available` at the deadline.
  */
 export async function awaitWorkloads(
@@ -55,7 +56,7 @@ export async function awaitWorkloads(
   const workloads = objects.filter(({ kind }) => kind === 'Deployment' || kind === 'StatefulSet')
   const checkTaintsAfter = lan.clock.now() + SCHEDULING_GRACE_MS
   await waitFor(lan.clock, context, async () => {
-    const waiting = await unavailable(workloads, namespace, kube)
+    const waiting = await notRolledOut(workloads, namespace, kube)
     if (waiting.length === 0) return undefined
     const tainted = lan.clock.now() > checkTaintsAfter ? await taintedNodes(namespace, kube) : []
     if (tainted.length > 0)
@@ -67,7 +68,7 @@ export async function awaitWorkloads(
       })
     return pending(`waiting for ${waiting.slice(0, 4).join(', ')}`, {
       code: 'gitops.not-available',
-      what: `${waiting.join(', ')} did not become available`,
+      what: `${waiting.join(', ')} did not roll out`,
       remedy: `Check their pods with \`kubectl -n ${namespace} get pods\`, then comment \`/slipway apply\`.`,
     })
   })
@@ -107,7 +108,7 @@ async function taintedNodes(namespace: string, kube: KubeApi): Promise<readonly 
   return nodes.map(({ name, taints }) => `${name} (${taints.map(({ key }) => key).join(', ')})`)
 }
 
-async function unavailable(
+async function notRolledOut(
   workloads: readonly KubeObject[],
   namespace: string,
   kube: KubeApi,
@@ -120,11 +121,7 @@ async function unavailable(
         namespace: workload.metadata.namespace ?? namespace,
         name: workload.metadata.name,
       })
-      const spec = live !== undefined && isRecord(live['spec']) ? live['spec'] : {}
-      const desired = typeof spec['replicas'] === 'number' ? spec['replicas'] : 1
-      const status = statusOf(live)
-      const ready = Number(status['availableReplicas'] ?? status['readyReplicas'] ?? 0)
-      return ready >= desired ? [] : [workload.metadata.name]
+      return live !== undefined && isRolledOut(live) ? [] : [workload.metadata.name]
     }),
   )
   return states.flat()

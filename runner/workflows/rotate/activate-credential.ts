@@ -1,15 +1,15 @@
 import { PREVIOUS_GRAFANA_PASSWORD, type RotatedComponent } from '../../../src/blueprint/credentials.ts'
 import { valueAt } from '../../../src/core/json.ts'
-import { isRecord, statusOf, text } from '../../../src/core/model/conditions.ts'
+import { isRecord, text } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import { VERIFY_USER } from '../../../templates/components/jupyterhub/verify-service.ts'
 import { databaseOf } from '../../../templates/components/shared/databases.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
-import type { KubeObject } from '../../../src/core/model/component.ts'
 import { postgresqlCluster, postgresqlProbe } from '../probes/postgresql.ts'
 import { CURL, type Probe, probePod } from '../probes/probe.ts'
 import { failureReason, hasSucceeded, hasTerminated } from '../verify/pods.ts'
+import { isRolledOut } from '../../cluster/rollout.ts'
 
 /** Marks what a rotation has changed, so that each change happens once. */
 const ROTATION = 'slipway.dev/credential-rotation'
@@ -106,19 +106,6 @@ async function restart({ id, kube, namespace }: Activation, name: string): Promi
     ? live
     : await kube.patch(ref, { spec: { template: { metadata: { annotations: { [ROTATION]: id } } } } })
   return isRolledOut(now) ? undefined : ''
-}
-
-/** True if every replica is updated and available. */
-function isRolledOut(workload: KubeObject): boolean {
-  const { generation } = workload.metadata as { readonly generation?: number }
-  const desired = Number(valueAt(workload, 'spec', 'replicas') ?? 1)
-  const status = statusOf(workload)
-  return (
-    Number(status['observedGeneration'] ?? 0) >= (generation ?? 1) &&
-    Number(status['updatedReplicas'] ?? 0) >= desired &&
-    Number(status['availableReplicas'] ?? 0) >= desired &&
-    Number(status['replicas'] ?? 0) === desired
-  )
 }
 
 /**

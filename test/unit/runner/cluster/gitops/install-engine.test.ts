@@ -26,7 +26,7 @@ const deployment: KubeObject = {
 }
 
 /** A cluster with one node. `available` controls the availability of the engine's Deployment. */
-function site(taints: readonly object[], available: number) {
+function site(taints: readonly object[], available: number, status: object = {}) {
   let now = 0
   const data: Record<string, string | null> = { 'engine.pointed': 'old', 'engine.installed': 'old' }
   const trail: string[] = []
@@ -39,7 +39,8 @@ function site(taints: readonly object[], available: number) {
   const kube = {
     async get({ kind }: ObjectRef) {
       if (kind === 'ConfigMap') return { data: Object.fromEntries(Object.entries(data).filter(([, v]) => v !== null)) }
-      return { ...deployment, status: { availableReplicas: available } }
+      return {
+...deployment, metadata: { ...deployment.metadata, generation: 2 }, status: { observedGeneration: 2, replicas: 1, updatedReplicas: 1, availableReplicas: available, ...status } }
     },
     async list(_version: string, kind: string) {
       if (kind === 'Pod') return available > 0 ? [] : [pending]
@@ -82,4 +83,14 @@ test('reports unschedulable pods and the taints well before the step times out',
 test('waits for a node that is not ready yet', async () => {
   const { apply } = site([{ key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' }], 0)
   await expect(apply()).rejects.toMatchObject({ code: 'gitops.not-available' })
+})
+
+test.each([
+  ['the new pod is not available beside the old one', { replicas: 2 }],
+  ['the controller has not seen the new version', { observedGeneration: 1 }],
+  ['no new pod could be created', { updatedReplicas: 0 }],
+])('does not record an upgrade as done while %s', async (_, status) => {
+  const { apply, data } = site([], 1, status)
+  await expect(apply()).rejects.toMatchObject({ code: 'gitops.not-available' })
+  expect(data['engine.installed']).not.toBe('new')
 })
