@@ -4,13 +4,14 @@ import { Problem } from '../../src/core/model/problem.ts'
 import { runningVersions } from '../../src/core/catalog/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { Lan } from '../lan/lan.ts'
-import { fetchCredentials, isClusterMember } from './fetch-credentials.ts'
+import { fetchCredentials } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
 import { keystoreFacts, kubeFacts } from './kube-facts.ts'
 import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../clients/buckets.ts'
+import { hasJoined } from '../../src/core/model/membership.ts'
 
 /** Hosts inspected at once. Matches the executor's limit on parallel steps. */
 const PARALLEL_HOSTS = 16
@@ -63,7 +64,7 @@ async function clusterFacts(
   if (lan.keys.kubeconfig() === undefined) {
     const hosts = await pendingHosts
     await fetchCredentials(lan, hosts)
-    if (lan.keys.kubeconfig() === undefined && [...hosts.values()].some(isClusterMember)) return { apiSilent: true }
+    if (lan.keys.kubeconfig() === undefined && [...hosts.values()].some(hasJoined)) return { apiSilent: true }
   }
   return await kubeFacts(lan).catch((error: unknown) => {
     if (error instanceof Problem && error.retry !== 'never')

@@ -16,6 +16,7 @@ import { earliestCaExpiry, earliestCertificateExpiry } from './certificates.ts'
 import { nodeSettings } from './node-settings.ts'
 import { shellScript } from '../host/shell-script.ts'
 import { tryScript } from '../host/run-script.ts'
+import { isInAnotherCluster, isInThisCluster } from '../../src/core/model/membership.ts'
 
 /** Enough for a login and a few file reads. Waiting longer would not wake a sleeping laptop. */
 const INSPECT_TIMEOUT_MS = 30_000
@@ -51,7 +52,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     const disks = mountedDisks(result.stdout)
     const reported = parseHostFacts(result.stdout, inOtherCluster ? undefined : ownerMark(spec, machine.name))
     // Another cluster's state is never read or changed, so its format does not matter.
-    if (reported.kubeadm !== 'another')
+    if (!isInAnotherCluster(reported))
       assertFormat('host', /^format=(.*)$/m.exec(result.stdout)?.[1] ?? '1', `${machine.name}:${HOST_FORMAT_FILE}`)
     const tailnetAddress = /^address=([0-9.]{7,15})$/m.exec(result.stdout)?.[1]
     // Host output is untrusted, and one invalid date would make the whole facts document invalid.
@@ -66,16 +67,14 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
       login: { address, port, user },
       ...reported,
       ...(Object.keys(disks).length === 0 ? {} : { disks }),
-      ...(reported.kubeadm === 'this-cluster' && spec.machines.includes(machine)
-        ? await updateFacts(spec, target, lan)
-        : {}),
-      ...(reported.kubeadm !== 'another' &&
+      ...(isInThisCluster(reported) && spec.machines.includes(machine) ? await updateFacts(spec, target, lan) : {}),
+      ...(!isInAnotherCluster(reported) &&
       !isLeaving &&
       (machine.gpus?.driver === 'host' || usesHostToolkit(spec, machine))
         ? { gpu: (await inspectGpus(target, lan)).gpu }
         : {}),
       // Another cluster's certificates are not Slipway's concern.
-      ...(reported.kubeadm === 'another'
+      ...(isInAnotherCluster(reported)
         ? {}
         : certificates(
             result.stdout,

@@ -2,6 +2,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Provider } from '../../lan/provider.ts'
 import { hostFindings } from './doctor.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { isInThisCluster } from '../../../src/core/model/membership.ts'
 
 /** Machines that the user runs. Slipway reaches them only over SSH, and never creates or deletes them. */
 export const existingHost = {
@@ -12,8 +13,7 @@ export const existingHost = {
     machineFacts: (_name, host) => (host === undefined ? {} : { host }),
   }),
   // Destroying a cluster skips an optional host that is offline, so such a host counts as done.
-  isDestroyed: ({ optional }, facts) =>
-    facts?.host?.reachable === true ? facts.host.kubeadm !== 'this-cluster' : optional,
+  isDestroyed: ({ optional }, facts) => (facts?.host?.reachable === true ? !isInThisCluster(facts.host) : optional),
   allowListViolations: () => [],
   doctor: hostFindings,
   ownerMarkers: async () => undefined,

@@ -14,6 +14,7 @@ import { services } from './checks/services.ts'
 import { sops } from './checks/sops.ts'
 import { tailnet } from './checks/tailnet.ts'
 import { providersByKind } from '../../providers/index.ts'
+import { isInThisCluster } from '../../../src/core/model/membership.ts'
 
 /** Causes come before their effects. */
 const CHECKS: Readonly<Record<string, Check>> = {
@@ -46,7 +47,7 @@ export async function* diagnoseCluster(lan: Lan): AsyncGenerator<Finding> {
     lan,
     gitops,
     members: hosts.flatMap(({ machine, host }) =>
-      host?.kubeadm === 'this-cluster' ? [{ machine, host, node: getOwn(kubernetes?.nodes ?? {}, machine.name) }] : [],
+      isInThisCluster(host) ? [{ machine, host, node: getOwn(kubernetes?.nodes ?? {}, machine.name) }] : [],
     ),
     api: kubernetes && { lan, kube: await lan.kube(), signal: new AbortController().signal, progress: () => undefined },
   }

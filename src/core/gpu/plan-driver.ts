@@ -5,6 +5,7 @@ import { isMember, type MachineView, type PlanContext } from '../planner/context
 import type { PlanDraft } from '../planner/draft.ts'
 import { branchNumber, hasDesiredDriver } from './driver-branch.ts'
 import { driverProblem } from './driver-problems.ts'
+import { isInThisCluster } from '../model/membership.ts'
 
 const CUDA_REPOSITORIES = 'https://developer.download.nvidia.com/compute/cuda/repos'
 
@@ -28,7 +29,7 @@ export function checkHostDrivers({ machines }: PlanContext): readonly ProblemFie
 export function planInitialGpuDrivers(context: PlanContext, draft: PlanDraft): void {
   if (context.facts.apiSilent === true) return
   for (const view of context.machines) {
-    const isNew = !isMember(view) && view.host?.kubeadm !== 'this-cluster'
+    const isNew = !isMember(view) && !isInThisCluster(view.host)
     if (isNew && needsGpuDriver(view)) planGpuDriver(context, draft, view, [])
   }
 }

@@ -3,6 +3,7 @@ import type { ProblemFields } from '../model/problem.ts'
 import { isMember, type MachineView, type PlanContext } from '../planner/context.ts'
 import { listNames } from '../planner/name-list.ts'
 import { SUPPORTED_SYSTEMS, unsupportedFamily } from './unsupported-os.ts'
+import { isInThisCluster } from '../model/membership.ts'
 
 const RELEASES = new Set(['debian 12', 'debian 13', 'ubuntu 22.04', 'ubuntu 24.04', 'ubuntu 26.04'])
 const ARCHITECTURES = new Set(['amd64', 'arm64'])
@@ -29,7 +30,7 @@ export function checkPlatforms({ machines }: PlanContext): readonly ProblemField
 }
 
 function isNode(view: MachineView): boolean {
-  return isMember(view) || view.host?.kubeadm === 'this-cluster'
+  return isMember(view) || isInThisCluster(view.host)
 }
 
 function obstacleOf({ host }: MachineView): string | undefined {

@@ -1,5 +1,6 @@
 import type { Addon } from '../catalog/catalog.ts'
 import type { EngineName, Role, OsUpdatePolicy } from '../spec/cluster-spec.ts'
+import { type Membership, isInThisCluster } from './membership.ts'
 
 /** UTC, ISO 8601 with milliseconds: `2026-11-21T12:00:00.000Z`. */
 export type Instant = string
@@ -144,8 +145,8 @@ export interface HostFacts {
   readonly os?: { readonly id: string; readonly version: string; readonly arch: string }
   /** The digest of the recipe that the host was prepared with. Absent if it was never prepared. */
   readonly recipeDigest?: string
-  /** The cluster that the host's Kubernetes files belong to, for every distribution. */
-  readonly kubeadm: 'none' | 'this-cluster' | 'another'
+  /** The cluster that the host's Kubernetes files belong to, for every distribution. Read it through `membership.ts`. */
+  readonly kubeadm: Membership
   /** The earliest certificate expiry date, e.g. `2027-11-21`. Set for kubeadm control planes and all K3s nodes. */
   readonly certificatesUntil?: string
   /** The earliest CA expiry date on a control plane, if it is less than a year away. */
@@ -311,14 +312,14 @@ export interface EngineStatus {
 }
 
 /** True if the host is a member of the cluster or has started to join. */
-export function isOfCluster({ kubeadm, joining }: HostFacts): boolean {
-  return kubeadm === 'this-cluster' || joining === true
+export function isOfCluster(host: HostFacts): boolean {
+  return isInThisCluster(host) || host.joining === true
 }
 
 /** The names of the machines that already belong to the cluster. */
 export function machinesIn({ machines, kubernetes }: Facts): ReadonlySet<string> {
   const created = Object.entries(machines)
-    .filter(([, { vm, host }]) => vm?.owner === 'this-cluster' || host?.kubeadm === 'this-cluster')
+    .filter(([, { vm, host }]) => vm?.owner === 'this-cluster' || isInThisCluster(host))
     .map(([name]) => name)
   return new Set([...created, ...Object.keys(kubernetes?.nodes ?? {})])
 }

@@ -5,6 +5,7 @@ import type { Step } from '../model/step.ts'
 import { isMember, type MachineView, mayBeInCluster, type PlanContext } from './context.ts'
 import type { PlanDraft } from './draft.ts'
 import { needsUpgrade } from './needs-upgrade.ts'
+import { isInThisCluster } from '../model/membership.ts'
 
 /**
  * Renews certificates that expire soon: one machine at a time, control planes first, before any drain. An upgrade renews
@@ -53,7 +54,7 @@ export function expiredControlPlanes({ facts, machines }: PlanContext): readonly
 }
 
 function joinedControlPlanes(machines: readonly MachineView[]): readonly MachineView[] {
-  return machines.filter(({ machine, host }) => machine.role === 'control-plane' && host?.kubeadm === 'this-cluster')
+  return machines.filter(({ machine, host }) => machine.role === 'control-plane' && isInThisCluster(host))
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Destruction } from '../model/plan.ts'
 import type { Step, StepFields } from '../model/step.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import type { ClusterSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
+import { isInNoCluster } from '../model/membership.ts'
 
 /** The planner's input: the desired cluster, what the templates derive from it, and the observed state. */
 export interface PlanContext<K extends Kubernetes = Kubernetes> {
@@ -82,7 +83,7 @@ export function isResponsive({ node, host }: MachineView): boolean {
 
 /** True unless the machine is known to be missing, or its host is known to be in no cluster. */
 export function mayBeInCluster(facts: Facts, { machine, host, presence }: MachineView): boolean {
-  if (host?.reachable === true) return host.kubeadm !== 'none'
+  if (host?.reachable === true) return !isInNoCluster(host)
   return presence !== 'missing' || getOwn(facts.machines, machine.name) === undefined
 }
 

@@ -6,6 +6,7 @@ import { infrastructures, providerOf } from '../providers/index.ts'
 import type { ClusterSpec, Machine } from '../spec/cluster-spec.ts'
 import { getOwn, type LeavingMachine, type MachineView, type PlanContext } from './context.ts'
 import { byCodeUnit } from './draft.ts'
+import { isInAnotherCluster, isInNoCluster } from '../model/membership.ts'
 
 export function createPlanContext(spec: ClusterSpec, blueprint: Blueprint, facts: Facts): PlanContext {
   const machines = spec.machines.map((machine) => createView(spec, facts, machine))
@@ -59,7 +60,7 @@ function createView(spec: ClusterSpec, facts: Facts, machine: Machine): MachineV
  * join was interrupted has no credentials yet either, but it resumes the join.
  */
 function isWiped(host: HostFacts | undefined, node: NodeFacts | undefined): boolean {
-  return host?.reachable === true && host.kubeadm === 'none' && host.joining !== true && node?.ready === false
+  return host?.reachable === true && isInNoCluster(host) && host.joining !== true && node?.ready === false
 }
 
 /** A reset may have removed packages too, so the recorded recipe digest cannot be trusted. */
@@ -96,7 +97,7 @@ function leavingMachines(spec: ClusterSpec, facts: Facts): readonly LeavingMachi
 function isManagedNode(name: string, { kubernetes, machines }: Facts): boolean {
   const former = getOwn(machines, name)
   return (
-    getOwn(kubernetes?.nodes ?? {}, name)?.ours === true || (former !== undefined && former.host?.kubeadm !== 'another')
+    getOwn(kubernetes?.nodes ?? {}, name)?.ours === true || (former !== undefined && !isInAnotherCluster(former.host))
   )
 }
 

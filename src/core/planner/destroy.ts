@@ -8,6 +8,7 @@ import type { Role } from '../spec/cluster-spec.ts'
 import type { MachineView, PlanContext } from './context.ts'
 import { PlanDraft } from './draft.ts'
 import { planDestroyInstance } from './removal.ts'
+import { isInAnotherCluster, isInThisCluster } from '../model/membership.ts'
 
 /**
  * Plans `lifecycle: destroy`: resets existing hosts (workers first), removes the deploy key, and destroys the instances
@@ -58,8 +59,8 @@ export function planDestruction(context: PlanContext): {
 
 /** True for an existing host that has Slipway's files, or that could not be inspected. */
 function needsReset({ presence, host, skipped }: MachineView): boolean {
-  if (presence !== 'preexisting' || skipped || host?.kubeadm === 'another') return false
-  return host?.reachable === false || host?.kubeadm === 'this-cluster' || host?.recipeDigest !== undefined
+  if (presence !== 'preexisting' || skipped || isInAnotherCluster(host)) return false
+  return host?.reachable === false || isInThisCluster(host) || host?.recipeDigest !== undefined
 }
 
 /** The cluster must be observed first. Otherwise resources would be left behind unnoticed. */

@@ -4,6 +4,7 @@ import type { HostRecipe } from '../model/steps/host.ts'
 import { needsUpgrade } from './needs-upgrade.ts'
 import { listNames } from './name-list.ts'
 import { isMember, getOwn, type MachineView, type PlanContext } from './context.ts'
+import { hasJoined } from '../model/membership.ts'
 
 /** The recipe that a machine should have after this plan, and how it differs from the one that its host reports. */
 export interface RecipeChoice extends EarlierRecipe {
@@ -60,7 +61,7 @@ export function pendingFixNotes(context: PlanContext): readonly string[] {
 
 /** True for a node, and for a joined host whose Node could not be read. */
 function runsKubernetes(view: MachineView): boolean {
-  return isMember(view) || (!view.rebuilt && view.host?.kubeadm === 'this-cluster' && view.host.joining !== true)
+  return isMember(view) || (!view.rebuilt && hasJoined(view.host))
 }
 
 function isAdditive(recipe: HostRecipe, observed: string): boolean {

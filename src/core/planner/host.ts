@@ -5,6 +5,7 @@ import type { PlanDraft } from './draft.ts'
 import { acceptableDigests, chooseRecipe, recipeDigest } from './host-recipe.ts'
 import { planAwaitHost } from './await-host.ts'
 import { isMember, isApiUnreachable, type MachineView, type PlanContext } from './context.ts'
+import { hasJoined } from '../model/membership.ts'
 
 /** Applies the recipe to each host that differs from it. Nodes that need an upgrade are prepared during the upgrade. */
 export function planHosts(context: PlanContext, draft: PlanDraft): void {
@@ -25,7 +26,7 @@ export function planHosts(context: PlanContext, draft: PlanDraft): void {
 
 /** True for a joined host while the API is unreachable: its version is unknown, and a restart may be unsafe. */
 export function isUnobservedMember(context: PlanContext, { host }: MachineView): boolean {
-  return isApiUnreachable(context) && host?.kubeadm === 'this-cluster' && host.joining !== true
+  return isApiUnreachable(context) && hasJoined(host)
 }
 
 /** @param after - Steps to wait for, in addition to the machine's previous step. */

@@ -2,6 +2,7 @@ import type { StepId } from '../model/step.ts'
 import type { PlanDraft } from './draft.ts'
 import { listNames } from './name-list.ts'
 import { isMember, type MachineView, type PlanContext } from './context.ts'
+import { isInThisCluster } from '../model/membership.ts'
 
 const MAX_LISTED_PACKAGES = 3
 
@@ -24,7 +25,7 @@ export function needsOsUpdates({ spec }: PlanContext, view: MachineView): boolea
 export function planInitialUpdates(context: PlanContext, draft: PlanDraft): void {
   if (context.facts.apiSilent === true) return
   for (const view of context.machines) {
-    const isNew = !isMember(view) && view.host?.kubeadm !== 'this-cluster'
+    const isNew = !isMember(view) && !isInThisCluster(view.host)
     if (isNew && needsOsUpdates(context, view)) planOsUpdates(context, draft, view, [])
   }
 }

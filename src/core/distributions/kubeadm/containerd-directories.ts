@@ -3,6 +3,7 @@ import type { FileProblem, ProblemFields } from '../../model/problem.ts'
 import { isMember, type PlanContext } from '../../planner/context.ts'
 import { type Draft, problemAt } from '../../spec/draft.ts'
 import type { Kubeadm } from './schema.ts'
+import { isInThisCluster } from '../../model/membership.ts'
 
 export const CONTAINERD_DIRECTORIES = { storageDir: '/var/lib/containerd', stateDir: '/run/containerd' } as const
 
@@ -50,7 +51,7 @@ export function checkContainerdDirectories({ spec, machines }: PlanContext<Kubea
   const { runtime } = spec.kubernetes
   if (runtime.kind !== 'containerd') return []
   return FIELDS.flatMap((field) => {
-    const nodes = machines.filter((view) => isMember(view) && view.host?.kubeadm === 'this-cluster')
+    const nodes = machines.filter((view) => isMember(view) && isInThisCluster(view.host))
     const changed = nodes.flatMap(({ machine, host }) => {
       if (runtime[field] === undefined && host?.containerd?.inherited === true) return []
       const observed = host?.containerd?.[field] ?? CONTAINERD_DIRECTORIES[field]

@@ -1,6 +1,7 @@
 import { kubeVipDigest } from './kube-vip.ts'
 import type { PlanDraft } from '../../planner/draft.ts'
 import { isMember, getOwn, type PlanContext } from '../../planner/context.ts'
+import { isInThisCluster } from '../../model/membership.ts'
 
 /**
  * Updates control planes whose kube-vip manifest differs from the spec. They go one at a time and after all other
@@ -9,7 +10,7 @@ import { isMember, getOwn, type PlanContext } from '../../planner/context.ts'
 export function planKubeVip({ spec, blueprint, machines }: PlanContext, draft: PlanDraft): void {
   for (const view of machines) {
     const { machine, target, mark, host } = view
-    if (machine.role !== 'control-plane' || !isMember(view) || host?.kubeadm !== 'this-cluster') continue
+    if (machine.role !== 'control-plane' || !isMember(view) || !isInThisCluster(host)) continue
     const files = getOwn(blueprint.kubeadm, machine.name)?.files ?? []
     const desired = kubeVipDigest(files)
     if (host.kubeVip === desired) continue

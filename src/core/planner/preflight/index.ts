@@ -14,6 +14,7 @@ import { checkQuorum } from './quorum.ts'
 import { checkUpgradePath } from './upgrade.ts'
 import { checkHostNames } from '../../hosts/names.ts'
 import { checkPlatforms } from '../../hosts/platform.ts'
+import { isInThisCluster } from '../../model/membership.ts'
 
 /** Returns every problem that prevents a plan. */
 export function preflight(context: PlanContext): readonly ProblemFields[] {
@@ -61,9 +62,9 @@ function checkDistribution(context: PlanContext): readonly ProblemFields[] {
 function checkControlPlane({ facts, machines, firstControlPlane: first }: PlanContext): readonly ProblemFields[] {
   if (first === undefined)
     return [{ code: 'plan.no-control-plane', what: 'the spec has no control plane', retry: 'never' }]
-  if (facts.kubernetes !== undefined || first.host?.kubeadm === 'this-cluster') return []
+  if (facts.kubernetes !== undefined || isInThisCluster(first.host)) return []
   const others = machines.filter((view) => view !== first && view.machine.role === 'control-plane')
-  const member = others.find(({ host }) => host?.kubeadm === 'this-cluster')
+  const member = others.find(({ host }) => isInThisCluster(host))
   const other = member ?? (facts.apiSilent === true ? others.find((view) => mayBeInCluster(facts, view)) : undefined)
   if (other === undefined) return []
   return [

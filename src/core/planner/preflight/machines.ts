@@ -5,6 +5,7 @@ import type { ProblemFields } from '../../model/problem.ts'
 import { infrastructures } from '../../providers/index.ts'
 import type { Role } from '../../spec/cluster-spec.ts'
 import { getOwn, isMember, type MachineView, type PlanContext } from '../context.ts'
+import { isInAnotherCluster } from '../../model/membership.ts'
 
 /** Checks that the observed instance, host and Node are those of the machine in the spec. */
 export function checkMachine(context: PlanContext, view: MachineView): readonly ProblemFields[] {
@@ -14,7 +15,7 @@ export function checkMachine(context: PlanContext, view: MachineView): readonly 
   if (isMember(view) && node !== undefined && node.address !== '')
     problems.push(...distributionOf(spec).checkNodeAddress(context, view, node.address))
   problems.push(...infrastructures.flatMap((infrastructure) => infrastructure.checkMachine(context, view)))
-  if (host?.kubeadm === 'another')
+  if (isInAnotherCluster(host))
     problems.push({
       code: 'plan.host-not-ours',
       what: `"${machine.name}" (${machine.address}) is a node of another Kubernetes cluster`,

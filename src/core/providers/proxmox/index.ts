@@ -9,6 +9,7 @@ import { describeSize, needsRestart, planProxmox, planResize } from './plan.ts'
 import { checkMachine, preflightDestroy, proxmoxPreflight } from './preflight.ts'
 import { proxmoxSpec } from './spec.ts'
 import { vmView } from './vm-view.ts'
+import { isInThisCluster } from '../../model/membership.ts'
 
 export const proxmox: Provider<VirtualMachine> = {
   spec: proxmoxSpec,
@@ -34,7 +35,7 @@ export const proxmox: Provider<VirtualMachine> = {
       return getOwn(facts.kubernetes?.nodes ?? {}, name) === undefined ? 'missing' : 'unobserved'
     const { vm, hidden, host } = observed
     if (vm !== undefined) return 'observed'
-    const prepared = host?.reachable === true && (host.kubeadm === 'this-cluster' || host.recipeDigest !== undefined)
+    const prepared = host?.reachable === true && (isInThisCluster(host) || host.recipeDigest !== undefined)
     return hidden === true || prepared ? 'unobserved' : 'missing'
   },
   describeIdentity: ({ vmid }) => `VM ID ${vmid}`,

@@ -40,7 +40,10 @@ function site(taints: readonly object[], available: number, status: object = {})
     async get({ kind }: ObjectRef) {
       if (kind === 'ConfigMap') return { data: Object.fromEntries(Object.entries(data).filter(([, v]) => v !== null)) }
       return {
-...deployment, metadata: { ...deployment.metadata, generation: 2 }, status: { observedGeneration: 2, replicas: 1, updatedReplicas: 1, availableReplicas: available, ...status } }
+        ...deployment,
+        metadata: { ...deployment.metadata, generation: 2 },
+        status: { observedGeneration: 2, replicas: 1, updatedReplicas: 1, availableReplicas: available, ...status },
+      }
     },
     async list(_version: string, kind: string) {
       if (kind === 'Pod') return available > 0 ? [] : [pending]
