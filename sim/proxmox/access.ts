@@ -28,8 +28,8 @@ export interface Access {
   may(path: string, privileges: readonly string[], pool?: string): boolean
   /** ACL path → privilege → 1, as `GET /access/permissions` returns it. */
   permissions(): Readonly<Record<string, Readonly<Record<string, 1>>>>
-  /** The effective privileges on one path, including inherited ones. */
-  permissionsAt(path: string, pool?: string): Readonly<Record<string, 1>>
+  /** The effective privileges on one path, including inherited ones. The value says if one propagates. */
+  permissionsAt(path: string, pool?: string): Readonly<Record<string, 0 | 1>>
 }
 
 /**
@@ -38,13 +38,9 @@ export interface Access {
  */
 export function authenticate(header: string | undefined, tokens: readonly TokenSpec[], release: '8' | '9'): Access {
   if (header === undefined) throw new PveError(401, 'No ticket')
-  const match = /^PVEAPIToken=([^=]+)=(.+)$/.exec(header)
-  if (match === null) throw new PveError(401, 'invalid token value!')
-  const [, id = '', secret = ''] = match
+  const [, id, secret = ''] = /^PVEAPIToken=([^=]+)=(.+)$/.exec(header) ?? []
   const token = tokens.find((known) => known.id === id)
-  if (token === undefined)
-    throw new PveError(401, `no such token '${id.split('!')[1] ?? id}' for user '${id.split('!')[0]}'`)
-  if (!sameText(secret, token.secret)) throw new PveError(401, 'invalid token value!')
+  if (token === undefined || !sameText(secret, token.secret)) throw new PveError(401, 'Authentication failed!')
   return accessOf(token, release)
 }
 
@@ -70,7 +66,8 @@ function accessOf(token: TokenSpec, release: '8' | '9'): Access {
   return {
     token: token.id,
     may: (path, privileges, pool) => privileges.some((privilege) => withPool(path, pool).includes(privilege)),
-    permissionsAt: (path, pool) => Object.fromEntries(withPool(path, pool).map((name) => [name, 1 as const])),
+    permissionsAt: (path, pool) =>
+      Object.fromEntries(withPool(path, pool).map((name) => [name, at(path).includes(name) ? 1 : 0])),
     permissions: () =>
       Object.fromEntries(
         Object.entries(grants).map(([path, names]) => [

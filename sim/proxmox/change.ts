@@ -29,7 +29,7 @@ export function checkChange(world: World, vm: Vm, change: ConfigChange): void {
     if (values.has(key)) throw badParameters({ delete: `you can't use '-${key}' and -delete ${key}' at the same time` })
   }
   if (digest !== undefined && digest !== digestOf(vm)) {
-    throw failed('detected modified configuration - file changed by other user? Try again.')
+    throw failed('checksum mismatch (file change by other user?)')
   }
   checkDrives(world, values)
   assertUnlocked(vm)
@@ -115,7 +115,6 @@ export function resizeDisk(world: World, vm: Vm, disk: string, size: string, use
     if (bytes < volume.sizeBytes) throw failed('shrinking disks is not supported')
     return { first, named, volume, bytes }
   }
-  load()
   return world.tasks.start(vm.node, 'resize', String(vm.vmid), user, () =>
     world.locks.hold(configLock(vm.vmid), LOCK_WAIT_MS, async () => {
       const { first, named, volume, bytes } = load()

@@ -105,12 +105,12 @@ async function copyDisks(
   log: (line: string) => void,
 ): Promise<void> {
   const { storages } = world
-  for (const { key, volid, value } of disksOf(source)) {
+  for (const { key, volid, value } of disksOf(source).toSorted((a, b) => (a.key < b.key ? -1 : 1))) {
     const base = storages.find(source.node, volid)
     if (base === undefined) throw new Error(`volume '${volid}' does not exist`)
     const on = storage ?? base.storage
     const parent = linked ? base : undefined
-    const name = () => storages.nameDisk(vm.node, on, vm.vmid, 'vm', parent)
+    const name = () => storages.nameDisk(vm.node, on, vm.vmid, 'vm', base.format, parent)
     log(`create ${linked ? 'linked' : 'full'} clone of drive ${key} (${volid})`)
     const copy = await allocate(world, vm, on, name, base.sizeBytes, base.image, parent)
     made.push(copy)
@@ -124,7 +124,7 @@ async function copyDisks(
     const on = storage ?? first.slice(0, first.indexOf(':'))
     const drive = await allocate(world, vm, on, () => storages.nameCloudInit(on, vm.vmid), 4 * 2 ** 20)
     made.push(drive)
-    vm.config.set(key, printProperties(drive.volid, named))
+    vm.config.set(key, printProperties(drive.volid, new Map(named).set('size', '4M')))
   }
 }
 
@@ -141,7 +141,7 @@ export function convertToTemplate(world: World, vm: Vm, user: string): string {
       if (world.storages.spec(volume.storage).type === 'lvm') {
         throw new Error(`template feature is not available for '${volume.storage}' storage type`)
       }
-      const base = world.storages.nameDisk(vm.node, volume.storage, vm.vmid, 'base')
+      const base = world.storages.nameDisk(vm.node, volume.storage, vm.vmid, 'base', volume.format)
       world.storages.remove(volume)
       world.storages.add({ ...volume, volid: base })
       vm.config.set(key, printProperties(base, parseProperties(value).named))

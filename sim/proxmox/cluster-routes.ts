@@ -2,7 +2,6 @@ import { badParameters } from './errors.ts'
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'
 import type { Task } from './task.ts'
-import { summary } from './vm.ts'
 import type { World } from './world.ts'
 
 const MIB = 2 ** 20
@@ -12,7 +11,7 @@ const CLUSTER_TASKS = 100
 const FIRST_VMID = 100
 
 export interface Release {
-  /** e.g. `9.1.2` */
+  /** e.g. `9.2.11` */
   readonly version: string
   readonly repoid: string
 }
@@ -65,6 +64,7 @@ export function clusterRoutes(release: Release): readonly Route[] {
       parameters: { type: { type: 'string', optional: true, values: ['vm', 'storage', 'node', 'sdn'] } },
       run: resources,
     },
+    { method: 'GET', path: '/cluster/options', run: datacenterOptions },
     {
       method: 'GET',
       path: '/cluster/tasks',
@@ -89,7 +89,7 @@ export function clusterRoutes(release: Release): readonly Route[] {
             id,
             map,
             type: 'pci',
-            description: '',
+            digest: '0'.repeat(40),
             ...(params['check-node'] !== undefined && { checks: [] }),
           })),
     },
@@ -134,42 +134,40 @@ function storageConfig(
   return { storage, type, content: content.join(','), shared: shared ? 1 : 0, digest: '0'.repeat(40) }
 }
 
-function nextId(world: World, asked: string | number | undefined): number {
+/** Without Sys.Audit on / a caller sees only the tags that it may set. @see get_options in PVE/API2/Cluster.pm */
+function datacenterOptions({ world, access }: Call): Record<string, unknown> {
+  const { allowedTags } = world
+  const inUse = [...world.vms.values()]
+    .filter((vm) => access.may(`/vms/${vm.vmid}`, ['VM.Audit'], vm.pool))
+    .flatMap((vm) => String(vm.config.get('tags') ?? '').match(/[^;, ]+/g) ?? [])
+  const seesPolicy = allowedTags !== undefined && access.may('/', ['Sys.Audit'])
+  return {
+    'allowed-tags': [...new Set(allowedTags ?? inUse)].toSorted(),
+    ...(seesPolicy && { 'user-tag-access': { 'user-allow': 'list', 'user-allow-list': allowedTags } }),
+  }
+}
+
+function nextId(world: World, asked: string | number | undefined): string {
   if (asked !== undefined) {
     const taken = world.vms.has(Number(asked))
     if (taken) throw badParameters({ vmid: `VM ${asked} already exists` })
-    return Number(asked)
+    return String(asked)
   }
   let id = FIRST_VMID
   while (world.vms.has(id)) id++
-  return id
+  return String(id)
 }
 
 function members(world: World, pool: string): readonly Record<string, unknown>[] {
   return [...world.vms.values()]
     .filter((vm) => vm.pool === pool)
-    .map((vm) => ({ id: `qemu/${vm.vmid}`, type: 'qemu', ...summary(vm, world.clock.now()), node: vm.node }))
+    .map((vm) => ({ id: `qemu/${vm.vmid}`, type: 'qemu', ...world.summary(vm), node: vm.node }))
 }
 
 function resources({ world, access, params }: Call): readonly Record<string, unknown>[] {
-  const now = world.clock.now()
   const told = world.broadcast()
   const wants = (type: string) => params['type'] === undefined || params['type'] === type
-  const nodes = [...world.nodes.values()].map(({ node, cores, memoryMiB: memory }) => ({
-    id: `node/${node}`,
-    type: 'node',
-    node,
-    status: 'online',
-    level: '',
-    maxcpu: cores,
-    cpu: 0.02,
-    maxmem: memory * MIB,
-    mem: (memory - world.freeMemoryMiB(node)) * MIB,
-    maxdisk: 100 * 2 ** 30,
-    disk: 5 * 2 ** 30,
-    uptime: Math.floor((now - world.bootedAt) / 1_000),
-    'cgroup-mode': 2,
-  }))
+  const nodes = nodeRows(world, access).map((row) => ({ ...row, 'cgroup-mode': 2 }))
   const vms = [...world.vms.values()]
     .filter((vm) => access.may(`/vms/${vm.vmid}`, ['VM.Audit'], vm.pool))
     .map((vm) => ({
@@ -178,13 +176,13 @@ function resources({ world, access, params }: Call): readonly Record<string, unk
       vmid: vm.vmid,
       type: 'qemu',
       node: vm.node,
-      ...(vm.pool !== undefined && { pool: vm.pool }),
+      ...(vm.pool !== undefined && access.may(`/pool/${vm.pool}`, ['Pool.Audit']) && { pool: vm.pool }),
       ...(vm.config.has('lock') && { lock: vm.config.get('lock') }),
       ...(vm.config.has('tags') && { tags: vm.config.get('tags') }),
     }))
   const storages = [...world.nodes.keys()].flatMap((node) =>
     world.storages.specs
-      .filter(({ storage }) => access.may(`/storage/${storage}`, ['Datastore.Audit']))
+      .filter(({ storage, disabled }) => disabled !== true && access.may(`/storage/${storage}`, ['Datastore.Audit']))
       .map(({ storage }) => {
         const { type, content, total, used, shared } = world.storages.status(node, storage)
         const facts = { id: `storage/${node}/${storage}`, type: 'storage', node, storage, status: 'available' }
@@ -198,7 +196,7 @@ function resources({ world, access, params }: Call): readonly Record<string, unk
 function resourceFields(told: Readonly<Record<string, unknown>> | undefined): Record<string, unknown> {
   if (told === undefined) return { status: 'unknown' }
   const { pid: _pid, serial: _serial, lock: _lock, tags: _tags, cpus, ...rest } = told
-  return { template: 0, ...rest, maxcpu: cpus }
+  return { template: 0, diskread: 0, diskwrite: 0, ...rest, maxcpu: cpus }
 }
 
 /** A task in a list; `status` there is the exit status. */
@@ -206,4 +204,24 @@ export function taskRow(task: Task): Record<string, unknown> {
   const { upid, node, type, id, user, pid, pstart, starttime, endtime, exitstatus } = task
   const row = { upid, node, type, id, user, pid, pstart, starttime }
   return exitstatus === undefined ? row : { ...row, endtime, status: exitstatus }
+}
+
+/** The nodes, with their figures if the caller has Sys.Audit on them. */
+export function nodeRows(world: World, access: Call['access']): readonly Record<string, unknown>[] {
+  return [...world.nodes.values()].map(({ node, cores, memoryMiB }) => ({
+    id: `node/${node}`,
+    type: 'node',
+    node,
+    status: 'online',
+    level: '',
+    ...(access.may(`/nodes/${node}`, ['Sys.Audit']) && {
+      maxcpu: cores,
+      cpu: 0.02,
+      maxmem: memoryMiB * MIB,
+      mem: (memoryMiB - world.freeMemoryMiB(node)) * MIB,
+      maxdisk: 100 * 2 ** 30,
+      disk: 5 * 2 ** 30,
+      uptime: Math.floor((world.clock.now() - world.bootedAt) / 1_000),
+    }),
+  }))
 }

@@ -46,6 +46,8 @@ const DNS_NAME =
   /^(?=.{1,253}$)[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?)*$/
 const TAG = /^[a-z0-9_][a-z0-9_\-+.]*$/i
 const URL_ENCODED = /^[-%a-zA-Z0-9_.!~*'()]*$/
+/** The generic CPU types, custom ones, and anything that looks like a vendor's model. */
+const CPU_TYPE = /^(host|max|(kvm|qemu)(32|64)|x86-64-v(2|2-AES|3|4)|custom-.+|[A-Z].*)$/
 const DESCRIPTION_LENGTH = 8_192
 
 export type Value = string | number
@@ -75,7 +77,19 @@ export function checkConfig(given: Readonly<Record<string, unknown>>, isRoot: bo
   }
   if (Object.keys(errors).length > 0) throw badParameters(errors)
   if (!isRoot) for (const [key, value] of values) checkRootOnly(key, String(value))
+  if (!sshKeysAreValid(String(values.get('sshkeys') ?? ''))) throw failed('SSH public key validation error')
   return values
+}
+
+/** Proxmox runs `ssh-keygen -l` on each line. This only checks that a key's data starts with its type. */
+function sshKeysAreValid(encoded: string): boolean {
+  const lines = decodeURIComponent(encoded).split('\n')
+  return lines
+    .filter((line) => line.trim() !== '')
+    .every((line) => {
+      const [type = '', data = ''] = line.trim().split(/\s+/)
+      return Buffer.from(data, 'base64').toString('latin1').startsWith(type, 4)
+    })
 }
 
 function checkValue(key: string, value: unknown): Value | { readonly problem: string } {
@@ -111,11 +125,19 @@ function checkText(key: string, text: string): string | undefined {
     return `invalid format - invalid characters in tag\n`
   }
   if (key === 'memory' && !/^(current=)?\d+$/.test(text)) return 'invalid format - format error'
+  if (key === 'cpu') return checkCpu(text)
   if (key.startsWith('ipconfig')) return checkIpConfig(text)
   if (key.startsWith('net') && /^net\d+$/.test(key) && !/^(model=)?[a-z0-9-]+(=|,|$)/i.test(text)) {
     return 'invalid format - format error'
   }
   return undefined
+}
+
+function checkCpu(text: string): string | undefined {
+  const { first, named } = parseProperties(text)
+  const type = named.get('cputype') ?? first
+  if (CPU_TYPE.test(type)) return undefined
+  return `invalid format - Built-in cputype '${type}' is not defined (missing 'custom-' prefix?)\n`
 }
 
 function checkIpConfig(text: string): string | undefined {

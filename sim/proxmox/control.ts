@@ -1,9 +1,11 @@
 import type { Faults } from '../faults.ts'
 import type { Value } from './config-keys.ts'
 import { allocate } from './drive.ts'
+import { parseProperties, parseSize } from './property.ts'
+import type { StorageSpec } from './storage.ts'
 import type { Task } from './task.ts'
-import type { Vm } from './vm.ts'
-import type { Download, NodeSpec, ProxmoxFault, World } from './world.ts'
+import { disksOf, type Vm } from './vm.ts'
+import type { Download, NodeSpec, PciMapping, ProxmoxFault, World } from './world.ts'
 
 interface VmFacts {
   readonly vmid: number
@@ -21,6 +23,8 @@ export interface Control {
   vm(vmid: number): VmFacts | undefined
   /** Adds a VM that the client does not own, to provoke conflicts. */
   addVm(vm: { vmid: number; node: string; running?: boolean; pool?: string; config?: Record<string, Value> }): void
+  /** Creates the volumes that a VM's config names, after `addVm`. */
+  addDisks(vmid: number): Promise<void>
   /** Adds a template with q35, OVMF and a disk made from a cloud image. */
   addTemplate(template: { vmid: number; node: string; storage: string; image: string }): Promise<void>
   /** Sets config keys without a task, e.g. `{ lock: 'backup' }`. `undefined` deletes a key. */
@@ -28,6 +32,11 @@ export interface Control {
   /** Changes the power state as the guest or host could, without notifying the machine back end. */
   setRunning(vmid: number, running: boolean): void
   removeVm(vmid: number): void
+  setPool(vmid: number, pool: string): void
+  /** Adds a storage, or changes the one with this name. */
+  setStorage(storage: StorageSpec): void
+  setAllowedTags(tags: readonly string[] | undefined): void
+  addMapping(mapping: PciMapping): void
   setNode(node: string, facts: Partial<Omit<NodeSpec, 'node'>>): void
   images(node: string): readonly string[]
   addImage(node: string, storage: string, filename: string, facts?: Partial<Download>): void
@@ -35,6 +44,8 @@ export interface Control {
   /** Volumes that belong to VMs, without images. */
   disks(node: string): readonly { readonly volid: string; readonly vmid: number; readonly sizeBytes: number }[]
   tasks(): readonly Task[]
+  /** Ends a task as a crash would. */
+  stopTask(upid: string): void
   setFaults(faults: Faults<ProxmoxFault>): void
   /** Resolves when no task is running. */
   waitForTasks(): Promise<void>
@@ -58,6 +69,13 @@ export function control(world: World): Control {
       if (running) vm.startedAt = world.clock.now()
       if (pool !== undefined) vm.pool = pool
       world.vms.set(vmid, vm)
+    },
+    async addDisks(vmid) {
+      const vm = known(vmid)
+      for (const { volid, value } of disksOf(vm)) {
+        const sizeBytes = parseSize(parseProperties(value).named.get('size') ?? '') ?? 0
+        await allocate(world, vm, volid.slice(0, volid.indexOf(':')), () => volid, sizeBytes)
+      }
     },
     async addTemplate({ vmid, node, storage, image }) {
       const config = { template: 1, machine: 'q35', bios: 'ovmf', scsihw: 'virtio-scsi-single', boot: 'order=scsi0' }
@@ -86,6 +104,12 @@ export function control(world: World): Control {
         world.storages.remove(volume)
       world.vms.delete(vmid)
     },
+    setPool: (vmid, pool) => void (known(vmid).pool = pool),
+    setStorage: (spec) => {
+      world.storages.specs = [...world.storages.specs.filter(({ storage }) => storage !== spec.storage), spec]
+    },
+    setAllowedTags: (tags) => void (world.allowedTags = tags),
+    addMapping: (mapping) => void world.mappings.push(mapping),
     setNode: (node, facts) => void world.nodes.set(node, { ...world.node(node), ...facts }),
     images: (node) =>
       world.storages
@@ -102,6 +126,7 @@ export function control(world: World): Control {
         .volumes(node)
         .flatMap(({ volid, vmid, sizeBytes }) => (vmid === undefined ? [] : [{ volid, vmid, sizeBytes }])),
     tasks: () => world.tasks.all(),
+    stopTask: (upid) => world.tasks.stop(upid),
     setFaults: (faults) => world.faults.set(faults),
     waitForTasks: () => world.tasks.waitForIdle(),
   }

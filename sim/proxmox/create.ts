@@ -1,5 +1,5 @@
 import type { Access } from './access.ts'
-import { badParameters, failed } from './errors.ts'
+import { badParameters, failed, PveError } from './errors.ts'
 import { DISK_KEY } from './config-keys.ts'
 import type { Value } from './config-keys.ts'
 import { checkDrives, createDrive } from './drive.ts'
@@ -52,7 +52,8 @@ export function createVm(world: World, input: CreateInput): string {
     } catch (error) {
       for (const volume of made) world.storages.remove(volume)
       world.vms.delete(vmid)
-      throw new Error(`unable to create VM ${vmid} - ${(error as Error).message}`, { cause: error })
+      const status = error instanceof PveError && error.status !== 500 ? `${error.status} ` : ''
+      throw new Error(`unable to create VM ${vmid} - ${status}${(error as Error).message}`, { cause: error })
     }
     if (input.start) startVm(world, vm, user)
   })
@@ -66,7 +67,7 @@ async function finishConfig(
   log: (line: string) => void,
 ): Promise<Map<string, Value>> {
   const config = new Map<string, Value>()
-  for (const [key, value] of values) {
+  for (const [key, value] of [...values].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
     if (!DISK_KEY.test(key)) {
       const stored = normalize(world, key, value)
       if (stored !== undefined) config.set(key, stored)
@@ -85,7 +86,8 @@ async function finishConfig(
 /** Normalizes a value for storage: sorts tags, gives every NIC a MAC address, and treats an empty string as unset. */
 export function normalize(world: World, key: string, value: Value): Value | undefined {
   const text = String(value)
-  if (text === '') return undefined
+  // An empty list of tags is stored, and reads back as one space.
+  if (text === '') return key === 'tags' ? ' ' : undefined
   if (key === 'description') return text.trimEnd()
   if (key === 'tags')
     return [...new Set(text.toLowerCase().split(/[;, ]+/))]

@@ -3,7 +3,7 @@ import { DISK_KEY } from './config-keys.ts'
 import type { Values } from './config-keys.ts'
 import { LOCK_WAIT_MS, storageLock } from './locks.ts'
 import { parseProperties, printProperties, printSize } from './property.ts'
-import type { Volume } from './storage.ts'
+import { isFileStorage, type Volume } from './storage.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
@@ -11,6 +11,8 @@ const GIB = 2 ** 30
 const MIB = 2 ** 20
 /** OVMF_VARS_4M and the TPM state, as QEMU rounds them. */
 const FIRMWARE_BYTES = 4 * MIB
+/** A file needs no rounding. */
+const EFI_VARS_FILE_BYTES = 528 * 1_024
 const CLOUD_INIT_BYTES = 4 * MIB
 
 /** A parsed drive value. */
@@ -49,7 +51,7 @@ export function checkDrives(world: World, values: Values): void {
     if (!DISK_KEY.test(key)) continue
     const want = wanted(String(value))
     if (want.kind !== 'new' && want.kind !== 'cloud-init') continue
-    const spec = world.storages.spec(want.storage)
+    const spec = world.storages.enabled(want.storage)
     if (!spec.content.includes('images')) {
       throw badParameters({ storage: `storage '${want.storage}' does not support vm images` })
     }
@@ -100,20 +102,22 @@ export async function createDrive(
       return { value: printProperties(volid, named.set('media', 'cdrom')), made }
     }
     case 'new': {
-      const name = () => storages.nameDisk(vm.node, want.storage, vm.vmid, 'vm')
+      const name = (format?: string) => () => storages.nameDisk(vm.node, want.storage, vm.vmid, 'vm', format)
       if (want.source === undefined) {
         const firmware = key === 'efidisk0' || key === 'tpmstate0'
-        const made = await allocate(world, vm, want.storage, name, firmware ? FIRMWARE_BYTES : want.gib * GIB)
+        const isFile = key === 'efidisk0' && isFileStorage(storages.spec(want.storage).type)
+        const firmwareBytes = isFile ? EFI_VARS_FILE_BYTES : FIRMWARE_BYTES
+        const made = await allocate(world, vm, want.storage, name(), firmware ? firmwareBytes : want.gib * GIB)
         const printed = printProperties(made.volid, named.set('size', printSize(made.sizeBytes)))
         log(`${key}: successfully created disk '${printed}'`)
         return { value: printed, made }
       }
       const source = storages.find(vm.node, want.source)
-      if (source === undefined) throw new Error(`cannot import from '${want.source}' - volume does not exist`)
+      if (source === undefined) throw new Error(`failed to stat '/var/lib/vz/${want.source.replace(/^[^:]*:/, '')}'`)
       if (source.content !== 'import' && source.content !== 'images') {
         throw new Error(`${want.source} has wrong type '${source.content}' - needs to be 'images' or 'import'`)
       }
-      const made = await allocate(world, vm, want.storage, name, source.sizeBytes, source.image)
+      const made = await allocate(world, vm, want.storage, name(source.format), source.sizeBytes, source.image)
       log(`importing '${want.source}' to ${made.volid}`)
       await world.clock.work(world.durations.importDisk)
       const printed = printProperties(made.volid, named.set('size', printSize(made.sizeBytes)))

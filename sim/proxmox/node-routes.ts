@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { badParameters, failed, forbidden } from './errors.ts'
-import { taskRow } from './cluster-routes.ts'
+import { nodeRows, taskRow } from './cluster-routes.ts'
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'
-import { checkTarget, isFileStorage } from './storage.ts'
+import { checkTarget, isFileStorage, storedFileName } from './storage.ts'
 import type { Volume } from './storage.ts'
 import { IMAGE_BYTES } from './world.ts'
 
@@ -18,28 +18,17 @@ export const nodeRoutes: readonly Route[] = [
   {
     method: 'GET',
     path: '/nodes',
-    run: ({ world }) =>
-      [...world.nodes.values()].map(({ node, cores, memoryMiB }) => ({
-        node,
-        id: `node/${node}`,
-        type: 'node',
-        status: 'online',
-        level: '',
-        maxcpu: cores,
-        cpu: 0.02,
-        maxmem: memoryMiB * MIB,
-        mem: (memoryMiB - world.freeMemoryMiB(node)) * MIB,
-        uptime: Math.floor((world.clock.now() - world.bootedAt) / 1_000),
-      })),
+    run: ({ world, access }) => nodeRows(world, access),
   },
   { method: 'GET', path: '/nodes/{node}/status', needs: ['/nodes/{node}', 'Sys.Audit'], run: nodeStatus },
   {
     method: 'GET',
     path: '/nodes/{node}/time',
     needs: ['/nodes/{node}', 'Sys.Audit'],
-    run: ({ world }) => {
+    run: ({ world, params }) => {
+      world.node(String(params['node']))
       const time = Math.floor(world.clock.now() / 1_000)
-      return { time, localtime: time, timezone: 'UTC' }
+      return { time, localtime: time, timezone: 'Etc/UTC' }
     },
   },
   {
@@ -54,20 +43,19 @@ export const nodeRoutes: readonly Route[] = [
         return [path, ...vlans].some((one) => access.may(one, ['SDN.Audit', 'SDN.Use']))
       }
       const vnets = [...world.vnets.keys()].filter(visible).map((iface) => ({ iface, type: 'vnet', active: 1 }))
-      const bridges = world
-        .node(String(params['node']))
-        .bridges.filter(visible)
-        .map((iface) => ({
-          iface,
-          type: 'bridge',
-          method: 'manual',
-          method6: 'manual',
-          families: ['inet'],
-          active: 1,
-          autostart: 1,
-          bridge_ports: 'eno1',
-          priority: 4,
-        }))
+      const { bridges: names, network } = world.node(String(params['node']))
+      const bridges = names.filter(visible).map((iface) => ({
+        iface,
+        type: 'bridge',
+        method: 'manual',
+        method6: 'manual',
+        families: ['inet'],
+        active: 1,
+        autostart: 1,
+        bridge_ports: 'eno1',
+        priority: 4,
+        ...(iface === names[0] && network !== undefined && { ...network, method: 'static' }),
+      }))
       const eth = {
         iface: 'eno1',
         type: 'eth',
@@ -128,7 +116,8 @@ export const nodeRoutes: readonly Route[] = [
     needs: ['/storage/{storage}', 'Datastore.Audit', 'Datastore.AllocateSpace'],
     parameters: { content: PARAMETER.optionalText, vmid: PARAMETER.optionalVmid },
     run: ({ world, params }) => {
-      world.storages.spec(String(params['storage']))
+      world.node(String(params['node']))
+      world.storages.enabled(String(params['storage']))
       return world.storages
         .volumes(world.node(String(params['node'])).node, String(params['storage']))
         .filter(({ content }) => params['content'] === undefined || content === params['content'])
@@ -199,7 +188,9 @@ export const nodeRoutes: readonly Route[] = [
     method: 'GET',
     path: '/nodes/{node}/tasks/{upid}/status',
     run: ({ world, params }) => {
-      const { log: _log, exitstatus, endtime: _endtime, ...task } = world.tasks.get(String(params['upid']))
+      const { log: _log, exitstatus, endtime: _endtime, ...fields } = world.tasks.get(String(params['upid']))
+      const [user, tokenid] = fields.user.split('!')
+      const task = { ...fields, user, tokenid }
       return exitstatus === undefined ? { ...task, status: 'running' } : { ...task, status: 'stopped', exitstatus }
     },
   },
@@ -303,8 +294,9 @@ function downloadUrl({ world, access, params, user }: Call): string {
   if (!access.may(`/nodes/${node}`, ['Sys.AccessNetwork']) && !access.may('/', ['Sys.Modify'])) {
     throw forbidden(`/nodes/${node}`, ['Sys.AccessNetwork'])
   }
-  const [url, filename, content] = [String(params['url']), String(params['filename']), String(params['content'])]
-  const spec = world.storages.spec(String(params['storage']))
+  const [url, content] = [String(params['url']), String(params['content'])]
+  const filename = storedFileName(String(params['filename']))
+  const spec = world.storages.enabled(String(params['storage']))
   checkTarget(spec, content, filename)
   const expected = expectedChecksum(params)
   const volid = `${spec.storage}:${content}/${filename}`
@@ -321,7 +313,11 @@ function downloadUrl({ world, access, params, user }: Call): string {
     }
     log(`downloading ${url} to ${path}`)
     const found = world.downloads(url)
-    if (found === undefined) throw new Error(`download failed: ${url}: ERROR 404: Not Found.`)
+    if (found === undefined) {
+      // Only the task's log has wget's reason.
+      log('HTTP request sent, awaiting response... 404 Not Found')
+      throw new Error('download failed: exit code 8')
+    }
     await world.clock.work(world.durations.download)
     const actual = expected === undefined ? undefined : (found.checksums[expected.algorithm] ?? expected.checksum)
     if (expected !== undefined && actual !== expected.checksum) {
@@ -336,8 +332,8 @@ function downloadUrl({ world, access, params, user }: Call): string {
 
 function upload({ world, params, user, file }: Call): string {
   const node = world.node(String(params['node'])).node
-  const filename = String(params['filename'])
-  const spec = world.storages.spec(String(params['storage']))
+  const filename = storedFileName(String(params['filename']))
+  const spec = world.storages.enabled(String(params['storage']))
   checkTarget(spec, String(params['content']), filename)
   if (file === undefined) throw badParameters({ filename: 'no file in upload' })
   const expected = expectedChecksum(params)
@@ -378,5 +374,5 @@ function nodeTasks({ world, access, params }: Call): readonly Record<string, unk
     .filter(({ starttime }) => params['until'] === undefined || starttime <= Number(params['until']))
     .filter(({ exitstatus }) => params['errors'] !== 1 || (exitstatus !== undefined && exitstatus !== 'OK'))
     .slice(start, start + Number(params['limit'] ?? DEFAULT_LOG_LINES))
-    .map((task) => taskRow(task))
+    .map((task) => ({ status: 'RUNNING', ...taskRow(task) }))
 }

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { MachineSpec } from '../machine.ts'
 import { failed } from './errors.ts'
 import { parseProperties } from './property.ts'
 import { configLock, LOCK_WAIT_MS } from './locks.ts'
-import { isTemplate, machineSpec, memoryMiB, assertUnlocked } from './vm.ts'
+import { cores, isTemplate, machineSpec, memoryMiB, assertUnlocked } from './vm.ts'
 import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
@@ -19,7 +20,7 @@ export function startVm(world: World, vm: Vm, user: string): string {
       if (isTemplate(vm)) throw new Error("you can't start a vm if it's a template")
       if (vm.running) throw new Error(`VM ${vm.vmid} already running`)
       applyPending(vm)
-      checkHost(world, vm)
+      checkHost(world, vm, log)
       log(`generating cloud-init ISO`)
       await world.clock.work(world.durations.start)
       await switchOn(world, vm)
@@ -73,15 +74,17 @@ export function resetVm(world: World, vm: Vm, user: string): string {
     const id = world.machineId(vm.vmid)
     if (machines.reset !== undefined) return machines.reset(id)
     await machines.powerOff(id, 'stop')
-    await machines.powerOn({ ...machineSpec(vm, id, world.storages), ...pciDevices(world, vm) })
+    await machines.powerOn(specOf(world, vm))
   })
 }
 
+function specOf(world: World, vm: Vm): MachineSpec {
+  const { searchDomain } = world.node(vm.node)
+  return { ...machineSpec(vm, world.machineId(vm.vmid), world.storages, searchDomain), ...pciDevices(world, vm) }
+}
+
 async function switchOn(world: World, vm: Vm): Promise<void> {
-  await world.machines.powerOn({
-    ...machineSpec(vm, world.machineId(vm.vmid), world.storages),
-    ...pciDevices(world, vm),
-  })
+  await world.machines.powerOn(specOf(world, vm))
   vm.running = true
   vm.startedAt = world.clock.now()
 }
@@ -128,8 +131,16 @@ function applyPending(vm: Vm): void {
 }
 
 /** Checks that the node has what the VM needs to start. */
-function checkHost(world: World, vm: Vm): void {
+function checkHost(world: World, vm: Vm, log: (line: string) => void): void {
   const node = world.node(vm.node)
+  // Only the task's log has QEMU's reason.
+  const qemuFailure = (reason: string): Error => {
+    log(`kvm: ${reason}`)
+    return new Error('start failed: QEMU exited with code 1')
+  }
+  if (cores(vm) > node.cores) throw new Error(`MAX ${node.cores} vcpus allowed per VM on this node`)
+  if (Number(vm.config.get('vcpus') ?? 0) > cores(vm))
+    throw qemuFailure('Invalid CPU topology: maxcpus must be equal to or greater than smp')
   for (const [key, value] of vm.config) {
     const { first, named } = parseProperties(String(value))
     const bridge = named.get('bridge')
@@ -147,8 +158,9 @@ function checkHost(world: World, vm: Vm): void {
       throw new Error(`volume '${first}' does not exist`)
     }
   }
-  if (memoryMiB(vm) > world.freeMemoryMiB(vm.node)) {
-    throw new Error('start failed: QEMU exited with code 1: cannot set up guest memory: Cannot allocate memory')
+  // Linux overcommits memory, and refuses only a single request for more than the node has.
+  if (memoryMiB(vm) > node.memoryMiB) {
+    throw qemuFailure("cannot set up guest memory 'pc.ram': Cannot allocate memory")
   }
 }
 

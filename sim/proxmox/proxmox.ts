@@ -25,6 +25,7 @@ import { checkParameters, matchRoute } from './route.ts'
 import type { Route } from './route.ts'
 import { DEFAULT_STORAGES } from './storage.ts'
 import type { StorageSpec } from './storage.ts'
+import type { Task } from './task.ts'
 import { DURATIONS, IMAGE_BYTES, World } from './world.ts'
 import type { Download, Durations, NodeSpec, PciMapping, ProxmoxFault } from './world.ts'
 
@@ -40,8 +41,8 @@ const SERVER_ERRORS = [
 ] as const
 
 const RELEASES: Readonly<Record<'8' | '9', Release>> = {
-  8: { version: '8.4.14', repoid: 'b502d23c55afcba1' },
-  9: { version: '9.1.2', repoid: '9d436f37a0ac4172' },
+  8: { version: '8.4.1', repoid: '2a5fa54a' },
+  9: { version: '9.2.11', repoid: '14a22df3' },
 }
 
 const DEFAULT_NODES: readonly NodeSpec[] = [
@@ -87,6 +88,8 @@ export interface SimProxmoxOptions {
   readonly durations?: Partial<Durations>
   /** Resolves URLs for `download-url`; `undefined` means 404. By default every URL has the expected content. */
   readonly downloads?: (url: string) => Download | undefined
+  /** Runs before the work of each task. It can hold the task, or fail it by rejecting. */
+  readonly beforeTask?: (task: Task) => Promise<void>
   readonly observe?: (exchange: Exchange) => void
 }
 
@@ -128,6 +131,7 @@ export async function simProxmox(options: SimProxmoxOptions = {}): Promise<SimPr
     allowedTags: options.allowedTags,
     vnets: options.vnets ?? {},
     mappings: options.mappings ?? [],
+    beforeTask: options.beforeTask,
     durations: { ...DURATIONS, ...options.durations },
     downloads: options.downloads ?? (() => ({ sizeBytes: IMAGE_BYTES, checksums: {} })),
   })
@@ -247,5 +251,6 @@ function answer(response: ServerResponse, status: number, reason: string, body: 
   // The reason phrase carries the error's text; anything but printable ASCII would break the status line.
   const phrase = reason.replace(/[^\x20-\x7e]+/g, ' ').trim()
   response.writeHead(status, phrase, { 'Content-Type': 'application/json;charset=UTF-8', 'Cache-Control': 'max-age=0' })
-  response.end(JSON.stringify(body))
+  // pveproxy rejects a login before it chooses a response format.
+  response.end(status === 401 ? '' : JSON.stringify(body))
 }

@@ -1,4 +1,4 @@
-import { failed, forbidden } from './errors.ts'
+import { failed, forbidden, PveError } from './errors.ts'
 import { applyChange, checkChange, destroyVm, resizeDisk } from './change.ts'
 import type { ConfigChange } from './change.ts'
 import { cloneVm, convertToTemplate } from './clone.ts'
@@ -12,7 +12,7 @@ import { rebootVm, resetVm, shutdownVm, startVm, stopVm, type PowerParameters } 
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'
 import { assertTagPermissions } from './tags.ts'
-import { digestOf, isTemplate, summary } from './vm.ts'
+import { digestOf, isTemplate } from './vm.ts'
 import type { Vm } from './vm.ts'
 
 const VM = '/nodes/{node}/qemu/{vmid}'
@@ -38,7 +38,7 @@ export const qemuRoutes: readonly Route[] = [
       [...world.vms.values()]
         .filter((vm) => vm.node === world.node(String(params['node'])).node)
         .filter((vm) => access.may(`/vms/${vm.vmid}`, ['VM.Audit'], vm.pool))
-        .map((vm) => summary(vm, world.clock.now())),
+        .map((vm) => world.summary(vm)),
   },
   {
     method: 'POST',
@@ -115,7 +115,7 @@ export const qemuRoutes: readonly Route[] = [
     run: (call) => {
       const vm = vmOf(call)
       const agent = /^(1|enabled=1)/.test(String(vm.config.get('agent') ?? ''))
-      const status = summary(vm, call.world.clock.now())
+      const status = call.world.summary(vm)
       return { ...status, qmpstatus: status['status'], ha: { managed: 0 }, ...(agent && { agent: 1 }) }
     },
   },
@@ -201,7 +201,7 @@ function create(call: Call): string {
   if (params['archive'] !== undefined) throw failed('restoring from an archive is not simulated')
   const vmid = Number(params['vmid'])
   const pool = world.checkPool(params['pool'])
-  if (!access.may(`/vms/${vmid}`, ['VM.Allocate'], pool)) throw forbidden(`/vms/${vmid}`, ['VM.Allocate'])
+  if (!access.may(`/vms/${vmid}`, ['VM.Allocate'], pool)) throw new PveError(403, 'Permission check failed')
   if (params['start'] === 1 && !access.may(`/vms/${vmid}`, ['VM.PowerMgmt'], pool)) {
     throw forbidden(`/vms/${vmid}`, ['VM.PowerMgmt'])
   }
@@ -260,7 +260,13 @@ function changeOf(call: Call, vm: Vm): ConfigChange {
   checkUse(call, values)
   // Replacing an interface also needs access to its current bridge.
   checkDevices(call, new Map([...vm.config].filter(([key]) => /^net\d+$/.test(key) && values.has(key))))
-  if (values.has('tags')) assertTagPermissions(call.world, call.access, vm, String(values.get('tags')))
+  try {
+    if (values.has('tags')) assertTagPermissions(call.world, call.access, vm, String(values.get('tags')))
+  } catch (error) {
+    // update_vm_api saves the keys one at a time as pending changes, so those before the denied one stay.
+    if (values.has('description')) vm.pending.set('description', values.get('description'))
+    throw error
+  }
   return {
     values,
     remove,
@@ -280,6 +286,8 @@ function config(call: Call): Record<string, unknown> {
     }
   }
   if (entries.has('cipassword')) entries.set('cipassword', '**********')
+  // `memory` is a property string.
+  if (entries.has('memory')) entries.set('memory', String(entries.get('memory')))
   return { ...Object.fromEntries(entries), digest: digestOf(vm) }
 }
 

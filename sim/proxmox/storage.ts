@@ -4,11 +4,13 @@ const GIB = 2 ** 30
 
 export interface StorageSpec {
   readonly storage: string
-  readonly type: 'dir' | 'nfs' | 'zfspool' | 'lvmthin' | 'lvm'
+  readonly type: 'dir' | 'btrfs' | 'nfs' | 'zfspool' | 'lvmthin' | 'lvm'
   readonly content: readonly string[]
   readonly sizeGiB: number
   /** The same volumes on all nodes. */
   readonly shared?: boolean
+  /** The installer disables `local` on a Btrfs system. */
+  readonly disabled?: boolean
 }
 
 /** The installer's default storages with `import` content enabled, plus a ZFS pool. */
@@ -39,7 +41,7 @@ export interface Volume {
 
 /** Storages and the volumes on them, per node. */
 export class Storages {
-  readonly specs: readonly StorageSpec[]
+  specs: readonly StorageSpec[]
   readonly #volumes: Volume[] = []
 
   constructor(specs: readonly StorageSpec[]) {
@@ -49,6 +51,13 @@ export class Storages {
   spec(storage: string): StorageSpec {
     const spec = this.specs.find((known) => known.storage === storage)
     if (spec === undefined) throw failed(`storage '${storage}' does not exist`)
+    return spec
+  }
+
+  /** @throws {@link PveError} 500 if the storage does not exist or is disabled. */
+  enabled(storage: string): StorageSpec {
+    const spec = this.spec(storage)
+    if (spec.disabled === true) throw failed(`storage '${storage}' is disabled`)
     return spec
   }
 
@@ -78,23 +87,25 @@ export class Storages {
     if (at >= 0) this.#volumes.splice(at, 1)
   }
 
-  /** The first free disk name, such as `vm-101-disk-0`, in the storage type's format. */
-  nameDisk(node: string, storage: string, vmid: number, kind: 'vm' | 'base', parent?: Volume): string {
+  /** The first free disk name, such as `vm-101-disk-0`. On a file storage it ends in the format. */
+  nameDisk(node: string, storage: string, vmid: number, kind: 'vm' | 'base', format = 'raw', parent?: Volume): string {
     const spec = this.spec(storage)
+    const taken = this.volumes(node, storage).map(({ volid }) => volid.replace(/\.(raw|qcow2|vmdk)$/, ''))
     for (let number = 0; ; number++) {
-      const name = this.#spell(spec, vmid, `${kind}-${vmid}-disk-${number}`)
-      if (this.volumes(node, storage).some((volume) => volume.volid.endsWith(name))) continue
+      const stem = `${kind}-${vmid}-disk-${number}`
+      if (taken.some((volid) => volid.endsWith(stem))) continue
+      const name = this.#spell(spec, vmid, stem, parent === undefined ? format : 'qcow2')
       if (parent === undefined || spec.type === 'lvmthin') return `${storage}:${name}`
       return `${parent.volid}/${name}`
     }
   }
 
   nameCloudInit(storage: string, vmid: number): string {
-    return `${storage}:${this.#spell(this.spec(storage), vmid, `vm-${vmid}-cloudinit`)}`
+    return `${storage}:${this.#spell(this.spec(storage), vmid, `vm-${vmid}-cloudinit`, 'qcow2')}`
   }
 
-  #spell({ type }: StorageSpec, vmid: number, name: string): string {
-    return isFileStorage(type) ? `${vmid}/${name}.qcow2` : name
+  #spell({ type }: StorageSpec, vmid: number, name: string, format: string): string {
+    return isFileStorage(type) ? `${vmid}/${name}.${format}` : name
   }
 
   /** Used space. Thin volumes count half their size, linked clones a tenth. */
@@ -106,16 +117,17 @@ export class Storages {
   }
 
   status(node: string, storage: string): Record<string, unknown> {
-    const { type, content, sizeGiB, shared } = this.spec(storage)
+    const { type, content, sizeGiB, shared, disabled } = this.spec(storage)
+    const enabled = disabled === true ? 0 : 1
     const total = sizeGiB * GIB
     const used = this.usedBytes(node, storage)
-    const facts = { type, content: content.join(','), total, used, avail: total - used, active: 1, enabled: 1 }
+    const facts = { type, content: content.join(','), total, used, avail: total - used, active: enabled, enabled }
     return { ...facts, shared: shared === true ? 1 : 0 }
   }
 }
 
 export function isFileStorage(type: StorageSpec['type']): boolean {
-  return type === 'dir' || type === 'nfs'
+  return type === 'dir' || type === 'btrfs' || type === 'nfs'
 }
 
 const EXTENSIONS: Readonly<Record<string, RegExp>> = { iso: /\.(iso|img)$/i, import: /\.(ova|qcow2|raw|vmdk)$/ }
@@ -132,7 +144,11 @@ export function checkTarget(spec: StorageSpec, content: string, filename: string
     const problem = content === 'iso' ? "missing '.iso' or '.img' extension" : 'invalid filename or wrong extension'
     throw badParameters({ filename: problem })
   }
-  if (!/^[A-Za-z0-9\-.+=_]+$/.test(filename)) throw badParameters({ filename: 'invalid filename or wrong extension' })
+}
+
+/** The name under which a download or an upload is stored. @see normalize_content_filename in PVE/Storage.pm */
+export function storedFileName(filename: string): string {
+  return filename.replace(/^.*[/\\]/, '').replaceAll(/[^\w.-]/g, '_')
 }
 
 export function formatOf(filename: string): Volume['format'] {

@@ -29,6 +29,8 @@ export interface TaskFaults {
   stalls(task: Task): boolean
   /** The task fails before it does anything. */
   fails(task: Task): boolean
+  /** The task waits for this, and fails if it rejects. */
+  readonly before: ((task: Task) => Promise<void>) | undefined
 }
 
 /** Background tasks, identified by UPID. */
@@ -64,6 +66,7 @@ export class Tasks {
     let outcome = 'OK'
     try {
       if (this.#faults.fails(task)) throw new Error('command failed: got signal 9 (simulated)')
+      if (this.#faults.before !== undefined) await this.#faults.before(task)
       await work((line) => task.log.push(line))
     } catch (error) {
       outcome = error instanceof Error ? error.message : String(error)

@@ -32,7 +32,7 @@ export interface Vm {
 export const memoryMiB = (vm: Vm): number =>
   Number(String(vm.config.get('memory') ?? DEFAULT_MEMORY_MIB).replace('current=', ''))
 
-const cores = (vm: Vm): number => Number(vm.config.get('cores') ?? 1) * Number(vm.config.get('sockets') ?? 1)
+export const cores = (vm: Vm): number => Number(vm.config.get('cores') ?? 1) * Number(vm.config.get('sockets') ?? 1)
 
 export const isTemplate = (vm: Vm): boolean => vm.config.get('template') === 1
 
@@ -57,16 +57,19 @@ export function disksOf(vm: Vm): readonly { readonly key: string; readonly volid
 }
 
 /** The disk to boot from: the first of `boot: order=…`, else the first disk that is not firmware state. */
-function bootDisk(vm: Vm, storages: Storages): Volume | undefined {
+function bootEntry(vm: Vm): ReturnType<typeof disksOf>[number] | undefined {
   const disks = disksOf(vm).filter(({ key }) => /^(scsi|virtio|sata|ide)/.test(key))
   const order = /order=([^,]*)/.exec(String(vm.config.get('boot') ?? ''))?.[1]?.split(';') ?? []
-  const chosen =
-    order.map((key) => disks.find((disk) => disk.key === key)).find((disk) => disk !== undefined) ?? disks[0]
+  return order.map((key) => disks.find((disk) => disk.key === key)).find((disk) => disk !== undefined) ?? disks[0]
+}
+
+function bootDisk(vm: Vm, storages: Storages): Volume | undefined {
+  const chosen = bootEntry(vm)
   return chosen === undefined ? undefined : storages.find(vm.node, chosen.volid)
 }
 
 function maxDiskBytes(vm: Vm): number {
-  const first = disksOf(vm).find(({ key }) => /^(scsi|virtio|sata|ide)/.test(key))
+  const first = bootEntry(vm)
   return first === undefined ? 0 : (parseSize(parseProperties(first.value).named.get('size') ?? '') ?? 0)
 }
 
@@ -86,7 +89,7 @@ export function additionalDisks(vm: Vm, storages: Storages): readonly MachineDis
   })
 }
 
-export function machineSpec(vm: Vm, id: string, storages: Storages): MachineSpec {
+export function machineSpec(vm: Vm, id: string, storages: Storages, nodeSearchDomain?: string): MachineSpec {
   const disk = bootDisk(vm, storages)
   return {
     id,
@@ -98,12 +101,12 @@ export function machineSpec(vm: Vm, id: string, storages: Storages): MachineSpec
     additionalDisks: additionalDisks(vm, storages),
     mac: macOf(vm),
     image: disk?.image ?? '',
-    cloudInit: cloudInitOf(vm.config),
+    cloudInit: cloudInitOf(vm.config, nodeSearchDomain),
   }
 }
 
 /** The fields that `GET …/qemu` and `GET …/status/current` share. */
-export function summary(vm: Vm, now: number): Record<string, unknown> {
+export function summary(vm: Vm, now: number, hostCpus: number): Record<string, unknown> {
   const { config, vmid, running, startedAt } = vm
   const uptime = running && startedAt !== undefined ? Math.floor((now - startedAt) / 1_000) : 0
   const maxmem = memoryMiB(vm) * MIB
@@ -111,7 +114,7 @@ export function summary(vm: Vm, now: number): Record<string, unknown> {
     vmid,
     name: config.get('name') ?? `VM ${vmid}`,
     status: running ? 'running' : 'stopped',
-    cpus: cores(vm),
+    cpus: config.get('vcpus') ?? Math.min(cores(vm), hostCpus),
     cpu: 0,
     maxmem,
     mem: running ? Math.round(maxmem / 4) : 0,
@@ -120,8 +123,6 @@ export function summary(vm: Vm, now: number): Record<string, unknown> {
     uptime,
     netin: 0,
     netout: 0,
-    diskread: 0,
-    diskwrite: 0,
     ...(running && { pid: 40_000 + vmid }),
     ...(isTemplate(vm) && { template: 1 }),
     ...(config.has('lock') && { lock: config.get('lock') }),

@@ -7,7 +7,7 @@ import { badParameters, failed } from './errors.ts'
 import { Locks } from './locks.ts'
 import { formatOf, Storages } from './storage.ts'
 import type { StorageSpec, Volume } from './storage.ts'
-import { Tasks } from './task.ts'
+import { Tasks, type Task } from './task.ts'
 import { memoryMiB, summary } from './vm.ts'
 import type { Vm } from './vm.ts'
 
@@ -26,6 +26,10 @@ export interface NodeSpec {
   readonly cores: number
   readonly memoryMiB: number
   readonly bridges: readonly string[]
+  /** The node's own address, on its first bridge. */
+  readonly network?: { readonly cidr: string; readonly gateway: string }
+  /** From the node's resolv.conf. A VM without `searchdomain` inherits it. */
+  readonly searchDomain?: string
   readonly pci?: readonly PciDevice[]
 }
 
@@ -84,7 +88,7 @@ interface WorldParts {
   readonly faults: FaultPlan<ProxmoxFault>
   readonly machines: Machines
   readonly cluster: string
-  /** e.g. `9.1.2` */
+  /** e.g. `9.2.11` */
   readonly version: string
   readonly nodes: readonly NodeSpec[]
   readonly storages: readonly StorageSpec[]
@@ -92,6 +96,7 @@ interface WorldParts {
   readonly allowedTags: readonly string[] | undefined
   readonly vnets: Readonly<Record<string, string>>
   readonly mappings: readonly PciMapping[]
+  readonly beforeTask: ((task: Task) => Promise<void>) | undefined
   readonly durations: Durations
   readonly downloads: (url: string) => Download | undefined
 }
@@ -109,7 +114,7 @@ export class World {
   readonly nodes: Map<string, NodeSpec>
   readonly storages: Storages
   readonly pools: Set<string>
-  readonly allowedTags: readonly string[] | undefined
+  allowedTags: readonly string[] | undefined
   readonly vnets: ReadonlyMap<string, string>
   readonly mappings: PciMapping[]
   readonly vms = new Map<number, Vm>()
@@ -138,12 +143,16 @@ export class World {
     this.tasks = new Tasks(this.clock, {
       stalls: (task) => this.faults.strikes('stalledTask', `${task.type}:${task.id}`),
       fails: (task) => this.faults.strikes('taskFails', `${task.type}:${task.id}`),
+      before: parts.beforeTask,
     })
   }
 
   node(name: string): NodeSpec {
     const node = this.nodes.get(name)
-    if (node === undefined) throw failed(`hostname lookup '${name}' failed - failed to get address info for: ${name}`)
+    if (node === undefined)
+      throw failed(
+        `hostname lookup '${name}' failed - failed to get address info for: ${name}: Temporary failure in name resolution`,
+      )
     return node
   }
 
@@ -169,10 +178,14 @@ export class World {
   /** VM states by id from pvestatd's last broadcast. They are up to ten seconds old and omit newer VMs. */
   broadcast(): ReadonlyMap<number, Readonly<Record<string, unknown>>> {
     if (this.#broadcast === undefined) {
-      this.#broadcast = new Map([...this.vms].map(([vmid, vm]) => [vmid, summary(vm, this.clock.now())]))
+      this.#broadcast = new Map([...this.vms].map(([vmid, vm]) => [vmid, this.summary(vm)]))
       void this.clock.sleep(this.durations.broadcast).then(() => (this.#broadcast = undefined))
     }
     return this.#broadcast
+  }
+
+  summary(vm: Vm): Record<string, unknown> {
+    return summary(vm, this.clock.now(), this.node(vm.node).cores)
   }
 
   generation(): string {
@@ -216,7 +229,7 @@ export class World {
 
   freeMemoryMiB(node: string): number {
     const used = [...this.vms.values()].filter((vm) => vm.node === node && vm.running)
-    return this.node(node).memoryMiB - used.reduce((sum, vm) => sum + memoryMiB(vm), 0)
+    return Math.max(0, this.node(node).memoryMiB - used.reduce((sum, vm) => sum + memoryMiB(vm), 0))
   }
 
   refuseTakenId(vmid: number): void {

@@ -156,6 +156,7 @@ describe('against the published API description', () => {
       '/version',
       '/access/permissions',
       '/cluster/status',
+      '/cluster/options',
       '/cluster/resources',
       '/cluster/tasks',
       '/cluster/nextid',
@@ -199,7 +200,10 @@ describe('against the published API description', () => {
     await call('DELETE', `/nodes/pve1/tasks/${encodeURIComponent(pve.control.tasks()[0]?.upid ?? '')}`)
 
     const good = exchanges.filter(({ status }) => status === 200)
-    expect(new Set(good.flatMap((exchange) => problemsOf(endpoints, exchange)))).toEqual(new Set())
+    // The description is wrong here: Proxmox VE 9.2 was recorded to leave out a description that is not set.
+    expect(new Set(good.flatMap((exchange) => problemsOf(endpoints, exchange)))).toEqual(
+      new Set(["GET /cluster/mapping/pci answer: data/0 must have required property 'description'"]),
+    )
     const seen = new Set(good.map(({ method, route }) => `${method} ${route}`))
     expect(pve.routes.map(({ method, path }) => `${method} ${path}`).filter((route) => !seen.has(route))).toEqual([])
   })

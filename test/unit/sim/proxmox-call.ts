@@ -59,7 +59,7 @@ export async function send(
       response.on('data', (chunk: Buffer) => (text += chunk.toString()))
       response.on('error', reject)
       response.on('end', () => {
-        const { data, message = '', errors = {} } = JSON.parse(text) as Partial<Answer>
+        const { data, message = '', errors = {} } = JSON.parse(text || '{}') as Partial<Answer>
         resolve({ status: response.statusCode ?? 0, reason: response.statusMessage ?? '', data, message, errors })
       })
     })

@@ -53,7 +53,7 @@ describe('a simulated Proxmox VE', () => {
     const grown = await call('PUT', '/nodes/pve1/qemu/401/resize', { disk: 'scsi0', size: '40G' })
     expect(await ended(call, grown.data)).toBe('OK')
     const shrunk = await call('PUT', '/nodes/pve1/qemu/401/resize', { disk: 'scsi0', size: '20G' })
-    expect(shrunk).toMatchObject({ status: 500, reason: 'shrinking disks is not supported' })
+    expect(await ended(call, shrunk.data)).toBe('shrinking disks is not supported')
 
     expect(await ended(call, (await call('POST', '/nodes/pve1/qemu/401/status/start')).data)).toBe('OK')
     expect((await call('GET', '/nodes/pve1/qemu/401/status/current')).data.status).toBe('running')
@@ -151,13 +151,13 @@ describe('a simulated Proxmox VE', () => {
       reason: "unable to create VM 401 - VM 401 already exists on node 'pve2'",
     })
     expect((await call('GET', '/cluster/nextid', { vmid: 401 })).errors).toEqual({ vmid: 'VM 401 already exists' })
-    expect((await call('GET', '/cluster/nextid')).data).toBe(100)
+    expect((await call('GET', '/cluster/nextid')).data).toBe('100')
 
     const from = (image: string) => ({ ...params, vmid: 402, scsi0: `local-lvm:0,import-from=${image}` })
     const iso = await call('POST', '/nodes/pve1/qemu', from('local:iso/seed.iso'))
     expect(iso.errors['scsi0']).toContain("has wrong type 'iso' - needs to be 'images' or 'import'")
     const missing = await call('POST', '/nodes/pve1/qemu', from('local:import/none.qcow2'))
-    expect(await ended(call, missing.data)).toMatch(/^unable to create VM 402 - .*does not exist/)
+    expect(await ended(call, missing.data)).toMatch(/^unable to create VM 402 - failed to stat/)
     expect(pve.control.vm(402)).toBeUndefined()
     expect(pve.control.disks('pve1')).toEqual([])
     const noImages = await call('POST', '/nodes/pve1/qemu', { ...from('x:import/y'), scsi0: 'local:32' })
@@ -209,7 +209,7 @@ describe('a simulated Proxmox VE', () => {
       value: '8192',
       pending: '4096',
     })
-    expect((await call('PUT', path, { memory: 2_048, digest })).message).toMatch(/^detected modified configuration/)
+    expect((await call('PUT', path, { memory: 2_048, digest })).message).toMatch(/^checksum mismatch/)
     expect(await ended(call, (await call('POST', '/nodes/pve1/qemu/401/status/reboot')).data)).toBe('OK')
     expect(pve.control.vm(401)?.config['memory']).toBe('4096')
 
@@ -267,7 +267,7 @@ describe('a simulated Proxmox VE', () => {
     expect(await again({})).toBe('OK')
     expect(await again({})).toBe('OK')
     expect(await again({ checksum: 'ff'.repeat(32) })).toMatch(/^checksum mismatch/)
-    expect(await again({ filename: 'other.qcow2', url: 'https://cloud-images.example/none' })).toMatch(/404/)
+    expect(await again({ filename: 'other.qcow2', url: 'https://cloud-images.example/none' })).toMatch(/exit code 8/)
     const wrongName = await call('POST', path, { ...params, filename: 'noble.img' })
     expect(wrongName.errors).toEqual({ filename: 'invalid filename or wrong extension' })
     const { data } = await call('GET', '/nodes/pve2/storage/local/content', { content: 'import' })
@@ -368,7 +368,7 @@ describe('a simulated Proxmox VE', () => {
     const { pool: _pool, ...noPool } = params
     expect(await call('POST', '/nodes/pve1/qemu', noPool)).toMatchObject({
       status: 403,
-      reason: 'Permission check failed (/vms/401, VM.Allocate)',
+      reason: 'Permission check failed',
     })
     // Tags are checked before the VM joins its pool.
     expect(await ended(call, (await call('POST', '/nodes/pve1/qemu', params)).data)).toContain(
@@ -409,7 +409,7 @@ describe('a simulated Proxmox VE', () => {
     const big = { ...vmParams(401, 'cp-1', '10.4.0.11'), memory: 1_000_000 }
     expect(await ended(call, (await call('POST', '/nodes/pve1/qemu', big)).data)).toBe('OK')
     expect(await ended(call, (await call('POST', '/nodes/pve1/qemu/401/status/start')).data)).toMatch(
-      /Cannot allocate memory/,
+      /QEMU exited with code 1/,
     )
     pve.control.setNode('pve1', { memoryMiB: 2_000_000, bridges: ['vmbr1'] })
     expect(await ended(call, (await call('POST', '/nodes/pve1/qemu/401/status/start')).data)).toBe(
