@@ -22,7 +22,16 @@ interface OauthForge {
   readonly tokenUrl: string
   readonly apiUrl: string
   readonly scope?: string
+  /** Defaults to `per_page`. */
+  readonly pageSizeParameter?: string
+  /** Replaces the global `fetch`, to trust a private CA for this forge only. */
+  readonly fetch?: typeof fetch
   readonly readUser: (api: UserApi) => Promise<{ readonly login: string; readonly repositories: readonly number[] }>
+}
+
+interface Page<T> {
+  readonly body: T
+  readonly hasNext: boolean
 }
 
 /** A sign-in is one invocation, which may make 50 requests on Cloudflare's Free plan. */
@@ -43,8 +52,8 @@ export function oauthProvider({ clientId, clientSecret }: OauthClient, forge: Oa
     })
 
   /** Of a response, errors quote only the OAuth error code, because the rest may hold a token. */
-  async function request<T>(url: string, schema: z.ZodType<T>, init: RequestInit): Promise<T> {
-    const response = await fetch(url, {
+  async function request<T>(url: string, schema: z.ZodType<T>, init: RequestInit): Promise<Page<T>> {
+    const response = await (forge.fetch ?? fetch)(url, {
       ...init,
       redirect: 'manual',
       signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
@@ -53,7 +62,8 @@ export function oauthProvider({ clientId, clientSecret }: OauthClient, forge: Oa
     })
     const body: unknown = await response.json().catch(() => undefined)
     const parsed = schema.safeParse(body)
-    if (response.ok && parsed.success) return parsed.data
+    const hasNext = /rel="next"/.test(response.headers.get('link') ?? '')
+    if (response.ok && parsed.success) return { body: parsed.data, hasNext }
     // GitHub reports OAuth errors with status 200.
     throw failed(`rejected the sign-in: ${ErrorResponse.safeParse(body).data?.error ?? `HTTP ${response.status}`}`)
   }
@@ -83,18 +93,22 @@ export function oauthProvider({ clientId, clientSecret }: OauthClient, forge: Oa
         code_verifier: verifier,
         redirect_uri: redirectUri,
       })
-      const { access_token: token } = await request(forge.tokenUrl, TokenResponse, { method: 'POST', headers, body })
-      const get: UserApi['get'] = (path, schema) =>
+      const granted = await request(forge.tokenUrl, TokenResponse, { method: 'POST', headers, body })
+      const token = granted.body.access_token
+      const read = <T>(path: string, schema: z.ZodType<T>): Promise<Page<T>> =>
         request(`${forge.apiUrl}${path}`, schema, { headers: { ...headers, authorization: `Bearer ${token}` } })
+      const get: UserApi['get'] = async (path, schema) => (await read(path, schema)).body
       let requests = 0
       let complete = true
       async function list<T>(path: string, schema: z.ZodType<readonly T[]>): Promise<readonly T[]> {
         const items: T[] = []
         for (let page = 1; requests < MAX_LIST_REQUESTS; page += 1) {
           requests += 1
-          const found = await get(`${path}${path.includes('?') ? '&' : '?'}per_page=${PAGE_SIZE}&page=${page}`, schema)
+          const query = `${forge.pageSizeParameter ?? 'per_page'}=${PAGE_SIZE}&page=${page}`
+          const { body: found, hasNext } = await read(`${path}${path.includes('?') ? '&' : '?'}${query}`, schema)
           items.push(...found)
-          if (found.length < PAGE_SIZE) return items
+          // A server may cap the page size, as Gitea does at 50, so a short page alone does not end the list.
+          if (!hasNext && found.length < PAGE_SIZE) return items
         }
         complete = false
         return items

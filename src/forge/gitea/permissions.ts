@@ -1,0 +1,45 @@
+import * as z from 'zod'
+import type { Permission, RepoRef } from '../../ports/forge.ts'
+import { type GiteaApi, statusOf } from './api.ts'
+import { type GiteaClient, User } from './client.ts'
+
+const Access = z.object({ permission: z.string(), user: User })
+const Team = z.object({ permission: z.string(), units_map: z.record(z.string(), z.string()).nullish() })
+
+/** A site administrator is the `owner` of every repository. */
+function levelOf(permission: string | undefined): Permission['level'] {
+  if (permission === 'owner' || permission === 'admin') return 'admin'
+  return permission === 'write' || permission === 'read' ? permission : 'none'
+}
+
+/** Never cached. An unknown user has no permission; any other API error is thrown, not taken as a denial. */
+export async function readPermission(client: GiteaClient, repo: RepoRef, login: string): Promise<Permission> {
+  if (!/^\w[\w.-]*$/.test(login)) return { login, level: 'none', bot: false }
+  const { owner, permissions } = await client.repository(repo)
+  const api = client.in(repo)
+  const isUser = (user: z.infer<typeof User>): boolean => user.login.toLowerCase() === login.toLowerCase()
+  const bot = isUser(await client.self())
+  // Only an admin may read another user's permission. Without that, an admin other than the owner counts as a writer.
+  if (!permissions.admin && (await assigneesAreWriters(api))) {
+    if (isUser(owner)) return { login, level: 'admin', bot }
+    const writers = await api.get('listing assignees', z.array(User), '/assignees')
+    return { login, level: writers.some(isUser) ? 'write' : 'none', bot }
+  }
+  const access = await api.find("reading a user's permission", Access, `/collaborators/${login}/permission`)
+  return { login, level: access && isUser(access.user) ? levelOf(access.permission) : 'none', bot }
+}
+
+/** The members of a team can be assigned even if they only read, so every team must have write access to the code. */
+export async function assigneesAreWriters(api: GiteaApi): Promise<boolean> {
+  try {
+    const teams = await api.get('listing teams', z.array(Team), '/teams')
+    return teams.every(
+      ({ permission, units_map: units }) =>
+        levelOf(permission) === 'admin' || ['write', 'admin'].includes(levelOf(units?.['repo.code'])),
+    )
+  } catch (error) {
+    // A user's repository has no teams.
+    if (statusOf(error) === 405) return true
+    throw error
+  }
+}
