@@ -10,6 +10,7 @@ import { FIELD_MANAGER, type KubeApi, type ObjectRef } from './kube-api.ts'
 import { JsonObjectApi } from './kube-objects.ts'
 import { hasStatus, KubeApiError, kubeTransport } from './kube-transport.ts'
 import { readKubeconfig } from './kubeconfig.ts'
+import { pending, waitFor } from './wait-for.ts'
 
 /** Satisfies the library's type parameters, which require mutable arrays. */
 type ApiObject = KubeObject & KubernetesObject
@@ -37,39 +38,33 @@ export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeAp
   const client = new JsonObjectApi(config.server, transport)
 
   async function applyOne(object: KubeObject, namespace: string | undefined, signal?: AbortSignal): Promise<void> {
-    const deadline = clock.now() + MISSING_KIND_TIMEOUT_MS
     const ref = { ...(namespace === undefined ? {} : { namespace }), ...refOf(object) }
-    for (;;) {
+    await waitFor(clock, { signal, withinMs: MISSING_KIND_TIMEOUT_MS, intervalMs: MISSING_KIND_POLL_MS }, async () => {
       try {
-        await client.requestJson({
+        return await client.requestJson({
           method: HttpMethod.PATCH,
           path: await client.specUriPath(headerOf(ref), 'patch'),
           query: { fieldManager: FIELD_MANAGER, force: 'true' },
           body: { contentType: PatchStrategy.ServerSideApply, value: object },
           signal,
         })
-        return
       } catch (error) {
-        if (!(error instanceof Problem) || !isTransient(error) || clock.now() >= deadline)
-          throw applyProblem(object, error)
-        await clock.sleep(MISSING_KIND_POLL_MS, signal)
+        if (!(error instanceof Problem)) throw error
+        if (!isTransient(error)) throw applyProblem(object, error)
+        return pending(error.what, applyProblem(object, error))
       }
-    }
+    })
   }
 
   async function established(definition: KubeObject, signal?: AbortSignal): Promise<void> {
-    const deadline = clock.now() + ESTABLISH_TIMEOUT_MS
-    for (;;) {
-      if (conditionOf(await api.get(refOf(definition)), 'Established')?.status === 'True') return
-      if (clock.now() >= deadline)
-        throw new Problem({
-          code: 'kube.not-established',
-          what: `CRD "${definition.metadata.name}" was not established within ${ESTABLISH_TIMEOUT_MS / 1000} s`,
-          remedy: 'Check its conditions with `kubectl describe crd`.',
-          retry: 'later',
-        })
-      await clock.sleep(ESTABLISH_POLL_MS, signal)
-    }
+    await waitFor(clock, { signal, withinMs: ESTABLISH_TIMEOUT_MS, intervalMs: ESTABLISH_POLL_MS }, async () => {
+      if (conditionOf(await api.get(refOf(definition)), 'Established')?.status === 'True') return undefined
+      return pending(`waiting for CRD ${definition.metadata.name}`, {
+        code: 'kube.not-established',
+        what: `CRD "${definition.metadata.name}" was not established within ${ESTABLISH_TIMEOUT_MS / 1000} s`,
+        remedy: 'Check its conditions with `kubectl describe crd`.',
+      })
+    })
   }
 
   const api: KubeApi = {
@@ -203,8 +198,7 @@ function refOf(object: KubeObject): ObjectRef {
   }
 }
 
-function applyProblem(object: KubeObject, error: unknown): unknown {
-  if (!(error instanceof Problem)) return error
+function applyProblem(object: KubeObject, error: Problem): Problem {
   return new Problem(
     {
       code: 'kube.apply',

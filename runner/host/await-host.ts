@@ -1,10 +1,12 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { RemoteResult } from '../clients/remote.ts'
 import { EXIT } from './exit-status.ts'
+import { type ScriptResult, tryScript } from './run-script.ts'
 import { shellScript } from './shell-script.ts'
 import type { Provider } from '../lan/provider.ts'
 
@@ -14,8 +16,8 @@ const LOGIN_TIMEOUT_MS = 30_000
 const POLL_INTERVAL_MS = 1_000
 /** A VM reads its network settings from the cloud-init drive when it starts. */
 const APPLYING_CORRECTIONS = 'To apply corrected settings from the spec, stop the VM before the next plan.'
-const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['ssh.unreachable', 'ssh.lost'])
-const LOGIN_DENIED_CODES: ReadonlySet<string> = new Set(['ssh.login', 'ssh.no-sudo'])
+const UNREACHABLE_CODES = ['ssh.unreachable', 'ssh.lost']
+const LOGIN_DENIED_CODES = ['ssh.login', 'ssh.no-sudo']
 
 const CLOUD_INIT_STATUS = shellScript('host/scripts/cloud-init-status.sh')
 
@@ -25,32 +27,27 @@ export const awaitHost: Action<'await-host', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
     if (step.target.hostKey.from === 'recorded' && lan.keys.hostKey(step.target.machine) === undefined) return 'needed'
-    const result = await tryScript(step, CLOUD_INIT_STATUS, lan, context)
-    return !(result instanceof Problem) && result.exit === 0 ? 'done' : 'needed'
+    return (await tryLogin(step, CLOUD_INIT_STATUS, lan, context)).exit === 0 ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const { target } = step
     if (target.hostKey.from === 'recorded' && lan.keys.hostKey(target.machine) === undefined)
       await recordHostKey(step, lan, context)
     context.progress('booted, waiting for cloud-init')
-    for (;;) {
-      const result = await tryScript(step, CLOUD_INIT_STATUS, lan, context)
-      if (!(result instanceof Problem)) {
-        if (result.exit === 0) return
-        if (result.exit === EXIT.CLOUD_INIT_FAILED) throw cloudInitProblem(target, result)
-      }
-      if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS) {
-        if (result instanceof Problem && LOGIN_DENIED_CODES.has(result.code)) throw result
-        throw new Problem({
+    await waitFor(lan.clock, waitOptions(context), async () => {
+      const result = await tryLogin(step, CLOUD_INIT_STATUS, lan, context)
+      if (result.exit === 0) return undefined
+      if (result.exit === EXIT.CLOUD_INIT_FAILED) throw cloudInitProblem(target, result)
+      return pending(
+        'booted, waiting for cloud-init',
+        loginDenied(result) ?? {
           code: 'host.unreachable',
           what: `${target.machine} (${target.address}) is unreachable over SSH, or cloud-init has not finished`,
           where: target.machine,
           remedy: awaitedProvider(step, lan).unreachableRemedy,
-          retry: 'later',
-        })
-      }
-      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-    }
+        },
+      )
+    })
   },
 }
 
@@ -66,22 +63,26 @@ function cloudInitProblem({ machine, address }: SshTarget, { stderr }: RemoteRes
   })
 }
 
+/** Leaves time for a last login. */
+function waitOptions(context: ActionContext) {
+  return { ...context, deadline: context.deadline - LOGIN_TIMEOUT_MS, intervalMs: POLL_INTERVAL_MS }
+}
+
 /** Runs a script. Returns the problem instead of throwing it if the login may work later. */
-async function tryScript(
-  step: Step<'await-host'>,
+async function tryLogin(
+  { target, vm }: Step<'await-host'>,
   script: string,
   lan: Lan,
-  context: ActionContext,
-): Promise<RemoteResult | Problem> {
-  try {
-    return await lan.remote.run(step.target, script, {}, { timeoutMs: LOGIN_TIMEOUT_MS, signal: context.signal })
-  } catch (error) {
-    if (!(error instanceof Problem)) throw error
-    // A VM's sshd may start before cloud-init has installed the keys. On an existing host, only the user can install
-    // them.
-    if (UNREACHABLE_CODES.has(error.code) || (step.vm !== undefined && LOGIN_DENIED_CODES.has(error.code))) return error
-    throw error
-  }
+  { signal }: ActionContext,
+  alsoTolerated: readonly string[] = [],
+): Promise<ScriptResult> {
+  // A VM's sshd may start before cloud-init has installed the keys. On an existing host, only the user can install them.
+  const tolerate = [...UNREACHABLE_CODES, ...(vm === undefined ? [] : LOGIN_DENIED_CODES), ...alsoTolerated]
+  return await tryScript(lan, target, script, { timeoutMs: LOGIN_TIMEOUT_MS, signal, tolerate })
+}
+
+function loginDenied({ problem }: ScriptResult): Problem | undefined {
+  return problem !== undefined && LOGIN_DENIED_CODES.includes(problem.code) ? problem : undefined
 }
 
 /**
@@ -91,53 +92,24 @@ async function tryScript(
 async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: ActionContext): Promise<void> {
   const { target } = step
   const provider = awaitedProvider(step, lan)
-  for (;;) {
+  const unreachable = {
+    code: 'host.unreachable',
+    what: `${target.machine} (${target.address}) is unreachable over SSH`,
+    where: target.machine,
+    remedy: `${provider.unreachableRemedy} ${APPLYING_CORRECTIONS}`,
+  }
+  const hostKey = await waitFor(lan.clock, waitOptions(context), async () => {
     const mac = await provider.expectedMacAddress(step, lan)
-    const offered = await lan.remote.offeredHostKey(target.address, target.port, context.signal)
-    const login = offered === undefined ? undefined : await firstLogin(step, offered, lan, context)
-    if (offered !== undefined && login !== undefined && !(login instanceof Problem)) {
-      assertMac(target, mac, login.stdout)
-      lan.keys.recordHostKey(target.machine, offered)
-      return
-    }
-    context.progress(offered === undefined ? 'booting' : 'waiting for the first login')
-    if (
-      login instanceof Problem &&
-      LOGIN_DENIED_CODES.has(login.code) &&
-      lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS
-    )
-      throw login
-    if (lan.clock.now() > context.deadline - LOGIN_TIMEOUT_MS)
-      throw new Problem({
-        code: 'host.unreachable',
-        what: `${target.machine} (${target.address}) is unreachable over SSH`,
-        where: target.machine,
-        remedy: `${provider.unreachableRemedy} ${APPLYING_CORRECTIONS}`,
-        retry: 'later',
-      })
-    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
-}
-
-/** Logs in with the offered host key pinned, and lists the guest's MAC addresses. */
-async function firstLogin(
-  step: Step<'await-host'>,
-  key: string,
-  lan: Lan,
-  context: ActionContext,
-): Promise<RemoteResult | Problem> {
-  try {
-    return await tryScript(
-      { ...step, target: { ...step.target, hostKey: { from: 'spec', key } } },
-      MAC_ADDRESSES,
-      lan,
-      context,
-    )
-  } catch (error) {
+    const key = await lan.remote.offeredHostKey(target.address, target.port, context.signal)
+    if (key === undefined) return pending('booting', unreachable)
+    const pinned = { ...step, target: { ...target, hostKey: { from: 'spec', key } } } as const
     // cloud-init regenerates host keys during the first boot, before it installs the login key.
-    if (error instanceof Problem && error.code === 'ssh.host-key-changed') return error
-    throw error
-  }
+    const login = await tryLogin(pinned, MAC_ADDRESSES, lan, context, ['ssh.host-key-changed'])
+    if (login.problem !== undefined) return pending('waiting for the first login', loginDenied(login) ?? unreachable)
+    assertMac(target, mac, login.stdout)
+    return key
+  })
+  lan.keys.recordHostKey(target.machine, hostKey)
 }
 
 function assertMac({ machine, address }: SshTarget, mac: string | undefined, guestMacs: string): void {

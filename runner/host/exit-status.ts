@@ -9,6 +9,8 @@ export const EXIT = {
   FENCED: 90,
   /** The host belongs to another cluster. */
   NOT_OWNED: 91,
+  /** The status of timeout(1) when it has stopped its command. */
+  TIMED_OUT: 124,
 
   /** cloud-init has not finished. */
   CLOUD_INIT_RUNNING: 3,

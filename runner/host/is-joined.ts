@@ -1,12 +1,13 @@
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { ActionContext } from '../executor/action.ts'
+import { tryScript } from './run-script.ts'
 
 const PROBE_TIMEOUT_MS = 60_000
 const PROBE = '[ -e /var/lib/slipway/joined ] && echo joined=yes || echo joined=no\n'
 
 /** Whether the host has the marker of a completed join. */
 export async function isJoined(target: SshTarget, lan: Lan, context: ActionContext): Promise<boolean> {
-  const { stdout } = await lan.remote.run(target, PROBE, {}, { timeoutMs: PROBE_TIMEOUT_MS, signal: context.signal })
+  const { stdout } = await tryScript(lan, target, PROBE, { timeoutMs: PROBE_TIMEOUT_MS, signal: context.signal })
   return stdout.includes('joined=yes')
 }

@@ -1,5 +1,6 @@
 import { conditionOf, isRecord } from '../../src/core/model/conditions.ts'
 import { Problem } from '../../src/core/model/problem.ts'
+import { pending, waitFor } from '../clients/wait-for.ts'
 import type { ActionContext } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../lan/lan.ts'
@@ -19,12 +20,12 @@ export async function kubeletAlive(node: string, lan: Lan, context: ActionContex
   if (conditionOf(object, 'Ready')?.status === 'Unknown') return false
   const before = await leaseRenewTime(node, kube)
   if (before === undefined) return false
-  context.progress(`checking whether ${node} is really down`)
-  for (let waited = 0; waited < WATCH_MS; waited += POLL_MS) {
-    await lan.clock.sleep(POLL_MS, context.signal)
+  // Polls are counted, so that slow responses cannot use up the time and make a live kubelet look dead.
+  let pauses = 0
+  return await waitFor(lan.clock, { ...context, intervalMs: POLL_MS }, async () => {
     if ((await leaseRenewTime(node, kube)) !== before) return true
-  }
-  return false
+    return pauses++ * POLL_MS < WATCH_MS ? pending(`checking whether ${node} is really down`) : false
+  })
 }
 
 /**
@@ -34,23 +35,18 @@ export async function kubeletAlive(node: string, lan: Lan, context: ActionContex
  */
 export async function awaitKubelet(node: string, lan: Lan, context: ActionContext, withinMs: number): Promise<void> {
   if (lan.keys.kubeconfig() === undefined) return
-  const until = lan.clock.now() + withinMs
   let before: unknown
-  for (;;) {
+  await waitFor(lan.clock, { ...context, withinMs, intervalMs: POLL_MS }, async () => {
     const now = await heartbeat(node, lan)
-    if (now === 'no node' || (before !== undefined && now !== undefined && now !== before)) return
+    if (now === 'no node' || (before !== undefined && now !== undefined && now !== before)) return undefined
     before ??= now
-    if (lan.clock.now() > until)
-      throw new Problem({
-        code: 'kube.node-not-back',
-        what: `${node} restarted, but its kubelet did not report within ${Math.round(withinMs / 60_000)} minutes`,
-        where: node,
-        remedy: `Check \`journalctl -u kubelet\` (\`-u k3s\` for K3s) on ${node}, then comment \`/slipway apply\`.`,
-        retry: 'later',
-      })
-    context.progress('restarted, waiting for its kubelet')
-    await lan.clock.sleep(POLL_MS, context.signal)
-  }
+    return pending('restarted, waiting for its kubelet', {
+      code: 'kube.node-not-back',
+      what: `${node} restarted, but its kubelet did not report within ${Math.round(withinMs / 60_000)} minutes`,
+      where: node,
+      remedy: `Check \`journalctl -u kubelet\` (\`-u k3s\` for K3s) on ${node}, then comment \`/slipway apply\`.`,
+    })
+  })
 }
 
 /** The Lease's renew time, `no node`, or `undefined` while the API is unreachable. */

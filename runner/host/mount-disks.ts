@@ -1,8 +1,7 @@
-import { Problem } from '../../src/core/model/problem.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { Action } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
-import { scriptProblem } from './script-problem.ts'
+import { runScript } from './run-script.ts'
 import { EXIT } from './exit-status.ts'
 import { shellScript } from './shell-script.ts'
 
@@ -22,51 +21,42 @@ export const mountDisks: Action<'mount-disks', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
     const { machine } = step.target
-    const result = await lan.remote.run(step.target, MOUNT, parameters(step, lan, 'check'), {
+    const stdout = await runScript(lan, step.target, MOUNT, {
       timeoutMs: CHECK_TIMEOUT_MS,
       signal: context.signal,
+      mark: step.mark,
+      parameters: parameters(step, 'check'),
+      lastLine: /^settled check$/m,
+      failure: { operation: `inspecting the disks of ${machine}`, ...HINT },
     })
-    if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
-      throw scriptProblem(machine, `inspecting the disks of ${machine}`, result, HINT)
-    return /^needed /m.test(result.stdout) ? 'needed' : 'done'
+    return /^needed /m.test(stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
-    const result = await lan.remote.run(step.target, MOUNT, parameters(step, lan, 'apply'), {
+    await runScript(lan, step.target, MOUNT, {
       timeoutMs: TIMEOUT_MS,
       signal: context.signal,
+      mark: step.mark,
+      parameters: parameters(step, 'apply'),
+      exits: {
+        [EXIT.DISK_OCCUPIED]: {
+          code: 'host.disk-occupied',
+          remedy:
+            'No data was lost or hidden. Move the files, or wipe the disk if its data is not needed (`wipefs --all DISK && dd if=/dev/zero of=DISK bs=4096 count=1`). Then comment `/slipway apply`.',
+        },
+        [EXIT.NO_DISK]: {
+          code: 'host.no-disk',
+          remedy: `Check the VM's hardware. If the disk is pending, restart ${machine}. Then comment \`/slipway apply\`.`,
+        },
+      },
+      failure: { operation: `mounting the disks of ${machine}`, ...HINT },
     })
-    const message = `${machine}: ${result.stderr.trim().replace(/^error: /, '')}`
-    if (result.exit === EXIT.DISK_OCCUPIED)
-      throw new Problem({
-        code: 'host.disk-occupied',
-        what: message,
-        where: machine,
-        remedy:
-          'No data was lost or hidden. Move the files, or wipe the disk if its data is not needed (`wipefs --all DISK && dd if=/dev/zero of=DISK bs=4096 count=1`). Then comment `/slipway apply`.',
-        retry: 'later',
-      })
-    if (result.exit === EXIT.NO_DISK)
-      throw new Problem({
-        code: 'host.no-disk',
-        what: message,
-        where: machine,
-        remedy: `Check the VM's hardware. If the disk is pending, restart ${machine}. Then comment \`/slipway apply\`.`,
-        retry: 'later',
-      })
-    if (result.exit !== 0) throw scriptProblem(machine, `mounting the disks of ${machine}`, result, HINT)
   },
 }
 
-function parameters(
-  { mark, disks }: Step<'mount-disks'>,
-  lan: Lan,
-  mode: 'check' | 'apply',
-): Readonly<Record<string, string>> {
+function parameters({ disks }: Step<'mount-disks'>, mode: 'check' | 'apply'): Readonly<Record<string, string>> {
   return {
     MODE: mode,
-    FENCE: String(lan.fence),
-    MARK: mark,
     DISKS: disks.map(({ purpose, path, sizeGiB }) => `${purpose} ${path} ${sizeGiB}`).join('\n'),
   }
 }

@@ -4,8 +4,8 @@ import { Problem } from '../../src/core/model/problem.ts'
 import { EVICTION_MIB, memoryMebibytes, milliCpu } from '../../src/core/spec/quantity.ts'
 import type { Action, ActionContext } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
-import type { RemoteResult } from '../clients/remote.ts'
-import { scriptProblem } from './script-problem.ts'
+import { packageExits } from './package-exits.ts'
+import { type ScriptExits, runScript } from './run-script.ts'
 import { isJoined } from './is-joined.ts'
 import { keyPinLines, repositoryLines } from './repository-lines.ts'
 import { blockingFirewallProblem } from './firewall/existing-firewall.ts'
@@ -13,7 +13,6 @@ import { EXIT } from './exit-status.ts'
 import { nftables } from './firewall/nftables.ts'
 import { assertRunnerAdmitted } from './firewall/ssh-lockout.ts'
 import { shellScript } from './shell-script.ts'
-import { signingKeyExpired, signingKeyMismatch } from './signing-key.ts'
 
 const PREPARATION = shellScript('host/scripts/prepare-host.sh')
 
@@ -26,18 +25,18 @@ export const prepareHost: Action<'prepare-host', Lan> = {
   async check(step, lan, context) {
     if (step.onlyNew === true && (await isJoined(step.target, lan, context))) return 'done'
     if (await hasEarlierRecipe(step, lan, context)) return 'done'
-    const result = await lan.remote.run(step.target, PREPARATION, parameters(step, lan, 'check'), {
+    const stdout = await runScript(lan, step.target, PREPARATION, {
       timeoutMs: CHECK_TIMEOUT_MS,
       signal: context.signal,
+      mark: step.mark,
+      parameters: parameters(step, lan, 'check'),
+      lastLine: /^settled check$/m,
+      exits: hostExits(step.target.machine),
+      failure: { operation: `inspecting ${step.target.machine}`, ...HINT },
     })
-    if (result.exit === EXIT.RESERVED_ALL) throw nothingLeftForPods(step, result)
-    if (result.exit === EXIT.NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
-    if (result.exit === EXIT.RUNTIME_DIRECTORY) throw directoryInUse(step, result)
-    if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
-      throw scriptProblem(step.target.machine, `inspecting ${step.target.machine}`, result, HINT)
-    const firewallProblem = blockingFirewallProblem(result.stdout, lan.spec, step.target.machine)
+    const firewallProblem = blockingFirewallProblem(stdout, lan.spec, step.target.machine)
     if (firewallProblem !== undefined) throw firewallProblem
-    return /^needed /m.test(result.stdout) ? 'needed' : 'done'
+    return /^needed /m.test(stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     await assertRunnerAdmitted(step, lan, context)
@@ -54,91 +53,70 @@ async function hasEarlierRecipe(
   { signal }: ActionContext,
 ): Promise<boolean> {
   if (earlierDigests === undefined) return false
-  const result = await lan.remote.run(target, RECORDED_DIGEST, {}, { timeoutMs: CHECK_TIMEOUT_MS, signal })
-  if (result.exit !== 0) throw scriptProblem(target.machine, `inspecting ${target.machine}`, result, HINT)
-  return earlierDigests.includes(result.stdout.trim())
+  const stdout = await runScript(lan, target, RECORDED_DIGEST, {
+    timeoutMs: CHECK_TIMEOUT_MS,
+    signal,
+    failure: { operation: `inspecting ${target.machine}`, ...HINT },
+  })
+  return earlierDigests.includes(stdout.trim())
 }
 
 async function prepare(step: Step<'prepare-host'>, lan: Lan, context: ActionContext): Promise<void> {
+  const { machine } = step.target
   context.progress('installing packages and settings')
-  const result = await lan.remote.run(step.target, PREPARATION, parameters(step, lan, 'apply'), {
+  await runScript(lan, step.target, PREPARATION, {
     timeoutMs: TIMEOUT_MS,
     signal: context.signal,
+    mark: step.mark,
+    parameters: parameters(step, lan, 'apply'),
+    exits: { ...hostExits(machine), ...packageExits(machine), ...INSTALLATION_EXITS },
+    failure: ({ stderr }) => ({
+      operation: `preparing ${machine}`,
+      ...(SERVER_UNREACHABLE.test(stderr) ? UNREACHABLE_HINT : HINT),
+    }),
   })
-  if (result.exit === EXIT.CLOCK_WRONG)
-    throw new Problem({
-      code: 'host.clock',
-      what: `${step.target.machine}: ${result.stderr.trim()}`,
-      where: step.target.machine,
+}
+
+/** Both a check and an apply detect these. */
+function hostExits(machine: string): ScriptExits {
+  return {
+    [EXIT.RESERVED_ALL]: {
+      code: 'host.reserved',
+      remedy: 'Lower `reserved` for this machine, or `kubelet.systemReserved`.',
+      retry: 'never',
+    },
+    [EXIT.RUNTIME_DIRECTORY]: {
+      code: 'host.runtime-directory',
       remedy:
-        'Correct the clock of the machine (`chronyc makestep`) or of the runner. Otherwise certificates would not be valid.',
-      retry: 'later',
-    })
-  if (result.exit === EXIT.NO_VERSION)
-    throw new Problem({
-      code: 'host.no-version',
-      what: `${step.target.machine}: ${result.stderr.trim()}`,
-      where: step.target.machine,
-      remedy: 'Choose a version that the package repository or its mirror has.',
-      retry: 'later',
-    })
-  if (result.exit === EXIT.REMOVES_OTHERS)
-    throw new Problem({
-      code: 'host.removes-others',
-      what: `${step.target.machine}: ${result.stderr.trim().replace(/^error: /, '')}`,
-      where: step.target.machine,
-      remedy:
-        'Nothing was installed. Remove those packages if they are not needed, or use another machine. You can replace `docker.io` with `docker-ce`, which uses containerd.io too and keeps your containers.',
-      retry: 'later',
-    })
-  if (result.exit === EXIT.CHECKSUM_MISMATCH)
-    throw new Problem({
-      code: 'host.wrong-sum',
-      what: `${step.target.machine}: ${result.stderr.trim()}`,
-      where: step.target.machine,
-      remedy: 'The file was not installed. Check that the mirror serves the unmodified upstream release.',
-      retry: 'later',
-    })
-  if (result.exit === EXIT.RESERVED_ALL) throw nothingLeftForPods(step, result)
-  if (result.exit === EXIT.NO_MEMORY_CGROUP) throw noMemoryCgroup(step)
-  if (result.exit === EXIT.KEY_MISMATCH) throw signingKeyMismatch(step.target.machine, result)
-  if (result.exit === EXIT.KEY_EXPIRED) throw signingKeyExpired(step.target.machine, result)
-  if (result.exit === EXIT.RUNTIME_DIRECTORY) throw directoryInUse(step, result)
-  if (result.exit === 0) return
-  const hint = SERVER_UNREACHABLE.test(result.stderr) ? UNREACHABLE_HINT : HINT
-  throw scriptProblem(step.target.machine, `preparing ${step.target.machine}`, result, hint)
+        'Nothing was changed. Set `runtime.storageDir` and `runtime.stateDir` to the directories in use. Or, on a machine that has not joined, stop containerd, move its data and change its configuration to match the spec.',
+    },
+    [EXIT.NO_MEMORY_CGROUP]: () =>
+      new Problem({
+        code: 'host.memory-cgroup',
+        what: `${machine}: the kernel's memory cgroup is disabled, and Kubernetes cannot start without it`,
+        where: machine,
+        remedy:
+          'Append `cgroup_memory=1 cgroup_enable=memory` to the kernel command line (on Raspberry Pi OS, the single line of /boot/firmware/cmdline.txt), reboot, then comment `/slipway apply`.',
+        retry: 'later',
+      }),
+  }
 }
 
-function directoryInUse({ target }: Step<'prepare-host'>, { stderr }: RemoteResult): Problem {
-  return new Problem({
-    code: 'host.runtime-directory',
-    what: `${target.machine}: ${stderr.trim().replace(/^error: /, '')}`,
-    where: target.machine,
+const INSTALLATION_EXITS: ScriptExits = {
+  [EXIT.CLOCK_WRONG]: {
+    code: 'host.clock',
     remedy:
-      'Nothing was changed. Set `runtime.storageDir` and `runtime.stateDir` to the directories in use. Or, on a machine that has not joined, stop containerd, move its data and change its configuration to match the spec.',
-    retry: 'later',
-  })
-}
-
-function noMemoryCgroup({ target }: Step<'prepare-host'>): Problem {
-  return new Problem({
-    code: 'host.memory-cgroup',
-    what: `${target.machine}: the kernel's memory cgroup is disabled, and Kubernetes cannot start without it`,
-    where: target.machine,
+      'Correct the clock of the machine (`chronyc makestep`) or of the runner. Otherwise certificates would not be valid.',
+  },
+  [EXIT.REMOVES_OTHERS]: {
+    code: 'host.removes-others',
     remedy:
-      'Append `cgroup_memory=1 cgroup_enable=memory` to the kernel command line (on Raspberry Pi OS, the single line of /boot/firmware/cmdline.txt), reboot, then comment `/slipway apply`.',
-    retry: 'later',
-  })
-}
-
-function nothingLeftForPods({ target }: Step<'prepare-host'>, { stderr }: RemoteResult): Problem {
-  return new Problem({
-    code: 'host.reserved',
-    what: `${target.machine}: ${stderr.trim().replace(/^error: /, '')}`,
-    where: target.machine,
-    remedy: 'Lower `reserved` for this machine, or `kubelet.systemReserved`.',
-    retry: 'never',
-  })
+      'Nothing was installed. Remove those packages if they are not needed, or use another machine. You can replace `docker.io` with `docker-ce`, which uses containerd.io too and keeps your containers.',
+  },
+  [EXIT.CHECKSUM_MISMATCH]: {
+    code: 'host.wrong-sum',
+    remedy: 'The file was not installed. Check that the mirror serves the unmodified upstream release.',
+  },
 }
 
 const HINT = {
@@ -157,14 +135,12 @@ const UNREACHABLE_HINT = {
 } as const
 
 function parameters(
-  { recipe, recipeDigest, mark }: Step<'prepare-host'>,
+  { recipe, recipeDigest }: Step<'prepare-host'>,
   lan: Lan,
   mode: 'check' | 'apply',
 ): Readonly<Record<string, string>> {
   return {
     MODE: mode,
-    FENCE: String(lan.fence),
-    MARK: mark,
     NOW: String(Math.round(lan.clock.now() / 1_000)),
     DIGEST: recipeDigest,
     HOST_NAME: recipe.hostname,

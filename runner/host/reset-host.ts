@@ -2,8 +2,8 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { Action } from '../executor/action.ts'
 import { parseOwnerMark, trustsAnotherCa } from './cluster-ca.ts'
 import type { Lan } from '../lan/lan.ts'
+import { runScript } from './run-script.ts'
 import { virtualIp } from './virtual-ip.ts'
-import { scriptProblem } from './script-problem.ts'
 import { shellScript } from './shell-script.ts'
 
 /** kubeadm tries to remove a control plane's etcd member for up to two minutes, then continues regardless. */
@@ -16,14 +16,12 @@ export const resetHost: Action<'reset-host', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
     const { machine } = step.target
-    const result = await lan.remote.run(
-      step.target,
-      INSPECT,
-      {},
-      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0) throw scriptProblem(machine, `inspecting ${machine}`, result, HINT)
-    const mark = parseOwnerMark(result.stdout)
+    const stdout = await runScript(lan, step.target, INSPECT, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      signal: context.signal,
+      failure: { operation: `inspecting ${machine}`, ...HINT },
+    })
+    const mark = parseOwnerMark(stdout)
     if (mark !== '' && mark !== step.mark)
       throw new Problem({
         code: 'host.another-cluster',
@@ -33,20 +31,20 @@ export const resetHost: Action<'reset-host', Lan> = {
         retry: 'later',
       })
     // The host has joined another cluster since. A manual reset leaves Slipway's marker in place.
-    if (trustsAnotherCa(result.stdout, lan)) return 'done'
-    return /^ours=yes$/m.test(result.stdout) ? 'needed' : 'done'
+    if (trustsAnotherCa(stdout, lan)) return 'done'
+    return /^ours=yes$/m.test(stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
     const { nodes } = lan.distribution
     context.progress(nodes.resetProgress)
-    const result = await lan.remote.run(
-      step.target,
-      nodes.resetHostScript,
-      { FENCE: String(lan.fence), MARK: step.mark, DIALED: step.target.address, VIP: virtualIp(lan.spec) },
-      { timeoutMs: TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0) throw scriptProblem(machine, `resetting ${machine}`, result, HINT)
+    await runScript(lan, step.target, nodes.resetHostScript, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: { DIALED: step.target.address, VIP: virtualIp(lan.spec) },
+      failure: { operation: `resetting ${machine}`, ...HINT },
+    })
     lan.keys.forgetHostKey(machine)
   },
 }

@@ -1,7 +1,7 @@
 import { Problem } from '../../src/core/model/problem.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import type { Remote, RemoteResult } from '../clients/remote.ts'
-import { scriptProblem } from './script-problem.ts'
+import { type Hint, scriptProblem } from './script-problem.ts'
 
 /** The status with which ssh(1) reports a failure of its own. */
 const NOT_RUN = 255
@@ -48,18 +48,17 @@ export async function tryScript(
 }
 
 /** How to report a script's failure. */
-export interface ScriptFailure {
+export interface ScriptFailure extends Hint {
   /** What the script does, such as `joining w-2`. */
   readonly operation: string
-  readonly code: string
-  readonly remedy: string
-  readonly retry?: Problem['retry']
 }
 
+/** The exit statuses that have a meaning of their own in a script. With a hint, the script's stderr is the message. */
+export type ScriptExits = Readonly<Record<number, Hint | ((result: RemoteResult) => Problem)>>
+
 interface RunOptions extends ScriptOptions {
-  readonly failure: ScriptFailure
-  /** Problems for the exit statuses that have a meaning of their own in this script. */
-  readonly exits?: Readonly<Record<number, (result: RemoteResult) => Problem>>
+  readonly failure: ScriptFailure | ((result: RemoteResult) => ScriptFailure)
+  readonly exits?: ScriptExits
   /** Matches the line that the script prints last. Without that line, the output was cut short. */
   readonly lastLine?: RegExp
   /** Cuts secrets out of the standard output before a problem quotes it. */
@@ -71,11 +70,27 @@ interface RunOptions extends ScriptOptions {
  * @throws Problem from `exits`, from the guard (`host.fenced`, `host.another-cluster`), from `failure`, or from SSH.
  */
 export async function runScript(hosts: Hosts, target: SshTarget, script: string, options: RunOptions): Promise<string> {
-  const { failure, exits, lastLine, quotable } = options
+  const { exits, lastLine, quotable } = options
   const result = await tryScript(hosts, target, script, options)
   if (result.exit === 0 && (lastLine?.test(result.stdout) ?? true)) return result.stdout
   const quoted = { ...result, stdout: quotable?.(result.stdout) ?? result.stdout }
-  throw exits?.[result.exit]?.(quoted) ?? scriptProblem(target.machine, failure.operation, quoted, failure)
+  const known = exits?.[result.exit]
+  if (known === undefined) {
+    const failure = typeof options.failure === 'function' ? options.failure(quoted) : options.failure
+    throw scriptProblem(target.machine, failure.operation, quoted, failure)
+  }
+  if (typeof known === 'function') throw known(quoted)
+  const what = `${target.machine}: ${result.stderr.trim().replace(/^error: /, '')}`
+  throw new Problem({ retry: 'later', ...known, what, where: target.machine })
+}
+
+/** The failure of a script that only reads a host's state. */
+export function inspectionFailure(machine: string): ScriptFailure {
+  return {
+    operation: `inspecting ${machine}`,
+    code: 'host.look',
+    remedy: `Log in to ${machine} and fix the reported error.`,
+  }
 }
 
 /** The value of the first `name=value` line in a script's output, or an empty string. */

@@ -3,6 +3,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import { WIRE_LIMITS } from '../../src/core/model/wire.ts'
 import { redactStart } from '../../src/secrets/redact.ts'
 import type { RemoteResult } from '../clients/remote.ts'
+import { withoutAdminKubeconfig } from './admin-kubeconfig.ts'
 import { EXIT } from './exit-status.ts'
 import { HOST_FORMAT_FILE } from './state-format.ts'
 
@@ -11,16 +12,18 @@ const QUOTED_LINES = 6
 /** dpkg prints the package on one line and the reason on the next. */
 const DPKG_REASON = /^(dpkg: error .*:)\n\s+/gm
 
+export interface Hint {
+  readonly code: string
+  readonly remedy: string
+  /** Defaults to `later`. */
+  readonly retry?: Problem['retry']
+}
+
 /**
  * Describes a failed script. Quotes the lines that look like errors, or else the last lines.
  * @param operation - What the script was doing, such as `joining w-2`.
  */
-export function scriptProblem(
-  machine: string,
-  operation: string,
-  result: RemoteResult,
-  hint: { readonly code: string; readonly remedy: string; readonly retry?: Problem['retry'] },
-): Problem {
+export function scriptProblem(machine: string, operation: string, result: RemoteResult, hint: Hint): Problem {
   if (result.exit === EXIT.UNKNOWN_FORMAT) {
     const marker = result.stderr.trim().split('\n').at(-1) ?? ''
     const problem = formatProblem('host', marker, `${machine}:${HOST_FORMAT_FILE}`)
@@ -40,7 +43,7 @@ export function scriptProblem(
       remedy: 'Use another machine, or reset this one manually and remove /var/lib/slipway from it.',
       retry: 'later',
     })
-  const lines = `${result.stderr}\n${result.stdout}`
+  const lines = `${result.stderr}\n${withoutAdminKubeconfig(result.stdout)}`
     .replaceAll(DPKG_REASON, '$1 ')
     .split('\n')
     .map((line) => line.trim())

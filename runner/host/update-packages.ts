@@ -4,7 +4,7 @@ import type { Lan } from '../lan/lan.ts'
 import { isJoined } from './is-joined.ts'
 import { rebootHost } from './reboot.ts'
 import { REBOOTED_WITHIN_MS, rebootGate } from './reboot-gate.ts'
-import { scriptProblem } from './script-problem.ts'
+import { runScript } from './run-script.ts'
 import { shellScript } from './shell-script.ts'
 
 const UPDATE = shellScript('host/scripts/update-packages.sh')
@@ -25,37 +25,39 @@ export const updatePackages: Action<'update-packages', Lan> = {
   async check(step, lan, context) {
     if (step.onlyNew === true && (await isJoined(step.target, lan, context))) return 'done'
     const { machine } = step.target
-    const result = await lan.remote.run(step.target, UPDATE, parameters(step, lan, 'check'), {
+    const stdout = await runScript(lan, step.target, UPDATE, {
       timeoutMs: CHECK_TIMEOUT_MS,
       signal: context.signal,
+      mark: step.mark,
+      parameters: parameters(step, lan, 'check'),
+      lastLine: /^settled check$/m,
+      failure: { operation: `checking ${machine} for updates`, ...HINT },
     })
-    if (result.exit !== 0 || !/^settled check$/m.test(result.stdout))
-      throw scriptProblem(machine, `checking ${machine} for updates`, result, HINT)
-    return /^needed /m.test(result.stdout) ? 'needed' : 'done'
+    return /^needed /m.test(stdout) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
     const awaitEtcdHealthy = await rebootGate(machine, lan, context)
     context.progress('installing updates')
-    const result = await lan.remote.run(step.target, UPDATE, parameters(step, lan, 'apply'), {
+    const stdout = await runScript(lan, step.target, UPDATE, {
       timeoutMs: INSTALL_TIMEOUT_MS,
       signal: context.signal,
+      mark: step.mark,
+      parameters: parameters(step, lan, 'apply'),
+      failure: { operation: `updating ${machine}`, ...HINT },
     })
-    if (result.exit !== 0) throw scriptProblem(machine, `updating ${machine}`, result, HINT)
-    if (/^changed restart$/m.test(result.stdout)) await rebootHost(step.target, lan, context, 'updates')
+    if (/^changed restart$/m.test(stdout)) await rebootHost(step.target, lan, context, 'updates')
     await awaitEtcdHealthy?.()
   },
 }
 
 function parameters(
-  { mark, which }: Step<'update-packages'>,
+  { which }: Step<'update-packages'>,
   lan: Lan,
   mode: 'check' | 'apply',
 ): Readonly<Record<string, string>> {
   return {
     MODE: mode,
-    FENCE: String(lan.fence),
-    MARK: mark,
     WHICH: which,
     NOW: String(Math.round(lan.clock.now() / 1_000)),
   }

@@ -1,6 +1,6 @@
 import { daysUntil } from '../../../src/core/certificates.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
-import { Problem } from '../../../src/core/model/problem.ts'
+import { tryScript } from '../../host/run-script.ts'
 import { endpointUrl, withServerUrl } from './start-k3s.ts'
 import { recordTokens } from './tokens.ts'
 import { targetOf } from '../../host/ssh-target.ts'
@@ -33,23 +33,17 @@ const READ_KUBECONFIG = shellScript('distributions/k3s/scripts/read-kubeconfig.s
  * fetches a newer one from a server.
  */
 export async function renewK3sCredentials(lan: Lan): Promise<void> {
-  const { spec, keys, clock, remote } = lan
+  const { spec, keys, clock } = lan
   const stored = keys.kubeconfig()
   if (stored === undefined) return
   const until = earliestCertificateExpiry('', stored)
   if (until === undefined || daysUntil(until, clock.now()) > RENEWED_BEFORE_DAYS) return
   for (const machine of spec.machines.filter(({ role }) => role === 'control-plane')) {
-    const { stdout } = await remote
-      .run(
-        targetOf(machine, lan),
-        READ_KUBECONFIG,
-        { MARK: ownerMark(spec, machine.name) },
-        { timeoutMs: READ_TIMEOUT_MS },
-      )
-      .catch((error: unknown) => {
-        if (error instanceof Problem) return { stdout: '' }
-        throw error
-      })
+    const { stdout } = await tryScript(lan, targetOf(machine, lan), READ_KUBECONFIG, {
+      timeoutMs: READ_TIMEOUT_MS,
+      parameters: { MARK: ownerMark(spec, machine.name) },
+      tolerate: 'all',
+    })
     if (storeKubeconfigIfNewer(stdout, lan)) return
   }
 }

@@ -5,6 +5,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { outputField, tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
@@ -162,14 +163,13 @@ interface ServerResponse {
 
 async function query(machine: Machine, lan: Lan, context: ActionContext): Promise<ServerResponse> {
   const { name } = machine
-  const result = await lan.remote
-    .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: QUERY_TIMEOUT_MS, signal: context.signal })
-    .catch((error: unknown) => {
-      if (error instanceof Problem) return error
-      throw error
-    })
-  if (result instanceof Problem) return { name, failure: result.what }
-  const field = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
+  const result = await tryScript(lan, targetOf(machine, lan), ETCD_STATUS, {
+    timeoutMs: QUERY_TIMEOUT_MS,
+    signal: context.signal,
+    tolerate: 'all',
+  })
+  if (result.problem !== undefined) return { name, failure: result.problem.what }
+  const field = (key: string): string => outputField(result.stdout, key)
   const list = Nodes.safeParse(tryJson(field('nodes')))
   return {
     name,

@@ -1,9 +1,9 @@
 import type { Step } from '../../../src/core/model/step.ts'
 import { isJoined } from '../../host/is-joined.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { awaitKubelet } from '../../host/kubelet-alive.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
@@ -46,11 +46,15 @@ async function syncKubeVip(
   { signal }: ActionContext,
 ): Promise<void> {
   if (lan.spec.endpoint.keptBy !== 'kube-vip') return
-  const parameters = { FENCE: String(lan.fence), MARK: mark, PHASE: phase }
-  const result = await lan.remote.run(target, SYNC_KUBE_VIP, parameters, { timeoutMs: KUBE_VIP_TIMEOUT_MS, signal })
-  if (result.exit !== 0)
-    throw scriptProblem(target.machine, `checking kube-vip on ${target.machine}`, result, {
+  await runScript(lan, target, SYNC_KUBE_VIP, {
+    timeoutMs: KUBE_VIP_TIMEOUT_MS,
+    signal,
+    mark,
+    parameters: { PHASE: phase },
+    failure: {
+      operation: `checking kube-vip on ${target.machine}`,
       code: 'k3s.kube-vip',
       remedy: `Check \`k3s crictl ps --all --name kube-vip\` on ${target.machine}, then comment \`/slipway apply\`.`,
-    })
+    },
+  })
 }

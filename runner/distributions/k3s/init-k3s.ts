@@ -1,5 +1,6 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import { readKubeconfig } from '../../clients/kubeconfig.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -11,7 +12,6 @@ import { initTokens } from './tokens.ts'
 
 /** kube-vip must be pulled and win its leader election before the virtual IP responds. */
 const ENDPOINT_WITHIN_MS = 5 * 60_000
-const POLL_INTERVAL_MS = 2_000
 
 export const initK3s: Action<'init-k3s', Lan> = {
   timeoutMs: START_TIMEOUT_MS + ENDPOINT_WITHIN_MS,
@@ -62,27 +62,18 @@ export async function saveCredentials(
 
 /** The endpoint may come up shortly after the server. */
 async function awaitEndpoint({ endpoint }: Step<'init-k3s'>, lan: Lan, context: ActionContext): Promise<void> {
-  const until = lan.clock.now() + ENDPOINT_WITHIN_MS
   const at = `${endpoint.host}:${endpoint.port}`
-  for (;;) {
+  await waitFor(lan.clock, { ...context, withinMs: ENDPOINT_WITHIN_MS }, async () => {
     try {
-      await (await lan.kube()).version()
-      return
+      return await (await lan.kube()).version()
     } catch (error) {
       if (!(error instanceof Problem) || error.retry === 'never') throw error
-      if (lan.clock.now() > until)
-        throw new Problem(
-          {
-            code: 'k3s.endpoint',
-            what: `K3s is running, but its API is unreachable at ${at}: ${error.what}`,
-            remedy:
-              'Check kube-vip or the load balancer behind the endpoint (`k3s kubectl -n kube-system get pods`), then comment `/slipway apply`.',
-            retry: 'later',
-          },
-          { cause: error },
-        )
-      context.progress(`waiting for ${at}`)
-      await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
+      return pending(`waiting for ${at}`, {
+        code: 'k3s.endpoint',
+        what: `K3s is running, but its API is unreachable at ${at}: ${error.what}`,
+        remedy:
+          'Check kube-vip or the load balancer behind the endpoint (`k3s kubectl -n kube-system get pods`), then comment `/slipway apply`.',
+      })
     }
-  }
+  })
 }

@@ -3,6 +3,7 @@ import type { Step } from '../../../src/core/model/step.ts'
 import { isInTailnet, movedInTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
 import { redactor } from '../../../src/secrets/redact.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
+import { outputField, runScript, tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { TailnetKey } from '../../clients/tailnet-key.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
@@ -30,26 +31,22 @@ export const joinTailnet: Action<'join-tailnet', Lan> = {
     assertCanLogIn(step, await inspect(step, lan, context))
     const key = lan.tailnetKey(step.connection)
     context.progress('joining the tailnet')
-    const prefs = await lan.remote.run(
-      step.target,
-      READ_PREFS,
-      {},
-      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
-    )
-    const result = await lan.remote.run(
-      step.target,
-      JOIN,
-      {
-        FENCE: String(lan.fence),
-        MARK: step.mark,
+    const prefs = await tryScript(lan, step.target, READ_PREFS, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      signal: context.signal,
+    })
+    const result = await tryScript(lan, step.target, JOIN, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: {
         INTERFACE: step.interface,
         AUTH_KEY: key.authKey,
         LOGIN_TIMEOUT_S: String(LOGIN_TIMEOUT_S),
         LOGIN_SERVER: key.loginServer ?? '',
         SETTINGS: settingFlags(prefs.stdout).join('\n'),
       },
-      { timeoutMs: TIMEOUT_MS, signal: context.signal },
-    )
+    })
     const clean = redactor([key.authKey])
     const [stdout, stderr] = [clean(result.stdout), clean(result.stderr)]
     if (result.exit === 0) return
@@ -77,14 +74,13 @@ async function inspect(
   context: ActionContext,
 ): Promise<TailnetState> {
   const { machine } = target
-  const result = await lan.remote.run(
-    target,
-    INSPECT,
-    { INTERFACE: device },
-    { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
-  )
-  const field = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
-  if (result.exit !== 0) throw scriptProblem(machine, `inspecting ${machine}`, result, HINT)
+  const stdout = await runScript(lan, target, INSPECT, {
+    timeoutMs: INSPECT_TIMEOUT_MS,
+    signal: context.signal,
+    parameters: { INTERFACE: device },
+    failure: { operation: `inspecting ${machine}`, ...HINT },
+  })
+  const field = (name: string): string => outputField(stdout, name)
   if (field('tailscale') !== 'yes')
     throw new Problem({
       code: 'tailnet.not-installed',

@@ -1,9 +1,9 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { inspectionFailure, outputField, runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { EXIT } from '../../host/exit-status.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 const INSPECT_TIMEOUT_MS = 60_000
@@ -31,26 +31,23 @@ export async function k3sState(
   context: ActionContext,
 ): Promise<K3sState> {
   const { machine, address } = target
-  const result = await lan.remote.run(
-    target,
-    INSPECT,
-    { NODE_INTERFACE: nodeInterface },
-    { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
-  )
-  const field = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(result.stdout)?.[1] ?? ''
-  const reason = result.exit === EXIT.NOT_OWNED ? result.stderr.trim() : `it has the ownership marker ${field('mark')}`
-  if (result.exit === EXIT.NOT_OWNED || (field('mark') !== '' && field('mark') !== mark))
-    throw new Problem({
+  const anotherCluster = (reason: string) =>
+    new Problem({
       code: 'host.another-cluster',
       what: `${machine} (${address}) is part of another cluster: ${reason}`,
       remedy: `Use a different machine, or remove ${machine} from its cluster and run \`k3s-uninstall.sh\` on it.`,
       retry: 'later',
     })
-  if (result.exit !== 0)
-    throw scriptProblem(machine, `inspecting ${machine}`, result, {
-      code: 'host.look',
-      remedy: `Log in to ${machine} and fix the reported error.`,
-    })
+  const stdout = await runScript(lan, target, INSPECT, {
+    timeoutMs: INSPECT_TIMEOUT_MS,
+    signal: context.signal,
+    parameters: { NODE_INTERFACE: nodeInterface },
+    exits: { [EXIT.NOT_OWNED]: ({ stderr }) => anotherCluster(stderr.trim()) },
+    failure: inspectionFailure(machine),
+  })
+  const field = (name: string): string => outputField(stdout, name)
+  if (field('mark') !== '' && field('mark') !== mark)
+    throw anotherCluster(`it has the ownership marker ${field('mark')}`)
   const found = field('address') === '' ? undefined : field('address')
   return {
     marked: field('mark') !== '',

@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/model/problem.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { K3S_REMOVE_MEMBER_ANNOTATION } from '../../cluster/node-mark.ts'
@@ -8,7 +9,6 @@ import { k3sServers, assertRemainingServersHealthy } from './etcd-quorum.ts'
 const REMOVED = 'etcd.k3s.cattle.io/removed-node-name'
 /** K3s's controller reacts to every Node change, but etcd needs a moment. */
 const REMOVED_WITHIN_MS = 2 * 60_000
-const POLL_INTERVAL_MS = 2_000
 
 /**
  * Removes a server's etcd member while the server still runs, so that a two-member cluster keeps quorum.
@@ -26,24 +26,19 @@ export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContex
     })
   const kube = await lan.kube()
   const ref = { apiVersion: 'v1', kind: 'Node', name }
-  const until = lan.clock.now() + REMOVED_WITHIN_MS
-  for (;;) {
+  await waitFor(lan.clock, { ...context, withinMs: REMOVED_WITHIN_MS }, async () => {
     const annotations = (await kube.get(ref))?.metadata.annotations
     // K3s also removes the member when the Node is deleted.
-    if (annotations === undefined || (annotations[REMOVED] ?? '') !== '') return
+    if (annotations === undefined || (annotations[REMOVED] ?? '') !== '') return undefined
     if (annotations[K3S_REMOVE_MEMBER_ANNOTATION] !== 'true')
       await kube.patch(ref, { metadata: { annotations: { [K3S_REMOVE_MEMBER_ANNOTATION]: 'true' } } })
-    if (lan.clock.now() > until)
-      throw new Problem({
-        code: 'etcd.member-remove',
-        what: `K3s did not remove etcd member ${name}`,
-        where: name,
-        remedy: `Check \`journalctl -u k3s\` on another server and the annotations of node ${name}, then comment \`/slipway apply\`.`,
-        retry: 'later',
-      })
-    context.progress(`removing etcd member ${name}`)
-    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
+    return pending(`removing etcd member ${name}`, {
+      code: 'etcd.member-remove',
+      what: `K3s did not remove etcd member ${name}`,
+      where: name,
+      remedy: `Check \`journalctl -u k3s\` on another server and the annotations of node ${name}, then comment \`/slipway apply\`.`,
+    })
+  })
 }
 
 /** True if the cluster still lists a server with this name. */

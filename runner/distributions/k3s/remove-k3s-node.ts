@@ -3,9 +3,9 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { SshTarget } from '../../../src/core/model/steps/host.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { virtualIp } from '../../host/virtual-ip.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { kubeletAlive } from '../../host/kubelet-alive.ts'
 import { assertRemainingServersHealthy } from './etcd-quorum.ts'
 import { isK3sServer, leaveK3sEtcd } from './leave-etcd.ts'
@@ -49,22 +49,17 @@ async function assertStopped(node: string, lan: Lan, context: ActionContext): Pr
 async function runIfReachable(target: SshTarget, script: string, lan: Lan, context: ActionContext): Promise<boolean> {
   const { machine } = target
   try {
-    const result = await lan.remote.run(
-      target,
-      script,
-      {
-        FENCE: String(lan.fence),
-        MARK: ownerMark(lan.spec, machine),
-        DIALED: target.address,
-        VIP: virtualIp(lan.spec),
-      },
-      { timeoutMs: RESET_TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0)
-      throw scriptProblem(machine, `uninstalling K3s from ${machine}`, result, {
+    await runScript(lan, target, script, {
+      timeoutMs: RESET_TIMEOUT_MS,
+      signal: context.signal,
+      mark: ownerMark(lan.spec, machine),
+      parameters: { DIALED: target.address, VIP: virtualIp(lan.spec) },
+      failure: {
+        operation: `uninstalling K3s from ${machine}`,
         code: 'k3s.reset',
         remedy: `Log in to ${machine} and fix the reported error, then comment \`/slipway apply\`.`,
-      })
+      },
+    })
     return true
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'ssh.unreachable') throw error

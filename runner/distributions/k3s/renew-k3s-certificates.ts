@@ -1,13 +1,15 @@
 import { daysUntil, RENEW_BEFORE_DAYS } from '../../../src/core/certificates.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { earliestCertificateExpiry } from '../../facts/certificates.ts'
+import { adminKubeconfigIn, withoutAdminKubeconfig } from '../../host/admin-kubeconfig.ts'
+import { runScript } from '../../host/run-script.ts'
 import { storeKubeconfigIfNewer } from './credentials.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitServers, assertServersHealthy } from './etcd-quorum.ts'
-import { ADMIN_BEGIN, START_TIMEOUT_MS } from './start-k3s.ts'
+import { START_TIMEOUT_MS } from './start-k3s.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 const INSPECT_TIMEOUT_MS = 60_000
@@ -31,14 +33,16 @@ export function asRenewal(step: Step<'renew-certificates'>): Renewal {
 /** Whether K3s runs with certificates that do not expire soon, and no restart of kube-vip is pending. */
 export async function hasValidCertificates(step: Renewal, lan: Lan, context: ActionContext): Promise<boolean> {
   const { target, k3s } = step
-  const limits = { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal }
   const startsOnly = step.awaits === 'certificates'
-  const result = await lan.remote.run(target, startsOnly ? INSPECT_START : INSPECT, { ROLE: k3s }, limits)
-  if (result.exit !== 0)
-    throw scriptProblem(target.machine, `inspecting the certificates of ${target.machine}`, result, hint(step))
-  if (result.stdout.includes('kube-vip=pending\n')) return false
-  const isRunning = (startsOnly ? /^unit=activ(e|ating)$/m : /^unit=active$/m).test(result.stdout)
-  return isRunning && outlastsRenewalWindow(earliestCertificateExpiry(result.stdout), lan)
+  const stdout = await runScript(lan, target, startsOnly ? INSPECT_START : INSPECT, {
+    timeoutMs: INSPECT_TIMEOUT_MS,
+    signal: context.signal,
+    parameters: { ROLE: k3s },
+    failure: { operation: `inspecting the certificates of ${target.machine}`, ...hint(step) },
+  })
+  if (stdout.includes('kube-vip=pending\n')) return false
+  const isRunning = (startsOnly ? /^unit=activ(e|ating)$/m : /^unit=active$/m).test(stdout)
+  return isRunning && outlastsRenewalWindow(earliestCertificateExpiry(stdout), lan)
 }
 
 /** Restarts K3s on one machine. A server restarts only if etcd keeps quorum without it. */
@@ -48,16 +52,14 @@ export async function renewK3sCertificates(step: Renewal, lan: Lan, context: Act
   if (k3s === 'server' && silent !== true) await assertServersHealthy(lan, context, machine)
   context.progress('restarting K3s to renew its certificates')
   if (step.awaits === 'certificates') return await startRenewal(step, lan, context)
-  const result = await lan.remote.run(
-    target,
-    RENEW,
-    { FENCE: String(lan.fence), MARK: mark, ROLE: k3s },
-    { timeoutMs: START_TIMEOUT_MS, signal: context.signal },
-  )
-  const [output = '', admin = ''] = result.stdout.split(`${ADMIN_BEGIN}\n`)
-  if (result.exit !== 0)
-    throw scriptProblem(machine, `renewing the certificates of ${machine}`, { ...result, stdout: output }, hint(step))
-  const until = earliestCertificateExpiry(output)
+  const stdout = await runScript(lan, target, RENEW, {
+    timeoutMs: START_TIMEOUT_MS,
+    signal: context.signal,
+    mark,
+    parameters: { ROLE: k3s },
+    failure: { operation: `renewing the certificates of ${machine}`, ...hint(step) },
+  })
+  const until = earliestCertificateExpiry(withoutAdminKubeconfig(stdout))
   if (!outlastsRenewalWindow(until, lan))
     throw new Problem({
       code: 'k3s.not-renewed',
@@ -67,7 +69,7 @@ export async function renewK3sCertificates(step: Renewal, lan: Lan, context: Act
       retry: 'later',
     })
   if (k3s === 'agent') return
-  storeKubeconfigIfNewer(admin, lan)
+  storeKubeconfigIfNewer(adminKubeconfigIn(stdout), lan)
   if (step.awaits === undefined) await awaitServers(lan, context)
 }
 
@@ -75,27 +77,21 @@ export async function renewK3sCertificates(step: Renewal, lan: Lan, context: Act
 async function startRenewal(step: Renewal, lan: Lan, context: ActionContext): Promise<void> {
   const { target, mark } = step
   const { machine } = target
-  const parameters = {
-    FENCE: String(lan.fence),
-    MARK: mark,
-    KUBE_VIP: lan.spec.endpoint.keptBy === 'kube-vip' ? 'yes' : '',
-  }
-  const result = await lan.remote.run(target, START, parameters, {
+  await runScript(lan, target, START, {
     timeoutMs: START_TIMEOUT_MS,
     signal: context.signal,
+    mark,
+    parameters: { KUBE_VIP: lan.spec.endpoint.keptBy === 'kube-vip' ? 'yes' : '' },
+    failure: { operation: `renewing the certificates of ${machine}`, ...hint(step) },
   })
-  if (result.exit !== 0) throw scriptProblem(machine, `renewing the certificates of ${machine}`, result, hint(step))
-  const until = lan.clock.now() + RENEWED_WITHIN_MS
-  while (!(await hasValidCertificates(step, lan, context))) {
-    if (lan.clock.now() > until)
-      throw new Problem({
-        ...hint(step),
-        what: `K3s restarted on ${machine} but did not renew its certificates, so no further server was restarted`,
-        where: machine,
-        retry: 'later',
-      })
-    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
+  await waitFor(lan.clock, { ...context, withinMs: RENEWED_WITHIN_MS, intervalMs: POLL_INTERVAL_MS }, async () => {
+    if (await hasValidCertificates(step, lan, context)) return undefined
+    return pending('waiting for the new certificates', {
+      ...hint(step),
+      what: `K3s restarted on ${machine} but did not renew its certificates, so no further server was restarted`,
+      where: machine,
+    })
+  })
 }
 
 function outlastsRenewalWindow(until: string | undefined, { clock }: Lan): boolean {

@@ -1,11 +1,12 @@
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
+import { runScript } from '../../host/run-script.ts'
 import { saveCredentials } from './init-k3s.ts'
 import { k3sState } from './k3s-state.ts'
 import { START_TIMEOUT_MS, startK3s } from './start-k3s.ts'
 import { AGENT_TOKEN_FILE, TOKEN_FILE, tokenPassword } from './tokens.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -23,7 +24,6 @@ const RESTORE_TIMEOUT_MS = RESET_TIMEOUT_S * 1_000 + 5 * 60_000
 const FINISH_TIMEOUT_MS = 60_000
 /** A kubelet reports its address at startup and every ten seconds. */
 const ADDRESS_WITHIN_MS = 2 * 60_000
-const POLL_INTERVAL_MS = 2_000
 /** The node password, with which a machine proves that it owns its node name. */
 const PASSWORD = '/etc/rancher/node/password'
 
@@ -43,12 +43,11 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
   await lan.remote.upload(target, SNAPSHOT_UPLOAD_PATH, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
   progress(`restoring K3s from ${contents.manifest.datastore === 'etcd' ? 'the etcd snapshot' : 'the SQLite database'}`)
   const id = backupId(contents)
-  const result = await lan.remote.run(
-    target,
-    RESTORE,
-    {
-      FENCE: String(lan.fence),
-      MARK: mark,
+  const stdout = await runScript(lan, target, RESTORE, {
+    timeoutMs: RESTORE_TIMEOUT_MS,
+    signal,
+    mark,
+    parameters: {
       OVER: request.over ? 'yes' : 'no',
       ID: id,
       SHA256: contents.manifest.snapshot.sha256,
@@ -60,19 +59,18 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
       PASSWORD: password,
       RESET_TIMEOUT_S: String(RESET_TIMEOUT_S),
     },
-    { timeoutMs: RESTORE_TIMEOUT_MS, signal },
-  )
-  if (result.exit === EXIT.RESTORE_OCCUPIED) throw occupiedProblem(step)
-  if (result.exit !== 0)
-    throw scriptProblem(target.machine, `restoring ${step.cluster} on ${target.machine}`, result, {
+    exits: { [EXIT.RESTORE_OCCUPIED]: () => occupiedProblem(step) },
+    failure: {
+      operation: `restoring ${step.cluster} on ${target.machine}`,
       code: 'restore.failed',
       remedy: RESTORE_REMEDY,
-    })
+    },
+  })
   // The cluster now uses the backup's tokens, whatever the keystore held.
   lan.keys.recordK3sToken(token)
   lan.keys.recordK3sAgentToken(agentToken)
   const context: ActionContext = { signal, progress, deadline: lan.clock.now() + START_TIMEOUT_MS }
-  const restart = result.stdout.includes('restart=yes')
+  const restart = stdout.includes('restart=yes')
   const admin = await startK3s(
     step,
     { role: 'server', tokens: { token, agentToken }, restart, restoring: true },
@@ -90,17 +88,17 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
   progress('the API server is ready')
   await removeLostControlPlanes(lan, target.machine)
   await awaitAddress(step, lan, context)
-  const finished = await lan.remote.run(
-    target,
-    FINISH,
-    { FENCE: String(lan.fence), MARK: mark, ID: id },
-    { timeoutMs: FINISH_TIMEOUT_MS, signal },
-  )
-  if (finished.exit !== 0)
-    throw scriptProblem(target.machine, `recording the restore on ${target.machine}`, finished, {
+  await runScript(lan, target, FINISH, {
+    timeoutMs: FINISH_TIMEOUT_MS,
+    signal,
+    mark,
+    parameters: { ID: id },
+    failure: {
+      operation: `recording the restore on ${target.machine}`,
       code: 'restore.failed',
       remedy: 'Run the same command again.',
-    })
+    },
+  })
 }
 
 /**
@@ -111,21 +109,16 @@ async function awaitAddress(step: Step<'init-k3s'>, lan: Lan, context: ActionCon
   const { machine } = step.target
   const { address } = await k3sState(step, lan, context)
   const kube = await lan.kube()
-  const until = lan.clock.now() + ADDRESS_WITHIN_MS
-  for (;;) {
+  await waitFor(lan.clock, { ...context, withinMs: ADDRESS_WITHIN_MS }, async () => {
     const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: machine })
-    if (node !== undefined && addressOf(node) === address) return
-    if (lan.clock.now() > until)
-      throw new Problem({
-        code: 'k3s.node-address',
-        what: `the Node of ${machine} does not report the machine's address (${address ?? 'none in its tailnet'})`,
-        where: machine,
-        remedy: `Check \`journalctl -u k3s\` on ${machine}, then run the same command again.`,
-        retry: 'later',
-      })
-    context.progress(`waiting for ${machine} to report its address`)
-    await lan.clock.sleep(POLL_INTERVAL_MS, context.signal)
-  }
+    if (node !== undefined && addressOf(node) === address) return undefined
+    return pending(`waiting for ${machine} to report its address`, {
+      code: 'k3s.node-address',
+      what: `the Node of ${machine} does not report the machine's address (${address ?? 'none in its tailnet'})`,
+      where: machine,
+      remedy: `Check \`journalctl -u k3s\` on ${machine}, then run the same command again.`,
+    })
+  })
 }
 
 /**

@@ -2,16 +2,14 @@ import { yamlDocument } from '../../../src/core/manifest.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ClusterEndpoint } from '../../../src/core/model/steps/kubeadm.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
+import { runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import type { K3sTokens } from './tokens.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 /** Covers image pulls over a slow connection, joining etcd, and the wait for the API server or kubelet. */
 export const START_TIMEOUT_MS = 25 * 60_000
-
-/** Separates command output from the admin kubeconfig that follows it. */
-export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
 
 const START_K3S = shellScript('distributions/k3s/scripts/start.sh')
 
@@ -34,12 +32,11 @@ export async function startK3s(
   context: ActionContext,
 ): Promise<string> {
   const { machine } = target
-  const result = await lan.remote.run(
-    target,
-    START_K3S,
-    {
-      FENCE: String(lan.fence),
-      MARK: mark,
+  const stdout = await runScript(lan, target, START_K3S, {
+    timeoutMs: START_TIMEOUT_MS,
+    signal: context.signal,
+    mark,
+    parameters: {
       ROLE: role,
       CONFIG: yamlDocument(config).trimEnd(),
       NODE_INTERFACE: nodeInterface,
@@ -48,14 +45,13 @@ export async function startK3s(
       RESTART: restart ? 'yes' : 'no',
       RESTORING: restoring ? 'yes' : 'no',
     },
-    { timeoutMs: START_TIMEOUT_MS, signal: context.signal },
-  )
-  if (result.exit !== 0)
-    throw scriptProblem(machine, `starting K3s on ${machine}`, result, {
+    failure: {
+      operation: `starting K3s on ${machine}`,
       code: 'k3s.start',
       remedy: `Fix the reported error and check that ${machine} can reach ${endpoint.host}:${endpoint.port}. Then comment \`/slipway apply\` to resume.`,
-    })
-  return withServerUrl(result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? '', endpointUrl(endpoint))
+    },
+  })
+  return withServerUrl(adminKubeconfigIn(stdout), endpointUrl(endpoint))
 }
 
 /** Replaces the server URL in a kubeconfig. K3s writes one that points at localhost. */

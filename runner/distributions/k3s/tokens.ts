@@ -1,11 +1,10 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
-import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { runScript, tryScript } from '../../host/run-script.ts'
 import type { LanKeys } from '../../state/keys.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { certificateAuthority } from '../../cluster/ca-certificate.ts'
 import { shellScript } from '../../host/shell-script.ts'
@@ -47,16 +46,17 @@ export function recordTokens(stdout: string, keys: LanKeys): boolean {
  * datastore is encrypted with the server token, and its agents may rely on there being no agent token.
  */
 export async function initTokens({ target }: Step<'init-k3s'>, lan: Lan, context: ActionContext): Promise<K3sTokens> {
-  const result = await lan.remote.run(target, READ_TOKENS, {}, { timeoutMs: READ_TIMEOUT_MS, signal: context.signal })
-  if (result.exit !== 0)
-    throw scriptProblem(
-      target.machine,
-      `reading the K3s tokens on ${target.machine}`,
-      { ...result, stdout: '' },
-      { code: 'k3s.start', remedy: `Check ${TOKEN_FILE} on ${target.machine}, then comment \`/slipway apply\`.` },
-    )
-  if (!recordTokens(result.stdout, lan.keys))
-    lan.keys.recordK3sAgentToken(randomBytes(AGENT_TOKEN_BYTES).toString('hex'))
+  const stdout = await runScript(lan, target, READ_TOKENS, {
+    timeoutMs: READ_TIMEOUT_MS,
+    signal: context.signal,
+    quotable: () => '',
+    failure: {
+      operation: `reading the K3s tokens on ${target.machine}`,
+      code: 'k3s.start',
+      remedy: `Check ${TOKEN_FILE} on ${target.machine}, then comment \`/slipway apply\`.`,
+    },
+  })
+  if (!recordTokens(stdout, lan.keys)) lan.keys.recordK3sAgentToken(randomBytes(AGENT_TOKEN_BYTES).toString('hex'))
   return { token: await lan.keys.k3sToken(), agentToken: lan.keys.k3sAgentToken() }
 }
 
@@ -78,23 +78,19 @@ export async function joinTokens(step: Step<'join-k3s'>, lan: Lan, context: Acti
  * no server of the spec can be asked, as when the only one is being replaced.
  */
 async function refreshTokens(step: Step<'join-k3s'>, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
-  const { spec, remote, keys } = lan
+  const { spec, keys } = lan
   // A server that rejoins is asked last: its tokens may be those of a cluster that has since been restored.
   const servers = spec.machines
     .filter(({ role }) => role === 'control-plane')
     .toSorted((a, b) => Number(a.name === step.target.machine) - Number(b.name === step.target.machine))
   for (const server of servers) {
-    try {
-      const { exit, stdout } = await remote.run(
-        targetOf(server, lan),
-        READ_FROM_MEMBER,
-        { MARK: ownerMark(spec, server.name) },
-        { timeoutMs: READ_TIMEOUT_MS, signal },
-      )
-      if (exit === 0 && recordTokens(stdout, keys)) return /^ca-hash=([0-9a-f]{64})$/m.exec(stdout)?.[1]
-    } catch (error) {
-      if (!(error instanceof Problem) || signal.aborted) throw error
-    }
+    const { exit, stdout } = await tryScript(lan, targetOf(server, lan), READ_FROM_MEMBER, {
+      timeoutMs: READ_TIMEOUT_MS,
+      signal,
+      parameters: { MARK: ownerMark(spec, server.name) },
+      tolerate: 'all',
+    })
+    if (exit === 0 && recordTokens(stdout, keys)) return /^ca-hash=([0-9a-f]{64})$/m.exec(stdout)?.[1]
   }
   return undefined
 }

@@ -5,6 +5,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
 import { targetOf } from '../../host/ssh-target.ts'
@@ -60,17 +61,14 @@ export async function etcdState(lan: Lan, context: ActionContext, last?: string)
   const failures: string[] = []
   const deferred = lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name === last)
   for (const machine of [...controlPlanes(lan, last), ...deferred]) {
-    const result = await lan.remote
-      .run(targetOf(machine, lan), ETCD_STATUS, {}, { timeoutMs: QUERY_TIMEOUT_MS, signal: context.signal })
-      .catch((error: unknown) => {
-        if (error instanceof Problem) return error
-        throw error
-      })
-    const state = result instanceof Problem ? undefined : readState(result.stdout)
+    const result = await tryScript(lan, targetOf(machine, lan), ETCD_STATUS, {
+      timeoutMs: QUERY_TIMEOUT_MS,
+      signal: context.signal,
+      tolerate: 'all',
+    })
+    const state = readState(result.stdout)
     if (state !== undefined) return state
-    failures.push(
-      `${machine.name} (${result instanceof Problem ? result.what : redact(result.stderr.trim()) || 'no response'})`,
-    )
+    failures.push(`${machine.name} (${redact(result.stderr.trim()) || 'no response'})`)
   }
   throw new Problem({
     code: 'etcd.silent',
@@ -155,19 +153,15 @@ export async function awaitHealthy(lan: Lan, context: ActionContext, withinMs = 
 export async function removeMember(lan: Lan, context: ActionContext, member: EtcdMember): Promise<void> {
   const failures: string[] = []
   for (const machine of controlPlanes(lan, member.name)) {
-    const result = await lan.remote
-      .run(
-        targetOf(machine, lan),
-        REMOVE_MEMBER,
-        { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, machine.name), MEMBER: member.id },
-        { timeoutMs: QUERY_TIMEOUT_MS, signal: context.signal },
-      )
-      .catch((error: unknown) => {
-        if (error instanceof Problem) return error
-        throw error
-      })
-    if (!(result instanceof Problem) && result.exit === 0) return
-    failures.push(`${machine.name}: ${result instanceof Problem ? result.what : redact(result.stderr.trim())}`)
+    const result = await tryScript(lan, targetOf(machine, lan), REMOVE_MEMBER, {
+      timeoutMs: QUERY_TIMEOUT_MS,
+      signal: context.signal,
+      mark: ownerMark(lan.spec, machine.name),
+      parameters: { MEMBER: member.id },
+      tolerate: 'all',
+    })
+    if (result.exit === 0) return
+    failures.push(`${machine.name}: ${redact(result.stderr.trim())}`)
   }
   throw new Problem({
     code: 'etcd.member-remove',

@@ -2,13 +2,12 @@ import { changedPods } from '../../../src/core/distributions/kubeadm/feature-gat
 import { STATIC_PODS } from '../../../src/core/model/static-pods.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
+import { type ScriptFailure, runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
-import type { RemoteResult } from '../../clients/remote.ts'
 import { CHANGING, readRecord, writeRecord } from '../../cluster/gitops/record.ts'
 import { GATES_RECORD, readStoredGates, writeStoredGates } from '../../cluster/kubeadm-config.ts'
 import type { Action } from '../../executor/action.ts'
 import { parseGateFlags } from '../../facts/node-settings.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import { assertQuorum } from './etcd-quorum.ts'
 
@@ -24,9 +23,12 @@ const SET = shellScript('distributions/kubeadm/scripts/static-pods/set-feature-g
 export const setFeatureGates: Action<'set-feature-gates', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, { signal }) {
-    const result = await lan.remote.run(step.target, INSPECT, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal })
-    if (result.exit !== 0) throw gatesProblem(step, result)
-    return changedPods(parseGateFlags(result.stdout), step.gates).length === 0 ? 'done' : 'needed'
+    const stdout = await runScript(lan, step.target, INSPECT, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      signal,
+      failure: failure(step),
+    })
+    return changedPods(parseGateFlags(stdout), step.gates).length === 0 ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
@@ -35,18 +37,16 @@ export const setFeatureGates: Action<'set-feature-gates', Lan> = {
     // Recorded first, so that reverting an interrupted change is planned too.
     await writeRecord(await lan.kube(), { [GATES_RECORD]: CHANGING })
     context.progress('restarting the control plane with the new feature gates')
-    const result = await lan.remote.run(
-      step.target,
-      SET,
-      {
-        FENCE: String(lan.fence),
-        MARK: step.mark,
+    await runScript(lan, step.target, SET, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: {
         NODE: machine,
         GATES: STATIC_PODS.map(([name, pod]) => `${pod}:${step.gates[name] ?? ''}`).join(' '),
       },
-      { timeoutMs: TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0) throw gatesProblem(step, result)
+      failure: failure(step),
+    })
   },
 }
 
@@ -78,9 +78,10 @@ async function rollKubeProxy(kube: KubeApi, flag: string | undefined): Promise<v
   await kube.patch(KUBE_PROXY, { spec: { template: { metadata: { annotations } } } })
 }
 
-function gatesProblem({ target: { machine } }: Step<'set-feature-gates'>, result: RemoteResult) {
-  return scriptProblem(machine, `setting feature gates on ${machine}`, result, {
+function failure({ target: { machine } }: Step<'set-feature-gates'>): ScriptFailure {
+  return {
+    operation: `setting feature gates on ${machine}`,
     code: 'kubeadm.feature-gates',
     remedy: `Check the component's log in /var/log/pods on ${machine}, then correct or remove the gate in the spec.`,
-  })
+  }
 }

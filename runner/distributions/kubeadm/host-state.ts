@@ -1,8 +1,8 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { SshTarget } from '../../../src/core/model/steps/host.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { inspectionFailure, outputField, runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 const INSPECT_TIMEOUT_MS = 60_000
@@ -25,22 +25,14 @@ export interface HostState {
  * @throws Problem `host.another-cluster` if it has kubeadm files that this cluster did not create.
  */
 export async function hostState(target: SshTarget, mark: string, lan: Lan, context: ActionContext): Promise<HostState> {
-  const result = await lan.remote.run(target, INSPECT, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal })
-  if (result.exit !== 0)
-    throw scriptProblem(target.machine, `inspecting ${target.machine}`, result, {
-      code: 'host.look',
-      remedy: `Log in to ${target.machine} and fix the reported error.`,
-    })
-  const fields = new Map(
-    result.stdout
-      .split('\n')
-      .flatMap((line): readonly (readonly [string, string])[] =>
-        line.includes('=') ? [[line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]] : [],
-      ),
-  )
-  const yes = (name: string): boolean => fields.get(name) === 'yes'
+  const stdout = await runScript(lan, target, INSPECT, {
+    timeoutMs: INSPECT_TIMEOUT_MS,
+    signal: context.signal,
+    failure: inspectionFailure(target.machine),
+  })
+  const yes = (name: string): boolean => outputField(stdout, name) === 'yes'
   const state = {
-    mark: fields.get('mark') ?? '',
+    mark: outputField(stdout, 'mark'),
     kubelet: yes('kubelet'),
     admin: yes('admin'),
     apiserver: yes('apiserver'),

@@ -1,9 +1,10 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Action } from '../../executor/action.ts'
+import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
+import { runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { assertVipFree } from '../../host/virtual-ip.ts'
 import { assertNoExistingCluster } from '../../cluster/existing-cluster.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { fileList, kubeadmFile } from './files.ts'
 import { hostState } from './host-state.ts'
 import { bootstrapToken } from './token.ts'
@@ -12,8 +13,6 @@ import { shellScript } from '../../host/shell-script.ts'
 /** kubeadm pulls images, then waits up to four minutes for the control plane. */
 const TIMEOUT_MS = 15 * 60_000
 const TOKEN_TTL = '2h0m0s'
-/** Separates kubeadm's output from the admin kubeconfig that follows it. */
-export const ADMIN_BEGIN = 'slipway-admin-conf-begin'
 
 const INIT = shellScript('distributions/kubeadm/scripts/init.sh')
 
@@ -36,18 +35,18 @@ export const initControlPlane: Action<'init-control-plane', Lan> = {
       ),
     )
     context.progress('kubeadm init: pulling images and starting the control plane')
-    const result = await lan.remote.run(
-      step.target,
-      INIT,
-      { FENCE: String(lan.fence), MARK: step.mark, CONFIG: config, FILES: fileList(step.files) },
-      { timeoutMs: TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0)
-      throw scriptProblem(step.target.machine, `kubeadm init on ${step.target.machine}`, result, {
+    const stdout = await runScript(lan, step.target, INIT, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: { CONFIG: config, FILES: fileList(step.files) },
+      failure: {
+        operation: `kubeadm init on ${step.target.machine}`,
         code: 'kubeadm.init',
         remedy: 'Fix the reported error, then comment `/slipway apply`. The incomplete control plane is reset first.',
-      })
-    const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
+      },
+    })
+    const admin = adminKubeconfigIn(stdout)
     if (!admin.includes('certificate-authority-data'))
       throw new Problem({
         code: 'kubeadm.no-kubeconfig',

@@ -5,6 +5,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
+import { runScript, tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
@@ -77,18 +78,17 @@ export const joinNode: Action<'join-node', Lan> = {
       ),
     )
     context.progress(step.role === 'control-plane' ? 'kubeadm join: control plane and etcd member' : 'kubeadm join')
-    const variables = {
-      FENCE: String(lan.fence),
-      MARK: step.mark,
-      CONFIG: config,
-      FILES: fileList(step.files),
-      JOIN_SECONDS: String(JOIN_SECONDS),
-      MEMBER: isFullyJoined(node, step.role) ? 'yes' : 'no',
-    }
     const join = async (): Promise<RemoteResult> => {
-      const result = await lan.remote.run(step.target, JOIN, variables, {
+      const result = await tryScript(lan, step.target, JOIN, {
         timeoutMs: TIMEOUT_MS,
         signal: context.signal,
+        mark: step.mark,
+        parameters: {
+          CONFIG: config,
+          FILES: fileList(step.files),
+          JOIN_SECONDS: String(JOIN_SECONDS),
+          MEMBER: isFullyJoined(node, step.role) ? 'yes' : 'no',
+        },
       })
       if (!NO_CLEANUP.has(result.exit)) await deleteOrphanedNode(step, lan, context)
       return result
@@ -96,7 +96,7 @@ export const joinNode: Action<'join-node', Lan> = {
     let result = await join()
     // After a power loss during a join, the Node stays Ready for up to a minute. The failed attempt has deleted it.
     if (result.exit !== 0 && NODE_EXISTS.test(result.stderr)) result = await join()
-    if (result.exit === 124)
+    if (result.exit === EXIT.TIMED_OUT)
       throw new Problem({
         code: 'kubeadm.join-timeout',
         what: `${step.target.machine} did not join within ${JOIN_SECONDS / 60} minutes`,
@@ -189,17 +189,17 @@ async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: Ac
     { apiVersion, kind: 'InitConfiguration', certificateKey },
     { apiVersion, kind: 'ClusterConfiguration', kubernetesVersion: `v${step.kubernetesVersion}` },
   ])
-  const result = await lan.remote.run(
-    target,
-    UPLOAD_CERTIFICATES,
-    { CONFIG: config, FENCE: String(lan.fence), MARK: ownerMark(lan.spec, source.name) },
-    { timeoutMs: 120_000, signal: context.signal },
-  )
-  if (result.exit !== 0)
-    throw scriptProblem(source.name, `uploading the control plane certificates from ${source.name}`, result, {
+  await runScript(lan, target, UPLOAD_CERTIFICATES, {
+    timeoutMs: 120_000,
+    signal: context.signal,
+    mark: ownerMark(lan.spec, source.name),
+    parameters: { CONFIG: config },
+    failure: {
+      operation: `uploading the control plane certificates from ${source.name}`,
       code: 'kubeadm.upload-certs',
       remedy: `Check that the API server on ${source.name} responds, then comment \`/slipway apply\`.`,
-    })
+    },
+  })
   return certificateKey
 }
 

@@ -1,11 +1,10 @@
 import type { Step } from '../../../src/core/model/step.ts'
+import { type ScriptFailure, runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
-import type { RemoteResult } from '../../clients/remote.ts'
 import { CHANGING, readRecord, writeRecord } from '../../cluster/gitops/record.ts'
 import { OIDC_RECORD, readStoredOidc, writeStoredOidc } from '../../cluster/kubeadm-config.ts'
 import type { Action } from '../../executor/action.ts'
 import { parseOidcFlags } from '../../facts/node-settings.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import { assertQuorum } from './etcd-quorum.ts'
 
@@ -19,9 +18,12 @@ const SET = shellScript('distributions/kubeadm/scripts/static-pods/set-oidc.sh')
 export const setOidc: Action<'set-oidc', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, { signal }) {
-    const result = await lan.remote.run(step.target, INSPECT, {}, { timeoutMs: INSPECT_TIMEOUT_MS, signal })
-    if (result.exit !== 0) throw oidcProblem(step, result)
-    return parseOidcFlags(result.stdout) === step.flags.join(' ') ? 'done' : 'needed'
+    const stdout = await runScript(lan, step.target, INSPECT, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      signal,
+      failure: failure(step),
+    })
+    return parseOidcFlags(stdout) === step.flags.join(' ') ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
@@ -30,9 +32,13 @@ export const setOidc: Action<'set-oidc', Lan> = {
     // Recorded first, so that reverting an interrupted change is planned too.
     await writeRecord(await lan.kube(), { [OIDC_RECORD]: CHANGING })
     context.progress('restarting the API server with the new OIDC settings')
-    const parameters = { FENCE: String(lan.fence), MARK: step.mark, NODE: machine, FLAGS: step.flags.join(' ') }
-    const result = await lan.remote.run(step.target, SET, parameters, { timeoutMs: TIMEOUT_MS, signal: context.signal })
-    if (result.exit !== 0) throw oidcProblem(step, result)
+    await runScript(lan, step.target, SET, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: { NODE: machine, FLAGS: step.flags.join(' ') },
+      failure: failure(step),
+    })
   },
 }
 
@@ -55,9 +61,10 @@ function finalRecord({ flags }: Step<'store-oidc'>): string | null {
   return flags.length === 0 ? null : 'applied'
 }
 
-function oidcProblem({ target: { machine } }: Step<'set-oidc'>, result: RemoteResult) {
-  return scriptProblem(machine, `setting OIDC on ${machine}`, result, {
+function failure({ target: { machine } }: Step<'set-oidc'>): ScriptFailure {
+  return {
+    operation: `setting OIDC on ${machine}`,
     code: 'kubeadm.oidc',
     remedy: `Check the API server's log in /var/log/pods on ${machine}, then correct or remove \`access.oidc\`.`,
-  })
+  }
 }

@@ -1,8 +1,8 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { etcdState } from './etcd-quorum.ts'
 import { hostState } from './host-state.ts'
 import { awaitRegistration } from '../../cluster/registration.ts'
@@ -27,18 +27,12 @@ export async function rejoin(
   context: ActionContext,
 ): Promise<'registered' | 'needs-join'> {
   const { machine } = step.target
-  const guard = { FENCE: String(lan.fence), MARK: step.mark }
   if (step.role === 'control-plane' && !(await isMember(step, lan, context))) {
     context.progress('not an etcd member; resetting the host to join again')
-    await runScript(INVALIDATE_JOIN, guard)
+    await run(INVALIDATE_JOIN)
     return 'needs-join'
   }
-  const restarted = await runScript(REGISTER_AGAIN, {
-    ...guard,
-    NODE: machine,
-    ROLE: step.role,
-    TAINTS: taintArguments(step),
-  })
+  const restarted = await run(REGISTER_AGAIN, { NODE: machine, ROLE: step.role, TAINTS: taintArguments(step) })
   if (!restarted.includes('member=yes')) return 'needs-join'
   context.progress('the Node was deleted; waiting for the kubelet to register it again')
   if (await awaitRegistration(machine, lan, context)) return 'registered'
@@ -51,18 +45,20 @@ export async function rejoin(
       retry: 'later',
     })
   context.progress('the kubelet did not register; resetting the host to join again')
-  await runScript(INVALIDATE_JOIN, guard)
+  await run(INVALIDATE_JOIN)
   return 'needs-join'
 
-  async function runScript(text: string, parameters: Readonly<Record<string, string>>): Promise<string> {
-    const result = await lan.remote.run(step.target, text, parameters, {
+  function run(script: string, parameters: Readonly<Record<string, string>> = {}): Promise<string> {
+    return runScript(lan, step.target, script, {
       timeoutMs: SCRIPT_TIMEOUT_MS,
       signal: context.signal,
-    })
-    if (result.exit === 0) return result.stdout
-    throw scriptProblem(machine, `rejoining ${machine}`, result, {
-      code: 'kubeadm.rejoin',
-      remedy: 'Fix the reported error, then comment `/slipway apply` to resume.',
+      mark: step.mark,
+      parameters,
+      failure: {
+        operation: `rejoining ${machine}`,
+        code: 'kubeadm.rejoin',
+        remedy: 'Fix the reported error, then comment `/slipway apply` to resume.',
+      },
     })
   }
 }

@@ -1,11 +1,11 @@
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { markLeaving } from '../../cluster/node-mark.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { virtualIp } from '../../host/virtual-ip.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { assertRemainingQuorum } from './etcd-quorum.ts'
 import { leaveEtcd } from './leave-etcd.ts'
 import { shellScript } from '../../host/shell-script.ts'
@@ -21,17 +21,17 @@ export async function removeKubeadmNode(step: Step<'remove-node'>, lan: Lan, con
     const { target } = step
     try {
       // The reset stops the kubelet before the Node is deleted, or it would register again.
-      const result = await lan.remote.run(
-        target,
-        REMOVE_NODE,
-        { FENCE: String(lan.fence), MARK: ownerMark(lan.spec, target.machine), VIP: virtualIp(lan.spec) },
-        { timeoutMs: RESET_TIMEOUT_MS, signal: context.signal },
-      )
-      if (result.exit !== 0)
-        throw scriptProblem(target.machine, `resetting ${target.machine}`, result, {
+      await runScript(lan, target, REMOVE_NODE, {
+        timeoutMs: RESET_TIMEOUT_MS,
+        signal: context.signal,
+        mark: ownerMark(lan.spec, target.machine),
+        parameters: { VIP: virtualIp(lan.spec) },
+        failure: {
+          operation: `resetting ${target.machine}`,
           code: 'kubeadm.reset',
           remedy: `Log in to ${target.machine} and fix the reported error, then comment \`/slipway apply\`.`,
-        })
+        },
+      })
     } catch (error) {
       if (!(error instanceof Problem) || error.code !== 'ssh.unreachable') throw error
       context.progress(`${target.machine} is unreachable; removing its node anyway`)

@@ -1,11 +1,10 @@
 import { daysUntil, RENEW_BEFORE_DAYS } from '../../../src/core/certificates.ts'
-import type { Step } from '../../../src/core/model/step.ts'
+import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
+import { type ScriptFailure, runScript } from '../../host/run-script.ts'
 import type { Distribution } from '../../lan/distribution.ts'
 import { earliestCertificateExpiry } from '../../facts/certificates.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitHealthy, awaitMember, assertQuorum } from './etcd-quorum.ts'
-import { ADMIN_BEGIN } from './init-control-plane.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 const INSPECT_TIMEOUT_MS = 60_000
@@ -17,36 +16,28 @@ const RENEW = shellScript('distributions/kubeadm/scripts/renew-certificates.sh')
 
 export const renewCertificates: Distribution<Lan>['renewCertificates'] = {
   async check(step, lan, context) {
-    const result = await lan.remote.run(
-      step.target,
-      INSPECT,
-      {},
-      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0) throw renewalProblem(step, result, `inspecting the certificates of ${step.target.machine}`)
-    const until = earliestCertificateExpiry(result.stdout, lan.keys.kubeconfig())
+    const stdout = await runScript(lan, step.target, INSPECT, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      signal: context.signal,
+      failure: failure('inspecting', step.target.machine),
+    })
+    const until = earliestCertificateExpiry(stdout, lan.keys.kubeconfig())
     const isValid = until !== undefined && daysUntil(until, lan.clock.now()) > RENEW_BEFORE_DAYS
-    return isValid && result.stdout.includes('renewing=no') ? 'done' : 'needed'
+    return isValid && stdout.includes('renewing=no') ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
     const hasPeers = lan.spec.machines.filter(({ role }) => role === 'control-plane').length > 1
     if (hasPeers && step.silent !== true) await assertQuorum(lan, context, machine)
     context.progress('renewing certificates and restarting the control plane')
-    const result = await lan.remote.run(
-      step.target,
-      RENEW,
-      {
-        FENCE: String(lan.fence),
-        MARK: step.mark,
-        NODE: machine,
-        STAMP: stamp(lan),
-        SILENT: step.silent === true ? 'yes' : 'no',
-      },
-      { timeoutMs: TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0) throw renewalProblem(step, result, `renewing the certificates of ${machine}`)
-    const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
+    const stdout = await runScript(lan, step.target, RENEW, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: { NODE: machine, STAMP: stamp(lan), SILENT: step.silent === true ? 'yes' : 'no' },
+      failure: failure('renewing', machine),
+    })
+    const admin = adminKubeconfigIn(stdout)
     if (admin.includes('certificate-authority-data')) lan.keys.recordKubeconfig(admin)
     if (!hasPeers) return
     // If the API was down, other members' certificates have expired too and may be renewed later.
@@ -59,18 +50,10 @@ function stamp({ clock }: Lan): string {
   return new Date(clock.now()).toISOString().replaceAll(/[-:.]/g, '')
 }
 
-function renewalProblem(
-  { target: { machine } }: Step<'renew-certificates'>,
-  result: Parameters<typeof scriptProblem>[2],
-  activity: string,
-) {
-  return scriptProblem(
-    machine,
-    activity,
-    { ...result, stdout: result.stdout.split(ADMIN_BEGIN)[0] ?? '' },
-    {
-      code: 'kubeadm.renew',
-      remedy: `Check \`kubeadm certs check-expiration\` and \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`.`,
-    },
-  )
+function failure(activity: 'inspecting' | 'renewing', machine: string): ScriptFailure {
+  return {
+    operation: `${activity} the certificates of ${machine}`,
+    code: 'kubeadm.renew',
+    remedy: `Check \`kubeadm certs check-expiration\` and \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`.`,
+  }
 }

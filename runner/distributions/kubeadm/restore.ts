@@ -1,10 +1,10 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
+import { runScript } from '../../host/run-script.ts'
 import { fileList, kubeadmFile } from './files.ts'
 import { bootstrapToken } from './token.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import type { Lan } from '../../lan/lan.ts'
-import type { RemoteResult } from '../../clients/remote.ts'
 import { RESTORE_REMEDY } from '../../backup/restore-remedy.ts'
 import { backupId, occupiedProblem, removeLostControlPlanes, SNAPSHOT_UPLOAD_PATH } from '../../backup/restore-state.ts'
 import { EXIT } from '../../host/exit-status.ts'
@@ -17,7 +17,6 @@ const UPLOAD_TIMEOUT_MS = 20 * 60_000
 const RESTORE_TIMEOUT_MS = 30 * 60_000
 /** kubeadm requires a bootstrap token. The restored datastore replaces it. */
 const TOKEN_TTL = '10m0s'
-const ADMIN_BEGIN = 'slipway-admin-conf-begin'
 
 const RESTORE = shellScript('distributions/kubeadm/scripts/restore.sh')
 
@@ -36,12 +35,11 @@ export async function restoreControlPlane(
   progress('uploading the snapshot')
   await lan.remote.upload(target, SNAPSHOT_UPLOAD_PATH, request.snapshot, { timeoutMs: UPLOAD_TIMEOUT_MS, signal })
   progress("running kubeadm init with the backup's CAs, then restoring etcd")
-  const result = await lan.remote.run(
-    target,
-    RESTORE,
-    {
-      FENCE: String(lan.fence),
-      MARK: step.mark,
+  const stdout = await runScript(lan, target, RESTORE, {
+    timeoutMs: RESTORE_TIMEOUT_MS,
+    signal,
+    mark: step.mark,
+    parameters: {
       OVER: request.over ? 'yes' : 'no',
       ID: backupId(contents),
       SHA256: sha256,
@@ -57,15 +55,14 @@ export async function restoreControlPlane(
       ),
       FILES: [...restoredFiles(contents), fileList(step.files)].filter((lines) => lines !== '').join('\n'),
     },
-    { timeoutMs: RESTORE_TIMEOUT_MS, signal },
-  )
-  if (result.exit === EXIT.RESTORE_OCCUPIED) throw occupiedProblem(step)
-  if (result.exit !== 0)
-    throw scriptProblem(target.machine, `restoring ${step.cluster} on ${target.machine}`, withoutAdmin(result), {
+    exits: { [EXIT.RESTORE_OCCUPIED]: () => occupiedProblem(step) },
+    failure: {
+      operation: `restoring ${step.cluster} on ${target.machine}`,
       code: 'restore.failed',
       remedy: RESTORE_REMEDY,
-    })
-  const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
+    },
+  })
+  const admin = adminKubeconfigIn(stdout)
   if (!admin.includes('certificate-authority-data'))
     throw new Problem({
       code: 'kubeadm.no-kubeconfig',
@@ -76,11 +73,6 @@ export async function restoreControlPlane(
   lan.keys.recordKubeconfig(admin)
   progress('the API server is ready')
   await removeLostControlPlanes(lan, target.machine)
-}
-
-/** Strips the admin kubeconfig from a script's output. */
-function withoutAdmin(result: RemoteResult): RemoteResult {
-  return { ...result, stdout: result.stdout.split(ADMIN_BEGIN)[0] ?? '' }
 }
 
 /**

@@ -1,9 +1,8 @@
 import { KUBE_VIP_MANIFEST, kubeVipDigest } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action } from '../../executor/action.ts'
+import { type ScriptFailure, runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
-import type { RemoteResult } from '../../clients/remote.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { fileList } from './files.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
@@ -18,23 +17,21 @@ const UPDATE = shellScript('distributions/kubeadm/scripts/update-kube-vip.sh')
 export const updateKubeVip: Action<'update-kube-vip', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
-    const result = await lan.remote.run(
-      step.target,
-      MANIFEST_DIGEST,
-      {},
-      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0) throw kubeVipProblem(step, result)
-    return result.stdout.slice(0, 64) === (kubeVipDigest(step.files) ?? '') ? 'done' : 'needed'
+    const stdout = await runScript(lan, step.target, MANIFEST_DIGEST, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      signal: context.signal,
+      failure: failure(step),
+    })
+    return stdout.slice(0, 64) === (kubeVipDigest(step.files) ?? '') ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
-    const result = await lan.remote.run(
-      step.target,
-      UPDATE,
-      { FENCE: String(lan.fence), MARK: step.mark, IMAGE: imageOf(step), FILES: fileList(step.files) },
-      { timeoutMs: TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0) throw kubeVipProblem(step, result)
+    await runScript(lan, step.target, UPDATE, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: { IMAGE: imageOf(step), FILES: fileList(step.files) },
+      failure: failure(step),
+    })
   },
 }
 
@@ -43,9 +40,10 @@ function imageOf({ files }: Step<'update-kube-vip'>): string {
   return files.flatMap(({ content }) => /^ *(?:- )?image: *"?([^"\s]+)"?$/m.exec(content)?.[1] ?? [])[0] ?? ''
 }
 
-function kubeVipProblem({ target: { machine } }: Step<'update-kube-vip'>, result: RemoteResult) {
-  return scriptProblem(machine, `updating kube-vip on ${machine}`, result, {
+function failure({ target: { machine } }: Step<'update-kube-vip'>): ScriptFailure {
+  return {
+    operation: `updating kube-vip on ${machine}`,
     code: 'kubeadm.kube-vip',
     remedy: `Fix the reported error or check \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\`.`,
-  })
+  }
 }

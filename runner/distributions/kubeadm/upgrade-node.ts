@@ -1,13 +1,13 @@
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action } from '../../executor/action.ts'
+import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
+import { packageExits } from '../../host/package-exits.ts'
+import { inspectionFailure, runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { EXIT } from '../../host/exit-status.ts'
-import { signingKeyExpired, signingKeyMismatch } from '../../host/signing-key.ts'
 import { keyPinLines, repositoryLines } from '../../host/repository-lines.ts'
-import { scriptProblem } from '../../host/script-problem.ts'
 import { awaitHealthy, assertQuorum } from './etcd-quorum.ts'
-import { ADMIN_BEGIN } from './init-control-plane.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 /** kubeadm pulls images, then waits up to five minutes for each of four static pods. */
@@ -21,18 +21,12 @@ const UPGRADE = shellScript('distributions/kubeadm/scripts/upgrade.sh')
 export const upgradeNode: Action<'upgrade-node', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan, context) {
-    const result = await lan.remote.run(
-      step.target,
-      INSPECT,
-      {},
-      { timeoutMs: INSPECT_TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit !== 0)
-      throw scriptProblem(step.target.machine, `inspecting ${step.target.machine}`, result, {
-        code: 'host.look',
-        remedy: `Log in to ${step.target.machine} and fix the reported error.`,
-      })
-    return isDone(step, result.stdout) ? 'done' : 'needed'
+    const stdout = await runScript(lan, step.target, INSPECT, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      signal: context.signal,
+      failure: inspectionFailure(step.target.machine),
+    })
+    return isDone(step, stdout) ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const { machine } = step.target
@@ -42,12 +36,11 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
         ? `kubeadm upgrade apply v${step.kubernetesVersion}: pulling images and restarting the control plane`
         : 'kubeadm upgrade node',
     )
-    const result = await lan.remote.run(
-      step.target,
-      UPGRADE,
-      {
-        FENCE: String(lan.fence),
-        MARK: step.mark,
+    const stdout = await runScript(lan, step.target, UPGRADE, {
+      timeoutMs: TIMEOUT_MS,
+      signal: context.signal,
+      mark: step.mark,
+      parameters: {
         KUBERNETES: step.kubernetesVersion,
         KUBEADM_SECONDS: String(KUBEADM_SECONDS),
         COMMAND: step.command,
@@ -55,33 +48,25 @@ export const upgradeNode: Action<'upgrade-node', Lan> = {
         KEY_PINS: keyPinLines([step.repository]),
         PACKAGES: `kubeadm ${step.kubernetesVersion}-* hold`,
       },
-      { timeoutMs: TIMEOUT_MS, signal: context.signal },
-    )
-    if (result.exit === 124)
-      throw new Problem({
-        code: 'kubeadm.upgrade-timeout',
-        what: `kubeadm did not upgrade ${machine} within ${KUBEADM_SECONDS / 60} minutes`,
-        where: machine,
-        remedy: `Check \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\` to resume the upgrade.`,
-        retry: 'later',
-      })
-    if (result.exit === EXIT.KEY_MISMATCH) throw signingKeyMismatch(machine, result)
-    if (result.exit === EXIT.KEY_EXPIRED) throw signingKeyExpired(machine, result)
-    if (result.exit === EXIT.NO_VERSION)
-      throw new Problem({
-        code: 'host.no-version',
-        what: `${machine}: ${result.stderr.trim()}`,
-        where: machine,
-        remedy: 'Choose a version that the package repository or its mirror provides.',
-        retry: 'later',
-      })
-    if (result.exit !== 0)
-      throw scriptProblem(machine, `upgrading ${machine}`, result, {
+      exits: {
+        ...packageExits(machine),
+        [EXIT.TIMED_OUT]: () =>
+          new Problem({
+            code: 'kubeadm.upgrade-timeout',
+            what: `kubeadm did not upgrade ${machine} within ${KUBEADM_SECONDS / 60} minutes`,
+            where: machine,
+            remedy: `Check \`journalctl -u kubelet\` on ${machine}, then comment \`/slipway apply\` to resume the upgrade.`,
+            retry: 'later',
+          }),
+      },
+      failure: {
+        operation: `upgrading ${machine}`,
         code: 'kubeadm.upgrade',
         remedy:
           'Fix the reported error, then comment `/slipway apply`. kubeadm keeps the old control plane until the new one is ready.',
-      })
-    const admin = result.stdout.split(`${ADMIN_BEGIN}\n`)[1] ?? ''
+      },
+    })
+    const admin = adminKubeconfigIn(stdout)
     if (admin.includes('certificate-authority-data')) lan.keys.recordKubeconfig(admin)
     if (step.role === 'control-plane') await awaitHealthy(lan, context)
   },

@@ -1,7 +1,7 @@
-import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
+import { tryScript } from '../run-script.ts'
 import { shellScript } from '../shell-script.ts'
 import { additionalRules } from './nftables.ts'
 
@@ -12,12 +12,12 @@ const ADMIT = shellScript('host/firewall/scripts/admit.sh')
 export async function admitNewMachines({ admit }: Step<'drain-node'>, lan: Lan, context: ActionContext): Promise<void> {
   if (admit === undefined) return
   const { target, mark, rules } = admit
-  const parameters = { FENCE: String(lan.fence), MARK: mark, RULES: additionalRules(rules) }
-  const result = await lan.remote
-    .run(target, ADMIT, parameters, { timeoutMs: TIMEOUT_MS, signal: context.signal })
-    .catch((error: unknown) => {
-      if (error instanceof Problem) return undefined
-      throw error
-    })
-  if (result?.exit !== 0) context.progress(`could not open the firewall of ${target.machine} to the new machines`)
+  const result = await tryScript(lan, target, ADMIT, {
+    timeoutMs: TIMEOUT_MS,
+    signal: context.signal,
+    mark,
+    parameters: { RULES: additionalRules(rules) },
+    tolerate: 'all',
+  })
+  if (result.exit !== 0) context.progress(`could not open the firewall of ${target.machine} to the new machines`)
 }

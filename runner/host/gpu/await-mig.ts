@@ -1,5 +1,6 @@
 import { MIG_STATE_LABEL } from '../../../src/core/gpu/node-labels.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { Action } from '../../executor/action.ts'
 
@@ -11,22 +12,21 @@ export const awaitMig: Action<'await-mig', Lan> = {
   timeoutMs: APPLIED_WITHIN_MS + 60_000,
   check: async ({ node }, lan) => ((await stateOf(node, lan)) === 'success' ? 'done' : 'needed'),
   async apply({ node, layout }, lan, { signal }) {
-    const deadline = lan.clock.now() + APPLIED_WITHIN_MS
-    for (;;) {
+    await waitFor(lan.clock, { signal, withinMs: APPLIED_WITHIN_MS, intervalMs: POLL_INTERVAL_MS }, async () => {
       // The API is unreachable while the only control plane reboots.
       const state = await stateOf(node, lan).catch(() => 'unknown')
-      if (state === 'success') return
-      if (state === 'failed' || lan.clock.now() > deadline)
-        throw new Problem({
-          code: 'gpu.mig-failed',
-          what: `the GPU operator did not apply MIG layout ${layout} on ${node} (state: ${state})`,
-          where: node,
-          remedy:
-            'Read the log of the nvidia-mig-manager pod on that node. Set `gpus.mig` to a layout that the GPU offers.',
-          retry: 'never',
-        })
-      await lan.clock.sleep(POLL_INTERVAL_MS, signal)
-    }
+      if (state === 'success') return undefined
+      const problem = new Problem({
+        code: 'gpu.mig-failed',
+        what: `the GPU operator did not apply MIG layout ${layout} on ${node} (state: ${state})`,
+        where: node,
+        remedy:
+          'Read the log of the nvidia-mig-manager pod on that node. Set `gpus.mig` to a layout that the GPU offers.',
+        retry: 'never',
+      })
+      if (state === 'failed') throw problem
+      return pending(`waiting for MIG layout ${layout}`, problem)
+    })
   },
 }
 

@@ -2,7 +2,7 @@ import { branchNumber } from '../../../src/core/gpu/driver-branch.ts'
 import type { GpuFacts, HostFacts } from '../../../src/core/model/facts.ts'
 import type { SshTarget } from '../../../src/core/model/steps/host.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { scriptProblem } from '../script-problem.ts'
+import { outputField, runScript } from '../run-script.ts'
 import { shellScript } from '../shell-script.ts'
 
 const INSPECT = shellScript('host/gpu/scripts/inspect.sh')
@@ -19,17 +19,20 @@ export interface GpuInspection {
 
 /** @throws Problem `gpu.inspect` */
 export async function inspectGpus(target: SshTarget, lan: Lan, signal?: AbortSignal): Promise<GpuInspection> {
-  const options = { timeoutMs: TIMEOUT_MS, ...(signal === undefined ? {} : { signal }) }
-  const result = await lan.remote.run(target, INSPECT, {}, options)
-  const all = (key: string, pattern = '.*'): readonly string[] =>
-    [...result.stdout.matchAll(new RegExp(`^${key}=(${pattern})$`, 'gm'))].map(([, value = '']) => value)
-  const first = (key: string): string => all(key)[0] ?? ''
-  if (result.exit !== 0 || first('end') !== 'yes')
-    throw scriptProblem(target.machine, `inspecting the GPUs of ${target.machine}`, result, {
+  const stdout = await runScript(lan, target, INSPECT, {
+    timeoutMs: TIMEOUT_MS,
+    signal,
+    lastLine: /^end=yes$/m,
+    failure: {
+      operation: `inspecting the GPUs of ${target.machine}`,
       code: 'gpu.inspect',
       remedy: 'Fix the reported error on the machine, then comment `/slipway apply`.',
-    })
-  const [, driver, model] = /^gpu=(\d{3}[\d.]{0,17}), ([ -~]{1,100})$/m.exec(result.stdout) ?? []
+    },
+  })
+  const all = (key: string, pattern = '.*'): readonly string[] =>
+    [...stdout.matchAll(new RegExp(`^${key}=(${pattern})$`, 'gm'))].map(([, value = '']) => value)
+  const first = (key: string): string => outputField(stdout, key)
+  const [, driver, model] = /^gpu=(\d{3}[\d.]{0,17}), ([ -~]{1,100})$/m.exec(stdout) ?? []
   const managedBranch = branchNumber(all('managed', '\\d{3}')[0] ?? '')
   const nouveau = first('nouveau')
   const secureBoot = first('secure-boot')

@@ -14,7 +14,7 @@ import type { Action, ActionContext } from '../../executor/action.ts'
 import { isJoined } from '../is-joined.ts'
 import { rebootHost } from '../reboot.ts'
 import { repositoryLines } from '../repository-lines.ts'
-import { scriptProblem } from '../script-problem.ts'
+import { runScript, tryScript } from '../run-script.ts'
 import { shellScript } from '../shell-script.ts'
 import { type GpuInspection, inspectGpus } from './inspect.ts'
 
@@ -39,7 +39,7 @@ export const findGpuDriver: Action<'find-gpu-driver', Lan> = {
   async check({ target, branch }, lan, { signal }) {
     const { gpu } = await inspectGpus(target, lan, signal)
     if (hasDesiredDriver(gpu, branch)) return 'done'
-    const { stdout } = await lan.remote.run(target, OFFERED_BRANCHES, {}, { timeoutMs: SCRIPT_TIMEOUT_MS, signal })
+    const { stdout } = await tryScript(lan, target, OFFERED_BRANCHES, { timeoutMs: SCRIPT_TIMEOUT_MS, signal })
     return chooseBranch(gpu, branch, branchesIn(stdout)) === undefined ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
@@ -62,7 +62,7 @@ export const installGpuDriver: Action<'install-gpu-driver', Lan> = {
     const awaitEtcdHealthy = await rebootGate(target.machine, lan, context)
     const branch = await selectBranch(step, before, lan, context)
     context.progress(`installing driver branch ${branch}`)
-    await runScript(step, lan, context, INSTALL, {
+    await runDriverScript(step, lan, context, INSTALL, {
       BRANCH: String(branch),
       OPEN: usesOpenModules(before.gpu.devices, branch) ? '-open' : '',
       SIGNED: before.gpu.secureBoot === 'enabled' ? 'yes' : '',
@@ -94,7 +94,7 @@ async function selectBranch(
   const { machine } = step.target
   const ubuntu = os.id === 'ubuntu'
   context.progress('listing driver branches')
-  const stdout = await runScript(step, lan, context, LIST_BRANCHES, {
+  const stdout = await runDriverScript(step, lan, context, LIST_BRANCHES, {
     REPOSITORIES: ubuntu ? '' : repositoryLines([cudaRepository(step, os)]),
     PACKAGES: ubuntu ? 'ubuntu-drivers-common - -' : '',
   })
@@ -132,18 +132,22 @@ function cudaRepository({ cudaRepositories, target }: DriverStep, os: GpuInspect
   return { name: 'nvidia-cuda', keyUrl: `${url}${key}.pub`, line: `${url} /` }
 }
 
-async function runScript(
+async function runDriverScript(
   { target, mark }: DriverStep,
   lan: Lan,
   { signal }: ActionContext,
   script: string,
   parameters: Readonly<Record<string, string>>,
 ): Promise<string> {
-  const all = { MODE: 'apply', FENCE: String(lan.fence), MARK: mark, ...parameters }
-  const result = await lan.remote.run(target, script, all, { timeoutMs: SCRIPT_TIMEOUT_MS, signal })
-  if (result.exit === 0) return result.stdout
-  throw scriptProblem(target.machine, `installing the GPU driver on ${target.machine}`, result, {
-    code: 'gpu.install',
-    remedy: 'Fix the reported error on the machine, then comment `/slipway apply`.',
+  return await runScript(lan, target, script, {
+    timeoutMs: SCRIPT_TIMEOUT_MS,
+    signal,
+    mark,
+    parameters: { MODE: 'apply', ...parameters },
+    failure: {
+      operation: `installing the GPU driver on ${target.machine}`,
+      code: 'gpu.install',
+      remedy: 'Fix the reported error on the machine, then comment `/slipway apply`.',
+    },
   })
 }

@@ -33,6 +33,22 @@ test.each([
   await expect(runScript(hosts({ exit }), target, '', { ...options, exits })).rejects.toMatchObject({ code })
 })
 
+test("reports the script's own message for an exit status with a hint", async () => {
+  const lan = hosts({ exit: EXIT.NO_DISK, stderr: 'error: no disk for /data\n' })
+  const exits = { [EXIT.NO_DISK]: { code: 'host.no-disk', remedy: 'Attach it.' } }
+  await expect(runScript(lan, target, '', { ...options, exits })).rejects.toMatchObject({
+    code: 'host.no-disk',
+    what: 'w-1: no disk for /data',
+    where: 'w-1',
+    retry: 'later',
+  })
+})
+
+test('never quotes the admin kubeconfig', async () => {
+  const lan = hosts({ exit: 1, stdout: 'starting\nslipway-admin-conf-begin\nusers: [admin]\n' })
+  await expect(runScript(lan, target, '', options)).rejects.toMatchObject({ what: 'joining w-1: starting' })
+})
+
 test('rejects output that lacks its last line', async () => {
   const run = (stdout: string) => runScript(hosts({ stdout }), target, '', { ...options, lastLine: /^end$/m })
   await expect(run('half')).rejects.toMatchObject({ code: 'kubeadm.join' })
