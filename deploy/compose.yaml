@@ -9,7 +9,7 @@ services:
     depends_on:
       postgres: { condition: service_healthy }
     ports: ['127.0.0.1:8080:8080']
-    # SLIPWAY_PUBLIC_URL and the GitHub or GitLab settings.
+    # SLIPWAY_PUBLIC_URL and the GitHub, GitLab or Gitea settings.
     env_file: app.env
     environment:
       SLIPWAY_DATABASE_FILE: /run/secrets/database-url

@@ -13,6 +13,7 @@ import { openDatabase } from '../store/open-database.ts'
 import type { AppConfig } from './config.ts'
 import { certificateReloader } from './certificate-reloader.ts'
 import { openScheduler } from './open-scheduler.ts'
+import { fetchTrusting } from './private-ca.ts'
 import { systemClock, wireApp, wireHandler } from './wire-app.ts'
 
 /** How often the TLS certificate's files are checked for a renewal. */
@@ -39,7 +40,7 @@ export async function openApp(config: AppConfig, log: Log, clock: Clock = system
   let stopped: Promise<unknown> | undefined
   const stop = () =>
     (stopped ??= scheduler.stop().catch((error: unknown) => log.error('failed to stop the scheduler', { error })))
-  const app = wireApp(config, { store: database.store, scheduler, clock, log, signer })
+  const app = wireApp(config, { store: database.store, scheduler, clock, log, signer }, { fetchTrusting })
   return {
     app,
     async startTasks() {
@@ -74,7 +75,7 @@ export async function serve(config: AppConfig, log: Log, clock: Clock = systemCl
     await built.close()
     throw error
   })
-  const handler = wireHandler(app, config)
+  const handler = wireHandler(app, config, { fetchTrusting })
   const server = listen({
     fetch: (request) => handler.fetch(request),
     hostname: config.listen.host,

@@ -2,15 +2,14 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { App } from '../app/app.ts'
 import { validatedStore } from '../app/state/validated-store.ts'
-import { githubForge } from '../forge/github/index.ts'
-import { gitlabForge } from '../forge/gitlab/index.ts'
 import { buildHandler } from '../http/handler.ts'
 import { destinationsFrom } from '../notify/index.ts'
 import type { Clock } from '../ports/clock.ts'
-import type { Forge, ForgeName } from '../ports/forge.ts'
 import type { Random } from '../ports/random.ts'
 import type { AppConfig } from './config.ts'
 import { dashboardOptions } from './dashboard-options.ts'
+import type { Network } from './forges/definition.ts'
+import { configuredForges } from './forges/index.ts'
 
 export const systemClock: Clock = {
   now: () => Date.now(),
@@ -27,11 +26,11 @@ const systemRandom: Random = {
 export type Runtime = Pick<App, 'store' | 'scheduler' | 'log' | 'clock' | 'signer'>
 
 /** Turns the settings into an app. Every entry point uses it, so a setting that is wired here works in all of them. */
-export function wireApp(config: AppConfig, runtime: Runtime): App {
+export function wireApp(config: AppConfig, runtime: Runtime, network: Network = {}): App {
   const { publicUrl, docsUrl, polling, catchUpIntervalMs } = config
   return {
     ...runtime,
-    forges: wireForges(config),
+    forges: new Map(configuredForges(config).map((forge) => [forge.name, forge.connect(network)])),
     store: validatedStore(runtime.store, runtime.log),
     random: systemRandom,
     destinations: destinationsFrom(config.notify ?? {}, runtime.clock),
@@ -47,19 +46,6 @@ export function wireApp(config: AppConfig, runtime: Runtime): App {
 }
 
 /** The app's HTTP routes, with the options that the settings give them. */
-export function wireHandler(app: App, config: AppConfig): ReturnType<typeof buildHandler> {
-  return buildHandler(app, { ...config, dashboard: dashboardOptions(config) })
-}
-
-function wireForges(config: AppConfig): Map<ForgeName, Forge> {
-  const forges = new Map<ForgeName, Forge>()
-  if (config.github) {
-    const { knownHosts, ...github } = config.github
-    forges.set('github', githubForge({ ...github, ...(knownHosts && { sshKnownHosts: knownHosts }) }))
-  }
-  if (config.gitlab) {
-    const { knownHosts, ...gitlab } = config.gitlab
-    forges.set('gitlab', gitlabForge({ ...gitlab, ...(knownHosts && { sshKnownHosts: knownHosts }) }))
-  }
-  return forges
+export function wireHandler(app: App, config: AppConfig, network: Network = {}): ReturnType<typeof buildHandler> {
+  return buildHandler(app, { ...config, dashboard: dashboardOptions(config, network) })
 }

@@ -11,6 +11,9 @@ const SECRETS = {
   SLIPWAY_GITLAB_TOKEN: 'for GitLab',
   SLIPWAY_GITLAB_WEBHOOK_SECRET: 'for GitLab',
   SLIPWAY_GITLAB_KNOWN_HOSTS: 'for GitLab, except gitlab.com',
+  SLIPWAY_GITEA_TOKEN: 'for Gitea',
+  SLIPWAY_GITEA_WEBHOOK_SECRET: 'for Gitea',
+  SLIPWAY_GITEA_KNOWN_HOSTS: 'for Gitea',
 }
 
 export const workerInit: CommandSpec<unknown> = {

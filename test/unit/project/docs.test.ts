@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { generatedPages } from '../../../docs/pages.ts'
@@ -56,7 +56,9 @@ describe('written pages', () => {
 
   test('the settings page names every setting of the app, and no other', () => {
     const names = (text: string) => unique([...text.matchAll(/\bSLIPWAY_[A-Z_]*[A-Z]/g)].map(([name]) => name))
-    const mentioned = names(page('src/entry/config.ts')).filter((name) => !/^SLIPWAY_GIT(HUB|LAB)$/.test(name))
+    const mentioned = names(globSync('src/entry/{settings,forges}/*.ts').map(page).join('\n')).filter(
+      (name) => !/^SLIPWAY_GIT(HUB|LAB|EA)$/.test(name),
+    )
     // `NAME_FILE` shares the row of `NAME`.
     const settings = mentioned.filter((name) => !mentioned.some((base) => name === `${base}_FILE`))
     const shown = rows(page('docs/reference/configuration.md')).flatMap(([first = '']) => names(first))
