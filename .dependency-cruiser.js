@@ -1,6 +1,9 @@
 // The import rules of docs/explanation/structure.md. `npm run lint` enforces them, for type-only imports too.
 import { readdirSync } from 'node:fs'
 
+const HOSTED_FORGES = readdirSync('src/forge', { withFileTypes: true })
+  .filter((entry) => entry.isDirectory() && entry.name !== 'local')
+  .map(({ name }) => name)
 const RENDERERS = ['flux', 'argocd', 'fleet']
 const BLUEPRINT = ['src/core', 'src/blueprint', 'templates', ...RENDERERS]
 const ADAPTER = ['src/core', 'src/ports', 'src/secrets']
@@ -27,7 +30,7 @@ const LAYERS = {
   'src/store': { imports: ['src/core', 'src/ports'], packages: ['node', 'zod', 'pg', '@types/pg', 'pg-boss'] },
   'src/entry': {
     imports: [...ADAPTER, 'src/app', 'src/http', 'src/forge', 'src/notify', 'src/store'],
-    packages: ['node', 'hono', '@hono/node-server', 'zod'],
+    packages: ['node', 'hono', '@hono/node-server', 'zod', 'undici'],
   },
   'src/cli': {
     imports: ['src', 'templates', ...RENDERERS, 'runner/index.ts', 'package.json'],
@@ -127,6 +130,25 @@ function behindRegistry(parent) {
   )
 }
 
+/** The tables of forges. Each has one file per forge, which alone may import that forge's adapter. */
+const FORGE_TABLES = ['src/entry/forges', 'src/cli/setup/forges', 'src/cli/doctor/forges']
+
+const forgeRules = HOSTED_FORGES.flatMap((name) => {
+  const entries = `^(${FORGE_TABLES.join('|')})/${name}\\.ts$`
+  return [
+    forbid(
+      'use a table of forges',
+      { path: within(...PRODUCT), pathNot: [within(`src/forge/${name}`), entries] },
+      { path: within(`src/forge/${name}`) },
+    ),
+    forbid(
+      'only its table imports the entry of a forge',
+      { path: within(...PRODUCT), pathNot: `^(${FORGE_TABLES.join('|')})/index\\.ts$` },
+      { path: entries },
+    ),
+  ]
+})
+
 export default {
   forbidden: [
     forbid('no cycles', {}, { circular: true }),
@@ -139,6 +161,7 @@ export default {
       { path: '^src/forge/([^/]+)/' },
       { path: '^src/forge/[^/]+/', pathNot: '^src/forge/$1/' },
     ),
+    ...forgeRules,
     forbid(
       'no Node in hosted forges',
       { path: '^src/forge/', pathNot: '^src/forge/local/' },

@@ -4,6 +4,8 @@ interface ForgeConventions {
   readonly label: string
   /** The host of its public service, which needs no configuration. */
   readonly publicHost?: string
+  /** The setting that names a private CA for this forge alone. */
+  readonly caVariable?: string
   /** The prefix that links a pull request number. GitLab uses `!12`, because `#12` is an issue there. */
   readonly pullRequestPrefix: '#' | '!'
   readonly pullRequestsPath: string
@@ -11,6 +13,8 @@ interface ForgeConventions {
   readonly deployKeysPath: string
   /** What to check if the forge does not show a repository to the app. */
   readonly accessRemedy: string
+  /** The reply to a command in a comment that the forge reports as edited. */
+  readonly editedReply: string
 }
 
 /**
@@ -24,6 +28,10 @@ export type HostedForgeName = (typeof HOSTED_FORGES)[number]
 export const FORGE_NAMES = [...HOSTED_FORGES, 'local'] as const
 export type ForgeName = (typeof FORGE_NAMES)[number]
 
+/** GitLab reports an edit and an emoji reaction in the same way. */
+const EDITED =
+  'That comment was edited or received a reaction, so its command was not run. Post the command in a new comment.'
+
 export const FORGES: Readonly<Record<ForgeName, ForgeConventions>> = {
   github: {
     label: 'GitHub',
@@ -33,6 +41,7 @@ export const FORGES: Readonly<Record<ForgeName, ForgeConventions>> = {
     commitsPath: '/commit',
     deployKeysPath: '/settings/keys',
     accessRemedy: 'Check that the app is installed on this repository.',
+    editedReply: EDITED,
   },
   gitlab: {
     label: 'GitLab',
@@ -42,15 +51,19 @@ export const FORGES: Readonly<Record<ForgeName, ForgeConventions>> = {
     commitsPath: '/-/commit',
     deployKeysPath: '/-/settings/repository#js-deploy-keys-settings',
     accessRemedy: 'Check that the user of the access token is a member of this project.',
+    editedReply: EDITED,
   },
   // Also Forgejo, which has the same routes.
   gitea: {
     label: 'Gitea',
+    caVariable: 'SLIPWAY_GITEA_CA_FILE',
     pullRequestPrefix: '#',
     pullRequestsPath: '/pulls',
     commitsPath: '/commit',
     deployKeysPath: '/settings/keys',
     accessRemedy: 'Check that the user of the access token is a collaborator on this repository.',
+    editedReply:
+      'That comment was edited, or the activity feed does not confirm its text, so its command was not run. Post the command as the first line of a new comment. Your profile must not be private or hide its activity.',
   },
   local: {
     label: 'the Git host',
@@ -59,6 +72,7 @@ export const FORGES: Readonly<Record<ForgeName, ForgeConventions>> = {
     commitsPath: '/commit',
     deployKeysPath: '',
     accessRemedy: 'Check the remote "origin" of this working copy.',
+    editedReply: EDITED,
   },
 }
 

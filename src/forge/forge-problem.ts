@@ -52,7 +52,7 @@ export function forgeProblem(name: HostedForgeName, operation: string, failure: 
       {
         code: 'forge.certificate',
         what,
-        remedy: `Check that the certificate of ${forge} is valid. For a private CA, start the app with NODE_EXTRA_CA_CERTS set to the path of the CA certificate.`,
+        remedy: `Check that the certificate of ${forge} is valid. For a private CA, start the app with ${FORGES[name].caVariable ?? 'NODE_EXTRA_CA_CERTS'} set to the path of the CA certificate.`,
         retry: 'later',
       },
       options,

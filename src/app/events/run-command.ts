@@ -1,3 +1,4 @@
+import { FORGES } from '../../core/forges.ts'
 import { mayApply, type Policy } from '../../core/policy/policy.ts'
 import { inlineCode, plainText } from '../../core/report/escape.ts'
 import { type Command, readCommands } from '../../core/policy/comment-command.ts'
@@ -28,10 +29,6 @@ import { revokeKeys, rotateComponent, rotateKeys, rotateSecrets } from '../rotat
 import { AWAITING_FACTS } from '../jobs/plan-job.ts'
 import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 import { scheduleRepair } from '../tasks/cluster-tasks.ts'
-
-/** GitLab reports an edit and an emoji reaction in the same way. */
-const EDITED =
-  'That comment was edited or received a reaction, so its command was not run. Post the command in a new comment.'
 
 const ABANDONED = "That command failed and is not retried. The app's log has the error. Comment again to retry."
 
@@ -84,7 +81,7 @@ export async function runCommand(
   const { policy } = await readPolicy(app, await forge.repository(repo))
   const context: CommandContext = { author: comment.author, level: user.level, receivedAt, pull: number, policy }
   const remaining = commands.slice(replies.length)
-  if (comment.edited && remaining.length > 0) replies.push(EDITED)
+  if (comment.edited && remaining.length > 0) replies.push(FORGES[repo.forge].editedReply)
   for (const command of comment.edited ? [] : remaining) {
     const needsPolicy = ['apply', 'cancel', 'destroy', 'rotate', 'revoke'].includes(command.kind)
     if (needsPolicy && !(policy && mayApply(policy, comment.author, user.level))) {

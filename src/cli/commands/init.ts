@@ -132,7 +132,7 @@ export const init: CommandSpec<InitOptions> = {
     else if (copy.repository === undefined) {
       const change = copy.unsupportedOrigin === undefined ? 'add' : 'set-url'
       print(
-        `\nThe repository has no GitHub or GitLab remote yet. Run: git remote ${change} origin git@github.com:OWNER/NAME.git\n`,
+        `\nThe repository has no GitHub, GitLab or Gitea remote yet. Run: git remote ${change} origin git@github.com:OWNER/NAME.git\n`,
       )
     }
     print(`\nNext: edit ${file}, then run ${invocation} validate\n`)

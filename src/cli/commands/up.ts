@@ -9,7 +9,7 @@ import { requireRunnerConfig } from '../workspace/runner-file.ts'
 
 export const up: CommandSpec<unknown> = {
   details:
-    "Polls GitHub or GitLab every 20 seconds, so it needs no webhook and no inbound port. The runner enrols itself for the `repositories` in `runner.yaml`. The app's settings come from the environment and from `up.env` in the state directory, which `slipway setup` writes. Runs until it receives SIGTERM or Ctrl-C; an interrupted job resumes at the next start.",
+    "Polls GitHub, GitLab or Gitea every 20 seconds, so it needs no webhook and no inbound port. The runner enrols itself for the `repositories` in `runner.yaml`. The app's settings come from the environment and from `up.env` in the state directory, which `slipway setup` writes. Runs until it receives SIGTERM or Ctrl-C; an interrupted job resumes at the next start.",
   output: 'the log, one JSON document per line (also the default without a terminal)',
   exits: { 0: 'stopped by a signal', 1: 'a setting is invalid, enrolment failed, or it is already running' },
   async run({ globals, terminal }) {

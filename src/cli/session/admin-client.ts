@@ -4,7 +4,7 @@ import { StoredProblem } from '../../core/model/stored.ts'
 import type { Terminal } from '../output/terminal.ts'
 import { readSetting, readSettingFile } from './read-setting.ts'
 
-/** Some operations wait for GitHub or GitLab. */
+/** Some operations wait for the forge. */
 const TIMEOUT_MS = 120_000
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/

@@ -13,7 +13,7 @@ const FILES: Readonly<Record<Mode, string>> = {
 
 /** Compose and Kubernetes mount the container's secrets as files, so that they do not appear in its environment. */
 const CONTAINER_SECRETS = 'container/secrets'
-const MOUNTED = /_(?:KEY|SECRET|TOKEN|HOSTS)$/
+const MOUNTED = /_(?:KEY|SECRET|TOKEN|HOSTS|CA)$/
 
 /** The app's settings file. Values are only ever added. */
 export interface AppSettings {

@@ -10,6 +10,8 @@ export interface SetupOptions {
   readonly publicUrl?: string
   readonly forge?: string
   readonly forgeUrl?: string
+  readonly forgeCa?: string
+  readonly sshFingerprint?: string
   readonly deployKeys?: string
   readonly owner?: string
   readonly port?: string
@@ -17,6 +19,7 @@ export interface SetupOptions {
   readonly githubKeyFile?: string
   readonly githubWebhookSecretFile?: string
   readonly gitlabTokenFile?: string
+  readonly giteaTokenFile?: string
   readonly maintainers?: string
   readonly host?: readonly string[]
   readonly distribution?: string
@@ -39,8 +42,13 @@ export interface SetupOptions {
 export const SETUP_OPTIONS = [
   ['--mode <mode>', 'Where the app runs: `up`, `workers` or `container` (default: up)'],
   ['--public-url <url>', 'HTTPS address of the app, for `workers` and `container`'],
-  ['--forge <name>', '`github` or `gitlab`, unless `origin` is on github.com or gitlab.com'],
-  ['--forge-url <url>', 'Web address of a self-hosted GitHub or GitLab (default: from `origin`)'],
+  [
+    '--forge <name>',
+    '`github`, `gitlab` or `gitea` (also for Forgejo), unless `origin` is on github.com or gitlab.com',
+  ],
+  ['--forge-url <url>', 'Web address of a self-hosted GitHub, GitLab or Gitea (default: from `origin`)'],
+  ['--forge-ca <file>', "Certificate of the private CA that signed Gitea's (default: SLIPWAY_GITEA_CA)"],
+  ['--ssh-fingerprint <sha256>', "Expected fingerprint of Gitea's SSH host key, unless --known-hosts has the key"],
   ['--deploy-keys <how>', '`automatic`, or `manual` for an app without administration rights (default: automatic)'],
   ['--owner <kind>', 'Whether a `user` or an `organization` owns the GitHub repository (default: ask GitHub)'],
   ['--port <port>', 'Loopback port of the page that creates the GitHub App (default: any free port)'],
@@ -53,6 +61,10 @@ export const SETUP_OPTIONS = [
   [
     '--gitlab-token-file <file>',
     'File with the access token, or `-` for standard input (default: SLIPWAY_GITLAB_TOKEN)',
+  ],
+  [
+    '--gitea-token-file <file>',
+    "File with the bot user's token, or `-` for standard input (default: SLIPWAY_GITEA_TOKEN)",
   ],
   ['--maintainers <count>', '`one` or `several`; destroying a machine needs one or two approvals (default: several)'],
   [

@@ -3,23 +3,25 @@ import { relative, resolve, sep } from 'node:path'
 import { fileKeystore } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { noOrigin } from '../../forge/local/index.ts'
-import { writablePath } from '../../forge/local/working-copy.ts'
+import { writeOriginRecord } from '../../forge/local/origin-record.ts'
+import { openWorkingCopy, writablePath } from '../../forge/local/working-copy.ts'
 import { type Call, shellQuote } from '../call.ts'
 import { doctor } from '../commands/doctor.ts'
-import { openWorkspace } from '../workspace/clusters.ts'
+import { openWorkspace, resolveWorkingDirectory } from '../workspace/clusters.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 import { type AppSettings, createAppSecrets, openAppSettings, storedMode } from './app-settings.ts'
 import { openDialog } from './dialog.ts'
-import { connectForge } from './forge.ts'
+import { connectForge } from './forges/index.ts'
 import { MODES, type SetupOptions } from './options.ts'
 import { writeRepositoryFiles } from './repository-files.ts'
 
 /** Each phase stores its result and is skipped if that exists, so an interrupted run can be repeated. */
 export async function runSetup(call: Call<SetupOptions>): Promise<number> {
   const { options, globals, terminal, print, json } = call
-  const workspace = await openWorkspace(globals, terminal)
-  const { root, origin } = workspace.copy
-  if (origin === undefined) throw noOrigin(root, workspace.copy)
+  // Without --known-hosts, because the forge may report another SSH address than `origin` suggests.
+  const copy = await openWorkingCopy(resolveWorkingDirectory(globals, terminal))
+  const { root, origin } = copy
+  if (origin === undefined) throw noOrigin(root, copy)
   const runnerFile =
     globals.config === undefined ? writablePath(root, 'runner.yaml') : resolve(terminal.cwd, globals.config)
   const runner =
@@ -45,10 +47,11 @@ export async function runSetup(call: Call<SetupOptions>): Promise<number> {
     initial: 'up',
   })
   const settings = await openAppSettings(keys, mode)
-  await connectForge(call, dialog, settings, origin)
+  await writeOriginRecord(root, await connectForge(call, dialog, settings, origin))
+  const workspace = await openWorkspace(globals, terminal)
   await createAppSecrets(keys, settings)
   const publicUrl = settings.get('SLIPWAY_PUBLIC_URL')
-  const repository = origin.path
+  const repository = (workspace.copy.origin ?? origin).path
   const { spec, written } = await writeRepositoryFiles({
     call,
     dialog,

@@ -13,7 +13,7 @@ export type GitResult =
   | { readonly ok: false; readonly exit: number; readonly stderr: string }
 
 /**
- * Runs a read-only git command in a directory. It takes no locks and never prompts for a password.
+ * Runs a git command in a directory. It takes no optional locks and never prompts for a password.
  * @throws Problem `git.missing` if git is not installed, `git.too-much` if it prints more than 32 MiB.
  */
 export function git(directory: string, ...args: readonly string[]): Promise<GitResult> {

@@ -67,7 +67,7 @@ export function noOrigin(root: string, copy: Partial<WorkingCopy> = {}): Problem
     return new Problem({
       code: 'git.no-origin',
       what: `the remote "origin" of ${root} is "${unreadOrigin}", which is not a hosted repository that the GitOps engine can fetch`,
-      remedy: 'Set it to the GitHub or GitLab URL: git remote set-url origin git@github.com:OWNER/NAME.git',
+      remedy: 'Set it to the URL on GitHub, GitLab or Gitea: git remote set-url origin git@github.com:OWNER/NAME.git',
       retry: 'never',
     })
   return new Problem({

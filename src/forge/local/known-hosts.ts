@@ -20,13 +20,14 @@ const MAX_BYTES = 1024 * 1024
 const MAX_KEYS = 20
 
 /**
- * The known_hosts lines of a Git host: from `file` if it lists the host, otherwise the published ones.
+ * The known_hosts lines of a Git host: from `file` if it lists the host, otherwise the trusted ones.
  * @param host - `git.example`, with `:port` unless it is 22.
+ * @param trusted - The lines that the user confirmed earlier. The default is the published ones.
  * @returns An empty list for a self-hosted server without a file.
  * @throws Problem `git.known-hosts` if the file cannot be read or lacks a self-hosted server.
  */
-export function knownHosts(host: string, file: string | undefined): readonly string[] {
-  if (file === undefined) return PUBLISHED[host] ?? []
+export function knownHosts(host: string, file: string | undefined, trusted = PUBLISHED[host]): readonly string[] {
+  if (file === undefined) return trusted ?? []
   const [name = '', port] = host.split(':')
   const pattern = port === undefined ? name : `[${name}]:${port}`
   if (!existsSync(file) || statSync(file).size > MAX_BYTES)
@@ -42,8 +43,7 @@ export function knownHosts(host: string, file: string | undefined): readonly str
     .map((line) => `${pattern} ${line.split(/\s+/).slice(1, 3).join(' ')}`)
     .slice(0, MAX_KEYS)
   // The file may hold only the keys of the cluster's machines.
-  const published = PUBLISHED[host]
-  if (lines.length === 0 && published !== undefined) return published
+  if (lines.length === 0 && trusted !== undefined) return trusted
   if (lines.length === 0)
     throw new Problem({
       code: 'git.known-hosts',

@@ -1,3 +1,5 @@
+import { forgeAt, type HostedForgeName } from '../../core/forges.ts'
+
 /** Where a repository is hosted, parsed from a Git remote URL. */
 export interface RemoteAddress {
   /** `ssh://git@host[:port]/owner/name.git`, the form that the engines and the runner use. */
@@ -7,6 +9,8 @@ export interface RemoteAddress {
   readonly path: string
   /** The repository's web page, inferred from the URL. */
   readonly webUrl: string
+  /** Unknown for a self-hosted server until `slipway setup` has run in the clone. */
+  readonly forge?: HostedForgeName
 }
 
 /**
@@ -24,12 +28,20 @@ export function remoteAddress(url: string): RemoteAddress | undefined {
   const port = ssh && long !== undefined && long.port !== '' && long.port !== '22' ? `:${long.port}` : ''
   const path = (long?.pathname ?? short?.[3] ?? '').replace(/^\/+|\/+$/g, '').replace(/\.git$/, '')
   if (host === '' || !/^[\w.~-]+(?:\/[\w.~-]+)+$/.test(path)) return undefined
+  const webPort = long?.protocol === 'https:' && long.port !== '' ? `:${long.port}` : ''
+  const forge = forgeAt(`${host}${port}`)
   return {
     sshUrl: `ssh://${user}@${host}${port}/${path}.git`,
     host: `${host}${port}`,
     path,
-    webUrl: `https://${host}/${path}`,
+    webUrl: `https://${host}${webPort}/${path}`,
+    ...(forge && { forge }),
   }
+}
+
+/** `owner/name` on a forge without nested groups. An HTTPS remote also has the subpath that the forge is served under. */
+export function ownerAndName({ path }: RemoteAddress): string {
+  return path.split('/').slice(-2).join('/')
 }
 
 /** A URL that is safe to display. The user info, query and fragment can hold a password or token. */

@@ -5,6 +5,7 @@ import { fileTooLarge, MAX_FILE_BYTES, isLink } from '../file-reader.ts'
 import type { Repository } from '../../core/spec/cluster-spec.ts'
 import { git, gitLine } from './git.ts'
 import { knownHosts } from './known-hosts.ts'
+import { type OriginRecord, readOriginRecords } from './origin-record.ts'
 import { remoteAddress, withoutCredentials, type RemoteAddress } from './remote-address.ts'
 
 /** Maximum files listed below a directory; a cluster repository has hundreds. */
@@ -40,17 +41,28 @@ export async function findRepositoryRoot(directory: string): Promise<Pick<Workin
  * @param knownHostsFile - Host keys of a self-hosted origin.
  */
 export async function openWorkingCopy(directory: string, knownHostsFile?: string): Promise<WorkingCopy> {
-  const [found, branch, url] = await Promise.all([
+  const [found, branch, url, recordOf] = await Promise.all([
     findRepositoryRoot(directory),
     defaultBranch(directory),
     gitLine(directory, 'remote', 'get-url', 'origin'),
+    readOriginRecords(directory),
   ])
   if (!found.underGit) return { ...found, branch: 'main' }
   if (url === undefined) return { ...found, ...branch }
-  const origin = remoteAddress(url)
-  if (origin === undefined) return { ...found, ...branch, unsupportedOrigin: withoutCredentials(url) }
-  const keys = knownHosts(origin.host, knownHostsFile)
+  const inferred = remoteAddress(url)
+  if (inferred === undefined) return { ...found, ...branch, unsupportedOrigin: withoutCredentials(url) }
+  const record = recordOf(inferred.sshUrl)
+  const origin = record === undefined ? inferred : withRecord(inferred, record)
+  const keys = knownHosts(origin.host, knownHostsFile, record?.knownHosts)
   return { ...found, ...branch, origin, repository: { sshUrl: origin.sshUrl, branch: branch.branch, knownHosts: keys } }
+}
+
+function withRecord(
+  inferred: RemoteAddress,
+  { forge, sshUrl = inferred.sshUrl, webUrl = inferred.webUrl }: OriginRecord,
+): RemoteAddress {
+  const reported = remoteAddress(sshUrl)
+  return reported === undefined ? inferred : { ...reported, forge, sshUrl, webUrl }
 }
 
 async function defaultBranch(directory: string): Promise<Pick<WorkingCopy, 'branch' | 'branchGuessed'>> {

@@ -1,19 +1,17 @@
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
-import { stripVTControlCharacters } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { simGithub } from '../../../sim/github/server.ts'
 import { simWorld } from '../../../sim/lan-world/world.ts'
 import { GUIDE_TOKEN } from '../../../sim/proxmox/guide-token.ts'
 import { createGithubApp, submit } from '../../support/github-browser.ts'
 import { runOnProxmoxNode } from '../../support/proxmox-shell.ts'
+import { openTerminal, WAIT } from '../../support/pseudo-terminal.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const REPOSITORY = 'ada/homelab'
-const WAIT = { timeout: 120_000, interval: 50 }
 
 const page = readFileSync(join(ROOT, 'docs/tutorials/proxmox-github.md'), 'utf8')
 const actions = /^## From install.*?(?=^## )/ms
@@ -21,26 +19,6 @@ const actions = /^## From install.*?(?=^## )/ms
   .split(/^\d+\. /m)
   .slice(1)
 const command = (action: number): string => /```sh\n(.*?)```/s.exec(actions[action - 1]!)![1]!.trim()
-
-/** Runs a command line in a pseudo-terminal. */
-function openTerminal(line: string, cwd: string, env: NodeJS.ProcessEnv) {
-  const child = spawn('script', ['-qefc', `stty cols 200 rows 60; ${line}`, '/dev/null'], { cwd, env })
-  const exited = once(child, 'exit').then(([status]) => status as number)
-  onTestFinished(() => void child.kill())
-  let raw = ''
-  child.stdout.on('data', (data: Buffer) => (raw += data.toString()))
-  const screen = (): string => stripVTControlCharacters(raw).replaceAll('\r', '')
-  const shows = (text: string | RegExp) => vi.waitFor(() => expect(screen()).toMatch(text), WAIT)
-  return {
-    exited,
-    screen,
-    shows,
-    async answer(prompt: string, keys = '\r') {
-      await shows(prompt)
-      child.stdin.write(keys)
-    },
-  }
-}
 
 test('the tutorial leads from install to a plan comment in the 10 actions that it counts', async () => {
   expect(actions).toHaveLength(10)

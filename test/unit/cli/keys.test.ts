@@ -174,7 +174,7 @@ describe('slipway keys', () => {
     const rotate = await slipway(place.folder, ['keys', 'rotate', 'home'])
     expect(rotate.err).toContain('rotation.nothing-named')
     const revoke = await slipway(place.folder, ['keys', 'revoke', 'home'])
-    expect(revoke.err).toContain('remove the key on GitHub or GitLab, then run slipway keys rotate home')
+    expect(revoke.err).toContain("remove the key in the repository's settings, then run slipway keys rotate home")
   })
 
   test('does not report a key as revoked if the forge was unreachable', async () => {

@@ -569,7 +569,7 @@ describe('render', () => {
     expect(status).toBe(1)
     expect(err).toContain(`"${shown}"`)
     expect(err).toContain(
-      '→ Set it to the GitHub or GitLab URL: git remote set-url origin git@github.com:OWNER/NAME.git',
+      '→ Set it to the URL on GitHub, GitLab or Gitea: git remote set-url origin git@github.com:OWNER/NAME.git',
     )
     expect(err).not.toContain('s3cret')
   })

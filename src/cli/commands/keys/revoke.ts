@@ -23,7 +23,7 @@ export const keysRevoke: CommandSpec<AdminOptions & { readonly confirm?: string 
       throw new Problem({
         code: 'rotation.needs-app',
         what: 'revoking a key requires the app, but neither its admin API nor its database is configured',
-        remedy: `Set SLIPWAY_ADMIN_URL, or run this on the app's host with its settings. Without an app, remove the key on GitHub or GitLab, then run slipway keys rotate ${cluster}.`,
+        remedy: `Set SLIPWAY_ADMIN_URL, or run this on the app's host with its settings. Without an app, remove the key in the repository's settings, then run slipway keys rotate ${cluster}.`,
         retry: 'never',
       })
     const { fingerprint, code, result } = await callAdmin({ options, terminal }, 'revoke-key', {

@@ -1,23 +1,35 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Problem } from '../../core/model/problem.ts'
-import { isRsaKey } from '../../entry/settings/pem.ts'
-import { checkGithubApp } from '../../forge/github/app-check.ts'
-import { appManifest, convertManifest, isInstalledOn, ownerKind, readApp } from '../../forge/github/app-manifest.ts'
-import type { GithubConfig } from '../../forge/github/client.ts'
-import type { Call } from '../call.ts'
-import { readSetting, readSettingFile } from '../session/read-setting.ts'
-import type { AppSettings } from './app-settings.ts'
-import { cancelled, type Dialog } from './dialog.ts'
-import type { ForgeTarget } from './forge-target.ts'
-import { serveManifestPage } from './manifest-page.ts'
-import type { SetupOptions } from './options.ts'
+import { Problem } from '../../../core/model/problem.ts'
+import { isRsaKey } from '../../../entry/settings/pem.ts'
+import { checkGithubApp } from '../../../forge/github/app-check.ts'
+import { appManifest, convertManifest, isInstalledOn, ownerKind, readApp } from '../../../forge/github/app-manifest.ts'
+import type { GithubConfig } from '../../../forge/github/client.ts'
+import type { Call } from '../../call.ts'
+import { readSetting, readSettingFile } from '../../session/read-setting.ts'
+import type { AppSettings } from '../app-settings.ts'
+import { cancelled, type Dialog } from '../dialog.ts'
+import type { ForgeSetup, ForgeTarget } from './definition.ts'
+import { serveManifestPage } from './github-manifest-page.ts'
+import type { SetupOptions } from '../options.ts'
 
 /** GitHub gives the manifest flow an hour. The installation gets as long. */
 const BROWSER_TIMEOUT_MS = 3_600_000
 const INSTALLATION_POLL_MS = 2_000
 
+export const github: ForgeSetup = {
+  choice: 'GitHub Enterprise Server',
+  storedUrl(settings) {
+    const apiUrl = settings.get('SLIPWAY_GITHUB_API_URL')
+    return apiUrl === 'https://api.github.com' ? 'https://github.com' : apiUrl?.replace(/\/api\/v3$/, '')
+  },
+  async connect(call, dialog, settings, target) {
+    await connectGithub(call, dialog, settings, target)
+    return {}
+  },
+}
+
 /** Creates a GitHub App unless there is one, and waits until it is installed on the repository. */
-export async function connectGithub(
+async function connectGithub(
   call: Call<SetupOptions>,
   dialog: Dialog,
   settings: AppSettings,

@@ -1,16 +1,26 @@
 import { resolve } from 'node:path'
-import { Problem } from '../../core/model/problem.ts'
-import { checkGitlabToken, ensureGitlabWebhook } from '../../forge/gitlab/setup.ts'
-import { knownHosts } from '../../forge/local/known-hosts.ts'
-import type { Call } from '../call.ts'
-import { newToken } from '../session/up-settings.ts'
-import type { AppSettings } from './app-settings.ts'
-import type { Dialog } from './dialog.ts'
-import type { ForgeTarget } from './forge-target.ts'
-import type { SetupOptions } from './options.ts'
+import { Problem } from '../../../core/model/problem.ts'
+import { knownHostsSetting } from '../../../entry/forges/definition.ts'
+import { checkGitlabToken, ensureGitlabWebhook } from '../../../forge/gitlab/setup.ts'
+import { knownHosts } from '../../../forge/local/known-hosts.ts'
+import type { Call } from '../../call.ts'
+import { newToken } from '../../session/up-settings.ts'
+import type { AppSettings } from '../app-settings.ts'
+import type { Dialog } from '../dialog.ts'
+import type { ForgeSetup, ForgeTarget } from './definition.ts'
+import type { SetupOptions } from '../options.ts'
+
+export const gitlab: ForgeSetup = {
+  choice: 'GitLab',
+  storedUrl: (settings) => settings.get('SLIPWAY_GITLAB_URL'),
+  async connect(call, dialog, settings, target) {
+    await connectGitlab(call, dialog, settings, target)
+    return knownHostsSetting(settings.get('SLIPWAY_GITLAB_KNOWN_HOSTS'))
+  },
+}
 
 /** Checks and stores an access token, and creates the webhook if the app has a public address. */
-export async function connectGitlab(
+async function connectGitlab(
   { options, globals, terminal }: Call<SetupOptions>,
   dialog: Dialog,
   settings: AppSettings,

@@ -1,13 +1,21 @@
-import type { RemoteAddress } from '../../forge/local/remote-address.ts'
-import type { Call } from '../call.ts'
-import type { AppSettings } from './app-settings.ts'
-import type { Dialog } from './dialog.ts'
-import { connectGithub } from './github.ts'
-import { connectGitlab } from './gitlab.ts'
-import type { ForgeTarget } from './forge-target.ts'
-import type { SetupOptions } from './options.ts'
+import { forgeAt, HOSTED_FORGES, type HostedForgeName } from '../../../core/forges.ts'
+import type { OriginRecord } from '../../../forge/local/origin-record.ts'
+import type { RemoteAddress } from '../../../forge/local/remote-address.ts'
+import type { Call } from '../../call.ts'
+import type { AppSettings } from '../app-settings.ts'
+import type { Dialog } from '../dialog.ts'
+import type { SetupOptions } from '../options.ts'
+import type { ForgeSetup, ForgeTarget } from './definition.ts'
+import { gitea } from './gitea.ts'
+import { github } from './github.ts'
+import { gitlab } from './gitlab.ts'
 
-const HOSTED: Readonly<Record<string, 'github' | 'gitlab'>> = { 'github.com': 'github', 'gitlab.com': 'gitlab' }
+const setups: Readonly<Record<HostedForgeName, ForgeSetup>> = { github, gitlab, gitea }
+
+const CHOICES = Object.fromEntries(HOSTED_FORGES.map((name) => [name, setups[name].choice])) as Record<
+  HostedForgeName,
+  string
+>
 
 /** Gives the app access to the repository, and stores its credentials. Stored answers are not asked for again. */
 export async function connectForge(
@@ -15,13 +23,10 @@ export async function connectForge(
   dialog: Dialog,
   settings: AppSettings,
   origin: RemoteAddress,
-): Promise<void> {
+): Promise<OriginRecord> {
   const { options } = call
-  const githubApi = settings.get('SLIPWAY_GITHUB_API_URL')
-  const gitlabUrl = settings.get('SLIPWAY_GITLAB_URL')
-  const storedUrl =
-    githubApi === 'https://api.github.com' ? 'https://github.com' : (githubApi?.replace(/\/api\/v3$/, '') ?? gitlabUrl)
-  const storedForge = githubApi === undefined ? gitlabUrl && 'gitlab' : 'github'
+  const storedForge = HOSTED_FORGES.find((name) => setups[name].storedUrl(settings) !== undefined)
+  const storedUrl = storedForge && setups[storedForge].storedUrl(settings)
   const host = new URL(origin.webUrl).host
   /** A stored answer wins, because the credentials were issued for it. */
   const answer = (flag: string, given: string | undefined, stored: string | undefined) => {
@@ -31,12 +36,12 @@ export async function connectForge(
   }
   const forge = await dialog.select({
     message: `What runs on ${host}?`,
-    ...answer('--forge', options.forge ?? HOSTED[host], storedForge),
-    choices: { github: 'GitHub Enterprise Server', gitlab: 'GitLab' },
+    ...answer('--forge', options.forge?.toLowerCase().replace(/^forgejo$/, 'gitea') ?? forgeAt(host), storedForge),
+    choices: CHOICES,
   })
   const url = await dialog.text({
     message: 'What is its web address?',
-    ...answer('--forge-url', options.forgeUrl ?? (HOSTED[host] && `https://${host}`), storedUrl),
+    ...answer('--forge-url', options.forgeUrl ?? (forgeAt(host) && `https://${host}`), storedUrl),
     initial: `https://${host}`,
     validate: urlError,
   })
@@ -64,7 +69,7 @@ export async function connectForge(
     publicUrl: publicUrl?.replace(/\/+$/, ''),
     deployKeys,
   }
-  await (forge === 'github' ? connectGithub : connectGitlab)(call, dialog, settings, target)
+  return { forge, ...(await setups[forge].connect(call, dialog, settings, target)) }
 }
 
 function urlError(text: string): string | undefined {

@@ -1,0 +1,8 @@
+import type { Finding } from '../../../core/model/finding.ts'
+import type { AppConfig } from '../../../entry/config.ts'
+import { checkGithubApp } from '../../../forge/github/app-check.ts'
+
+/** Checks the permissions and events of the GitHub App. */
+export async function githubFindings({ github, deployKeys }: AppConfig): Promise<readonly Finding[]> {
+  return github === undefined ? [] : checkGithubApp(github, deployKeys)
+}

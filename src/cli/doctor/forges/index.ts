@@ -1,0 +1,50 @@
+import type { RunnerConfig } from '../../../../runner/index.ts'
+import { HOSTED_FORGES, type HostedForgeName } from '../../../core/forges.ts'
+import type { Finding } from '../../../core/model/finding.ts'
+import type { AppConfig } from '../../../entry/config.ts'
+import type { RemoteAddress } from '../../../forge/local/remote-address.ts'
+import type { Terminal } from '../../output/terminal.ts'
+import { hasUpSettings, upEnvironment } from '../../session/up-settings.ts'
+import { runCheck } from '../finding.ts'
+
+interface ForgeCheck {
+  readonly about: string
+  /** The check runs if this variable is set. */
+  readonly variable: string
+  /** Imports the adapter, which is slow to load. */
+  run(config: AppConfig, origin: RemoteAddress | undefined): Promise<readonly Finding[]>
+}
+
+const checks: Readonly<Record<HostedForgeName, ForgeCheck | undefined>> = {
+  github: {
+    about: 'GitHub App',
+    variable: 'SLIPWAY_GITHUB_APP_ID',
+    run: async (config) => (await import('./github.ts')).githubFindings(config),
+  },
+  // Only `setup` checks a GitLab token.
+  gitlab: undefined,
+  gitea: {
+    about: 'Gitea',
+    variable: 'SLIPWAY_GITEA_URL',
+    run: async (config, origin) => (await import('./gitea.ts')).giteaFindings(config, origin),
+  },
+}
+
+/** Checks the app's access to each forge, if the app's settings are at hand. */
+export function forgeFindings(
+  given: Terminal['environment'],
+  runner: RunnerConfig | undefined,
+  origin: RemoteAddress | undefined,
+): Promise<readonly Finding[]> {
+  return runCheck('app settings', async () => {
+    const environment =
+      runner !== undefined && hasUpSettings(runner.state) ? await upEnvironment(runner.state, given) : given
+    const due = HOSTED_FORGES.flatMap((name) => checks[name] ?? []).filter(({ variable }) => environment[variable])
+    const findings: Finding[] = []
+    for (const check of due) {
+      const { readConfig } = await import('../../../entry/config.ts')
+      findings.push(...(await runCheck(check.about, () => check.run(readConfig(environment), origin))))
+    }
+    return findings
+  })
+}
