@@ -9,6 +9,9 @@ import { missingPrivileges, neededPrivileges } from './doctor/privileges.ts'
 import { capacityFindings } from './capacity.ts'
 import { proxmoxInventory } from './facts.ts'
 import { proxmoxApi } from './connect.ts'
+import { readNodes } from './nodes.ts'
+import { storageFindings } from './doctor/storage.ts'
+import type { Inventory } from '../../lan/provider.ts'
 import { tagFindings } from './doctor/tags.ts'
 
 /** A larger clock skew eventually breaks certificate and signature checks. */
@@ -24,7 +27,8 @@ export async function proxmoxFindings(spec: ClusterSpec, lan: Lan, config: Runne
   // Reading the VMs would only fail again for a reason that is already reported.
   if (findings.length === 0 || spec.lifecycle === 'destroy' || findings.some(({ state }) => state === 'problem'))
     return findings
-  return [...findings, ...capacityFindings(spec, await proxmoxInventory(spec, lan))]
+  const inventory = await proxmoxInventory(spec, lan)
+  return [...findings, ...takenIdFindings(spec, inventory), ...capacityFindings(spec, inventory)]
 }
 
 async function providerFindings(
@@ -39,6 +43,9 @@ async function providerFindings(
   const findings: Finding[] = [
     { about, state: 'fine', what: `Proxmox VE ${version} is reachable and has the expected certificate` },
   ]
+  const nodes = [...new Set(machines.map((machine) => machine.node))]
+  const unusable = await nodeFindings(about, api, nodes)
+  if (unusable.length > 0) return [...findings, ...unusable]
   for (const [path, needed] of neededPrivileges(provider, machines)) {
     const missing = await missingPrivileges(api, path, needed)
     if (missing.length > 0)
@@ -49,13 +56,12 @@ async function providerFindings(
         remedy: `Grant a role with these privileges on ${path.at(-1)} to both the user and the token.`,
       })
   }
-  const nodes = [...new Set(machines.map((machine) => machine.node))]
   findings.push(...(await networkFindings(about, api, provider, machines)))
   if (findings.length === 1)
     findings.push({ about, state: 'fine', what: 'the token has every privilege that this cluster needs' })
   findings.push(...(await tagFindings(about, api, machines)))
-  findings.push(await imageStorage(about, api, provider))
-  for (const node of nodes) findings.push(await clockFinding(about, api, node, lan))
+  for (const [node, here] of Map.groupBy(machines, (machine) => machine.node))
+    findings.push(...(await storageFindings(about, api, node, provider, here)), await clockFinding(about, api, node, lan))
   const denied = nodes.filter((one) => !config.allow.nodes.includes(one))
   if (denied.length > 0)
     findings.push({
@@ -67,29 +73,42 @@ async function providerFindings(
   return findings
 }
 
-async function imageStorage(about: string, api: ProxmoxApi, provider: ProxmoxProvider): Promise<Finding> {
-  const { imageStorage: storage, storage: disks } = provider
-  const content = await api.storageContent(disks)
-  if (content.length > 0 && !content.includes('images'))
-    return {
-      about,
-      state: 'problem',
-      what: `storage "${disks}" does not allow VM disks`,
-      remedy: `Run as root on a node: pvesm set ${disks} --content ${[...content, 'images'].join(',')}`,
-    }
-  if (provider.template !== undefined) return { about, state: 'fine', what: `storage "${disks}" allows VM disks` }
-  const images = await api.storageContent(storage)
-  if (images.includes('import'))
-    return { about, state: 'fine', what: `storages "${disks}" and "${storage}" allow VM disks and imported images` }
-  return {
-    about,
-    state: 'problem',
-    what:
-      images.length === 0
-        ? `storage "${storage}" does not exist, or the token cannot see it`
-        : `storage "${storage}" does not allow the content type "import"`,
-    remedy: `Run as root on a node: pvesm set ${storage} --content ${[...images, 'import'].join(',')}`,
-  }
+/** Checks that the nodes exist and are online. Requests to any other node fail only after long retries. */
+async function nodeFindings(about: string, api: ProxmoxApi, names: readonly string[]): Promise<readonly Finding[]> {
+  const nodes = await readNodes(api)
+  const known = nodes.map(({ node }) => node).toSorted()
+  return names.flatMap((name): readonly Finding[] => {
+    const status = nodes.find(({ node }) => node === name)?.status
+    if (status === undefined)
+      return [
+        {
+          about,
+          state: 'problem',
+          what: `Proxmox has no node "${name}"`,
+          remedy: `Set \`node\` in the spec to one of: ${known.join(', ')}.`,
+        },
+      ]
+    if (status !== 'offline') return []
+    return [{ about, state: 'problem', what: `node ${name} is offline`, remedy: `Start ${name}, or check its network.` }]
+  })
+}
+
+/** Reports the VM IDs that belong to other VMs, including those that the token cannot see. */
+function takenIdFindings(spec: ClusterSpec, inventory: Inventory): readonly Finding[] {
+  return spec.machines.flatMap((machine): readonly Finding[] => {
+    if (machine.kind !== 'vm') return []
+    const { vm, hidden } = inventory.machineFacts(machine.name, undefined) ?? {}
+    if (hidden !== true && (vm === undefined || vm.owner === 'this-cluster')) return []
+    const holder = vm === undefined ? 'that the token cannot see' : "without this cluster's owner marker"
+    return [
+      {
+        about: 'proxmox ids',
+        state: 'problem',
+        what: `ID ${machine.vmid} of ${machine.name} is taken by a VM ${holder}`,
+        remedy: `Give ${machine.name} a free ID. If that VM is the machine, \`slipway apply ${spec.name} --dry-run\` says how to take it back.`,
+      },
+    ]
+  })
 }
 
 async function clockFinding(about: string, api: ProxmoxApi, node: string, lan: Lan): Promise<Finding> {

@@ -143,7 +143,7 @@ describe('slipway doctor', () => {
     const found = about('proxmox lab').join('\n')
     expect(found).toContain('the token lacks VM.Config.Disk on /vms/401')
     expect(found).toContain('the token lacks Datastore.AllocateTemplate on /storage/local')
-    expect(found).toContain('✖ proxmox lab: storage "local" does not allow the content type "import"')
+    expect(found).toContain('✖ proxmox lab: storage "local" does not allow imported images')
     expect(found).toContain('→ Run as root on a node: pvesm set local --content iso,vztmpl,import')
     expect(found).not.toContain('SDN.Use')
     expect(found).toContain('does not allow node pve1')

@@ -47,7 +47,7 @@ test('rejects adding a device to an existing VM and shows the manual command', (
   expect(planCluster(more, blueprint(more), facts).problems).toMatchObject([
     {
       code: 'plan.passthrough-changed',
-      remedy: expect.stringContaining('qm set 421 --machine q35 --hostpci1 mapping=nic,pcie=1'),
+      remedy: expect.stringContaining('qm set 421 --hostpciN mapping=nic,pcie=1'),
     },
   ])
 })

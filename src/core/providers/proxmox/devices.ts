@@ -54,12 +54,15 @@ function passthroughChanged(
   attached: readonly string[],
   missing: readonly string[],
 ): ProblemFields {
-  const flags = missing.map((mapping, at) => ` --hostpci${attached.length + at} mapping=${mapping},pcie=1`).join('')
+  // `qm set` replaces a slot's device, and the facts do not say which slots are in use.
+  const slot = (at: number): string => (attached.length === 0 ? String(at) : 'N')
+  const flags = missing.map((mapping, at) => ` --hostpci${slot(at)} mapping=${mapping},pcie=1`).join('')
+  const slots = attached.length === 0 ? '' : ' with a free slot for each N'
   return {
     code: 'plan.passthrough-changed',
     what: `the spec passes ${missing.join(' and ')} through to "${name}", but VM ${vmid} has ${attached.length === 0 ? 'no devices' : attached.join(' and ')}`,
     where: name,
-    remedy: `Slipway adds devices only when it creates a VM. Add a machine under another name, or stop this VM and run: qm set ${vmid} --machine q35${flags}`,
+    remedy: `Slipway adds devices only when it creates a VM. Add a machine under another name, or stop this VM and run \`qm set ${vmid}${flags}\`${slots}. Add \`--machine q35\` unless \`qm config ${vmid}\` shows a q35 machine.`,
     retry: 'later',
   }
 }
