@@ -2,7 +2,7 @@ import { isRecord, text } from '../../../src/core/model/conditions.ts'
 import type { NodeCapacity } from '../../../src/core/model/facts.ts'
 import type { Finding } from '../../../src/core/model/finding.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
-import { shortages } from '../../../src/core/providers/proxmox/capacity.ts'
+import { checkCores, shortages } from '../../../src/core/providers/proxmox/capacity.ts'
 import { deviceKey } from '../../../src/core/providers/proxmox/devices.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { Inventory } from '../../lan/provider.ts'
@@ -13,8 +13,8 @@ const MAX_STORAGES = 100
 const NAME = /^[\w.-]{1,100}$/
 
 /**
- * The free memory and storage of every online node, because a pull request may put a VM on any of them. Proxmox leaves
- * out the figures that the token may not read. They only feed a warning, so a failed request is not an error.
+ * The CPUs, free memory and storage of every online node, because a pull request may put a VM on any of them. Proxmox leaves
+ * out the figures that the token may not read. A plan does not need them, so a failed request is not an error.
  */
 export async function readCapacity(connection: string, api: ProxmoxApi): Promise<Record<string, NodeCapacity>> {
   const response = await api.get('/cluster/resources').catch((error: unknown) => {
@@ -23,7 +23,7 @@ export async function readCapacity(connection: string, api: ProxmoxApi): Promise
   const rows = Array.isArray(response) ? response.filter(isRecord) : []
   const nodes = rows.filter(({ type, status, node }) => type === 'node' && status === 'online' && NAME.test(text(node)))
   return Object.fromEntries(
-    nodes.slice(0, MAX_NODES).map(({ node, maxmem, mem }) => {
+    nodes.slice(0, MAX_NODES).map(({ node, maxcpu, maxmem, mem }) => {
       const storages = rows
         .filter((row) => row['type'] === 'storage' && row['node'] === node && row['status'] === 'available')
         .slice(0, MAX_STORAGES)
@@ -35,7 +35,7 @@ export async function readCapacity(connection: string, api: ProxmoxApi): Promise
       const freeMemoryMiB = free(maxmem, mem, 1024 ** 2)
       return [
         deviceKey(connection, text(node)),
-        { ...(freeMemoryMiB === undefined ? {} : { freeMemoryMiB }), storages: Object.fromEntries(storages) },
+        { ...(typeof maxcpu === 'number' && maxcpu > 0 ? { cpus: maxcpu } : {}), ...(freeMemoryMiB === undefined ? {} : { freeMemoryMiB }), storages: Object.fromEntries(storages) },
       ]
     }),
   )
@@ -46,7 +46,7 @@ function free(total: unknown, used: unknown, unit: number): number | undefined {
   return Math.max(0, Math.floor((total - used) / unit))
 }
 
-/** Checks that the VMs fit the free memory and storage of their nodes. */
+/** Checks that the VMs fit the CPUs, free memory and storage of their nodes. */
 export function capacityFindings(spec: ClusterSpec, inventory: Inventory): readonly Finding[] {
   const about = 'proxmox capacity'
   const { capacity = {} } = inventory.facts
@@ -63,6 +63,7 @@ export function capacityFindings(spec: ClusterSpec, inventory: Inventory): reado
     })
     .map(({ machine }) => machine.node)
   const findings: Finding[] = [
+    ...checkCores(placements, capacity).map(({ what, remedy = '' }): Finding => ({ about, state: 'problem', what, remedy })),
     ...shortages(placements, capacity).map(({ what, remedy }): Finding => ({
       about,
       state: 'warning',

@@ -14,10 +14,13 @@ import { powerOn, shutDown } from './power.ts'
 import { proxmoxApi } from './connect.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
-/** Allows for a clean shutdown of a node with many Pods, a boot, and etcd becoming healthy again. */
-const TIMEOUT_MS = 10 * 60_000 + REBOOTED_WITHIN_MS
+/** Allows for a clean shutdown of a node with many Pods, a boot, a second one with the previous size, and etcd becoming healthy again. */
+const TIMEOUT_MS = 15 * 60_000 + REBOOTED_WITHIN_MS
 /** Time for the guest to shut down before it is powered off. */
 const SHUTDOWN_S = 180
+/** A start that fails for a temporary reason is repeated before the resize is undone. */
+const START_ATTEMPTS = 3
+const START_RETRY_MS = 5_000
 /** Allows for a file system of several terabytes. */
 const GROW_TIMEOUT_MS = 5 * 60_000
 
@@ -30,22 +33,21 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     const vm = await ownedVm(api, step)
     if (vm === undefined) throw missingVm(step)
     if (!hasSize(vm, step) || (bootDisk(vm)?.sizeGiB ?? 0) < step.diskGiB) return 'needed'
-    return step.restart && (!vm.running || (await awaitsRestart(api, vm, step))) ? 'needed' : 'done'
+    return step.restart && (!vm.running || (await outdatedConfig(api, vm, step)) !== undefined) ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
     const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
     // Check quorum before any change, so that a failed check leaves no pending resize.
-    const restarts = step.restart && (await awaitsRestart(api, vm, step))
+    const restarts = step.restart && (await outdatedConfig(api, vm, step)) !== undefined
     const awaitEtcdHealthy = restarts ? await rebootGate(step.machine, lan, context) : undefined
-    if (!hasSize(vm, step))
-      await api.change(
-        'POST',
-        `${vmPath(vm)}/config`,
-        { cores: step.cores, sockets: 1, memory: step.memoryMiB, digest: vm.config['digest'] },
-        options(),
-      )
+    if (!hasSize(vm, step)) {
+      const size = { cores: step.cores, sockets: 1, memory: step.memoryMiB }
+      // `vcpus` would hide new cores from the guest, and QEMU does not start if it exceeds them.
+      const limit = vm.config['vcpus'] === undefined ? {} : { delete: 'vcpus' }
+      await api.change('POST', `${vmPath(vm)}/config`, { ...size, ...limit, digest: vm.config['digest'] }, options())
+    }
     const disk = bootDisk(vm)
     if (disk === undefined)
       throw new Problem({
@@ -57,11 +59,12 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     const grows = disk.sizeGiB < step.diskGiB
     if (grows) await api.change('PUT', `${vmPath(vm)}/resize`, { disk: disk.key, size: `${step.diskGiB}G` }, options())
     // No restart is needed if memory and CPU were hot-plugged.
-    if (restarts && (await awaitsRestart(api, vm, step))) {
+    const previous = restarts ? await outdatedConfig(api, vm, step) : undefined
+    if (previous !== undefined) {
       context.progress(`restarting VM ${step.vmid}: CPU and memory changes need a restart`)
       // Not `status/reboot`: it never forces a stop, and a guest that shuts down after its timeout stays off.
       await shutDown(api, vm, SHUTDOWN_S, lan, context)
-      await powerOn(api, vm, lan, context)
+      await startOrRestore(api, { ...vm, config: previous }, step, lan, context)
       await awaitEtcdHealthy?.()
     } else if (step.restart && !vm.running) {
       // An earlier attempt ended between shutdown and start. Starting cannot cost quorum, so the gate comes after it.
@@ -71,6 +74,60 @@ export const resizeVm: Action<'resize-vm', Lan> = {
       )?.()
     } else if (grows && vm.running) await growFileSystem(step, lan, context)
   },
+}
+
+/**
+ * Starts a VM with its new size. If it does not start, the size that it ran with is restored, so that the node comes back.
+ * @param before - The VM with the configuration that it last ran with.
+ * @throws Problem `proxmox.resize-undone`, or `proxmox.vm-off` if it does not start with that size either.
+ */
+async function startOrRestore(
+  api: ProxmoxApi,
+  before: ProxmoxVm,
+  { machine, vmid }: Step<'resize-vm'>,
+  lan: Lan,
+  context: ActionContext,
+): Promise<void> {
+  const failure = await tryStart(api, before, lan, context)
+  if (failure === undefined) return
+  context.progress(`VM ${vmid} did not start, restoring its previous size`)
+  const { cores = 1, sockets = 1, memory = memoryMiB(before), vcpus } = before.config
+  await api.change(
+    'POST',
+    `${vmPath(before)}/config`,
+    { cores, sockets, memory, ...(vcpus === undefined ? {} : { vcpus }) },
+    { timeoutMs: context.deadline - lan.clock.now(), signal: context.signal },
+  )
+  const again = await tryStart(api, before, lan, context)
+  if (again !== undefined)
+    throw new Problem({
+      code: 'proxmox.vm-off',
+      what: `VM ${vmid} is off: it starts with neither its new nor its previous size. ${again}`,
+      where: machine,
+      remedy: `Fix the cause on ${before.node}, then comment \`/slipway apply\`.`,
+      retry: 'later',
+    })
+  throw new Problem({
+    code: 'proxmox.resize-undone',
+    what: `VM ${vmid} did not start with its new size, and runs with its previous size again. ${failure}`,
+    where: machine,
+    remedy: `Reduce \`cores\` or \`memory\` of ${machine} in the spec, or make room on ${before.node}, then comment \`/slipway apply\`.`,
+    retry: 'later',
+  })
+}
+
+/** Returns why the VM is off, or `undefined` if it runs. */
+async function tryStart(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: ActionContext): Promise<string | undefined> {
+  for (let attempt = 1; ; attempt++) {
+    const problem = await powerOn(api, vm, lan, context).catch((error: unknown) => {
+      if (error instanceof Problem) return error
+      throw error
+    })
+    // A request may take effect although its response is lost, and an HA request may succeed without effect.
+    if ((await api.findVm(vm.vmid))?.running === true) return undefined
+    if (problem?.retry !== 'now' || attempt === START_ATTEMPTS) return problem?.what ?? 'Proxmox gave no reason.'
+    await lan.clock.sleep(START_RETRY_MS, context.signal)
+  }
 }
 
 /** @throws Problem `host.disk`. A retry does not help: the disk has its new size, so the step counts as done. */
@@ -92,9 +149,13 @@ function hasSize(vm: ProxmoxVm, step: Step<'resize-vm'>): boolean {
   return coresOf(vm) === step.cores && memoryMiB(vm) === step.memoryMiB
 }
 
-/** True if the VM is running with other cores or memory than the step specifies. */
-async function awaitsRestart(api: ProxmoxApi, vm: ProxmoxVm, step: Step<'resize-vm'>): Promise<boolean> {
-  if (!vm.running) return false
+/** The configuration that the VM runs with, if it has other cores or memory than the step specifies. */
+async function outdatedConfig(
+  api: ProxmoxApi,
+  vm: ProxmoxVm,
+  step: Step<'resize-vm'>,
+): Promise<ProxmoxVm['config'] | undefined> {
+  if (!vm.running) return undefined
   const current = await api.get(`${vmPath(vm)}/config?current=1`)
-  return isRecord(current) && !hasSize({ ...vm, config: current }, step)
+  return isRecord(current) && !hasSize({ ...vm, config: current }, step) ? current : undefined
 }

@@ -71,6 +71,8 @@ export interface HostAddress {
 }
 
 export interface NodeCapacity {
+  /** CPU threads. Unlike the other figures it is stable, so a plan may fail because of it. */
+  readonly cpus?: number
   readonly freeMemoryMiB?: number
   readonly storages: Readonly<Record<string, { readonly freeGiB: number; readonly shared?: true }>>
 }

@@ -312,6 +312,7 @@ export const FactsJson = z.strictObject({
     .record(
       z.string().max(300),
       z.strictObject({
+        cpus: z.int().optional(),
         freeMemoryMiB: z.int().optional(),
         storages: z.record(
           z.string().max(100),

@@ -1,4 +1,5 @@
 import type { Facts, VmFacts } from '../../model/facts.ts'
+import type { ProblemFields } from '../../model/problem.ts'
 import { getOwn } from '../../planner/context.ts'
 import type { ProxmoxProvider, VirtualMachine } from '../../spec/cluster-spec.ts'
 import { deviceKey } from './devices.ts'
@@ -41,6 +42,28 @@ export function shortages(placements: readonly Placement[], capacity: Facts['cap
       ? []
       : [{ what: `The VMs need another ${format(neededGiB)} ${resource}, which has ${format(freeGiB)} free`, remedy }],
   )
+}
+
+/**
+ * Proxmox accepts any number of cores in a config, but does not start a VM that has more than the node has threads.
+ * @see config_to_command in PVE/QemuServer.pm
+ */
+export function checkCores(placements: readonly Placement[], capacity: Facts['capacity']): readonly ProblemFields[] {
+  return placements.flatMap(({ machine: { name, cores, node: desiredNode }, provider, vm }): readonly ProblemFields[] => {
+    const node = vm?.node ?? desiredNode
+    const cpus = getOwn(capacity ?? {}, deviceKey(provider.connection, node))?.cpus
+    const runsAlready = vm?.running === true && vm.cores === cores
+    if (cpus === undefined || cores <= cpus || runsAlready) return []
+    return [
+      {
+        code: 'plan.too-many-cores',
+        what: `"${name}" has ${cores} cores, but ${node} cannot start a VM with more than its ${cpus} CPU threads`,
+        where: name,
+        remedy: `Set \`cores\` to ${cpus} or fewer, or use another node.`,
+        retry: 'later',
+      },
+    ]
+  })
 }
 
 function demandsOf({ machine, provider, vm }: Placement, capacity: NonNullable<Facts['capacity']>): readonly Demand[] {

@@ -2,6 +2,7 @@ import type { Facts, VmFacts } from '../../model/facts.ts'
 import type { ProblemFields } from '../../model/problem.ts'
 import { getOwn, type MachineView, type PlanContext } from '../../planner/context.ts'
 import { listNames } from '../../planner/name-list.ts'
+import { checkCores } from './capacity.ts'
 import { checkPassthrough } from './devices.ts'
 import { ownedVms, removedVms, type OwnedVm } from './instances.ts'
 import { isInPlace, vmView, vmViews, type VmView } from './vm-view.ts'
@@ -13,13 +14,15 @@ export function templateKey(connection: string, vmid: number): string {
 
 export function proxmoxPreflight(context: PlanContext): readonly ProblemFields[] {
   const { spec, facts, leaving } = context
-  const missing = vmViews(context).filter(({ presence, skipped }) => presence === 'missing' && !skipped)
+  const observed = vmViews(context).filter(({ presence, skipped }) => presence !== 'unobserved' && !skipped)
+  const missing = observed.filter(({ presence }) => presence === 'missing')
   // Removals are deferred while the API is unreachable.
   const destroyed = leaving.length === 0 ? [] : removedVms(spec, facts)
   return [
     ...checkCopies(destroyed),
     ...checkConnections(facts, missing),
     ...missing.flatMap((view) => checkCrossNodeClone(facts, view)),
+    ...checkCores(observed, facts.capacity),
     ...checkPassthrough(context),
   ]
 }
