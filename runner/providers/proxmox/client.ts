@@ -27,6 +27,9 @@ const LOG_AFTER_MS = 4_000
 const UNKNOWN_TASK_MS = 5_000
 /** Task log lines read per request. */
 const LOG_LINES = 500
+/** The log of a failed task is read up to this many requests, and its last lines are reported. */
+const MAX_LOG_PAGES = 20
+const FAILURE_LINES = 4
 const MAX_VMS = 1_000
 /** VM configurations read in parallel. */
 const PARALLEL_READS = 4
@@ -170,6 +173,9 @@ export function proxmoxClient(
       return isRecord(response) ? response : {}
     } catch (error) {
       if (error instanceof ProxmoxApiError && /does not exist/.test(error.what)) return undefined
+      // A deleted VM leaves its pool, so a token that has its privileges from the pool is denied instead.
+      const isDenied = error instanceof ProxmoxApiError && error.status === 403
+      if (isDenied && !(await listVms()).some((row) => row.vmid === vmid)) return undefined
       throw error
     }
   }
@@ -196,7 +202,7 @@ export function proxmoxClient(
         if (outcome === 'OK' || outcome.startsWith('WARNINGS')) return undefined
         throw new Problem({
           code: 'proxmox.task-failed',
-          what: `Proxmox "${name}": ${kind} on ${node}: ${redactStart(outcome, 1_000)}`,
+          what: `Proxmox "${name}": ${kind} on ${node}: ${redactStart(outcome, 1_000)}${await logEnd(path, logOffset)}`,
           remedy: `Check the log of task ${kind} ${upid.split(':')[6] ?? ''} on ${node}.`,
           retry: isTransient(outcome) ? 'now' : 'later',
         })
@@ -211,11 +217,27 @@ export function proxmoxClient(
     })
   }
 
-  /** Reports the latest line of a task's log and returns the next offset. An unreadable log is ignored. */
-  async function reportLog(path: string, from: number, progress: (text: string) => void): Promise<number> {
+  /** An unreadable log counts as empty. */
+  async function readLog(path: string, from: number): Promise<readonly string[]> {
     const lines = records(await call('GET', `${path}/log?start=${from}&limit=${LOG_LINES}`).catch(() => []))
-    const last = lines.at(-1)?.['t']
-    if (typeof last === 'string' && last !== '' && last !== 'no content') progress(last.slice(0, 300))
+    return lines.map(({ t }) => (typeof t === 'string' && t !== 'no content' ? t : ''))
+  }
+
+  /** The end of a failed task's log, as a suffix for its status. That often has only an exit code, and the log has the cause. */
+  async function logEnd(path: string, alreadyRead: number): Promise<string> {
+    const lines: string[] = []
+    const from = Math.max(0, alreadyRead - LOG_LINES)
+    for (let page = 0; page < MAX_LOG_PAGES && lines.length === page * LOG_LINES; page++)
+      lines.push(...(await readLog(path, from + lines.length)))
+    const last = lines.filter((line) => line.trim() !== '' && !line.startsWith('TASK ')).slice(-FAILURE_LINES)
+    return last.length === 0 ? '' : `. Its log ends with: ${last.map((line) => redactStart(line.trim(), 250)).join(' | ')}`
+  }
+
+  /** Reports the latest line of a task's log and returns the next offset. */
+  async function reportLog(path: string, from: number, progress: (text: string) => void): Promise<number> {
+    const lines = await readLog(path, from)
+    const last = lines.at(-1) ?? ''
+    if (last !== '') progress(last.slice(0, 300))
     return from + lines.length
   }
 

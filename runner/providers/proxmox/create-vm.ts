@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/model/problem.ts'
+import { leftoverRemoval } from '../../../src/core/providers/proxmox/leftover.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
@@ -6,8 +7,8 @@ import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { ProxmoxApiError } from './client.ts'
 import { snippetRemoval, sshKeysValue } from './cloud-init.ts'
-import { bootDisk } from './disk.ts'
-import { isCreatingVm } from './running-tasks.ts'
+import { bootDisk, hasCloudInitDrive } from './disk.ts'
+import { isCreatingVm, isTaskRunning } from './running-tasks.ts'
 import { isBeingCreated, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
 import { proxmoxApi } from './connect.ts'
 import { tagList } from './tag-vm.ts'
@@ -29,7 +30,12 @@ export const createVm: Action<'create-vm', Lan> = {
       // A new VM gets a new host key.
       lan.keys.forgetHostKey(step.machine)
       context.progress(`creating VM ${step.vmid} on ${step.node}`)
-      await create(api, step, lan, context)
+      await create(api, step, lan, context).catch(async (error: unknown) => {
+        // A task that fails cleans up after itself. One that is killed does not.
+        const taskFailed = error instanceof Problem && error.code === 'proxmox.task-failed'
+        if (!taskFailed || (await creationState(api, step.vmid)) === 'settled') throw error
+        throw leftover(step, `VM ${step.vmid} was left half created. ${error.what}`)
+      })
       vm = await unlockedVm(api, step, lan.clock, context)
       if (vm === undefined)
         throw new Problem({
@@ -60,7 +66,7 @@ export const createVm: Action<'create-vm', Lan> = {
 
 /**
  * Waits for a creation task from an earlier attempt, which may still be running.
- * @throws Problem `proxmox.vmid-taken` if the ID belongs to a VM that the token cannot see.
+ * @throws Problem `proxmox.vmid-taken` if the ID belongs to a VM that the token cannot see, or `proxmox.leftover`.
  */
 async function awaitPendingCreation(
   api: ProxmoxApi,
@@ -70,13 +76,15 @@ async function awaitPendingCreation(
 ): Promise<void> {
   const { machine, vmid, node, source } = step
   const template = source.kind === 'template' ? source.vmid : undefined
-  const isSettled = async () => (await api.findVm(vmid)) !== undefined || !(await api.isTaken(vmid))
   await waitFor(lan.clock, context, async () => {
-    if (await isSettled()) return undefined
-    if (await isCreatingVm(api, node, vmid, template))
+    if ((await creationState(api, vmid)) === 'settled') return undefined
+    // A restore from a backup takes the same lock.
+    if ((await isCreatingVm(api, node, vmid, template)) || (await isTaskRunning(api, node, 'qmrestore', String(vmid))))
       return pending(`waiting for VM ${vmid}, which is already being created`)
     // The task may have finished between the two requests.
-    if (await isSettled()) return undefined
+    const state = await creationState(api, vmid)
+    if (state === 'settled') return undefined
+    if (state === 'unfinished') throw leftover(step, `the creation of VM ${vmid} was interrupted`)
     throw new Problem({
       code: 'proxmox.vmid-taken',
       what: `ID ${vmid} is taken by a VM that the runner's token cannot see`,
@@ -84,6 +92,23 @@ async function awaitPendingCreation(
       remedy: 'Comment `/slipway plan` to see the options.',
       retry: 'later',
     })
+  })
+}
+
+/** `settled` means that the ID is free, or belongs to a visible VM that has been created. */
+async function creationState(api: ProxmoxApi, vmid: number): Promise<'settled' | 'unfinished' | 'hidden'> {
+  const vm = await api.findVm(vmid)
+  if (vm !== undefined) return isBeingCreated(vm) ? 'unfinished' : 'settled'
+  return (await api.isTaken(vmid)) ? 'hidden' : 'settled'
+}
+
+function leftover({ machine, vmid, node, storage }: Step<'create-vm'>, what: string): Problem {
+  return new Problem({
+    code: 'proxmox.leftover',
+    what,
+    where: machine,
+    remedy: `If no task is running for it, ${leftoverRemoval(vmid, node, storage)}. Then comment \`/slipway apply\`.`,
+    retry: 'later',
   })
 }
 
@@ -161,11 +186,14 @@ async function setTags(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: Action
 
 /** The single configuration change that turns a clone into the step's machine. */
 async function cloneConfig(vm: ProxmoxVm, step: Step<'create-vm'>, lan: Lan): Promise<Record<string, unknown>> {
-  const hasDrive = Object.values(vm.config).some((value) => typeof value === 'string' && value.includes('cloudinit'))
+  const snippets = snippetRemoval(vm)
+  // The template's `vcpus` would hide cores from the guest, and QEMU does not start if it exceeds them.
+  const removed = [snippets?.delete ?? [], vm.config['vcpus'] === undefined ? [] : 'vcpus'].flat()
   return {
     ...(await settings(step, lan)),
-    ...snippetRemoval(vm),
-    ...(hasDrive ? {} : { [cloudInitKey(vm, step)]: `${step.storage}:cloudinit` }),
+    ...snippets,
+    ...(removed.length === 0 ? {} : { delete: removed.join(',') }),
+    ...(hasCloudInitDrive(vm) ? {} : { [cloudInitKey(vm, step)]: `${step.storage}:cloudinit` }),
     onboot: 1,
   }
 }

@@ -7,6 +7,9 @@ const DISK_KEY = /^(scsi|virtio|sata|ide)\d+$/
 /** A detached disk still belongs to the VM and is deleted with it. */
 const UNUSED_KEY = /^unused\d+$/
 
+/** @see drive_is_cloudinit in PVE/QemuServer/Drive.pm */
+const CLOUD_INIT_VOLUME = /^[^,]*[:/](?:vm-\d+-)?cloudinit(?:\.\w+)?(?:,|$)/
+
 const SERIAL = `serial=${DISK_SERIAL}`
 
 /** A disk in a VM's configuration. */
@@ -25,12 +28,16 @@ export function ownedDisks(vm: Pick<ProxmoxVm, 'config'>): readonly VmDisk[] {
   return [...disksAt(vm, DISK_KEY), ...disksAt(vm, UNUSED_KEY)]
 }
 
+export function hasCloudInitDrive({ config }: Pick<ProxmoxVm, 'config'>): boolean {
+  return Object.entries(config).some(([key, value]) => DISK_KEY.test(key) && CLOUD_INIT_VOLUME.test(String(value)))
+}
+
 function disksAt(vm: Pick<ProxmoxVm, 'config'>, keys: RegExp): readonly VmDisk[] {
   return Object.entries(vm.config)
     .flatMap(([key, value]) => {
       if (!keys.test(key) || typeof value !== 'string') return []
       const [volume = '', ...options] = value.split(',')
-      if (options.includes('media=cdrom') || volume === 'none' || volume.includes('cloudinit')) return []
+      if (options.includes('media=cdrom') || volume === 'none' || CLOUD_INIT_VOLUME.test(volume)) return []
       const size = options.find((option) => option.startsWith('size='))?.slice('size='.length)
       const purpose = options.find((option) => option.startsWith(SERIAL))?.slice(SERIAL.length)
       return [{ key, volume, sizeGiB: sizeInGiB(size ?? '0'), ...(purpose === undefined ? {} : { purpose }) }]

@@ -57,14 +57,14 @@ export const tagVm: Action<'tag-vm', Lan> = {
       description: [...notes, ...(managed.length === 0 ? [] : [`${RECORD}${managed.join(';')}`])].join('\n'),
       digest: vm.config['digest'],
     }
+    const options = { timeoutMs: context.deadline - lan.clock.now(), signal: context.signal }
     try {
       // PUT is synchronous, so a denial arrives as a 403 and not as a failed task.
-      await api.change('PUT', `${vmPath(vm)}/config`, config, {
-        timeoutMs: context.deadline - lan.clock.now(),
-        signal: context.signal,
-      })
+      await api.change('PUT', `${vmPath(vm)}/config`, config, options)
     } catch (error) {
       if (!(error instanceof ProxmoxApiError) || error.status !== 403) throw error
+      // Proxmox may have saved the new record as a pending change before it denied the tags.
+      await api.change('PUT', `${vmPath(vm)}/config`, { revert: 'description' }, options).catch(() => undefined)
       throw new Problem({
         code: 'proxmox.tag-denied',
         what: `the token may not change the tags of VM ${step.vmid}: ${error.what}`,

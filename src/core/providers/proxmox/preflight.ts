@@ -5,6 +5,7 @@ import { listNames } from '../../planner/name-list.ts'
 import { checkCores } from './capacity.ts'
 import { checkPassthrough } from './devices.ts'
 import { ownedVms, removedVms, type OwnedVm } from './instances.ts'
+import { leftoverRemoval } from './leftover.ts'
 import { isInPlace, vmView, vmViews, type VmView } from './vm-view.ts'
 
 /** Key of a template in `facts.templates`. */
@@ -76,7 +77,11 @@ export function preflightDestroy(context: PlanContext): readonly ProblemFields[]
   return [...unobserved, ...checkCopies(ownedVms(context))]
 }
 
-function notOwned(cluster: string, { machine: { name, vmid } }: VmView, vm: VmFacts): ProblemFields {
+function notOwned(cluster: string, { machine: { name, vmid }, provider }: VmView, vm: VmFacts): ProblemFields {
+  const isEmpty = vm.owner === 'nobody' && vm.disks.length === 0 && ['', `VM ${vmid}`].includes(vm.name)
+  const otherVmRemedy = isEmpty
+    ? `That VM has no name and no disk. If a crash interrupted its creation, ${leftoverRemoval(vmid, vm.node, provider.storage)}. Otherwise give "${name}" a free VM ID.`
+    : `Give "${name}" a free VM ID, or remove that VM yourself.`
   const reason = vm.owner === 'nobody' ? "does not have Slipway's owner marker" : 'belongs to another cluster'
   return {
     code: 'plan.vm-not-ours',
@@ -86,7 +91,7 @@ function notOwned(cluster: string, { machine: { name, vmid } }: VmView, vm: VmFa
     remedy:
       vm.name === name
         ? `If this is the same machine and the repository was renamed or the VM's notes were edited, run \`slipway adopt ${cluster}\`. Otherwise give "${name}" a free VM ID.`
-        : `Give "${name}" a free VM ID, or remove that VM yourself.`,
+        : otherVmRemedy,
     retry: 'later',
   }
 }
@@ -105,7 +110,7 @@ function idChanged(name: string, { vmid, node }: Pick<VmFacts, 'vmid' | 'node'>,
  * The VM exists but the runner cannot see it. Treating it as missing would remove its Node and create the machine a
  * second time, and creation would fail if the ID belongs to another VM.
  */
-function hiddenVm({ machine: { name, vmid }, provider: { pool } }: VmView): ProblemFields {
+function hiddenVm({ machine: { name, vmid, node }, provider: { pool, storage } }: VmView): ProblemFields {
   const fix =
     pool === undefined
       ? `grant the runner's token VM.Audit on /vms/${vmid} (deleting a VM drops its permissions, and a restore does not bring them back)`
@@ -114,7 +119,7 @@ function hiddenVm({ machine: { name, vmid }, provider: { pool } }: VmView): Prob
     code: 'plan.vm-hidden',
     what: `VM ${vmid}, the ID of "${name}", exists, but Proxmox does not show it to the runner`,
     where: name,
-    remedy: `If it is ${name}, ${fix}. If it is another VM, give ${name} a free VM ID.`,
+    remedy: `If it is ${name}, ${fix}. If it is another VM, give ${name} a free VM ID. If a crash interrupted its creation (\`qm config ${vmid}\` shows the lock "create" or "clone", and no task is running), ${leftoverRemoval(vmid, node, storage)}.`,
     retry: 'later',
   }
 }

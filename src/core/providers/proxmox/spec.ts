@@ -97,7 +97,8 @@ function resolveImage(input: z.output<typeof proxmoxSchema>['image']): Image {
   return {
     name: input.file,
     url: input.url,
-    file: input.file,
+    // Proxmox stores a download under this name (normalize_content_filename in PVE/Storage.pm).
+    file: input.file.replaceAll(/[+=]/g, '_'),
     checksum: { algorithm: algorithm === 'sha512' ? 'sha512' : 'sha256', value },
   }
 }
