@@ -10,6 +10,7 @@ export interface StarterAnswers {
   /** Proxmox node. */
   readonly node: string
   readonly storage: string
+  readonly imageStorage: string
   readonly bridge: string
   readonly vlan?: number
   /** The Proxmox pool, if any. */
@@ -34,6 +35,7 @@ export const STARTER: StarterAnswers = {
   connection: 'lab',
   node: 'pve1',
   storage: 'local-lvm',
+  imageStorage: 'local',
   bridge: 'vmbr0',
   pool: 'slipway',
   gateway: '10.4.0.1',
@@ -46,7 +48,7 @@ export const STARTER: StarterAnswers = {
 export function starterCluster(answers: StarterAnswers = STARTER): string {
   const [address = '', prefix = '24'] = answers.firstAddress.split('/')
   const worker = formatAddress((parseAddress(address) ?? 0) + 1)
-  const { pool, vlan, authorizedKey } = answers
+  const { pool, vlan, authorizedKey, imageStorage } = answers
   return clusterYaml(
     { ...answers, distribution: answers.distribution ?? 'kubeadm' },
     `  providers:
@@ -55,7 +57,7 @@ export function starterCluster(answers: StarterAnswers = STARTER): string {
       connection: ${answers.connection} # its URL and API token are in runner.yaml, outside this repository
 ${pool === undefined ? '' : `      pool: ${pool} # the API token's privileges on VMs are limited to this pool\n`}      image: debian-13
       storage: ${answers.storage}
-      bridge: ${answers.bridge}
+${imageStorage === STARTER.imageStorage ? '' : `      imageStorage: ${imageStorage}\n`}      bridge: ${answers.bridge}
 ${vlan === undefined ? '' : `      vlan: ${vlan}\n`}      gateway: ${answers.gateway}
 ${authorizedKey === undefined ? '' : `      authorizedKeys: # these keys can log in as the user slipway\n        - ${authorizedKey}\n`}  machines:
     - name: cp-1

@@ -8,9 +8,10 @@ const COMMAND = `#!/bin/bash
 cd "$(dirname "$0")" || exit
 add() { ! grep -qxF "$1" objects && echo "$1" >> objects; }
 case "$(basename "$0") $*" in
-  'pvesm status --content images') printf '%s\\n' 'Name Type Status Total Used Available %' 'small dir active 9 0 9 0%' 'local-lvm lvmthin active 90 10 80 11%' 'nas nfs inactive 900 0 900 0%' ;;
-  'pvesm set local --content '*) echo "$4" > content ;;
-  'pvesh get /storage/local '*) echo "{\\"content\\":\\"$(cat content)\\",\\"storage\\":\\"local\\"}" ;;
+  'pvesm status --content images') grep ' images$' storages ;;
+  'pvesm status') cat storages ;;
+  'pvesm set '*' --content '*) echo "$4" > "content-$2" ;;
+  'pvesh get /storage/'*) echo "{\\"content\\":\\"$(cat "content-\${2##*/}")\\"}" ;;
   'pvesh get '*) grep -qxF "$2" objects ;;
   'pveum pool add '*) add "/pools/$3" ;;
   'pveum user add '*) add "/access/users/$3" ;;
@@ -24,13 +25,27 @@ case "$(basename "$0") $*" in
 esac
 `
 
+/** The rows of `pvesm status`. An added last column marks the storages for VM disks. */
+const INSTALLATIONS = {
+  lvm: {
+    images: 'local',
+    storages: ['local dir active 9 0 9 0%', 'small dir active 20 0 20 0% images', 'local-lvm lvmthin active 90 10 80 11% images', 'nas nfs inactive 900 0 900 0% images'],
+  },
+  btrfs: {
+    images: 'local-btrfs',
+    storages: ['backups nfs active 900 0 900 0%', 'local dir disabled 0 0 0 N/A', 'local-btrfs btrfs active 90 10 80 11% images'],
+  },
+}
+
 /** Runs the script from the output of `slipway setup` on a stand-in node, whose state is kept in `directory`. */
-export function runOnProxmoxNode(directory: string, setupOutput: string, fingerprint: string) {
+export function runOnProxmoxNode(directory: string, setupOutput: string, fingerprint: string, installation: keyof typeof INSTALLATIONS = 'lvm') {
+  const { images, storages } = INSTALLATIONS[installation]
+  const content = `content-${images}`
   if (!existsSync(directory)) {
     mkdirSync(directory)
     for (const name of ['pvesm', 'pvesh', 'pveum', 'openssl'])
       writeFileSync(join(directory, name), COMMAND, { mode: 0o755 })
-    for (const [name, text] of Object.entries({ objects: '', content: 'iso,snippets', fingerprint }))
+    for (const [name, text] of Object.entries({ objects: '', [content]: 'iso,snippets', storages: `${storages.join('\n')}\n`, fingerprint }))
       writeFileSync(join(directory, name), text)
   }
   const script = /^\($.*?^\)$/ms.exec(setupOutput)?.[0] ?? 'false'
@@ -42,7 +57,7 @@ export function runOnProxmoxNode(directory: string, setupOutput: string, fingerp
     .map((line) => line.split(' '))
   return {
     output,
-    content: read('content'),
+    content: read(content),
     privileges: Object.fromEntries(acl.map(([path = '', ...granted]) => [path, granted])),
   }
 }

@@ -8,17 +8,12 @@ import { systemClock } from '../../clients/system-clock.ts'
 import type { ProxmoxConnection } from '../../config.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import { proxmoxClient } from './client.ts'
+import { readNodes, readStorages } from './nodes.ts'
 
 const CONNECT_TIMEOUT_MS = 10_000
 /** Each id costs a request, because the token cannot list VMs outside its pool. */
 const MAX_IDS_TRIED = 500
 
-const Nodes = z.array(
-  z.object({ node: z.string(), status: z.string(), maxmem: z.number().default(0), mem: z.number().default(0) }),
-)
-const Storages = z.array(
-  z.object({ storage: z.string(), active: z.coerce.number().default(1), avail: z.number().default(0) }),
-)
 const Bridges = z.array(z.object({ iface: z.string(), cidr: z.string().optional(), gateway: z.string().optional() }))
 
 /** The script that creates the pool, roles, user and token. The names must need no quoting. */
@@ -69,13 +64,14 @@ function openSurvey(name: string, connection: ProxmoxConnection, proxy?: string)
   return {
     version: () => api.version(),
     nodes: async () =>
-      Nodes.parse(await api.get('/nodes'))
+      (await readNodes(api))
         .filter(({ status }) => status === 'online')
         .map(({ node, maxmem, mem }) => ({ name: node, freeBytes: maxmem - mem }))
         .toSorted((a, b) => b.freeBytes - a.freeBytes),
-    storages: async (node: string) =>
-      Storages.parse(await api.get(`/nodes/${node}/storage?content=images`))
-        .filter(({ active }) => active === 1)
+    /** The active storages that allow VM disks (`images`) or downloaded images (`import`). */
+    storages: async (node: string, content: 'images' | 'import') =>
+      (await readStorages(api, node))
+        .filter((storage) => storage.active && storage.content.includes(content))
         .map(({ storage, avail }) => ({ name: storage, freeBytes: avail }))
         .toSorted((a, b) => b.freeBytes - a.freeBytes),
     bridges: async (node: string) => Bridges.parse(await api.get(`/nodes/${node}/network?type=any_bridge`)),

@@ -40,6 +40,7 @@ export const init: CommandSpec<InitOptions> = {
     ['--connection <name>', 'Name of the Proxmox connection in runner.yaml (default: lab)'],
     ['--node <name>', 'Proxmox node (default: pve1)'],
     ['--storage <name>', 'Proxmox storage for disks (default: local-lvm)'],
+    ['--image-storage <name>', 'Proxmox storage for cloud images (default: local)'],
     ['--bridge <name>', 'Proxmox bridge (default: vmbr0)'],
     ['--vlan <tag>', 'VLAN tag of the VMs (default: untagged)'],
     ['--pool <name>', 'Proxmox pool of the VMs, or `none` (default: slipway)'],

@@ -26,6 +26,7 @@ export interface StarterOptions {
   readonly connection?: string
   readonly node?: string
   readonly storage?: string
+  readonly imageStorage?: string
   readonly bridge?: string
   readonly gateway?: string
   readonly firstAddress?: string
@@ -161,6 +162,7 @@ function answersOf({ name, engine }: Named, given: StarterOptions, others: reado
     connection: word(given.connection, STARTER.connection),
     node: word(given.node, STARTER.node),
     storage: word(given.storage, STARTER.storage),
+    imageStorage: word(given.imageStorage, STARTER.imageStorage),
     bridge: word(given.bridge, STARTER.bridge),
     pool: poolOf(given.pool),
     ...(given.vlan === undefined ? {} : { vlan: integerOf(given.vlan, 4094, 'VLAN tag') }),

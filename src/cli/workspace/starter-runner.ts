@@ -31,7 +31,7 @@ export function starterRunner(answers: StarterAnswers): StarterRunner {
       allow: {
         vmids: [vmids],
         nodes: [answers.node],
-        storages: [...new Set([answers.storage, 'local'])],
+        storages: [...new Set([answers.storage, answers.imageStorage])],
         bridges: [answers.bridge],
         vlans: vlan === undefined ? [] : [vlan],
         pools: pool === undefined ? [] : [pool],

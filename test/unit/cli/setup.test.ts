@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { readRunnerConfig } from '../../../runner/config.ts'
 import type { SimForge } from '../../../sim/forge.ts'
 import { simGithub } from '../../../sim/github/server.ts'
@@ -138,6 +138,26 @@ test("the Proxmox script grants the guide's privileges, and can run again", asyn
   const granted = { content: 'iso,snippets,import', privileges: GUIDE_TOKEN.privileges }
   expect(run()).toEqual({ ...granted, output: expect.stringContaining(`Token: ${PROXMOX_TOKEN}\n`) })
   expect(run()).toEqual({ ...granted, output: expect.stringContaining('The token runner exists') })
+})
+
+test('on a Btrfs installation, where `local` is disabled, setup keeps the images on `local-btrfs`', async () => {
+  await using forge = await simGitlab()
+  using first = await site(forge, 'house/script')
+  const node = runOnProxmoxNode(first.path('.git/node'), (await first.setup(trusted())).out, 'AA', 'btrfs')
+  expect(node.content).toBe('iso,snippets,import')
+
+  const storages = [
+    { storage: 'local', type: 'dir', content: ['iso'], sizeGiB: 0, disabled: true },
+    { storage: 'local-btrfs', type: 'btrfs', content: ['images', ...node.content.split(',')], sizeGiB: 900 },
+  ] as const
+  const shared = world
+  await using btrfs = await simWorld({ proxmox: { storages, tokens: [{ ...GUIDE_TOKEN, privileges: node.privileges }] } })
+  world = btrfs
+  onTestFinished(() => void (world = shared))
+  using place = await site(forge)
+  expect(await place.setup(proxmox())).toMatchObject({ status: 0 })
+  expect(place.read('clusters/home/cluster.yaml')).toContain('imageStorage: local-btrfs\n')
+  expect(readRunnerConfig(place.path('runner.yaml')).allow.storages).toEqual(['local-btrfs'])
 })
 
 test('for a container on GitLab, setup creates one webhook with the stored secret', async () => {

@@ -31,7 +31,7 @@ describe('the starter cluster', () => {
       connection: 'attic',
       node: 'px',
       storage: 'tank',
-      bridge: 'vmbr7',
+      imageStorage: 'local', bridge: 'vmbr7',
       gateway: '192.168.9.254',
       firstAddress: '192.168.9.20/25',
       firstId: 1200,
