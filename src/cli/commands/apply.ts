@@ -8,6 +8,7 @@ import type { Call } from '../call.ts'
 import type { CommandSpec } from '../command.ts'
 import { clusterState } from '../output/cluster-state.ts'
 import { assertCanPrompt, confirm } from '../output/confirm.ts'
+import { withLocalRemedy } from '../output/local-remedy.ts'
 import type { Progress } from '../output/progress.ts'
 import { runView } from '../output/run-view.ts'
 import { INTERRUPTED } from '../output/terminal.ts'
@@ -140,8 +141,9 @@ function selectedParts({ only, skip }: ApplyOptions): readonly Part[] | undefine
 function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>): number {
   const { options, terminal, invocation, print, json } = call
   if ('problems' in result) {
-    print(`${result.outcome === 'denied' ? '\n' : ''}${terminalProblems(result.problems)}`)
-    json({ problems: result.problems })
+    const problems = result.problems.map((problem) => withLocalRemedy(problem, invocation, cluster))
+    print(`${result.outcome === 'denied' ? '\n' : ''}${terminalProblems(problems)}`)
+    json({ problems })
     return 1
   }
   json({ kind: 'result', outcome: result.outcome, ...('job' in result && { job: result.job, notes: result.notes }) })
