@@ -11,7 +11,7 @@ export interface Recorded {
   readonly scenario: string
   readonly method: string
   readonly path: string
-  readonly request?: Record<string, unknown>
+  readonly request?: Record<string, string | number>
   readonly status: number
   readonly reason: string
   // oxlint-disable-next-line no-explicit-any

@@ -136,7 +136,9 @@ test('a VM that is deleted while a pool token reads it counts as absent', async 
   })
   const { control } = site.world.proxmox
   for (const vmid of [433, 434]) control.addVm({ vmid, node: 'pve1', pool: 'slipway' })
-  remove = () => void (control.vm(433) && control.removeVm(433))
+  remove = () => {
+    if (control.vm(433) !== undefined) control.removeVm(433)
+  }
   expect((await proxmoxApi(site.lan, 'lab').vms()).read.map(({ vmid }) => vmid)).toEqual([434])
 })
 
