@@ -29,23 +29,42 @@ esac
 const INSTALLATIONS = {
   lvm: {
     images: 'local',
-    storages: ['local dir active 9 0 9 0%', 'small dir active 20 0 20 0% images', 'local-lvm lvmthin active 90 10 80 11% images', 'nas nfs inactive 900 0 900 0% images'],
+    storages: [
+      'local dir active 9 0 9 0%',
+      'small dir active 20 0 20 0% images',
+      'local-lvm lvmthin active 90 10 80 11% images',
+      'nas nfs inactive 900 0 900 0% images',
+    ],
   },
   btrfs: {
     images: 'local-btrfs',
-    storages: ['backups nfs active 900 0 900 0%', 'local dir disabled 0 0 0 N/A', 'local-btrfs btrfs active 90 10 80 11% images'],
+    storages: [
+      'backups nfs active 900 0 900 0%',
+      'local dir disabled 0 0 0 N/A',
+      'local-btrfs btrfs active 90 10 80 11% images',
+    ],
   },
 }
 
 /** Runs the script from the output of `slipway setup` on a stand-in node, whose state is kept in `directory`. */
-export function runOnProxmoxNode(directory: string, setupOutput: string, fingerprint: string, installation: keyof typeof INSTALLATIONS = 'lvm') {
+export function runOnProxmoxNode(
+  directory: string,
+  setupOutput: string,
+  fingerprint: string,
+  installation: keyof typeof INSTALLATIONS = 'lvm',
+) {
   const { images, storages } = INSTALLATIONS[installation]
   const content = `content-${images}`
   if (!existsSync(directory)) {
     mkdirSync(directory)
     for (const name of ['pvesm', 'pvesh', 'pveum', 'openssl'])
       writeFileSync(join(directory, name), COMMAND, { mode: 0o755 })
-    for (const [name, text] of Object.entries({ objects: '', [content]: 'iso,snippets', storages: `${storages.join('\n')}\n`, fingerprint }))
+    for (const [name, text] of Object.entries({
+      objects: '',
+      [content]: 'iso,snippets',
+      storages: `${storages.join('\n')}\n`,
+      fingerprint,
+    }))
       writeFileSync(join(directory, name), text)
   }
   const script = /^\($.*?^\)$/ms.exec(setupOutput)?.[0] ?? 'false'

@@ -35,7 +35,11 @@ export async function readCapacity(connection: string, api: ProxmoxApi): Promise
       const freeMemoryMiB = free(maxmem, mem, 1024 ** 2)
       return [
         deviceKey(connection, text(node)),
-        { ...(typeof maxcpu === 'number' && maxcpu > 0 ? { cpus: maxcpu } : {}), ...(freeMemoryMiB === undefined ? {} : { freeMemoryMiB }), storages: Object.fromEntries(storages) },
+        {
+          ...(typeof maxcpu === 'number' && maxcpu > 0 ? { cpus: maxcpu } : {}),
+          ...(freeMemoryMiB === undefined ? {} : { freeMemoryMiB }),
+          storages: Object.fromEntries(storages),
+        },
       ]
     }),
   )
@@ -63,7 +67,12 @@ export function capacityFindings(spec: ClusterSpec, inventory: Inventory): reado
     })
     .map(({ machine }) => machine.node)
   const findings: Finding[] = [
-    ...checkCores(placements, capacity).map(({ what, remedy = '' }): Finding => ({ about, state: 'problem', what, remedy })),
+    ...checkCores(placements, capacity).map(({ what, remedy = '' }): Finding => ({
+      about,
+      state: 'problem',
+      what,
+      remedy,
+    })),
     ...shortages(placements, capacity).map(({ what, remedy }): Finding => ({
       about,
       state: 'warning',

@@ -230,7 +230,9 @@ export function proxmoxClient(
     for (let page = 0; page < MAX_LOG_PAGES && lines.length === page * LOG_LINES; page++)
       lines.push(...(await readLog(path, from + lines.length)))
     const last = lines.filter((line) => line.trim() !== '' && !line.startsWith('TASK ')).slice(-FAILURE_LINES)
-    return last.length === 0 ? '' : `. Its log ends with: ${last.map((line) => redactStart(line.trim(), 250)).join(' | ')}`
+    return last.length === 0
+      ? ''
+      : `. Its log ends with: ${last.map((line) => redactStart(line.trim(), 250)).join(' | ')}`
   }
 
   /** Reports the latest line of a task's log and returns the next offset. */

@@ -16,7 +16,9 @@ export function sshKeysValue({ authorizedKeys }: Step<'create-vm'>, runnerKey: s
  * vendor data adds to the generated files. Returns `undefined` if there is nothing to drop.
  * @see generate_nocloud in PVE/QemuServer/Cloudinit.pm
  */
-export function snippetRemoval({ config }: ProxmoxVm): { readonly delete?: string; readonly cicustom?: string } | undefined {
+export function snippetRemoval({
+  config,
+}: ProxmoxVm): { readonly delete?: string; readonly cicustom?: string } | undefined {
   const snippets = typeof config['cicustom'] === 'string' ? config['cicustom'].split(',') : []
   const vendor = snippets.find((snippet) => snippet.startsWith('vendor='))
   if (snippets.every((snippet) => snippet === vendor)) return undefined

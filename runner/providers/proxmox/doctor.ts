@@ -61,7 +61,10 @@ async function providerFindings(
     findings.push({ about, state: 'fine', what: 'the token has every privilege that this cluster needs' })
   findings.push(...(await tagFindings(about, api, machines)))
   for (const [node, here] of Map.groupBy(machines, (machine) => machine.node))
-    findings.push(...(await storageFindings(about, api, node, provider, here)), await clockFinding(about, api, node, lan))
+    findings.push(
+      ...(await storageFindings(about, api, node, provider, here)),
+      await clockFinding(about, api, node, lan),
+    )
   const denied = nodes.filter((one) => !config.allow.nodes.includes(one))
   if (denied.length > 0)
     findings.push({
@@ -89,7 +92,9 @@ async function nodeFindings(about: string, api: ProxmoxApi, names: readonly stri
         },
       ]
     if (status !== 'offline') return []
-    return [{ about, state: 'problem', what: `node ${name} is offline`, remedy: `Start ${name}, or check its network.` }]
+    return [
+      { about, state: 'problem', what: `node ${name} is offline`, remedy: `Start ${name}, or check its network.` },
+    ]
   })
 }
 

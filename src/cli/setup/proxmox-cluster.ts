@@ -54,7 +54,9 @@ export async function proposeProxmoxCluster(
   )
   // The script grants access to one storage for images. If there is none, doctor says how to enable `import` on the default.
   const importable = (await survey.storages(node, 'import')).map(({ name }) => name)
-  const imageStorage = importable.includes(STARTER.imageStorage) ? undefined : (importable.find((name) => name.startsWith('local')) ?? importable[0])
+  const imageStorage = importable.includes(STARTER.imageStorage)
+    ? undefined
+    : (importable.find((name) => name.startsWith('local')) ?? importable[0])
   const bridges = await survey.bridges(node)
   const bridge = await choose(
     'bridge',
@@ -93,7 +95,16 @@ export async function proposeProxmoxCluster(
     given: options.firstId ?? (await survey.firstFreeId(STARTER.firstId, MACHINES, reserved))?.toString(),
     validate: (text) => (/^[1-9]\d{2,8}$/.test(text) ? undefined : 'must be a number from 100 to 999999999'),
   })
-  return { connection: site.name, node, storage, ...(imageStorage && { imageStorage }), bridge, firstAddress, gateway, firstId }
+  return {
+    connection: site.name,
+    node,
+    storage,
+    ...(imageStorage && { imageStorage }),
+    bridge,
+    firstAddress,
+    gateway,
+    firstId,
+  }
 }
 
 /** The node's own gateway if it is in the VMs' subnet, otherwise the subnet's first address. */

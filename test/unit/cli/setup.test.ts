@@ -151,7 +151,9 @@ test('on a Btrfs installation, where `local` is disabled, setup keeps the images
     { storage: 'local-btrfs', type: 'btrfs', content: ['images', ...node.content.split(',')], sizeGiB: 900 },
   ] as const
   const shared = world
-  await using btrfs = await simWorld({ proxmox: { storages, tokens: [{ ...GUIDE_TOKEN, privileges: node.privileges }] } })
+  await using btrfs = await simWorld({
+    proxmox: { storages, tokens: [{ ...GUIDE_TOKEN, privileges: node.privileges }] },
+  })
   world = btrfs
   onTestFinished(() => void (world = shared))
   using place = await site(forge)

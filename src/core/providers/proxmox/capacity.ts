@@ -49,21 +49,23 @@ export function shortages(placements: readonly Placement[], capacity: Facts['cap
  * @see config_to_command in PVE/QemuServer.pm
  */
 export function checkCores(placements: readonly Placement[], capacity: Facts['capacity']): readonly ProblemFields[] {
-  return placements.flatMap(({ machine: { name, cores, node: desiredNode }, provider, vm }): readonly ProblemFields[] => {
-    const node = vm?.node ?? desiredNode
-    const cpus = getOwn(capacity ?? {}, deviceKey(provider.connection, node))?.cpus
-    const runsAlready = vm?.running === true && vm.cores === cores
-    if (cpus === undefined || cores <= cpus || runsAlready) return []
-    return [
-      {
-        code: 'plan.too-many-cores',
-        what: `"${name}" has ${cores} cores, but ${node} cannot start a VM with more than its ${cpus} CPU threads`,
-        where: name,
-        remedy: `Set \`cores\` to ${cpus} or fewer, or use another node.`,
-        retry: 'later',
-      },
-    ]
-  })
+  return placements.flatMap(
+    ({ machine: { name, cores, node: desiredNode }, provider, vm }): readonly ProblemFields[] => {
+      const node = vm?.node ?? desiredNode
+      const cpus = getOwn(capacity ?? {}, deviceKey(provider.connection, node))?.cpus
+      const runsAlready = vm?.running === true && vm.cores === cores
+      if (cpus === undefined || cores <= cpus || runsAlready) return []
+      return [
+        {
+          code: 'plan.too-many-cores',
+          what: `"${name}" has ${cores} cores, but ${node} cannot start a VM with more than its ${cpus} CPU threads`,
+          where: name,
+          remedy: `Set \`cores\` to ${cpus} or fewer, or use another node.`,
+          retry: 'later',
+        },
+      ]
+    },
+  )
 }
 
 function demandsOf({ machine, provider, vm }: Placement, capacity: NonNullable<Facts['capacity']>): readonly Demand[] {

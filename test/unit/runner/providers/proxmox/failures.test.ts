@@ -132,7 +132,9 @@ describe('the VM that a crash during its creation leaves', () => {
 test('a VM that is deleted while a pool token reads it counts as absent', async () => {
   let remove = (): void => undefined
   await using site = await vmSite({
-    world: { proxmox: { tokens: [GUIDE_TOKEN], observe: ({ route }) => void (route === '/cluster/resources' && remove()) } },
+    world: {
+      proxmox: { tokens: [GUIDE_TOKEN], observe: ({ route }) => void (route === '/cluster/resources' && remove()) },
+    },
   })
   const { control } = site.world.proxmox
   for (const vmid of [433, 434]) control.addVm({ vmid, node: 'pve1', pool: 'slipway' })
