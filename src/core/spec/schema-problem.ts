@@ -261,7 +261,7 @@ function ownerOf(path: Path, value: unknown): string {
   const inside = path[0] === 'spec' ? path.slice(1) : path
   if (inside.length === 0) return ''
   if (inside[0] === 'machines' && typeof inside[1] === 'number') {
-    const name = valueAt(value, ...['spec', 'machines', inside[1], 'name'])
+    const name = valueAt(value, 'spec', 'machines', inside[1], 'name')
     const machine = typeof name === 'string' ? `machine "${clip(name)}"` : `machine ${inside[1] + 1} of the list`
     const rest = inside.slice(2)
     return rest.length === 0 ? ` in ${machine}` : ` in ${rest.map(String).join('.')} of ${machine}`

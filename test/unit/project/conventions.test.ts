@@ -57,6 +57,15 @@ test('the core, templates and renderers use no clock, randomness, network or env
   expect(wrong).toEqual([])
 })
 
+test('runner code that acts on hosts and clusters waits with waitFor and runs scripts with runScript', () => {
+  const using = (pattern: RegExp) =>
+    sources.filter((file) => inside(file, 'runner') && pattern.test(textOf.get(file) ?? ''))
+  expect(using(/\bremote\s*\.run\(/)).toEqual(['runner/host/run-script.ts'])
+  // These pause between retries or on a schedule, and wait for no condition.
+  const pausing = /^runner\/(agent|executor|clients)\/|\/client\.ts$|\/request-reconcile\.ts$/
+  expect(using(/\bclock\.sleep\(/).filter((file) => !pausing.test(file))).toEqual([])
+})
+
 test('runtime-neutral code uses no Node globals', () => {
   const wrong = sources
     .filter((file) => NODE_FREE.some((folder) => inside(file, folder)))
