@@ -199,9 +199,22 @@ test("for a container, setup creates one webhook, and the app accepts Gitea's de
     expect((await fetch(`http://${listen}/webhooks/gitea`, { method: 'POST', body: '{}' })).status).toBe(401)
     const signIn = await fetch(`http://${listen}/auth/gitea`, { redirect: 'manual' })
     expect(signIn.headers.get('location')).toContain(`${gitea.url}/login/oauth/authorize?`)
+    // Gitea can reject the client only if the app trusts its certificate.
+    const state = new URL(signIn.headers.get('location')!).searchParams.get('state')
+    const cookie = signIn.headers.get('set-cookie')!.split(';')[0]!
+    const callback = await fetch(`http://${listen}/auth/gitea/callback?code=any&state=${state}`, { headers: { cookie } })
+    expect(await callback.text()).toContain('invalid_client')
   } finally {
     await serving.stop()
   }
+})
+
+test('with manual deploy keys, write access is enough and the webhook is left to the user', async () => {
+  using place = await site('manual')
+  await grant('manual', 'write')
+  const argv = [...answers(), '--deploy-keys', 'manual', '--mode', 'container', '--public-url', 'https://slipway.example']
+  expect(await place.setup(argv)).toMatchObject({ status: 0, out: containing('/ada/manual/settings/hooks') })
+  expect(await gitea.api(ada, 'GET', '/repos/ada/manual/hooks')).toEqual([])
 })
 
 test('the tutorial leads through the prompts to a plan comment', async () => {
