@@ -202,7 +202,9 @@ test("for a container, setup creates one webhook, and the app accepts Gitea's de
     // Gitea can reject the client only if the app trusts its certificate.
     const state = new URL(signIn.headers.get('location')!).searchParams.get('state')
     const cookie = signIn.headers.get('set-cookie')!.split(';')[0]!
-    const callback = await fetch(`http://${listen}/auth/gitea/callback?code=any&state=${state}`, { headers: { cookie } })
+    const callback = await fetch(`http://${listen}/auth/gitea/callback?code=any&state=${state}`, {
+      headers: { cookie },
+    })
     expect(await callback.text()).toContain('invalid_client')
   } finally {
     await serving.stop()
@@ -212,7 +214,15 @@ test("for a container, setup creates one webhook, and the app accepts Gitea's de
 test('with manual deploy keys, write access is enough and the webhook is left to the user', async () => {
   using place = await site('manual')
   await grant('manual', 'write')
-  const argv = [...answers(), '--deploy-keys', 'manual', '--mode', 'container', '--public-url', 'https://slipway.example']
+  const argv = [
+    ...answers(),
+    '--deploy-keys',
+    'manual',
+    '--mode',
+    'container',
+    '--public-url',
+    'https://slipway.example',
+  ]
   expect(await place.setup(argv)).toMatchObject({ status: 0, out: containing('/ada/manual/settings/hooks') })
   expect(await gitea.api(ada, 'GET', '/repos/ada/manual/hooks')).toEqual([])
 })

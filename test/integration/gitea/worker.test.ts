@@ -28,8 +28,14 @@ test('a Worker with the settings from setup plans a pull request on Gitea, and r
   writeFileSync(join(place.folder, '.git/known_hosts'), gitea.knownHosts)
   const options = `--mode workers --public-url ${workerd.url} --forge gitea --forge-url ${gitea.url} --known-hosts .git/known_hosts
     --proxy ${world.lan.socksUrl} --proxmox-url ${world.proxmox.url} --fingerprint ${world.proxmox.fingerprint} --first-address 10.4.0.11/24`
-  const environment = { SLIPWAY_GITEA_TOKEN: bot.token, SLIPWAY_PROXMOX_TOKEN: `${GUIDE_TOKEN.id}=${GUIDE_TOKEN.secret}` }
-  expect(await slipway(place.folder, ['setup', ...options.split(/\s+/)], { environment })).toMatchObject({ status: 0, err: '' })
+  const environment = {
+    SLIPWAY_GITEA_TOKEN: bot.token,
+    SLIPWAY_PROXMOX_TOKEN: `${GUIDE_TOKEN.id}=${GUIDE_TOKEN.secret}`,
+  }
+  expect(await slipway(place.folder, ['setup', ...options.split(/\s+/)], { environment })).toMatchObject({
+    status: 0,
+    err: '',
+  })
   const settings = parseEnv(read('.slipway/worker.env')) as Record<string, string>
 
   const { caFile } = privateCa(join(place.folder, '.git/tls'))
