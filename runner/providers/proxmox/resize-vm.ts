@@ -1,6 +1,7 @@
 import { isRecord } from '../../../src/core/model/conditions.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import { tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -118,16 +119,22 @@ async function startOrRestore(
 
 /** Returns why the VM is off, or `undefined` if it runs. */
 async function tryStart(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: ActionContext): Promise<string | undefined> {
-  for (let attempt = 1; ; attempt++) {
-    const problem = await powerOn(api, vm, lan, context).catch((error: unknown) => {
-      if (error instanceof Problem) return error
-      throw error
-    })
-    // A request may take effect although its response is lost, and an HA request may succeed without effect.
-    if ((await api.findVm(vm.vmid))?.running === true) return undefined
-    if (problem?.retry !== 'now' || attempt === START_ATTEMPTS) return problem?.what ?? 'Proxmox gave no reason.'
-    await lan.clock.sleep(START_RETRY_MS, context.signal)
-  }
+  let attempts = 0
+  const { signal, deadline } = context
+  return await waitFor(
+    lan.clock,
+    { signal, deadline, intervalMs: START_RETRY_MS, orElse: (reason) => reason },
+    async () => {
+      const problem = await powerOn(api, vm, lan, context).catch((error: unknown) => {
+        if (error instanceof Problem) return error
+        throw error
+      })
+      // A request may take effect although its response is lost, and an HA request may succeed without effect.
+      if ((await api.findVm(vm.vmid))?.running === true) return undefined
+      const reason = problem?.what ?? 'Proxmox gave no reason.'
+      return problem?.retry === 'now' && ++attempts < START_ATTEMPTS ? pending(reason) : reason
+    },
+  )
 }
 
 /** @throws Problem `host.disk`. A retry does not help: the disk has its new size, so the step counts as done. */
