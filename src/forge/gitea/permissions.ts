@@ -19,14 +19,18 @@ export async function readPermission(client: GiteaClient, repo: RepoRef, login: 
   const api = client.in(repo)
   const isUser = (user: z.infer<typeof User>): boolean => user.login.toLowerCase() === login.toLowerCase()
   const bot = isUser(await client.self())
-  // Only an admin may read another user's permission. Without that, an admin other than the owner counts as a writer.
-  if (!permissions.admin && (await assigneesAreWriters(api))) {
-    if (isUser(owner)) return { login, level: 'admin', bot }
-    const writers = await api.get('listing assignees', z.array(User), '/assignees')
-    return { login, level: writers.some(isUser) ? 'write' : 'none', bot }
+  const reportedLevel = async (): Promise<Permission['level']> => {
+    const access = await api.find("reading a user's permission", Access, `/collaborators/${login}/permission`)
+    return access && isUser(access.user) ? levelOf(access.permission) : 'none'
   }
-  const access = await api.find("reading a user's permission", Access, `/collaborators/${login}/permission`)
-  return { login, level: access && isUser(access.user) ? levelOf(access.permission) : 'none', bot }
+  if (isUser(owner)) return { login, level: 'admin', bot }
+  // Only an admin may read another user's permission, and Gitea leaves out what a team grants below admin.
+  const reported = permissions.admin ? await reportedLevel() : undefined
+  if (reported === 'write' || reported === 'admin') return { login, level: reported, bot }
+  // Without admin access this fails, which is better than ignoring every user.
+  if (!(await assigneesAreWriters(api))) return { login, level: reported ?? (await reportedLevel()), bot }
+  const writers = await api.get('listing assignees', z.array(User), '/assignees')
+  return { login, level: writers.some(isUser) ? 'write' : (reported ?? 'none'), bot }
 }
 
 /** The members of a team can be assigned even if they only read, so every team must have write access to the code. */

@@ -79,6 +79,8 @@ interface GiteaInspection {
   /** The token's user. */
   readonly login: string
   readonly admin: boolean
+  /** False if a team can only read. Then only owners, admins and collaborators can run commands. */
+  readonly teamMembersCount: boolean
   readonly defaultBranch: string
   readonly sshUrl: string
   readonly sshHost: string
@@ -87,7 +89,7 @@ interface GiteaInspection {
 
 /** @throws Problem `forge.object-format` */
 export async function inspectGitea(access: RepositoryAccess): Promise<GiteaInspection> {
-  const { client, repository } = await open(access)
+  const { client, repository, api } = await open(access)
   assertSha1(repository)
   const { version } = await client.api.get('reading the version', z.object({ version: z.string() }), '/version')
   // Forgejo reports a version such as `15.0.9+gitea-1.22.0`.
@@ -99,6 +101,7 @@ export async function inspectGitea(access: RepositoryAccess): Promise<GiteaInspe
     version: forgejoVersion ?? version,
     login: (await client.self()).login,
     admin: repository.permissions.admin,
+    teamMembersCount: await assigneesAreWriters(api),
     defaultBranch: repository.default_branch,
     sshUrl,
     sshHost: hostname.replace(/^\[|\]$/g, ''),
