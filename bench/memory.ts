@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { bundle, ROOT } from '../scripts/bundle.ts'
 import { FILE, siteWithApp } from '../test/e2e/environment.ts'
-import { freePort } from '../test/support/running-up.ts'
+import { freePort } from '../test/support/free-port.ts'
 import { goal } from './measure.ts'
 
 const GOAL_MB = 200

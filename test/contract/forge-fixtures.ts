@@ -10,6 +10,7 @@ import { gitlabForge } from '../../src/forge/gitlab/index.ts'
 import { localForge } from '../../src/forge/local/index.ts'
 import { openWorkingCopy } from '../../src/forge/local/working-copy.ts'
 import type { Forge, ForgeReader, RepoInfo } from '../../src/ports/forge.ts'
+import type { ForgeDriver } from '../support/forge-driver.ts'
 import { temporaryRepository } from '../unit/cli/console.ts'
 
 /** The repository that every fixture has. */
@@ -22,15 +23,17 @@ export const FILES: Readonly<Record<string, string>> = {
 }
 
 /** A hosted forge, with pull requests, users and keys. */
-interface HostedFixture {
+export interface HostedFixture<Driver extends ForgeDriver = SimForge> {
   readonly name: string
+  readonly hasDeployments: boolean
   readonly start: (
     observe?: Observe,
-  ) => Promise<{ readonly sim: SimForge; readonly forge: Forge; readonly connect: () => Forge }>
+  ) => Promise<{ readonly sim: Driver; readonly forge: Forge; readonly connect: () => Forge }>
 }
 
 export const github: HostedFixture = {
   name: 'github',
+  hasDeployments: true,
   start: async (observe) => {
     const sim = await simGithub({ seed: 1, clock: scaledClock(100), ...(observe && { observe }) })
     const credentials = await sim.credentials()
@@ -48,6 +51,7 @@ export const github: HostedFixture = {
 
 export const gitlab: HostedFixture = {
   name: 'gitlab',
+  hasDeployments: true,
   start: async (observe) => {
     const sim = await simGitlab({ seed: 1, clock: scaledClock(100), ...(observe && { observe }) })
     const credentials = await sim.credentials()
@@ -71,7 +75,7 @@ interface ReaderFixture extends AsyncDisposable {
   commit(files: Readonly<Record<string, string>>, branch?: string): Promise<string>
 }
 
-const hosted = ({ name, start }: HostedFixture) => ({
+export const hosted = ({ name, start }: HostedFixture<ForgeDriver>) => ({
   name,
   open: async (): Promise<ReaderFixture> => {
     const { sim, forge } = await start()

@@ -42,6 +42,7 @@ import { starterPolicy } from '../../templates/starters/repository.ts'
 import { starterCluster, STARTER } from '../../templates/starters/cluster.ts'
 import { acceleratedClock } from '../support/fast-clock.ts'
 import { collectedLog } from '../support/collected-log.ts'
+import type { ForgeDriver } from '../support/forge-driver.ts'
 import { machineStates, unplannedDisruptions } from './impact.ts'
 
 export const REPOSITORY = 'house/homelab'
@@ -132,8 +133,8 @@ export interface E2eEnvironment extends Site<Serving> {
   readonly repo: RepoInfo
 }
 
-interface Site<App> extends AsyncDisposable {
-  readonly forge: SimForge
+interface Site<App, Driver = SimForge> extends AsyncDisposable {
+  readonly forge: Driver
   readonly world: SimWorld
   readonly serving: App
   /** Calls an operation of the app's admin API. */
@@ -207,12 +208,70 @@ export async function e2eEnvironment(options: E2eOptions = {}): Promise<E2eEnvir
 }
 
 /** The same environment around an app that `start` provides. */
-export async function siteWithApp<App extends StartedApp>(
+export function siteWithApp<App extends StartedApp>(
+  options: E2eOptions,
+  start: (...args: Parameters<StartApp>) => Promise<App>,
+): Promise<Site<App>> {
+  return siteOnForge(() => simulatedForge(options), options, start)
+}
+
+export interface SiteForge<Driver extends ForgeDriver> {
+  readonly forge: Driver
+  /** The app's settings and secrets for this forge. Called once the repository exists. */
+  readonly connect: () => Promise<{
+    readonly settings: Readonly<Record<string, string>>
+    readonly secrets: Readonly<Record<string, string>>
+    readonly webhookSecret: string
+  }>
+}
+
+async function simulatedForge({
+  forge: kind = 'github',
+  manualKeys = false,
+}: E2eOptions): Promise<SiteForge<SimForge>> {
+  const clock = scaledClock(SPEED, WORK_SPEED)
+  const forge: SimForge =
+    kind === 'github'
+      ? await simGithub({ seed: 7, clock, ...(manualKeys && { permissions: LEAST_PRIVILEGE }) })
+      : await simGitlab({ seed: 7, clock })
+  return {
+    forge,
+    async connect() {
+      const credentials = await forge.credentials()
+      if (manualKeys && credentials.kind === 'gitlab') await forge.grant(REPOSITORY, credentials.username, 'write')
+      return {
+        webhookSecret: credentials.webhookSecret,
+        secrets:
+          credentials.kind === 'github'
+            ? // Every short-lived token of the App begins like this.
+              { 'private key of the App': credentials.privateKeyPem, 'forge token': `ghs_${credentials.appId}_` }
+            : { 'forge token': credentials.token },
+        settings:
+          credentials.kind === 'github'
+            ? {
+                SLIPWAY_GITHUB_APP_ID: String(credentials.appId),
+                SLIPWAY_GITHUB_API_URL: credentials.apiUrl,
+                SLIPWAY_GITHUB_PRIVATE_KEY: credentials.privateKeyPem,
+                SLIPWAY_GITHUB_WEBHOOK_SECRET: credentials.webhookSecret,
+              }
+            : {
+                SLIPWAY_GITLAB_URL: credentials.url,
+                SLIPWAY_GITLAB_TOKEN: credentials.token,
+                SLIPWAY_GITLAB_WEBHOOK_SECRET: credentials.webhookSecret,
+                SLIPWAY_GITLAB_KNOWN_HOSTS: forge.knownHosts.trim(),
+              },
+      }
+    },
+  }
+}
+
+/** The same environment on any forge. */
+export async function siteOnForge<App extends StartedApp, Driver extends ForgeDriver>(
+  startForge: () => Promise<SiteForge<Driver>>,
   {
     cluster = 'home',
     connection = 'lab',
     apiEndpoint = '10.4.0.11:6443',
-    forge: kind = 'github',
     engine = 'flux',
     sops = false,
     manualKeys = false,
@@ -220,19 +279,15 @@ export async function siteWithApp<App extends StartedApp>(
     allow: allowed = {},
   }: E2eOptions,
   start: (...args: Parameters<StartApp>) => Promise<App>,
-): Promise<Site<App>> {
+): Promise<Site<App, Driver>> {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-story-'))
   const spied = join(folder, 'programs-seen')
   const path = process.env['PATH'] ?? ''
   const spyFolder = spies(join(folder, 'spies'), spied)
   process.env['PATH'] = `${spyFolder}${delimiter}${path}`
   const done = new Set<string>()
-  const clock = scaledClock(SPEED, WORK_SPEED)
   const proxmox: Exchange[] = []
-  const forge: SimForge =
-    kind === 'github'
-      ? await simGithub({ seed: 7, clock, ...(manualKeys && { permissions: LEAST_PRIVILEGE }) })
-      : await simGitlab({ seed: 7, clock })
+  const { forge, connect } = await startForge()
   const world = await simWorld({
     speed: SPEED,
     workSpeed: WORK_SPEED,
@@ -246,16 +301,12 @@ export async function siteWithApp<App extends StartedApp>(
   await forge.createRepo(REPOSITORY, { 'README.md': '# lab\n', 'slipway.policy.yaml': starterPolicy() })
   await forge.grant(REPOSITORY, 'ada', 'write')
 
-  const credentials = await forge.credentials()
-  if (manualKeys && credentials.kind === 'gitlab') await forge.grant(REPOSITORY, credentials.username, 'write')
+  const connected = await connect()
   const signingKey = await newSigningKey()
   const appSecrets = {
     'signing key of the app': signingKey,
-    'webhook secret': credentials.webhookSecret,
-    ...(credentials.kind === 'github'
-      ? // Every short-lived token of the App begins like this.
-        { 'private key of the App': credentials.privateKeyPem, 'forge token': `ghs_${credentials.appId}_` }
-      : { 'forge token': credentials.token }),
+    'webhook secret': connected.webhookSecret,
+    ...connected.secrets,
   }
   const adminToken = crypto.randomUUID()
   const settings: Record<string, string> = {
@@ -265,19 +316,7 @@ export async function siteWithApp<App extends StartedApp>(
     SLIPWAY_DATABASE: join(folder, 'app.sqlite'),
     SLIPWAY_PUBLIC_URL: 'http://127.0.0.1:1',
     SLIPWAY_LISTEN: '127.0.0.1:0',
-    ...(credentials.kind === 'github'
-      ? {
-          SLIPWAY_GITHUB_APP_ID: String(credentials.appId),
-          SLIPWAY_GITHUB_API_URL: credentials.apiUrl,
-          SLIPWAY_GITHUB_PRIVATE_KEY: credentials.privateKeyPem,
-          SLIPWAY_GITHUB_WEBHOOK_SECRET: credentials.webhookSecret,
-        }
-      : {
-          SLIPWAY_GITLAB_URL: credentials.url,
-          SLIPWAY_GITLAB_TOKEN: credentials.token,
-          SLIPWAY_GITLAB_WEBHOOK_SECRET: credentials.webhookSecret,
-          SLIPWAY_GITLAB_KNOWN_HOSTS: forge.knownHosts.trim(),
-        }),
+    ...connected.settings,
   }
   const serving = await start(settings, log)
   const appUrl = serving.url
@@ -291,7 +330,7 @@ export async function siteWithApp<App extends StartedApp>(
     if (!response.ok) throw new Error(`${operation}: ${await response.text()}`)
     return ((await response.json()) as { readonly result: unknown }).result
   }
-  if (!serving.startWithRunner) await forge.setWebhook(`${appUrl}/webhooks/${kind}`, credentials.webhookSecret)
+  if (!serving.startWithRunner) await forge.setWebhook(`${appUrl}/webhooks/${forge.kind}`, connected.webhookSecret)
 
   writeFileSync(join(folder, 'proxmox-token'), world.proxmox.authorization.replace(/^PVEAPIToken=/, ''), {
     mode: 0o600,
@@ -381,7 +420,7 @@ export async function siteWithApp<App extends StartedApp>(
   let pulls = 0
   const mirror = 'http://10.4.0.5'
 
-  const site: Site<App> = {
+  const site: Site<App, Driver> = {
     forge,
     world,
     serving,

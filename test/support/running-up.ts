@@ -1,5 +1,3 @@
-import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
 import { type Ran, slipway } from '../unit/cli/console.ts'
 
 export interface RunningUp extends AsyncDisposable {
@@ -34,12 +32,4 @@ export async function startUp(
     return ended
   }
   return { output: () => output, stop, [Symbol.asyncDispose]: async () => void (await stop()) }
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
 }

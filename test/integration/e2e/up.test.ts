@@ -1,33 +1,10 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { FILE, REPOSITORY, siteWithApp, type StartApp } from '../../e2e/environment.ts'
+import { FILE, REPOSITORY, siteWithApp } from '../../e2e/environment.ts'
 import { appStory } from '../../support/app-story.ts'
-import { freePort, type RunningUp, startUp } from '../../support/running-up.ts'
+import { upMode } from '../../support/up-mode.ts'
 import { slipway } from '../../unit/cli/console.ts'
-
-/** Gives `up` only the forge's credentials, in `up.env`, and the token with which the story calls the admin API. */
-async function upMode(...[settings, log]: Parameters<StartApp>) {
-  const port = await freePort()
-  const stored = Object.entries(settings).filter(([name]) => /_(GITHUB|GITLAB|ADMIN)_(?!WEBHOOK)/.test(name))
-  let directory = ''
-  let running: RunningUp | undefined
-  const start = async (): Promise<void> => {
-    running = await startUp(directory, { SLIPWAY_LISTEN: `127.0.0.1:${port}` }, (text) => log.info(text))
-  }
-  return {
-    url: `http://127.0.0.1:${port}`,
-    async startWithRunner(runnerYaml: string) {
-      directory = dirname(runnerYaml)
-      mkdirSync(join(directory, 'state'))
-      const lines = stored.map(([name, value]) => `${name}="${value}"\n`)
-      writeFileSync(join(directory, 'state/up.env'), lines.join(''), { mode: 0o600 })
-      await start()
-    },
-    start,
-    stop: async () => expect((await running?.stop())?.status ?? 0).toBe(0),
-  }
-}
 
 appStory('up', upMode)
 

@@ -1,9 +1,9 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { ForgeReader, RepoInfo } from '../../src/ports/forge.ts'
-import { FILES, FULL, READABLE } from './forge-fixtures.ts'
+import { FILES, FULL, type READABLE } from './forge-fixtures.ts'
 
 /** The `ForgeReader` contract, which working copies also fulfil. */
-describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
+export function forgeReadingContract({ name, open }: (typeof READABLE)[number]): void {
   let place: Awaited<ReturnType<typeof open>>
   let forge: ForgeReader
   let repo: RepoInfo
@@ -93,4 +93,4 @@ describe.each(READABLE)('reading from a forge: $name', ({ name, open }) => {
     expect(await forge.pullRequest(repo, 98765)).toBeUndefined()
     expect(await forge.permission(repo, 'nobody-at-all')).toMatchObject({ login: 'nobody-at-all', level: 'none' })
   })
-})
+}

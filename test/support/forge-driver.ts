@@ -1,0 +1,33 @@
+import type { SimForge } from '../../sim/forge.ts'
+import type { HostedForgeName } from '../../src/core/forges.ts'
+
+/** What users do on a forge. The simulators offer it, and so does the driver of real Gitea. */
+export interface ForgeDriver
+  extends
+    AsyncDisposable,
+    Pick<
+      SimForge,
+      | 'knownHosts'
+      | 'createUser'
+      | 'createRepo'
+      | 'fork'
+      | 'grant'
+      | 'commit'
+      | 'openPullRequest'
+      | 'pushToPullRequest'
+      | 'pull'
+      | 'merge'
+      | 'comment'
+      | 'editComment'
+      | 'comments'
+      | 'checks'
+      | 'deployKeys'
+      | 'addDeployKey'
+      | 'sshUrl'
+      | 'readFile'
+      | 'setWebhook'
+      | 'setFaults'
+    >,
+    Partial<Pick<SimForge, 'annotations' | 'deployments'>> {
+  readonly kind: HostedForgeName
+}
