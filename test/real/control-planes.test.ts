@@ -47,14 +47,19 @@ describe.skipIf(missing !== undefined)(
       return site.run(pull)
     }
 
+    const status = async () => JSON.parse(await checkout.run('git pull -q; slipway status home --json 2>/dev/null')).clusters[0]
+    const nodesOn = (version: string) => ({
+      kubernetes: { nodes: Object.fromEntries(NODES.map((name) => [name, { ready: true, kubeletVersion: `v${version}` }])) },
+    })
+
     test('are created by one pull request', async () => {
       const start = performance.now()
       const run = await merge(at(FROM))
       console.log(`Created in ${seconds(start)} s\n${stepTimings(site)}`)
       expect(run).toContain('### `home`: done')
-      expect(run).toContain(`${NODES.length} nodes on Kubernetes ${FROM}`)
       await deployWorkload(site, at(TO))
       checkout = await openCheckout(site)
+      expect(await status()).toMatchObject({ problems: [], stepsLeft: 0, facts: nodesOn(FROM) })
     })
 
     test.skipIf(missingOlder !== undefined)(
@@ -82,17 +87,18 @@ describe.skipIf(missing !== undefined)(
       const watch = watchAvailability(site, spec)
       await site.machines.destroy('pve/402')
       site.proxmox.control.removeVm(402)
-      expect(await checkout.run(look)).toContain('→ slipway plan home')
+      console.log(await checkout.run(look))
+      const { clusters } = JSON.parse(await checkout.run('slipway plan home --json 2>/dev/null || true'))
+      expect(clusters[0].plan.machines).toContainEqual(expect.objectContaining({ machine: 'cp-2', impact: 'replace' }))
       const start = performance.now()
-      const { plan, run } = await applyAgain(site, pull)
+      const { run } = await applyAgain(site, pull)
       const took = seconds(start)
       const seen = await watch.end()
       console.log(`${run}\n${stepTimings(site)}\nReplaced in ${took} s. The shop meanwhile: ${JSON.stringify(seen)}`)
-      expect(plan).toContain('cp-2: recreated on pve1')
       expect(run).toContain('### `home`: done')
       expect(seen.least).toBeGreaterThanOrEqual(1)
       expect(seen.silentSeconds).toBeLessThan(MOST_SILENCE_S)
-      expect(await checkout.run(look)).toContain('matches the spec, no changes')
+      expect(await status()).toMatchObject({ problems: [], stepsLeft: 0, facts: nodesOn(TO) })
       const table = await checkout.run(members)
       console.log(table)
       for (const name of PLANES) expect(table).toMatch(new RegExp(`started \\| +${name} \\| .* false \\|`))
