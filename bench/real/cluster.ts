@@ -7,7 +7,7 @@ import { load, median, run, seconds, type BenchSite } from './site.ts'
 import { slipwayPass, type PassReport } from './runner-pass.ts'
 
 const HOSTS = 3
-const GOAL = 1.1
+const GOAL = 0.85
 
 interface Figures {
   readonly first: number[]
@@ -71,9 +71,11 @@ export async function benchCluster(bench: BenchSite, rounds: number, together: b
     )
   }
   const { slipway, script: plain } = measured
-  const ratio = median(slipway.first) / median(plain.first)
+  const ratios = slipway.first.map((took, round) => took / (plain.first[round] ?? Number.NaN))
+  const ratio = median(ratios)
+  const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`
   console.log(
-    `  blank hosts to three Ready nodes: ${ratio.toFixed(2)} × the script (${ratio <= GOAL ? 'within' : 'over'} the goal of ${GOAL} ×); CPU time ${(median(slipway.cpu) / median(plain.cpu)).toFixed(2)} ×; Slipway's peak memory ${Math.max(...slipway.peakMiB).toFixed(0)} MiB`,
+    `  blank hosts to three Ready nodes: ${ratio.toFixed(2)} × the script (${range}; ${ratio <= GOAL ? 'within' : 'over'} the goal of ${GOAL} ×); CPU time ${(median(slipway.cpu) / median(plain.cpu)).toFixed(2)} ×; Slipway's peak memory ${Math.max(...slipway.peakMiB).toFixed(0)} MiB`,
   )
 }
 

@@ -15,6 +15,9 @@ import { pending, waitFor } from '../clients/wait-for.ts'
 /** Covers pulling a CNI of several hundred megabytes and the engine's first sync over a slow connection. */
 const TIMEOUT_MS = 20 * 60_000
 const POLL_INTERVAL_MS = 2_000
+/** Most clusters are ready within seconds, so the first polls follow each other closely. */
+const EARLY_POLLS = 30
+const EARLY_POLL_INTERVAL_MS = 500
 /** Time for an engine to pick up a reconcile request. */
 const PICKUP_DELAY_MS = 1_000
 /**
@@ -50,7 +53,10 @@ export const awaitCluster: Action<'await-cluster', Lan> = {
     let failing: { readonly since: number; readonly lastSeen: number } | undefined
     let wasReady = false
     let last = { summary: '', since: requestedAt, stalledAfterMs: STALLED_AFTER_MS }
-    const intervalMs = (): number => (wasReady ? PICKUP_DELAY_MS : POLL_INTERVAL_MS)
+    const intervalMs = (pauses: number): number => {
+      if (wasReady) return PICKUP_DELAY_MS
+      return pauses < EARLY_POLLS ? EARLY_POLL_INTERVAL_MS : POLL_INTERVAL_MS
+    }
     await waitFor(lan.clock, { ...context, intervalMs }, async () => {
       const { waiting, engine, marked } = await readiness(step, lan)
       if (!marked) await markNodes(lan)

@@ -5,7 +5,7 @@ import { pending, waitFor } from '../clients/wait-for.ts'
 
 /** A kubelet usually registers within seconds, but can take a minute on a small, busy machine. */
 const REGISTERED_WITHIN_MS = 60_000
-const POLL_INTERVAL_MS = 1_000
+const POLL_INTERVAL_MS = 500
 
 /**
  * Waits until a kubelet has registered its Node, then annotates the Node. Since 1.36, `kubeadm join` returns as soon as

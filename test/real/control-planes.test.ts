@@ -47,9 +47,12 @@ describe.skipIf(missing !== undefined)(
       return site.run(pull)
     }
 
-    const status = async () => JSON.parse(await checkout.run('git pull -q; slipway status home --json 2>/dev/null')).clusters[0]
+    const status = async () =>
+      JSON.parse(await checkout.run('git pull -q; slipway status home --json 2>/dev/null')).clusters[0]
     const nodesOn = (version: string) => ({
-      kubernetes: { nodes: Object.fromEntries(NODES.map((name) => [name, { ready: true, kubeletVersion: `v${version}` }])) },
+      kubernetes: {
+        nodes: Object.fromEntries(NODES.map((name) => [name, { ready: true, kubeletVersion: `v${version}` }])),
+      },
     })
 
     test('are created by one pull request', async () => {

@@ -66,7 +66,8 @@ test('the installed package follows the Gitea tutorial to three Ready nodes, and
     console.log(`$ ${script}\n${stdout}${stderr}`)
     return stdout
   }
-  const kubectl = (args: string) => machines.container('cp-1').run(`kubectl --kubeconfig /etc/kubernetes/admin.conf ${args}`)
+  const kubectl = (args: string) =>
+    machines.container('cp-1').run(`kubectl --kubeconfig /etc/kubernetes/admin.conf ${args}`)
   const comment = (pattern: RegExp) =>
     vi.waitFor(async () => {
       const comments = await api<{ body: string }[]>('GET', `${REPOSITORY}/issues/1/comments`)
@@ -131,7 +132,8 @@ slipway config set home gitops.interval 3s`)
   expect(run).toContain('### `home`: done')
   const nodes = await kubectl('get nodes -o wide')
   console.log(`$ kubectl get nodes -o wide\n${nodes}`)
-  for (const name of ['cp-1', 'w-1', 'w-2']) expect(nodes).toMatch(new RegExp(`^${name} +Ready .*Debian GNU/Linux 13`, 'm'))
+  for (const name of ['cp-1', 'w-1', 'w-2'])
+    expect(nodes).toMatch(new RegExp(`^${name} +Ready .*Debian GNU/Linux 13`, 'm'))
   expect(await kubectl('-n flux-system get deployment notification-controller')).toContain('1/1')
   await shell(inspect)
 
@@ -154,14 +156,19 @@ slipway config set home gitops.interval 3s`)
     content: btoa('Pushed after the rotation.\n'),
   })
   const flux = '-n flux-system get gitrepository,kustomization flux-system'
-  await vi.waitFor(async () => expect(await kubectl(flux)).toMatch(new RegExp(`Applied revision: \\S*${commit.sha}`)), WAIT)
+  await vi.waitFor(
+    async () => expect(await kubectl(flux)).toMatch(new RegExp(`Applied revision: \\S*${commit.sha}`)),
+    WAIT,
+  )
   const log = (await kubectl(`-n flux-system logs deployment/source-controller --since-time=${since}`))
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as { level: string; msg: string })
   const fetches = log.filter(({ msg }) => /^(no changes since|stored artifact)/.test(msg))
   const errors = log.filter(({ level }) => level === 'error')
-  console.log(`$ kubectl ${flux}\n${await kubectl(flux)}${fetches.length} fetches since the comment, ${errors.length} errors`)
+  console.log(
+    `$ kubectl ${flux}\n${await kubectl(flux)}${fetches.length} fetches since the comment, ${errors.length} errors`,
+  )
   expect(errors).toEqual([])
   expect(fetches.length).toBeGreaterThan(1)
   expect(await kubectl('-n flux-system get gitrepository flux-system -o jsonpath={.spec.url}')).toBe(url)

@@ -5,6 +5,7 @@ import { initControlPlane } from './init-control-plane.ts'
 import { joinNode } from './join-node.ts'
 import { isEtcdMember, leaveEtcd } from './leave-etcd.ts'
 import { setOidc, storeOidc } from './oidc.ts'
+import { prefetchImages } from './prefetch-images.ts'
 import { removeKubeadmNode } from './remove-node.ts'
 import { renewCertificates } from './renew-certificates.ts'
 import { restoreControlPlane } from './restore.ts'
@@ -51,7 +52,10 @@ export const kubeadm = {
   },
   nodes: {
     // The planner surrounds a disruptive preparation with drain and uncordon steps, which do the checks.
-    guardPreparation: (_step, _lan, _context, prepare) => prepare(),
+    async guardPreparation(step, lan, context, prepare) {
+      await prepare()
+      await prefetchImages(step, lan, context)
+    },
     hasEtcdMember: ({ node }, lan, context) => isEtcdMember(node, lan, context),
     remove: removeKubeadmNode,
     resetHostScript: shellScript('distributions/kubeadm/scripts/reset-host.sh'),

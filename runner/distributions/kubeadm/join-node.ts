@@ -17,7 +17,7 @@ import { leaveEtcd } from './leave-etcd.ts'
 import { rejoin } from './rejoin.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { caCertHash } from '../../cluster/ca-certificate.ts'
-import { bootstrapToken, newCertificateKey, tokenSecret } from './token.ts'
+import { bootstrapToken, newCertificateKey, registerToken } from './token.ts'
 import { EXIT } from '../../host/exit-status.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
@@ -56,7 +56,7 @@ export const joinNode: Action<'join-node', Lan> = {
     if (node === undefined && (await rejoin(step, lan, context)) === 'registered') return
     if (step.role === 'control-plane') await removeStaleMember(step, lan, context)
     const token = bootstrapToken(lan)
-    await kube.apply([tokenSecret(token, lan.clock.now())])
+    await registerToken(token, lan, context)
     const certificateKey = step.role === 'control-plane' ? await uploadCertificates(step, lan, context) : undefined
     const kubeconfig = lan.keys.kubeconfig()
     if (kubeconfig === undefined)

@@ -31,6 +31,18 @@ test('builds a cluster from two hosts, and a second run changes nothing', async 
   expect(mutations()).toEqual(before)
 })
 
+test('a prepared worker has the images that it needs to become Ready before it joins', async () => {
+  await using site = await simulatedSite({ prepared: false, cni: '{ kind: flannel }' })
+  expect(failures(await site.run(site.firstPlan(), only('await-host', 'prepare-host')))).toEqual([])
+  const { stdout } = await site.world.hosts.runAsRoot('w-1', 'ctr -n k8s.io images ls')
+  expect(stdout.trim().replace(/:.*/g, '').split('\n')).toEqual([
+    'ghcr.io/flannel-io/flannel-cni-plugin',
+    'ghcr.io/flannel-io/flannel',
+    'registry.k8s.io/kube-proxy',
+    'registry.k8s.io/pause',
+  ])
+})
+
 test('joins control planes one at a time, each as an etcd member', async () => {
   const others = [
     { name: 'cp-2', address: '10.4.0.12', role: 'control-plane' as const },

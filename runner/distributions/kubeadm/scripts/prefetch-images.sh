@@ -1,0 +1,13 @@
+# Starts to pull images in the background on a host that has not joined. The kubelet pulls whatever is still missing.
+# Parameters: FENCE, MARK, IMAGES (separated by spaces), RUNTIME (`containerd` or `crio`).
+
+set -eu
+if [ -e /etc/kubernetes/kubelet.conf ]; then exit 0; fi
+source ../../../host/scripts/guard.sh
+for image in $IMAGES; do
+  if [ "$RUNTIME" = crio ]; then
+    systemd-run --quiet --no-block --collect -- crictl pull "$image"
+  else
+    systemd-run --quiet --no-block --collect -- ctr -n k8s.io images pull --hosts-dir /etc/containerd/certs.d "$image"
+  fi
+done
