@@ -2,8 +2,6 @@ import * as z from 'zod'
 import type { Forge, ForgeName, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf, isDue } from '../app.ts'
 import { syncDefaultBranchTask } from '../sync/sync-default-branch.ts'
-import { planMergeQueueTask } from '../pull-requests/plan-merge-queue.ts'
-import { syncPullRequestTask } from '../sync/sync-pull-request.ts'
 import { recordRepository } from '../repository/record-repository.ts'
 import { gitAddress } from '../sync/sync-bundles.ts'
 import { StoredForgeName, StoredRepo } from '../state/document-parts.ts'
@@ -12,11 +10,11 @@ import {
   type BranchDocument,
   type InboxDocument,
   keys,
-  type PullRequestDocument,
   type RepositoriesDocument,
 } from '../state/documents.ts'
 import { listAll, updateDocument } from '../state/update-document.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
+import { findChangedPullRequests } from './changed-pull-requests.ts'
 import { findMissedCommands } from './missed-commands.ts'
 import { findMissedMerges } from './missed-merges.ts'
 import { deliveryTask } from './process-delivery.ts'
@@ -85,26 +83,6 @@ async function recordAppToken(app: App, forge: Forge): Promise<void> {
   await updateDocument<AppTokenDocument>(app.store, keys.ownToken(forge.name), (current) =>
     JSON.stringify(current?.token) === JSON.stringify(token) ? undefined : { forge: forge.name, token },
   )
-}
-
-async function findChangedPullRequests(app: App, repo: RepoInfo): Promise<void> {
-  const forge = forgeOf(app, repo)
-  const branch = repo.defaultBranch
-  const open = await forge.openPullRequests(repo)
-  const stored = await listAll<PullRequestDocument>(app.store, keys.pulls(repo))
-  const planned = new Map(stored.flatMap(({ value }) => (value.state === 'open' ? [[value.number, value.head]] : [])))
-  for (const { number, head, baseBranch } of open) {
-    if (baseBranch === branch && planned.get(number) !== head)
-      await scheduleTask(app, syncPullRequestTask, { repo, number })
-    planned.delete(number)
-  }
-  for (const number of planned.keys()) await scheduleTask(app, syncPullRequestTask, { repo, number })
-  // Only open pull requests can be in the merge queue.
-  if (open.length === 0) return
-  for (const commit of (await forge.mergeQueue?.(repo, branch)) ?? []) {
-    if ((await app.store.get(keys.queued(repo, commit))) === undefined)
-      await scheduleTask(app, planMergeQueueTask, { repo, branch, commit })
-  }
 }
 
 async function findMovedBranch(app: App, info: RepoInfo): Promise<void> {

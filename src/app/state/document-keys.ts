@@ -24,6 +24,7 @@ export const keys = {
   pull: (repo: RepoRef, number: number) => `pull/${of(repo)}/${number}`,
   openPulls: (repo: RepoRef) => `open-pull/${of(repo)}/`,
   openPullRequest: (repo: RepoRef, number: number) => `open-pull/${of(repo)}/${number}`,
+  watchedPulls: (repo: RepoRef) => `watched-pulls/${of(repo)}`,
   queued: (repo: RepoRef, commit: string) => `queued/${of(repo)}/${segment(commit)}`,
   audit: (repo: RepoRef, inputs: string) => `audit/${of(repo)}/${segment(inputs)}`,
   clusters: (repo: RepoRef) => `cluster/${of(repo)}/`,

@@ -390,6 +390,10 @@ export type BranchDocument = Infer<typeof BranchDocument>
 const CursorDocument = z.object({ until: Timestamp })
 export type CursorDocument = Infer<typeof CursorDocument>
 
+/** The pull requests that were open at the last poll, and when all stored ones are read again. `watched-pulls/…` */
+const WatchedPullRequestsDocument = z.object({ numbers: z.array(z.int()), nextScan: Timestamp })
+export type WatchedPullRequestsDocument = Infer<typeof WatchedPullRequestsDocument>
+
 /** A comment whose commands were run. `command/<forge>/<repository>/<pull>/<comment>` */
 const CommandDocument = z.object({
   at: Timestamp,
@@ -439,6 +443,7 @@ export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
     command: CommandDocument,
     'comments-read': CursorDocument,
     'merges-read': CursorDocument,
+    'watched-pulls': WatchedPullRequestsDocument,
     pull: PullRequestDocument,
     'open-pull': OpenPullRequestDocument,
     queued: MergeQueueDocument,
