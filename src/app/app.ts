@@ -5,6 +5,7 @@ import type { Log } from '../ports/log.ts'
 import type { Random } from '../ports/random.ts'
 import type { Scheduler } from '../ports/scheduler.ts'
 import type { Store } from '../ports/store.ts'
+import type { ManifestCache } from '../core/manifests/cache.ts'
 import { Problem } from '../core/model/problem.ts'
 import type { Signer } from '../secrets/signing.ts'
 
@@ -33,6 +34,8 @@ export interface App {
   readonly log: Log
   readonly signer: Signer
   readonly settings: Settings
+  /** Shared by all reviews. Without it, each starts cold. */
+  readonly manifestCache?: ManifestCache
   /** Where notifications go. */
   readonly destinations?: readonly Destination[]
 }

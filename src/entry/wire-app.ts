@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { App } from '../app/app.ts'
 import { validatedStore } from '../app/state/validated-store.ts'
+import { ManifestCache } from '../core/manifests/cache.ts'
 import { buildHandler } from '../http/handler.ts'
 import { destinationsFrom } from '../notify/index.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -33,6 +34,7 @@ export function wireApp(config: AppConfig, runtime: Runtime, network: Network = 
     forges: new Map(configuredForges(config).map((forge) => [forge.name, forge.connect(network)])),
     store: validatedStore(runtime.store, runtime.log),
     random: systemRandom,
+    manifestCache: new ManifestCache(),
     destinations: destinationsFrom(config.notify ?? {}, runtime.clock),
     settings: {
       publicUrl,

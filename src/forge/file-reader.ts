@@ -1,12 +1,10 @@
 import { Problem } from '../core/model/problem.ts'
-import type { FileBatch, ForgeReader, RepoFile, RepoRef } from '../ports/forge.ts'
+import { BATCH_FILES, type FileBatch, type ForgeReader, type RepoFile, type RepoRef } from '../ports/forge.ts'
 import { LimitedMap } from '../core/limited-map.ts'
 
 const MIB = 1024 * 1024
 /** The largest file that is read. A file may come from a fork and be as large as the forge allows. */
 export const MAX_FILE_BYTES = MIB
-/** One page of GitLab's `blobs`, and within its complexity limit of 250 per query. */
-export const BATCH_FILES = 100
 const BATCH_BYTES = 4 * MIB
 /** The most that `readFiles` holds at once. A Cloudflare Worker has 128 MB. */
 const MAX_TOTAL_BYTES = 32 * MIB

@@ -109,6 +109,9 @@ export type RepoFile = { readonly bytes: number } & (
   | { readonly kind: 'binary' | 'too-large' | 'truncated'; readonly problem: Problem }
 )
 
+/** The most files in a batch: one page of GitLab's `blobs`, and within its complexity limit of 250 per query. */
+export const BATCH_FILES = 100
+
 export interface FileBatch {
   /** By path. A path that is neither here nor in `remaining` is not a regular file in the commit. */
   readonly files: ReadonlyMap<string, RepoFile>

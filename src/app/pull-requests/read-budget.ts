@@ -26,7 +26,7 @@ export function readBudget(app: App, info: RepoInfo): ReadBudget {
   }
   const charge = (path: string, text: string): void => {
     characters += text.length
-    tokens += countTokens(text)
+    tokens += app.manifestCache?.countTokens(text) ?? countTokens(text)
     if (characters > MAX_REVIEW_CHARACTERS) spent ??= reviewTooLarge(info, path)
     if (tokens > MAX_REVIEW_TOKENS)
       spent ??= reviewTooLarge(info, path, `${formatCount(MAX_REVIEW_TOKENS)} YAML tokens`)

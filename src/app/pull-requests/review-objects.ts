@@ -1,10 +1,11 @@
 import { type RepositoryChange, reviewManifests } from '../../blueprint/review-manifests.ts'
 import { sha256Hex } from '../../core/canonical.ts'
+import { differingKeys } from '../../core/differing-keys.ts'
 import { possibleLoss } from '../../core/manifests/changes.ts'
 import type { RepositoryFiles } from '../../core/manifests/model.ts'
 import { mergeText } from '../../core/merge-text.ts'
 import type { ManifestReview } from '../../core/report/manifests.ts'
-import type { RepoInfo } from '../../ports/forge.ts'
+import { BATCH_FILES, type RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 import type { Comparison } from './affected-clusters.ts'
@@ -30,7 +31,7 @@ export async function reviewObjects(
   if (base.commit === undefined || existing.length === 0) return []
   try {
     const commits = { tip: base.commit, mergeBase: mergeBase.commit ?? base.commit, head: head.commit }
-    return await reviewManifests(await mergeResult(app, info, commits))
+    return await reviewManifests(await mergeResult(app, info, commits), app.manifestCache)
   } catch (error) {
     const { what } = permanentProblem(error)
     const fields = { kind: 'the objects of', name: info.fullName, detail: what, file: 'clusters' }
@@ -62,15 +63,15 @@ export async function mergeResult(
     merged.set(path, text)
     files.set(path, sha256Hex(text))
   }
-  const known = new Set(tip.files.values())
-  const isNewSecret = (path: string): boolean =>
-    /\.sops\.\w+$/.test(path) && !tip.files.has(path) && !known.has(files.get(path) ?? '')
-  const skipped = new Set(changed.filter(isNewSecret).slice(MAX_NEW_SECRETS))
+  const addedSecrets = changed.filter((path) => /\.sops\.\w+$/.test(path) && !tip.files.has(path))
+  const known = new Set(addedSecrets.length === 0 ? [] : tip.files.values())
+  const skipped = new Set(addedSecrets.filter((path) => !known.has(files.get(path) ?? '')).slice(MAX_NEW_SECRETS))
+  const fromHead = new Set(changed)
   const read: RepositoryFiles['read'] = async (requested) => {
     const paths = requested.filter((path) => !skipped.has(path))
-    const isUnchanged = (path: string): boolean => files.get(path) === tip.files.get(path)
-    const unchanged = await tip.read(paths.filter(isUnchanged))
-    return new Map([...unchanged, ...(await head.read(paths.filter((path) => !isUnchanged(path)))), ...merged])
+    const texts = await tip.read(paths.filter((path) => !fromHead.has(path)))
+    for (const [path, text] of [...(await head.read(paths.filter((one) => fromHead.has(one)))), ...merged]) texts.set(path, text)
+    return texts
   }
   return { before: tip, after: { files, links, read }, repository: info.git }
 }
@@ -79,9 +80,7 @@ type Listing = ReadonlyMap<string, string>
 
 /** Applies the head's changes to the tip's listing. */
 function mergeListings(origin: Listing, head: Listing, tip: Listing) {
-  const changed = [...new Set([...origin.keys(), ...head.keys()])].filter((path) =>
-    [origin, tip].every((listing) => listing.get(path) !== head.get(path)),
-  )
+  const changed = differingKeys(origin, head).filter((path) => tip.get(path) !== head.get(path))
   const merged = new Map(tip)
   for (const path of changed) {
     const blob = head.get(path)
@@ -91,8 +90,12 @@ function mergeListings(origin: Listing, head: Listing, tip: Listing) {
   return { changed, merged }
 }
 
+interface CommitFiles extends Required<RepositoryFiles> {
+  read(paths: readonly string[]): Promise<Map<string, string>>
+}
+
 /** Lists a commit, and reads each of its files at most once. */
-async function filesAt(app: App, info: RepoInfo, commit: string): Promise<Required<RepositoryFiles>> {
+async function filesAt(app: App, info: RepoInfo, commit: string): Promise<CommitFiles> {
   const forge = forgeOf(app, info)
   const texts = new Map<string, string | undefined>()
   let characters = 0
@@ -101,21 +104,21 @@ async function filesAt(app: App, info: RepoInfo, commit: string): Promise<Requir
     files: await forge.listFiles(info, commit, ''),
     links: await forge.listLinks(info, commit),
     async read(paths) {
-      let remaining: readonly string[] = paths.filter((path) => !texts.has(path))
-      while (remaining.length > 0 && characters < MAX_CHARACTERS) {
-        const batch = await forge.readBatch(info, commit, remaining)
+      const queue = paths.filter((path) => !texts.has(path))
+      while (queue.length > 0 && characters < MAX_CHARACTERS) {
+        const batch = await forge.readBatch(info, commit, queue.splice(0, BATCH_FILES))
         for (const [path, file] of batch.files) {
           texts.set(path, file.kind === 'text' ? file.text : undefined)
           if (file.kind === 'text') characters += file.text.length
         }
-        remaining = batch.remaining
+        queue.unshift(...batch.remaining)
       }
-      return new Map(
-        paths.flatMap((path) => {
-          const text = texts.get(path)
-          return text === undefined ? [] : [[path, text] as const]
-        }),
-      )
+      const found = new Map<string, string>()
+      for (const path of paths) {
+        const text = texts.get(path)
+        if (text !== undefined) found.set(path, text)
+      }
+      return found
     },
   }
 }

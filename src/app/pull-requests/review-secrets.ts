@@ -1,5 +1,6 @@
 import { parseClusterSpec } from '../../blueprint/spec.ts'
 import { canonical } from '../../core/canonical.ts'
+import { differingKeys } from '../../core/differing-keys.ts'
 import { clusterOfFile } from '../../core/layout.ts'
 import type { RepositoryFiles } from '../../core/manifests/model.ts'
 import { ancestors, directoryOf } from '../../core/manifests/paths.ts'
@@ -20,6 +21,7 @@ import {
   parseConfigs,
 } from '../../secrets/check/context.ts'
 import { checkDelivery } from '../../secrets/check/delivery.ts'
+import { hasReferences } from '../../secrets/check/references.ts'
 import { brief, type ConfigFile, findRule, nearestConfig } from '../../secrets/sops/index.ts'
 import type { PullRequest, RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
@@ -70,12 +72,10 @@ async function reviewChange(
   const forge = forgeOf(app, info)
   const mergeBase = (await forge.mergeBase(info, base, pull.head)) ?? base
   const { before, after } = await mergeResult(app, info, { tip: base, mergeBase, head: pull.head })
-  const differing = [...new Set([...before.files.keys(), ...after.files.keys()])].filter(
-    (path) => before.files.get(path) !== after.files.get(path),
-  )
+  const differing = differingKeys(before.files, after.files)
   if (differing.length === 0) return EMPTY_SECRETS_REVIEW
   const changed = differing.filter((path) => after.files.has(path))
-  const proposed = await loadContext(after)
+  const proposed = await loadContext(after, app.manifestCache)
   // The forge's own error says why a file could not be read.
   if (proposed.problems.length > 0) await forge.readFiles(info, pull.head, changed.filter(isSopsConfig))
   const former = await formerSettings(before, differing, info)
@@ -95,7 +95,8 @@ async function reviewChange(
   const secret = own.filter((path) => isAlwaysChecked(path, context))
   if (secret.length > MAX_FILES) return tooManySecrets(info, secret)
   const others = own.filter((path) => !isAlwaysChecked(path, context))
-  const unchanged = [...after.files.keys()].filter(
+  const affectsOthers = moved || exemptionsChanged || rulesChanged || changed.some(hasReferences)
+  const unchanged = (affectsOthers ? [...after.files.keys()] : []).filter(
     (path) => isAffected(path) || isNewlyListed(path, changedSet, context),
   )
   const paths = [
@@ -109,7 +110,7 @@ async function reviewChange(
     return recipients === undefined ? [] : [[file, { cluster, recipients }] as const]
   })
   const found = await auditFiles(app, info, { commit: pull.head, base, context, paths, owners: new Map(owners) })
-  const delivered = await checkDelivery(found.encrypted ?? [], clusters, after, context)
+  const delivered = await checkDelivery(found.encrypted ?? [], clusters, after, context, app.manifestCache)
   return {
     problems: [
       ...context.problems.filter(({ file }) => isRelevant(file, [...changed, ...marked])),

@@ -1,10 +1,12 @@
 import * as z from 'zod'
+import { childPath } from '../../core/manifests/paths.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { ForgeReader, Permission, PullRequest, PullRequestComment, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { withRetry } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
+import { CommitListings, filesBelow } from '../commit-listings.ts'
 import { stableSince } from '../conditional-requests.ts'
-import { type FileEntry, fileReader, isLink, isRegularFile } from '../file-reader.ts'
+import { type FileEntry, fileReader, isRegularFile } from '../file-reader.ts'
 import { LimitedCache } from '../limited-cache.ts'
 import { readBlobs } from './blobs.ts'
 import { isProblem, discoverRepositories, type GithubClient, type ResolvedRepo } from './client.ts'
@@ -16,7 +18,7 @@ const CACHED_TREE_ENTRIES = 100_000
 /** Files in more top-level directories than this are looked up in one listing of the whole commit. */
 const DIRECTORIES_PER_BATCH = 2
 
-/** A pull request has about 20 kB, and every poll needs the first page, which should stay in the ETag cache. */
+/** A pull request has about 20 kB, and the first page should stay in the ETag cache. */
 const CLOSED_PER_PAGE = 20
 
 /** GitHub truncates a comparison at this many files without saying so. */
@@ -50,8 +52,7 @@ export function githubReader(client: GithubClient): ForgeReader {
     const named = await client.resolve(repo)
     return withRetry(() => client.request(`${operation} of ${named.owner}/${named.repo}`, () => request(named)))
   }
-  const tree = (repo: RepoRef, sha: string, recursive: boolean): Promise<readonly TreeEntry[]> =>
-    trees.get(`${sha}/${recursive}`, async () => {
+  const fetchTree = async (repo: RepoRef, sha: string, recursive: boolean): Promise<readonly TreeEntry[]> => {
       const { data } = await read(repo, 'reading a tree', ({ octokit, owner, repo: name }) =>
         octokit.rest.git.getTree({ owner, repo: name, tree_sha: sha, ...(recursive ? { recursive: '1' } : {}) }),
       )
@@ -76,7 +77,18 @@ export function githubReader(client: GithubClient): ForgeReader {
               },
             ],
       )
-    })
+  }
+  const tree = (repo: RepoRef, sha: string, recursive: boolean): Promise<readonly TreeEntry[]> =>
+    trees.get(`${sha}/${recursive}`, () => fetchTree(repo, sha, recursive))
+  const below = (directory: string, entries: readonly TreeEntry[]) =>
+    entries.map(({ path, mode, sha, size = 0 }) => ({ path: childPath(directory, path), mode, id: sha, bytes: size }))
+  const listings = new CommitListings({
+    all: async (repo, commit) => below('', await fetchTree(repo, commit, true)),
+    children: async (repo, commit, directory) =>
+      directory === undefined
+        ? below('', await tree(repo, commit, false))
+        : below(directory.path, await fetchTree(repo, directory.id, false)),
+  })
 
   const compared = (repo: RepoRef, a: string, b: string): Promise<Comparison | undefined> =>
     comparisons.get(`${repo.id}/${a}...${b}`, async () => {
@@ -132,12 +144,11 @@ export function githubReader(client: GithubClient): ForgeReader {
       return data.filter(({ ref }) => queuedFor(ref) === branch).map(({ object }) => object.sha)
     },
     async listFiles(repo, commit, prefix) {
+      const whole = await (prefix === '' ? listings.get(repo, commit) : listings.peek(repo, commit))
+      if (whole !== undefined) return filesBelow(whole, prefix)
       return new Map([...(await filesUnder(repo, commit, prefix))].map(([path, { sha }]) => [path, sha]))
     },
-    async listLinks(repo, commit) {
-      const entries = await tree(repo, commit, true)
-      return new Map(entries.filter(({ mode }) => isLink(mode)).map(({ path, sha }) => [path, sha]))
-    },
+    listLinks: async (repo, commit) => (await listings.get(repo, commit)).links,
     ...fileReader({ stat, read: (repo, _commit, files) => readBlobs(client, repo, files) }),
     async mergeBase(repo, a, b) {
       return (await compared(repo, a, b))?.mergeBase
@@ -166,10 +177,16 @@ export function githubReader(client: GithubClient): ForgeReader {
       return listed.map((data) => pullOf(repo, data))
     },
     async mergedSince(repo, since) {
+      const query = { state: 'closed', sort: 'updated', direction: 'desc' } as const
+      // Most polls end here, without parsing a whole page.
+      const { data: latest } = await read(repo, 'listing merged pull requests', ({ octokit, owner, repo: name }) =>
+        octokit.rest.pulls.list({ owner, repo: name, ...query, per_page: 1 }),
+      )
+      if (latest.every(({ updated_at: at }) => Date.parse(at) < Date.parse(since))) return []
       const data = await read(repo, 'listing merged pull requests', ({ octokit, owner, repo: name }) =>
         octokit.paginate(
           octokit.rest.pulls.list,
-          { owner, repo: name, state: 'closed', sort: 'updated', direction: 'desc', per_page: CLOSED_PER_PAGE },
+          { owner, repo: name, ...query, per_page: CLOSED_PER_PAGE },
           ({ data: page }, done) => {
             if (page.some(({ updated_at: at }) => Date.parse(at) < Date.parse(since))) done()
             return page
@@ -222,20 +239,25 @@ export function githubReader(client: GithubClient): ForgeReader {
       if (entry.type !== 'tree') return last && isFile(entry) ? new Map([[segments.join('/'), entry]]) : new Map()
       entries = await tree(repo, entry.sha, last)
     }
-    if (segments.length === 0) entries = await tree(repo, commit, true)
-    const base = segments.length === 0 ? '' : `${segments.join('/')}/`
+    const base = `${segments.join('/')}/`
     return new Map(entries.filter(isFile).map((entry) => [`${base}${entry.path}`, entry]))
   }
 
   async function stat(repo: RepoRef, commit: string, paths: readonly string[]): Promise<readonly FileEntry[]> {
     const directories = new Set(paths.flatMap((path) => (path.includes('/') ? path.slice(0, path.indexOf('/')) : [])))
-    const listings: ReadonlyMap<string, TreeEntry>[] = [
+    const whole = await (directories.size > DIRECTORIES_PER_BATCH ? listings.get(repo, commit) : listings.peek(repo, commit))
+    if (whole !== undefined)
+      return paths.flatMap((path) => {
+        const entry = whole.entries.get(path)
+        return entry !== undefined && isRegularFile(entry.mode) ? [{ path, blob: entry.id, bytes: entry.bytes ?? 0 }] : []
+      })
+    const parts: ReadonlyMap<string, TreeEntry>[] = [
       new Map((await tree(repo, commit, false)).filter(isFile).map((entry) => [entry.path, entry])),
     ]
-    for (const directory of directories.size > DIRECTORIES_PER_BATCH ? [''] : directories)
-      listings.push(await filesUnder(repo, commit, directory))
+    for (const directory of directories)
+      parts.push(await filesUnder(repo, commit, directory))
     return paths.flatMap((path) => {
-      const entry = listings.find((listing) => listing.has(path))?.get(path)
+      const entry = parts.find((part) => part.has(path))?.get(path)
       return entry === undefined ? [] : [{ path, blob: entry.sha, bytes: entry.size ?? 0 }]
     })
   }

@@ -1,8 +1,7 @@
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
-import type { RepoRef } from '../../ports/forge.ts'
+import { BATCH_FILES, type RepoRef } from '../../ports/forge.ts'
 import {
-  BATCH_FILES,
   type BlobContent,
   type FileEntry,
   type FileSource,

@@ -10,8 +10,9 @@ import type {
 } from '../../ports/forge.ts'
 import { withRetry } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
+import { CommitListings, filesBelow, type TreeEntry } from '../commit-listings.ts'
 import { stableSince } from '../conditional-requests.ts'
-import { fileReader, type FileSource, isLink, isRegularFile } from '../file-reader.ts'
+import { fileReader, type FileSource, isRegularFile } from '../file-reader.ts'
 import { LimitedCache } from '../limited-cache.ts'
 import { ALL_PAGES, complete, isProblem, unlessMissing, type GitlabClient } from './client.ts'
 
@@ -78,18 +79,14 @@ const Users = z.array(z.looseObject({ id: z.int(), username: z.string(), state: 
 const User = z.looseObject({ bot: z.boolean().nullish() })
 const Member = z.looseObject({ access_level: z.int() })
 
-/** Object IDs by path. */
-type Listing = Readonly<Record<'files' | 'links', ReadonlyMap<string, string>>>
-
 export function gitlabReader(client: GitlabClient, source: FileSource): ForgeReader {
   const { api } = client
-  const directories = new LimitedCache<Listing>(CACHED_PATHS, ({ files, links }) => files.size + links.size)
+  const directories = new LimitedCache<ReadonlyMap<string, string>>(CACHED_PATHS, ({ size }) => size)
   const read = <T>(operation: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T> =>
     withRetry(() => client.request(operation, schema, request))
   const id = (repo: RepoRef): number => Number(repo.id)
 
-  const listDirectory = (repo: RepoRef, commit: string, prefix: string, recursive = prefix !== ''): Promise<Listing> =>
-    directories.get(`${repo.id}/${commit}/${recursive}/${prefix}`, async () => {
+  async function fetchTree(repo: RepoRef, commit: string, prefix: string, recursive: boolean): Promise<readonly TreeEntry[]> {
       const listed = await unlessMissing(
         read('listing files', Tree, () =>
           api.Repositories.allRepositoryTrees(id(repo), {
@@ -112,10 +109,17 @@ export function gitlabReader(client: GitlabClient, source: FileSource): ForgeRea
               : `Keep fewer files in ${prefix}/.`,
           retry: 'never',
         })
-      const byMode = (matches: (mode: string) => boolean): ReadonlyMap<string, string> =>
-        new Map((listed ?? []).filter(({ mode }) => matches(mode)).map((entry) => [entry.path, entry.id]))
-      return { files: byMode(isRegularFile), links: byMode(isLink) }
+    return (listed ?? []).map((entry) => ({ path: entry.path, mode: entry.mode, id: entry.id }))
+  }
+  const listDirectory = (repo: RepoRef, commit: string, prefix: string): Promise<ReadonlyMap<string, string>> =>
+    directories.get(`${repo.id}/${commit}/${prefix}`, async () => {
+      const files = (await fetchTree(repo, commit, prefix, prefix !== '')).filter(({ mode }) => isRegularFile(mode))
+      return new Map(files.map((entry) => [entry.path, entry.id]))
     })
+  const listings = new CommitListings({
+    all: (repo, commit) => fetchTree(repo, commit, '', true),
+    children: (repo, commit, directory) => fetchTree(repo, commit, directory?.path ?? '', false),
+  })
 
   const reader: ForgeReader = {
     name: 'gitlab',
@@ -135,16 +139,15 @@ export function gitlabReader(client: GitlabClient, source: FileSource): ForgeRea
     async listFiles(repo, commit, prefix) {
       const path = prefix.replace(/\/+$/, '')
       // A listing costs a request per 100 entries, so reuse one of the whole commit.
-      const all = await directories.peek(`${repo.id}/${commit}/true/`)?.catch(() => undefined)
-      if (all !== undefined && path !== '')
-        return new Map([...all.files].filter(([file]) => file === path || file.startsWith(`${path}/`)))
-      const { files: inside } = await listDirectory(repo, commit, path, true)
-      if (inside.size > 0 || path === '') return inside
+      const whole = await (path === '' ? listings.get(repo, commit) : listings.peek(repo, commit))
+      if (whole !== undefined) return filesBelow(whole, path)
+      const inside = await listDirectory(repo, commit, path)
+      if (inside.size > 0) return inside
       const parent = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : ''
-      const blob = (await listDirectory(repo, commit, parent)).files.get(path)
+      const blob = (await listDirectory(repo, commit, parent)).get(path)
       return blob === undefined ? new Map() : new Map([[path, blob]])
     },
-    listLinks: async (repo, commit) => (await listDirectory(repo, commit, '', true)).links,
+    listLinks: async (repo, commit) => (await listings.get(repo, commit)).links,
     ...fileReader(source),
     async mergeBase(repo, a, b) {
       try {

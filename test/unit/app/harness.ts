@@ -3,6 +3,7 @@ import { receiveWebhook } from '../../../src/app/events/receive-webhook.ts'
 import { resumeWork } from '../../../src/app/background/resume.ts'
 import { runTask } from '../../../src/app/background/run-task.ts'
 import { validatedStore } from '../../../src/app/state/validated-store.ts'
+import { ManifestCache } from '../../../src/core/manifests/cache.ts'
 import { newSigningKey, signerFrom } from '../../../src/secrets/signing.ts'
 import type { ForgeEvent } from '../../../src/ports/forge.ts'
 import type { Store } from '../../../src/ports/store.ts'
@@ -65,6 +66,7 @@ export async function harness(
     forges: new Map([[forge.name, forge]]),
     store: validatedStore(store, { error: log('error') }),
     scheduler: queue,
+    manifestCache: new ManifestCache(),
     destinations: options.destinations ?? [],
     clock: {
       now: () => now,
