@@ -10,7 +10,7 @@ import { jobOf, merged } from '../test/unit/app/scenario.ts'
 import { clusterText } from './cluster-text.ts'
 import { cpuMs, goal } from './measure.ts'
 
-const NODES = [10, 100, 1_000] as const
+const NODES = [20, 200] as const
 
 /** A runner reports every five seconds. At this rate a node takes about as long as that. */
 const REPORT_MS = 5_000

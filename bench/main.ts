@@ -21,14 +21,16 @@ const BENCHMARKS = {
   secrets: benchSecrets,
   planning: benchPlanning,
   comment: benchComment,
-  intake: async () => (await import('./intake.ts')).benchIntake(),
+  review: async () => (await import('./review.ts')).benchReview(),
+  idle: async () => (await import('./idle.ts')).benchIdle(),
   poll: async () => (await import('./poll.ts')).benchPoll(),
   events: async () => (await import('./events.ts')).benchEvents(),
+  worker: async () => (await import('./worker-memory.ts')).benchWorkerMemory(),
   memory: async () => (await import('./memory.ts')).benchMemory(),
 }
 
 /** What `--app` selects. */
-const APP_BENCHMARKS = new Set(['comment', 'intake', 'poll', 'events', 'memory'])
+const APP_BENCHMARKS = new Set(['comment', 'review', 'idle', 'poll', 'events', 'worker', 'memory'])
 
 const flags = [...Object.keys(BENCHMARKS), 'app', 'requests']
 const { values } = parseArgs({ options: Object.fromEntries(flags.map((name) => [name, { type: 'boolean' as const }])) })

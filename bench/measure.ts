@@ -12,6 +12,12 @@ export function cpuMs(): number {
   return (user + system) / 1_000
 }
 
+export async function cpuMsOf(work: () => Promise<void>): Promise<number> {
+  const start = cpuMs()
+  await work()
+  return cpuMs() - start
+}
+
 export function goal(text: string, met: boolean): string {
   return `(goal: ${text}, ${met ? 'met' : 'MISSED'})`
 }

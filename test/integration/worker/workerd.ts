@@ -46,7 +46,20 @@ export function useWorkerd(): (settings: Settings, log: Log, main?: string) => P
   beforeAll(() => bundleWorker(built))
   afterAll(() => rmSync(built, { recursive: true, force: true }))
 
-  return async (firstSettings, log, main) => {
+  return (settings, log, main) => startWorkerd(built, settings, log, { main })
+}
+
+/**
+ * Runs the Worker that `bundleWorker` wrote to `built`.
+ * @param options - `inspectorPort` serves the Chrome DevTools protocol on loopback.
+ */
+export async function startWorkerd(
+  built: string,
+  firstSettings: Settings,
+  log: Log,
+  { main, inspectorPort }: { readonly main?: string | undefined; readonly inspectorPort?: number } = {},
+): Promise<Workerd> {
+    const flags = inspectorPort === undefined ? [] : [`--inspector-addr=127.0.0.1:${inspectorPort}`]
     const directory = mkdtempSync(join(tmpdir(), 'slipway-workerd-'))
     cpSync(built, directory, { recursive: true })
     mkdirSync(join(directory, 'storage'))
@@ -59,7 +72,7 @@ export function useWorkerd(): (settings: Settings, log: Log, main?: string) => P
       writeFileSync(join(directory, 'config.capnp'), workerdConfig(wrangler, modules, settings))
 
     deploy(firstSettings)
-    let { child, port } = await serve(directory, 0, log)
+    let { child, port } = await serve(directory, 0, log, flags)
     const url = `http://127.0.0.1:${port}`
     const kill = async (): Promise<void> => {
       if (child.kill('SIGKILL')) await once(child, 'close')
@@ -73,13 +86,12 @@ export function useWorkerd(): (settings: Settings, log: Log, main?: string) => P
       async restart(settings) {
         await kill()
         if (settings !== undefined) deploy(settings)
-        ;({ child, port } = await serve(directory, port, log))
+        ;({ child, port } = await serve(directory, port, log, flags))
       },
       usage: async () => (await (await fetch(`${url}/test/usage`)).json()) as Usage,
       stop,
       [Symbol.asyncDispose]: stop,
     }
-  }
 }
 
 async function bundleTestModule(main: string, directory: string): Promise<void> {
@@ -121,15 +133,19 @@ const config :Workerd.Config = (
 );`
 }
 
-function serve(directory: string, port: number, log: Log): Promise<{ child: ChildProcess; port: number }> {
-  const args = ['serve', 'config.capnp', `--socket-addr=http=127.0.0.1:${port}`, '--control-fd=3']
+function serve(directory: string, port: number, log: Log, flags: readonly string[]): Promise<{ child: ChildProcess; port: number }> {
+  const args = ['serve', 'config.capnp', `--socket-addr=http=127.0.0.1:${port}`, '--control-fd=3', ...flags]
   const child = spawn(WORKERD, args, { cwd: directory, stdio: ['ignore', 'pipe', 'pipe', 'pipe'] })
   const lines = (fd: number) => createInterface({ input: child.stdio[fd] as Readable })
   let errors = ''
   for (const fd of [1, 2]) lines(fd).on('line', (line) => log.info(line))
   child.stderr?.on('data', (data: Buffer) => (errors += data.toString()))
   return new Promise((resolve, reject) => {
-    lines(3).once('line', (line) => resolve({ child, port: (JSON.parse(line) as { readonly port: number }).port }))
+    lines(3).on('line', (line) => {
+      // The inspector reports its port too.
+      const listening = JSON.parse(line) as { readonly socket?: string; readonly port: number }
+      if (listening.socket === 'http') resolve({ child, port: listening.port })
+    })
     child.once('error', reject).once('close', () => reject(new Error(`workerd did not start: ${errors}`)))
   })
 }
