@@ -14,7 +14,11 @@ export function deploymentFile(index: number, tag: string): Record<string, strin
 }
 
 /** Starts a forge with a {@link manifestRepository}. Its bundle is up to date, so that a pull request needs no bundle commit. */
-export async function startForgeWithManifests(kind: ForgeKind, manifests: number, cleanup: AsyncDisposableStack): Promise<SimForge> {
+export async function startForgeWithManifests(
+  kind: ForgeKind,
+  manifests: number,
+  cleanup: AsyncDisposableStack,
+): Promise<SimForge> {
   const files = manifestRepository(manifests)
   const sim = await startForge(kind, files, cleanup)
   const repository = { sshUrl: await sim.sshUrl(REPOSITORY), branch: 'main', knownHosts: [sim.knownHosts.trim()] }
@@ -63,7 +67,10 @@ metadata:
 spec:`
 
 function deployment(name: string, tag: string): string {
-  const variables = Array.from({ length: 12 }, (_, i) => `            - name: SETTING_${i}\n              value: "${name}-${i}"`)
+  const variables = Array.from(
+    { length: 12 },
+    (_, i) => `            - name: SETTING_${i}\n              value: "${name}-${i}"`,
+  )
   return `${header('apps/v1', 'Deployment', name)}
   replicas: 1
   selector:

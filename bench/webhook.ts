@@ -32,31 +32,31 @@ export async function measureWebhook(kind: ForgeKind): Promise<WebhookFigures> {
   const wallMs: number[] = []
   let [reads, writes] = [0, 0]
   let requests = new Map<string, number>()
-    for (let round = 0; round < WARM_UP + ROUNDS; round += 1) {
-      const files = { 'clusters/home/cluster.yaml': clusterText(NODES) }
-      const counted = countRequests(sim.apiUrl)
-      const [cpu, start] = [process.cpuUsage(), performance.now()]
-      const { number } = await sim.openPullRequest(REPOSITORY, {
-        branch: `add-${round}`,
-        files,
-        title: 'a cluster',
-        author: AUTHOR,
-      })
-      await running.settle()
-      const { user, system } = process.cpuUsage(cpu)
-      const wall = performance.now() - start
-      requests = counted.stop()
-      const comments = await sim.comments(REPOSITORY, number)
-      if (!comments.some(({ body }) => body.includes('a new cluster of 10 machines')))
-        throw new Error(`pull request ${number} has no plan comment`)
-      if (round < WARM_UP) continue
-      computeMs.push((user + system) / 1000)
-      wallMs.push(wall)
-      const of = (read: boolean): number =>
-        [...requests].reduce((sum, [name, count]) => sum + (isRead(name) === read ? count : 0), 0)
-      reads = Math.max(reads, of(true))
-      writes = Math.max(writes, of(false))
-    }
+  for (let round = 0; round < WARM_UP + ROUNDS; round += 1) {
+    const files = { 'clusters/home/cluster.yaml': clusterText(NODES) }
+    const counted = countRequests(sim.apiUrl)
+    const [cpu, start] = [process.cpuUsage(), performance.now()]
+    const { number } = await sim.openPullRequest(REPOSITORY, {
+      branch: `add-${round}`,
+      files,
+      title: 'a cluster',
+      author: AUTHOR,
+    })
+    await running.settle()
+    const { user, system } = process.cpuUsage(cpu)
+    const wall = performance.now() - start
+    requests = counted.stop()
+    const comments = await sim.comments(REPOSITORY, number)
+    if (!comments.some(({ body }) => body.includes('a new cluster of 10 machines')))
+      throw new Error(`pull request ${number} has no plan comment`)
+    if (round < WARM_UP) continue
+    computeMs.push((user + system) / 1000)
+    wallMs.push(wall)
+    const of = (read: boolean): number =>
+      [...requests].reduce((sum, [name, count]) => sum + (isRead(name) === read ? count : 0), 0)
+    reads = Math.max(reads, of(true))
+    writes = Math.max(writes, of(false))
+  }
   return { computeMs, wallMs, reads, writes, requests }
 }
 

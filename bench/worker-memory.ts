@@ -14,8 +14,8 @@ import { appSettings } from './app-settings.ts'
 import { deploymentFile, startForgeWithManifests } from './manifest-repository.ts'
 import { goal } from './measure.ts'
 
-/** The second size is above the limit on what one review reads. */
-const SIZES = [2_000, 8_000]
+/** With their kustomizations, the second size is just below the limit of 5,000 files, and the third is above it. */
+const SIZES = [2_000, 3_900, 8_000]
 /** As many as a Worker reviews at once. They start on empty caches, and a third follows. */
 const CONCURRENT = 2
 const LIMIT_MB = 128

@@ -58,7 +58,8 @@ export class CommitListings {
   get(repo: RepoRef, commit: string): Promise<CommitListing> {
     return this.#commits.get(`${repo.id}/${commit}`, async () => {
       const size = this.#sizes.get(repo.id) ?? 0
-      const walked = size >= MIN_WALKED_ENTRIES && size < MAX_WALKED_ENTRIES ? await this.#walk(repo, commit) : undefined
+      const walked =
+        size >= MIN_WALKED_ENTRIES && size < MAX_WALKED_ENTRIES ? await this.#walk(repo, commit) : undefined
       const listing = walked ?? (await this.#listWhole(repo, commit))
       if (listing.entries.size > 0) this.#sizes.set(repo.id, listing.entries.size)
       return listing

@@ -9,8 +9,9 @@ import { BATCH_FILES, type RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 import type { Comparison } from './affected-clusters.ts'
+import { reviewTooLarge } from './read-budget.ts'
 
-/** Text that is downloaded from one commit. Further files count as unread. */
+/** Text that is downloaded from one commit. */
 const MAX_CHARACTERS = 16 * 1024 * 1024
 /** Files that both sides changed and that are merged line by line. For the others, the head's version is used. */
 const MAX_MERGED_FILES = 20
@@ -70,7 +71,8 @@ export async function mergeResult(
   const read: RepositoryFiles['read'] = async (requested) => {
     const paths = requested.filter((path) => !skipped.has(path))
     const texts = await tip.read(paths.filter((path) => !fromHead.has(path)))
-    for (const [path, text] of [...(await head.read(paths.filter((one) => fromHead.has(one)))), ...merged]) texts.set(path, text)
+    for (const [path, text] of [...(await head.read(paths.filter((one) => fromHead.has(one)))), ...merged])
+      texts.set(path, text)
     return texts
   }
   return { before: tip, after: { files, links, read }, repository: info.git }
@@ -105,7 +107,9 @@ async function filesAt(app: App, info: RepoInfo, commit: string): Promise<Commit
     links: await forge.listLinks(info, commit),
     async read(paths) {
       const queue = paths.filter((path) => !texts.has(path))
-      while (queue.length > 0 && characters < MAX_CHARACTERS) {
+      while (queue.length > 0) {
+        if (characters > MAX_CHARACTERS)
+          throw reviewTooLarge(info, queue[0] ?? '', `${MAX_CHARACTERS / 1024 / 1024} MiB on either side`)
         const batch = await forge.readBatch(info, commit, queue.splice(0, BATCH_FILES))
         for (const [path, file] of batch.files) {
           texts.set(path, file.kind === 'text' ? file.text : undefined)

@@ -3,6 +3,7 @@ import { LimitedMap } from '../limited-map.ts'
 import { OVERSIZED, type ParsedFile, parseManifest } from './documents.ts'
 import type { ResolvedManifests } from './model.ts'
 import type { PassRecord } from './pass-record.ts'
+import { tooComplex } from './too-complex.ts'
 
 /** The limit for parsed files, and that for resolutions. Both count a file that they share. A Worker has 128 MB. */
 const CACHE_BYTES = 24 * 1024 * 1024
@@ -11,7 +12,7 @@ const ENTRY_BYTES = 256
 const VALUE_BYTES = 32
 const OBJECT_BYTES = 768
 
-/** YAML tokens that one review parses: about 3,000 ordinary manifests. Further files count as oversized. */
+/** YAML tokens that one review parses: about 3,000 ordinary manifests. */
 const MAX_TOKENS = 1_500_000
 
 interface CachedFile {
@@ -96,12 +97,14 @@ export class ReviewParser {
     this.cache = cache
   }
 
+  /** @throws Problem `manifests.too-complex` */
   parse(text: string): ParsedFile {
     const known = this.#parsed.get(text)
     if (known !== undefined) return known
-    const tokens = this.#tokens <= MAX_TOKENS ? this.cache.countTokens(text) : 0
+    const tokens = this.cache.countTokens(text)
     this.#tokens += tokens
-    const parsed = this.#tokens <= MAX_TOKENS ? this.cache.parse(text) : OVERSIZED
+    if (this.#tokens > MAX_TOKENS) throw tooComplex(`${MAX_TOKENS} YAML tokens`)
+    const parsed = this.cache.parse(text)
     // Aliases expand a few tokens to many values.
     this.#tokens += Math.max(0, parsed.values - tokens)
     this.#parsed.set(text, parsed)

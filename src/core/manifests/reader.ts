@@ -10,7 +10,7 @@ import {
   unaffectedBuilds,
 } from './pass-record.ts'
 import { ancestors, childPath, type IgnoreRule } from './paths.ts'
-import { Problem } from '../model/problem.ts'
+import { tooComplex } from './too-complex.ts'
 
 /** Files visited, objects transformed and ignore rules matched in one pass. A base may be included many times. */
 const MAX_STEPS = 500_000
@@ -67,13 +67,7 @@ export class ManifestReader {
   /** @throws Problem `manifests.too-complex` */
   spend(steps: number): void {
     this.#steps += steps
-    if (this.#steps <= MAX_STEPS) return
-    throw new Problem({
-      code: 'manifests.too-complex',
-      what: `resolving the manifests takes more than ${MAX_STEPS} steps`,
-      remedy: 'Include shared bases less often, or use fewer patches and ignore rules.',
-      retry: 'never',
-    })
+    if (this.#steps > MAX_STEPS) throw tooComplex(`${MAX_STEPS} steps`)
   }
 
   isFile(path: string): boolean {

@@ -18,10 +18,11 @@ import {
 import { isSameRepository, type NestedSync, nestedSyncs } from './nested-syncs.ts'
 import { ancestors, baseName } from './paths.ts'
 import { ManifestReader } from './reader.ts'
+import { tooComplex } from './too-complex.ts'
 
 /** Batches of reads, one for each level of references that leaves the files read so far. */
 const MAX_ROUNDS = 12
-/** Files that are fetched for one directory. The others are reported as unread. */
+/** Files that are fetched for one directory. */
 const MAX_FILES = 5_000
 /** Characters that are parsed for one directory. */
 const MAX_CHARACTERS = 16 * 1024 * 1024
@@ -105,10 +106,12 @@ async function resolveInRounds(
     const read = await repository.read(paths)
     for (const path of paths) {
       const text = read.get(path)
-      const fits = text !== undefined && characters + text.length <= MAX_CHARACTERS
+      // A single huge file is reported as unread, by name.
+      const fits = text !== undefined && text.length <= MAX_CHARACTERS
       if (fits) characters += text.length
       texts.set(path, fits ? text : undefined)
     }
+    if (characters > MAX_CHARACTERS) throw tooComplex(`${MAX_CHARACTERS / 1024 / 1024} MiB of files`)
     const parsed = new Map<string, ParsedFile>()
     rounds.push({ paths, texts: read, parsed })
     const parse = (text: string): ParsedFile => {
@@ -118,8 +121,9 @@ async function resolveInRounds(
     }
     const reader = new ManifestReader({ files: repository.files, texts }, parse, earlier?.record)
     const resolved = resolveOnce(reader, target, repository.links ?? new Map())
-    if (reader.needed.size === 0 || rounds.length > MAX_ROUNDS || texts.size >= MAX_FILES)
-      return { resolved, rounds, record: reader.record() }
+    if (reader.needed.size === 0) return { resolved, rounds, record: reader.record() }
+    if (rounds.length > MAX_ROUNDS) throw tooComplex(`${MAX_ROUNDS} levels of references`)
+    if (texts.size + reader.needed.size > MAX_FILES) throw tooComplex(`${MAX_FILES} files`)
     // Reading the kustomizations ahead saves a round for each level of bases.
     const ahead = rounds.length === 1 ? unreadKustomizations(repository, texts).slice(0, MAX_FILES / 5) : []
     paths = [...new Set([...reader.needed, ...ahead])].slice(0, MAX_FILES - texts.size)

@@ -53,30 +53,30 @@ export function githubReader(client: GithubClient): ForgeReader {
     return withRetry(() => client.request(`${operation} of ${named.owner}/${named.repo}`, () => request(named)))
   }
   const fetchTree = async (repo: RepoRef, sha: string, recursive: boolean): Promise<readonly TreeEntry[]> => {
-      const { data } = await read(repo, 'reading a tree', ({ octokit, owner, repo: name }) =>
-        octokit.rest.git.getTree({ owner, repo: name, tree_sha: sha, ...(recursive ? { recursive: '1' } : {}) }),
-      )
-      if (data.truncated)
-        throw new Problem({
-          code: 'forge.tree-too-large',
-          what: `GitHub truncated the listing of ${recursive ? 'a directory and its subdirectories' : 'a directory'}`,
-          remedy:
-            'Keep fewer than 100,000 files and directories in clusters/. To change .sops.yaml, the whole repository must be below that limit.',
-          retry: 'never',
-        })
-      return data.tree.flatMap((entry) =>
-        entry.path === undefined || entry.sha === undefined || entry.sha === null
-          ? []
-          : [
-              {
-                path: entry.path,
-                mode: entry.mode ?? '',
-                type: entry.type ?? '',
-                sha: entry.sha,
-                ...(entry.size === undefined ? {} : { size: entry.size }),
-              },
-            ],
-      )
+    const { data } = await read(repo, 'reading a tree', ({ octokit, owner, repo: name }) =>
+      octokit.rest.git.getTree({ owner, repo: name, tree_sha: sha, ...(recursive ? { recursive: '1' } : {}) }),
+    )
+    if (data.truncated)
+      throw new Problem({
+        code: 'forge.tree-too-large',
+        what: `GitHub truncated the listing of ${recursive ? 'a directory and its subdirectories' : 'a directory'}`,
+        remedy:
+          'Keep fewer than 100,000 files and directories in clusters/. To change .sops.yaml, the whole repository must be below that limit.',
+        retry: 'never',
+      })
+    return data.tree.flatMap((entry) =>
+      entry.path === undefined || entry.sha === undefined || entry.sha === null
+        ? []
+        : [
+            {
+              path: entry.path,
+              mode: entry.mode ?? '',
+              type: entry.type ?? '',
+              sha: entry.sha,
+              ...(entry.size === undefined ? {} : { size: entry.size }),
+            },
+          ],
+    )
   }
   const tree = (repo: RepoRef, sha: string, recursive: boolean): Promise<readonly TreeEntry[]> =>
     trees.get(`${sha}/${recursive}`, () => fetchTree(repo, sha, recursive))
@@ -245,17 +245,20 @@ export function githubReader(client: GithubClient): ForgeReader {
 
   async function stat(repo: RepoRef, commit: string, paths: readonly string[]): Promise<readonly FileEntry[]> {
     const directories = new Set(paths.flatMap((path) => (path.includes('/') ? path.slice(0, path.indexOf('/')) : [])))
-    const whole = await (directories.size > DIRECTORIES_PER_BATCH ? listings.get(repo, commit) : listings.peek(repo, commit))
+    const whole = await (directories.size > DIRECTORIES_PER_BATCH
+      ? listings.get(repo, commit)
+      : listings.peek(repo, commit))
     if (whole !== undefined)
       return paths.flatMap((path) => {
         const entry = whole.entries.get(path)
-        return entry !== undefined && isRegularFile(entry.mode) ? [{ path, blob: entry.id, bytes: entry.bytes ?? 0 }] : []
+        return entry !== undefined && isRegularFile(entry.mode)
+          ? [{ path, blob: entry.id, bytes: entry.bytes ?? 0 }]
+          : []
       })
     const parts: ReadonlyMap<string, TreeEntry>[] = [
       new Map((await tree(repo, commit, false)).filter(isFile).map((entry) => [entry.path, entry])),
     ]
-    for (const directory of directories)
-      parts.push(await filesUnder(repo, commit, directory))
+    for (const directory of directories) parts.push(await filesUnder(repo, commit, directory))
     return paths.flatMap((path) => {
       const entry = parts.find((part) => part.has(path))?.get(path)
       return entry === undefined ? [] : [{ path, blob: entry.sha, bytes: entry.size ?? 0 }]

@@ -1,13 +1,7 @@
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
 import { BATCH_FILES, type RepoRef } from '../../ports/forge.ts'
-import {
-  type BlobContent,
-  type FileEntry,
-  type FileSource,
-  isRegularFile,
-  textContent,
-} from '../file-reader.ts'
+import { type BlobContent, type FileEntry, type FileSource, isRegularFile, textContent } from '../file-reader.ts'
 import { withRetry } from '../forge-problem.ts'
 import { LimitedMap } from '../../core/limited-map.ts'
 import type { GitlabClient } from './client.ts'

@@ -1,6 +1,14 @@
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
-import { BATCH_FILES, type Check, type DeploymentState, type ForgePublisher, type ForgeReader, type RepoRef, type Topic } from '../../ports/forge.ts'
+import {
+  BATCH_FILES,
+  type Check,
+  type DeploymentState,
+  type ForgePublisher,
+  type ForgeReader,
+  type RepoRef,
+  type Topic,
+} from '../../ports/forge.ts'
 import type { FileSource } from '../file-reader.ts'
 import { ensureExists, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'

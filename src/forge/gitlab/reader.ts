@@ -86,29 +86,34 @@ export function gitlabReader(client: GitlabClient, source: FileSource): ForgeRea
     withRetry(() => client.request(operation, schema, request))
   const id = (repo: RepoRef): number => Number(repo.id)
 
-  async function fetchTree(repo: RepoRef, commit: string, prefix: string, recursive: boolean): Promise<readonly TreeEntry[]> {
-      const listed = await unlessMissing(
-        read('listing files', Tree, () =>
-          api.Repositories.allRepositoryTrees(id(repo), {
-            ref: commit,
-            path: prefix,
-            recursive,
-            perPage: PER_PAGE,
-            pagination: 'keyset',
-            maxPages: MAX_PAGES,
-          }),
-        ),
-      )
-      if ((listed?.length ?? 0) >= MAX_PAGES * PER_PAGE)
-        throw new Problem({
-          code: 'forge.tree-too-large',
-          what: `${prefix === '' ? 'the repository' : `${prefix}/`} has ${MAX_PAGES * PER_PAGE} or more files and directories, too many to list`,
-          remedy:
-            prefix === ''
-              ? 'Move files that are unrelated to clusters to another repository.'
-              : `Keep fewer files in ${prefix}/.`,
-          retry: 'never',
-        })
+  async function fetchTree(
+    repo: RepoRef,
+    commit: string,
+    prefix: string,
+    recursive: boolean,
+  ): Promise<readonly TreeEntry[]> {
+    const listed = await unlessMissing(
+      read('listing files', Tree, () =>
+        api.Repositories.allRepositoryTrees(id(repo), {
+          ref: commit,
+          path: prefix,
+          recursive,
+          perPage: PER_PAGE,
+          pagination: 'keyset',
+          maxPages: MAX_PAGES,
+        }),
+      ),
+    )
+    if ((listed?.length ?? 0) >= MAX_PAGES * PER_PAGE)
+      throw new Problem({
+        code: 'forge.tree-too-large',
+        what: `${prefix === '' ? 'the repository' : `${prefix}/`} has ${MAX_PAGES * PER_PAGE} or more files and directories, too many to list`,
+        remedy:
+          prefix === ''
+            ? 'Move files that are unrelated to clusters to another repository.'
+            : `Keep fewer files in ${prefix}/.`,
+        retry: 'never',
+      })
     return (listed ?? []).map((entry) => ({ path: entry.path, mode: entry.mode, id: entry.id }))
   }
   const listDirectory = (repo: RepoRef, commit: string, prefix: string): Promise<ReadonlyMap<string, string>> =>

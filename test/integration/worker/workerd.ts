@@ -59,39 +59,39 @@ export async function startWorkerd(
   log: Log,
   { main, inspectorPort }: { readonly main?: string | undefined; readonly inspectorPort?: number } = {},
 ): Promise<Workerd> {
-    const flags = inspectorPort === undefined ? [] : [`--inspector-addr=127.0.0.1:${inspectorPort}`]
-    const directory = mkdtempSync(join(tmpdir(), 'slipway-workerd-'))
-    cpSync(built, directory, { recursive: true })
-    mkdirSync(join(directory, 'storage'))
-    if (main !== undefined) await bundleTestModule(main, directory)
-    // Without its comment lines, the file is YAML.
-    const text = readFileSync(join(directory, 'wrangler.jsonc'), 'utf8').replaceAll(/^ *\/\/.*\n/gm, '')
-    const wrangler = parse(text) as WranglerConfig
-    const modules = main === undefined ? [wrangler.main] : ['test.js', wrangler.main]
-    const deploy = (settings: Settings) =>
-      writeFileSync(join(directory, 'config.capnp'), workerdConfig(wrangler, modules, settings))
+  const flags = inspectorPort === undefined ? [] : [`--inspector-addr=127.0.0.1:${inspectorPort}`]
+  const directory = mkdtempSync(join(tmpdir(), 'slipway-workerd-'))
+  cpSync(built, directory, { recursive: true })
+  mkdirSync(join(directory, 'storage'))
+  if (main !== undefined) await bundleTestModule(main, directory)
+  // Without its comment lines, the file is YAML.
+  const text = readFileSync(join(directory, 'wrangler.jsonc'), 'utf8').replaceAll(/^ *\/\/.*\n/gm, '')
+  const wrangler = parse(text) as WranglerConfig
+  const modules = main === undefined ? [wrangler.main] : ['test.js', wrangler.main]
+  const deploy = (settings: Settings) =>
+    writeFileSync(join(directory, 'config.capnp'), workerdConfig(wrangler, modules, settings))
 
-    deploy(firstSettings)
-    let { child, port } = await serve(directory, 0, log, flags)
-    const url = `http://127.0.0.1:${port}`
-    const kill = async (): Promise<void> => {
-      if (child.kill('SIGKILL')) await once(child, 'close')
-    }
-    const stop = async (): Promise<void> => {
+  deploy(firstSettings)
+  let { child, port } = await serve(directory, 0, log, flags)
+  const url = `http://127.0.0.1:${port}`
+  const kill = async (): Promise<void> => {
+    if (child.kill('SIGKILL')) await once(child, 'close')
+  }
+  const stop = async (): Promise<void> => {
+    await kill()
+    rmSync(directory, { recursive: true, force: true })
+  }
+  return {
+    url,
+    async restart(settings) {
       await kill()
-      rmSync(directory, { recursive: true, force: true })
-    }
-    return {
-      url,
-      async restart(settings) {
-        await kill()
-        if (settings !== undefined) deploy(settings)
-        ;({ child, port } = await serve(directory, port, log, flags))
-      },
-      usage: async () => (await (await fetch(`${url}/test/usage`)).json()) as Usage,
-      stop,
-      [Symbol.asyncDispose]: stop,
-    }
+      if (settings !== undefined) deploy(settings)
+      ;({ child, port } = await serve(directory, port, log, flags))
+    },
+    usage: async () => (await (await fetch(`${url}/test/usage`)).json()) as Usage,
+    stop,
+    [Symbol.asyncDispose]: stop,
+  }
 }
 
 async function bundleTestModule(main: string, directory: string): Promise<void> {
@@ -133,7 +133,12 @@ const config :Workerd.Config = (
 );`
 }
 
-function serve(directory: string, port: number, log: Log, flags: readonly string[]): Promise<{ child: ChildProcess; port: number }> {
+function serve(
+  directory: string,
+  port: number,
+  log: Log,
+  flags: readonly string[],
+): Promise<{ child: ChildProcess; port: number }> {
   const args = ['serve', 'config.capnp', `--socket-addr=http=127.0.0.1:${port}`, '--control-fd=3', ...flags]
   const child = spawn(WORKERD, args, { cwd: directory, stdio: ['ignore', 'pipe', 'pipe', 'pipe'] })
   const lines = (fd: number) => createInterface({ input: child.stdio[fd] as Readable })

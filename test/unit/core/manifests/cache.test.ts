@@ -65,9 +65,8 @@ test('cached files and expanded aliases count against the budget of a review', a
   await resolveManifests(base, target, new ReviewParser(cache))
   const aliases = `a: &a [${'0,'.repeat(400)}]\nb: [${'*a,'.repeat(450)}]\n`
   const parser = new ReviewParser(cache)
-  const files = Array.from({ length: 10 }, (_, i) => parser.parse(`${aliases}# ${i}\n`))
-  expect([files[0]?.oversized, files[9]?.oversized]).toEqual([undefined, true])
-  expect((await resolveManifests(base, target, parser)).objects).toEqual([])
+  for (let i = 0; i < 9; i += 1) parser.parse(`${aliases}# ${i}\n`)
+  await expect(resolveManifests(base, target, parser)).rejects.toMatchObject({ code: 'manifests.too-complex' })
 })
 
 test('the cache drops the least recently used files at its limit', () => {
