@@ -58,7 +58,7 @@ export async function checkGiteaToken(access: RepositoryAccess, role: 'write' | 
         grant('admin'),
       )
     // A token cannot read its own scopes. Gitea checks them before it rejects a request that has no fields.
-    for (const path of ['/pulls', '/labels'])
+    for (const path of ['/branches', '/labels'])
       await api.send("checking the token's scopes", z.unknown(), 'POST', path, {}).catch((error: unknown) => {
         if (statusOf(error) !== 422) throw error
       })
@@ -74,11 +74,6 @@ export async function checkGiteaToken(access: RepositoryAccess, role: 'write' | 
 }
 
 interface GiteaInspection {
-  readonly product: 'Gitea' | 'Forgejo'
-  readonly version: string
-  /** The token's user. */
-  readonly login: string
-  readonly admin: boolean
   /** False if a team can only read. Then only owners, admins and collaborators can run commands. */
   readonly teamMembersCount: boolean
   readonly defaultBranch: string
@@ -89,18 +84,11 @@ interface GiteaInspection {
 
 /** @throws Problem `forge.object-format` */
 export async function inspectGitea(access: RepositoryAccess): Promise<GiteaInspection> {
-  const { client, repository, api } = await open(access)
+  const { repository, api } = await open(access)
   assertSha1(repository)
-  const { version } = await client.api.get('reading the version', z.object({ version: z.string() }), '/version')
-  // Forgejo reports a version such as `15.0.9+gitea-1.22.0`.
-  const forgejoVersion = /^(.*)\+gitea-/.exec(version)?.[1]
   const sshUrl = sshUrlOf(repository)
   const { hostname, port } = new URL(sshUrl)
   return {
-    product: forgejoVersion === undefined ? 'Gitea' : 'Forgejo',
-    version: forgejoVersion ?? version,
-    login: (await client.self()).login,
-    admin: repository.permissions.admin,
     teamMembersCount: await assigneesAreWriters(api),
     defaultBranch: repository.default_branch,
     sshUrl,

@@ -7,7 +7,6 @@ import {
 } from '../../../src/forge/gitea/setup.ts'
 import { BOT_SCOPES } from '../../support/gitea-server.ts'
 import { type GiteaDriver, giteaDriver } from './driver.ts'
-import { asForgejo } from './forgejo-proxy.ts'
 
 const OWN = 'ada/lab'
 const SHARED = 'home/lab'
@@ -73,6 +72,15 @@ describe('setup', () => {
     expect(await root('GET', `/repos/${OWN}/labels`)).toEqual([])
   })
 
+  test('accepts a repository without commits', async () => {
+    await root('POST', '/admin/users/ada/repos', { name: 'empty' })
+    await gitea.grant('ada/empty', 'slipway', 'admin')
+    const empty = access(gitea.bot.token, 'ada/empty')
+    expect(await checkGiteaToken(empty, 'admin')).toBe('slipway')
+    expect(await inspectGitea(empty)).toMatchObject({ defaultBranch: 'main' })
+    expect(await giteaBranchProtection(empty)).toMatchObject({ protected: false })
+  })
+
   test('says what is wrong with another token', async () => {
     const scoped = (...scopes: string[]) => gitea.server.createToken('slipway', scopes)
     for (const [token, what] of [
@@ -91,13 +99,9 @@ describe('setup', () => {
       })
   })
 
-  test('reports the server, its SSH address and the branch protection', async () => {
+  test('reports the SSH address and the branch protection', async () => {
     const { sshPort } = gitea.server
-    expect(await inspectGitea(access())).toMatchObject({ product: 'Gitea', admin: true, sshHost: '127.0.0.1', sshPort })
-    expect(await inspectGitea({ ...access(), fetch: asForgejo() })).toMatchObject({
-      product: 'Forgejo',
-      version: '15.0.9',
-    })
+    expect(await inspectGitea(access())).toMatchObject({ teamMembersCount: true, sshHost: '127.0.0.1', sshPort })
     expect(await giteaBranchProtection(access(writerToken))).toEqual({ protected: false, requiredChecks: [] })
     const rule = { rule_name: 'main', enable_status_check: true, status_check_contexts: ['slipway*'] }
     await root('POST', `/repos/${OWN}/branch_protections`, rule)

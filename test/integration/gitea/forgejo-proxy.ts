@@ -8,7 +8,6 @@ export function asForgejo({ batchesBlobs = true } = {}): typeof fetch {
     const url = new URL(input as string)
     const { pathname } = url
     if (pathname.endsWith('/file-contents')) return new Response('404 page not found', { status: 404 })
-    if (pathname.endsWith('/version')) return Response.json({ version: '15.0.9+gitea-1.22.0' })
     if (pathname.endsWith('/git/blobs') && batchesBlobs) {
       const blobs: unknown[] = []
       for (const sha of url.searchParams.get('shas')!.split(','))

@@ -29,7 +29,17 @@ export async function giteaFindings(
     { about, state: 'fine', what: `the token of ${user} has every scope, and ${role} access to ${access.repository}` },
     ...(await runCheck(about, () => sshFindings(server, knownHosts))),
     await protectionFinding(access, server),
+    ...(server.teamMembersCount ? [] : [teamFinding(access)]),
   ]
+}
+
+function teamFinding({ url, repository }: Access): Finding {
+  return {
+    about,
+    state: 'warning',
+    what: `a team can only read ${repository}, so Slipway cannot tell which team members may write and may ignore their commands`,
+    remedy: `Add everyone who runs commands as a collaborator at ${url}/${repository}/settings/collaboration`,
+  }
 }
 
 async function sshFindings(
