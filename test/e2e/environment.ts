@@ -217,6 +217,8 @@ export function siteWithApp<App extends StartedApp>(
 
 export interface SiteForge<Driver extends ForgeDriver> {
   readonly forge: Driver
+  /** How often a test polls, if that costs this forge more than a simulator. */
+  readonly pollMs?: number
   /** The app's settings and secrets for this forge. Called once the repository exists. */
   readonly connect: () => Promise<{
     readonly settings: Readonly<Record<string, string>>
@@ -287,7 +289,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
   process.env['PATH'] = `${spyFolder}${delimiter}${path}`
   const done = new Set<string>()
   const proxmox: Exchange[] = []
-  const { forge, connect } = await startForge()
+  const { forge, connect, pollMs = POLL_MS } = await startForge()
   const world = await simWorld({
     speed: SPEED,
     workSpeed: WORK_SPEED,
@@ -392,7 +394,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
       const found = await look()
       if (found !== undefined) return found
       if (Date.now() > end) throw new Error(`waited for ${what}\n${logs.slice(-40).join('\n')}`)
-      await sleep(POLL_MS)
+      await sleep(pollMs)
     }
   }
   const ours = async (pull: SimPullRequest, topic: string): Promise<SimComment | undefined> =>

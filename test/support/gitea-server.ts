@@ -73,7 +73,9 @@ export async function startGitea(options: GiteaOptions = {}): Promise<GiteaServe
   const [port, sshPort] = await Promise.all([freePort(address), freePort(address)])
   const scheme = tls ? 'https' : 'http'
   const url = `${scheme}://${hostname}:${port}`
-  const spawnOptions = { cwd: directory, env: { HOME: directory, PATH: '/usr/local/bin:/usr/bin:/bin' }, ...USER }
+  // Every push and fetch starts the binary again, which GOGC makes a quarter cheaper.
+  const env = { HOME: directory, PATH: '/usr/local/bin:/usr/bin:/bin', GOGC: '400' }
+  const spawnOptions = { cwd: directory, env, ...USER }
   const run = async (file: string, args: string): Promise<unknown> =>
     promisify(execFile)(file, args.split(' '), spawnOptions)
   // Gitea would generate an RSA key of 4096 bits, which takes seconds.

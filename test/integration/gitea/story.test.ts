@@ -18,7 +18,7 @@ const startWorkerd = useWorkerd()
 async function realGitea(): Promise<SiteForge<GiteaDriver>> {
   const forge = await giteaDriver()
   const secrets = { 'forge token': forge.bot.token }
-  return { forge, connect: async () => ({ settings: forge.settings, secrets, webhookSecret: WEBHOOK_SECRET }) }
+  return { forge, pollMs: 500, connect: async () => ({ settings: forge.settings, secrets, webhookSecret: WEBHOOK_SECRET }) }
 }
 
 const options = { allow: { destroys: 1, impact: 'data-loss' } }
@@ -69,15 +69,22 @@ describe('slipway up, which polls real Gitea', () => {
   })
 })
 
-test("with webhooks, a removal needs two approvals in their authors' own words", async () => {
-  await using site = await siteOnForge(realGitea, options, serveInProcess)
+test("with webhooks and manual deploy keys, a removal needs two approvals in their authors' own words", async () => {
+  await using site = await siteOnForge(realGitea, { ...options, manualKeys: true }, serveInProcess)
   const { forge } = site
+  await forge.grant(REPOSITORY, forge.bot.login, 'write')
   await forge.createUser('grace')
   await forge.grant(REPOSITORY, 'grace', 'write')
   await forge.grant(REPOSITORY, 'mallory', 'read')
   await forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files: { 'slipway.policy.yaml': POLICY } })
   site.startRunner()
-  expect(await site.run(await site.mergedPullRequest({ [FILE]: site.spec }))).toContain('### `home`: done')
+  const first = await site.mergedPullRequest({ [FILE]: site.spec })
+  const request = await site.run(first)
+  expect(request).toContain(`${forge.server.url}/${REPOSITORY}/settings/keys`)
+  const [, title = '', key = ''] = /title `([^`]+)`: `(ssh-ed25519 [^`]+)`/.exec(request) ?? []
+  await forge.addDeployKey(REPOSITORY, 'ada', title, key)
+  await forge.comment(REPOSITORY, first.number, 'ada', '/slipway apply')
+  await site.run(first, (body) => body.includes('`home`: done'))
 
   const pull = await site.mergedPullRequest({ [FILE]: site.spec.replace('w-{1..2} #', 'w-{1..1} #') })
   expect(await site.run(pull, (body) => body.includes('waiting'))).toContain('it needs 2 approvals and has 0')
