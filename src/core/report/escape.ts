@@ -1,6 +1,6 @@
 /**
- * Escapes untrusted text, such as names from a repository or messages from hosts and controllers, for a GitHub or
- * GitLab comment. The result reads the same but has no markup, mentions, references, or invisible or bidirectional
+ * Escapes untrusted text, such as names from a repository or messages from hosts and controllers, for a pull request
+ * comment. The result reads the same but has no markup, mentions, references, or invisible or bidirectional
  * characters. Text between two backticks is rendered as inline code.
  */
 export function plainText(text: string, limit = MAX_TEXT): string {
@@ -14,6 +14,8 @@ function escapeMarkdown(text: string, atStart: boolean): string {
     .replace(/[&<>]/g, (character) => HTML[character] ?? character)
     .replace(/[\\`*_[\]|~$]/g, '\\$&')
     .replace(/&amp;(?=\d)|[@#!%](?=[\w"])/g, `$&${JOINER}`)
+    // Gitea turns `[[page]]` into a link or an image after it has rendered the Markdown.
+    .replace(/\\\[(?=\\\[)/g, `$&${JOINER}`)
     .replace(/:\/\//g, `:${JOINER}//`)
     .replace(/\bwww\./gi, (www) => `${www.slice(0, -1)}${JOINER}.`)
   // At the start of a line these begin a list, a heading or a GitLab quick action such as `/close`.

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { SimPullRequest } from '../../../sim/forge.ts'
+import { plainText } from '../../../src/core/report/escape.ts'
 import type { Check, Forge, RepoInfo, WebhookRequest } from '../../../src/ports/forge.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { type GiteaDriver, giteaDriver, QUEUE_WAIT, WEBHOOK_SECRET } from './driver.ts'
@@ -248,6 +249,14 @@ test('a command does not count if its author hides their activity', async () => 
   expect(await forge.comment(repo, pull.number, String(id))).toMatchObject({ edited: true })
 })
 
+test("a user's text stays text in a comment", async () => {
+  const texts = ['@ada #1 !1 home/lab#1', '[[page]] [[a|https://example.com/a.png]] [a](b)', '$x$ \\(x\\) <b>a</b> *a*', 'www.example.com']
+  for (const text of texts) {
+    const request = { Mode: 'comment', Text: plainText(text), Context: `/${FULL}` }
+    expect.soft(await as<string>('ada', 'POST', '/markup', request)).toMatch(/^<p[^>]*>[^<]+<\/p>\s*$/)
+  }
+})
+
 test('webhooks are verified and parsed, and an edit is no event', async () => {
   const received: WebhookRequest[] = []
   await using receiver = createServer((request, response) => {
@@ -261,15 +270,19 @@ test('webhooks are verified and parsed, and an edit is no event', async () => {
   const { number, headSha } = await gitea.pushToPullRequest(FULL, pull.number, { author: 'ada', files: { a: 'b' } })
   const { id } = await gitea.comment(FULL, number, 'ada', 'one')
   await gitea.editComment(FULL, id, 'grace', 'two')
-  await expect.poll(() => received.length).toBeGreaterThanOrEqual(4)
-
-  const outcomes = await Promise.all(received.map((request) => forge.receive(request)))
-  const events = outcomes.flatMap((outcome) => (outcome.kind === 'event' ? [outcome.event] : []))
-  expect(events.toSorted((a, b) => a.kind.localeCompare(b.kind))).toMatchObject([
+  const events = async () =>
+    (await Promise.all(received.map((request) => forge.receive(request)))).flatMap((outcome) =>
+      outcome.kind === 'event' ? [outcome.event] : [],
+    )
+  const expected = [
     { kind: 'branch-pushed', repo: { forge: 'gitea', id: repo.id }, branch: 'first', commit: headSha },
     { kind: 'comment-added', number, commentId: String(id) },
     { kind: 'pull-changed', number },
-  ])
+  ]
+  for (const event of expected) await expect.poll(events).toContainEqual(expect.objectContaining(event))
+  await expect.poll(() => received.some(({ body }) => /"action": ?"edited"/.test(Buffer.from(body).toString()))).toBe(true)
+  expect((await events()).filter(({ kind }) => kind === 'comment-added')).toHaveLength(1)
+
   const { headers, body } = received[0]!
   const kindFor = async (webhookSecrets: string[], request = { headers, body }) =>
     (await gitea.connect({ webhookSecrets }).receive(request)).kind
