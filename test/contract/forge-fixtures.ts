@@ -25,7 +25,6 @@ export const FILES: Readonly<Record<string, string>> = {
 /** A hosted forge, with pull requests, users and keys. */
 export interface HostedFixture<Driver extends ForgeDriver = SimForge> {
   readonly name: string
-  readonly hasDeployments: boolean
   readonly start: (
     observe?: Observe,
   ) => Promise<{ readonly sim: Driver; readonly forge: Forge; readonly connect: () => Forge }>
@@ -33,7 +32,6 @@ export interface HostedFixture<Driver extends ForgeDriver = SimForge> {
 
 export const github: HostedFixture = {
   name: 'github',
-  hasDeployments: true,
   start: async (observe) => {
     const sim = await simGithub({ seed: 1, clock: scaledClock(100), ...(observe && { observe }) })
     const credentials = await sim.credentials()
@@ -51,7 +49,6 @@ export const github: HostedFixture = {
 
 export const gitlab: HostedFixture = {
   name: 'gitlab',
-  hasDeployments: true,
   start: async (observe) => {
     const sim = await simGitlab({ seed: 1, clock: scaledClock(100), ...(observe && { observe }) })
     const credentials = await sim.credentials()

@@ -28,6 +28,6 @@ export interface ForgeDriver
       | 'setWebhook'
       | 'setFaults'
     >,
-    Partial<Pick<SimForge, 'annotations' | 'deployments'>> {
+    Partial<Pick<SimForge, 'annotations'>> {
   readonly kind: HostedForgeName
 }

@@ -48,7 +48,12 @@ export interface GiteaServer extends AsyncDisposable {
   createUser(login: string, scopes?: readonly string[]): Promise<GiteaUser>
   createToken(login: string, scopes: readonly string[]): Promise<string>
   /** Calls a path below `/api/v1`. Throws unless the status is 2xx. */
-  api<T = unknown>(user: Pick<GiteaUser, 'token'>, method: string, path: string, body?: unknown): Promise<T>
+  readonly api: <T = unknown>(
+    user: Pick<GiteaUser, 'token'>,
+    method: string,
+    path: string,
+    body?: unknown,
+  ) => Promise<T>
   /** The end of the server's log. */
   log(): string
 }

@@ -7,7 +7,6 @@ import { asForgejo } from './forgejo-proxy.ts'
 
 const gitea = (send: typeof fetch): HostedFixture<GiteaDriver> => ({
   name: 'gitea',
-  hasDeployments: false,
   async start() {
     // Gitea prints times in the server's zone.
     const sim = await giteaDriver({ settings: { time: { DEFAULT_UI_LOCATION: 'Asia/Kolkata' } } })
@@ -16,6 +15,12 @@ const gitea = (send: typeof fetch): HostedFixture<GiteaDriver> => ({
   },
 })
 
-describe('real Gitea', () => forgeContract(gitea(fetch)))
-describe('reading from real Gitea', () => forgeReadingContract(hosted(gitea(fetch))))
-describe("reading from real Gitea with Forgejo's routes", () => forgeReadingContract(hosted(gitea(asForgejo()))))
+describe('real Gitea', () => {
+  forgeContract(gitea(fetch))
+})
+describe('reading from real Gitea', () => {
+  forgeReadingContract(hosted(gitea(fetch)))
+})
+describe("reading from real Gitea with Forgejo's routes", () => {
+  forgeReadingContract(hosted(gitea(asForgejo())))
+})

@@ -250,7 +250,12 @@ test('a command does not count if its author hides their activity', async () => 
 })
 
 test("a user's text stays text in a comment", async () => {
-  const texts = ['@ada #1 !1 home/lab#1', '[[page]] [[a|https://example.com/a.png]] [a](b)', '$x$ \\(x\\) <b>a</b> *a*', 'www.example.com']
+  const texts = [
+    '@ada #1 !1 home/lab#1',
+    '[[page]] [[a|https://example.com/a.png]] [a](b)',
+    '$x$ \\(x\\) <b>a</b> *a*',
+    'www.example.com',
+  ]
   for (const text of texts) {
     const request = { Mode: 'comment', Text: plainText(text), Context: `/${FULL}` }
     expect.soft(await as<string>('ada', 'POST', '/markup', request)).toMatch(/^<p[^>]*>[^<]+<\/p>\s*$/)
@@ -280,7 +285,9 @@ test('webhooks are verified and parsed, and an edit is no event', async () => {
     { kind: 'pull-changed', number },
   ]
   for (const event of expected) await expect.poll(events).toContainEqual(expect.objectContaining(event))
-  await expect.poll(() => received.some(({ body }) => /"action": ?"edited"/.test(Buffer.from(body).toString()))).toBe(true)
+  await expect
+    .poll(() => received.some(({ body }) => /"action": ?"edited"/.test(Buffer.from(body).toString())))
+    .toBe(true)
   expect((await events()).filter(({ kind }) => kind === 'comment-added')).toHaveLength(1)
 
   const { headers, body } = received[0]!

@@ -18,7 +18,11 @@ const startWorkerd = useWorkerd()
 async function realGitea(): Promise<SiteForge<GiteaDriver>> {
   const forge = await giteaDriver()
   const secrets = { 'forge token': forge.bot.token }
-  return { forge, pollMs: 500, connect: async () => ({ settings: forge.settings, secrets, webhookSecret: WEBHOOK_SECRET }) }
+  return {
+    forge,
+    pollMs: 500,
+    connect: async () => ({ settings: forge.settings, secrets, webhookSecret: WEBHOOK_SECRET }),
+  }
 }
 
 const options = { allow: { destroys: 1, impact: 'data-loss' } }
