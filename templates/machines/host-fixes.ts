@@ -16,6 +16,7 @@ const HOST_FIXES = [
   { id: 'mirror-path', description: 'correct the path of a registry mirror' },
   { id: 'snapshot-sunday', description: 'write Sunday as 0 in the K3s snapshot schedule' },
   { id: 'k3s-nvidia-handler', description: 'add the runtime handler for pods with `runtimeClassName: nvidia`' },
+  { id: 'pod-search-domain', description: "keep the Proxmox node's search domain away from pods" },
 ] as const
 
 /** The fixes that a recipe includes. */

@@ -22,6 +22,7 @@ import { k3sUnit, tailnetDropIn } from './unit.ts'
 import { modules, SYSCTLS } from '../common/kernel.ts'
 import { kubeVipDaemonSet } from '../common/kube-vip.ts'
 import { osPackages } from '../common/packages.ts'
+import { podDnsFiles, podResolvConf } from '../common/pod-dns.ts'
 import { reservationFlags, reservationOf } from '../common/reserved.ts'
 import { taintsOf } from '../../../src/core/hosts/scheduling.ts'
 
@@ -182,6 +183,7 @@ function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: Host
       content: k3sUnit(server ? 'server' : 'agent', fixes),
       restarts: [unit],
     },
+    ...podDnsFiles(podResolvConf(spec, machine, fixes), unit),
     ...cloudInitFiles(machine),
   ]
 }
@@ -195,12 +197,14 @@ function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: 
   const { tailnet } = kubernetes
   const { cni } = spec.network
   const iface = tailnet?.interface ?? (cni.kind === 'flannel' ? cni.interface : undefined)
+  const resolvConf = podResolvConf(spec, machine, fixes)
   return {
     'node-name': machine.name,
     // Otherwise a machine with two networks picks an address itself. A tailnet address is written once it is assigned.
     ...(joinedTailnet(spec, machine) === undefined ? { 'node-ip': [machine.address] } : {}),
     'token-file': `${CONFIG_DIRECTORY}/token`,
     ...(cni.kind === 'flannel' && iface !== undefined ? { 'flannel-iface': iface } : {}),
+    ...(resolvConf === undefined ? {} : { 'resolv-conf': resolvConf }),
     ...kubeletArguments(kubernetes, machine),
     ...componentArguments(spec, kubernetes, machine),
     ...(machine.role === 'control-plane' ? serverConfig(spec, kubernetes, machine, fixes) : {}),

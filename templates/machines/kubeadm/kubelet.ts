@@ -16,6 +16,7 @@ export function kubeletFiles(
   kubernetes: Kubeadm,
   machine: Machine,
   reserved: Reservation | undefined,
+  resolvConf: string | undefined,
 ): readonly HostFile[] {
   const settings = {
     ...gatesField(kubernetes.featureGates?.kubelet),
@@ -24,6 +25,7 @@ export function kubeletFiles(
     ...(machine.workstation === true ? { failSwapOn: false } : {}),
     // IPVS owns the DNS Service's address on every node, so the cache cannot take it over.
     ...(kubernetes.nodeLocalDns === true && kubernetes.proxyMode === 'ipvs' ? { clusterDNS: [NODE_LOCAL_DNS] } : {}),
+    ...(resolvConf === undefined ? {} : { resolvConf }),
   }
   const dropIns = [
     ...(reserved === undefined ? [] : [dropIn('50-reserved', { systemReserved: { ...reserved } })]),

@@ -11,6 +11,7 @@ import type { HostFixes } from '../host-fixes.ts'
 import { IPVS_MODULES, modules, SYSCTLS } from '../common/kernel.ts'
 import { kubeletFiles } from './kubelet.ts'
 import { packages, repositories } from './packages.ts'
+import { podDnsFiles, podResolvConf } from '../common/pod-dns.ts'
 import { reservationOf } from '../common/reserved.ts'
 
 /** The host recipe for a kubeadm node on Debian or Ubuntu. */
@@ -25,6 +26,7 @@ export function hostRecipe(
   const { runtime, version } = kubernetes
   const crio = runtime.kind === 'crio'
   const reserved = reservationOf(kubernetes.kubelet, machine)
+  const resolvConf = podResolvConf(spec, machine, fixes)
   return {
     hostname: machine.name,
     repositories: repositories(kubernetes, mirrors),
@@ -35,7 +37,8 @@ export function hostRecipe(
       ...(crio
         ? crioFiles(version, mirrors.containerImages, fixes)
         : containerdFiles(version, runtime, mirrors.containerImages, fixes)),
-      ...kubeletFiles(kubernetes, machine, reserved),
+      ...kubeletFiles(kubernetes, machine, reserved, resolvConf),
+      ...podDnsFiles(resolvConf, 'kubelet.service'),
       ...cloudInitFiles(machine),
     ],
     services: [

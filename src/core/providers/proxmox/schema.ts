@@ -82,7 +82,11 @@ export const proxmoxSchema = z.strictObject({
   vlan: vlanTag.optional().describe('VLAN tag.'),
   gateway: ipAddress.describe("The LAN's gateway."),
   nameservers: z.array(ipAddress).max(3).default([]).describe('Up to three DNS servers. Defaults to the gateway.'),
-  searchDomain: hostName.optional().describe('DNS search domain.'),
+  searchDomain: hostName
+    .optional()
+    .describe(
+      "The DNS search domain of new VMs and their pods. Without it, a VM inherits the Proxmox node's and pods get none.",
+    ),
   pool: z
     .string()
     .regex(

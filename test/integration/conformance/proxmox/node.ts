@@ -38,7 +38,7 @@ export const NODE = {
   },
 } satisfies SimProxmoxOptions
 
-export interface Admin {
+interface Admin {
   readonly control: Control
   readonly recorded: readonly Recorded[]
   /** Replaces the token's privileges. */

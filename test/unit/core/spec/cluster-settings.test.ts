@@ -89,12 +89,12 @@ test('the plan warns about the read-only port', () => {
 })
 
 test.each([
-  ['iptables', '169.254.25.10,10.96.0.10', null],
-  ['ipvs', '169.254.25.10', expect.objectContaining({ clusterDNS: ['169.254.25.10'] })],
-])('with %s, the DNS cache listens on %s', (mode, addresses, kubelet) => {
+  ['iptables', '169.254.25.10,10.96.0.10', undefined],
+  ['ipvs', '169.254.25.10', ['169.254.25.10']],
+])('with %s, the DNS cache listens on %s', (mode, addresses, clusterDns) => {
   const { source, file } = build(`nodeLocalDns: true; proxyMode: ${mode}`)
   expect(JSON.stringify(source('node-local-dns'))).toContain(`"-localip","${addresses}"`)
-  expect(file('w-1', '60-settings.conf')).toEqual(kubelet)
+  expect((file('w-1', '60-settings.conf') as { clusterDNS?: string[] }).clusterDNS).toEqual(clusterDns)
 })
 
 describe('Calico', () => {
