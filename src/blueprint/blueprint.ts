@@ -1,5 +1,5 @@
 import type { Blueprint } from '../core/model/blueprint.ts'
-import type { Bundle } from '../core/model/bundle.ts'
+import { type Bundle, bundleChanges } from '../core/model/bundle.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { appsSeed, secretsSeed } from '../../templates/components/apps.ts'
 import { advisoriesOf, componentsOf, earlierComponentsOf } from '../../templates/components/index.ts'
@@ -20,6 +20,12 @@ export function blueprint(spec: ClusterSpec): Blueprint {
   const result = build(spec)
   cache.set(spec, result)
   return result
+}
+
+/** True if two specs render different bundles. That is a change even if the plan has no steps. */
+export function changesBundle(before: ClusterSpec | undefined, after: ClusterSpec | undefined): boolean {
+  if (before === undefined || after === undefined || before === after) return false
+  return bundleChanges(blueprint(before).bundle, blueprint(after).bundle).length > 0
 }
 
 function build(spec: ClusterSpec): Blueprint {

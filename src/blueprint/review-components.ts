@@ -1,7 +1,8 @@
-import { componentsOf } from '../../templates/components/index.ts'
+import { componentCharts, componentsOf } from '../../templates/components/index.ts'
 import { canonical } from '../core/canonical.ts'
 import { type DataLoss, type ManifestChanges, possibleLoss } from '../core/manifests/changes.ts'
-import { persistenceFlags } from '../core/manifests/kinds.ts'
+import { chartRisk } from '../core/manifests/chart-values.ts'
+import type { ChartUse } from '../core/manifests/model.ts'
 import type { Component } from '../core/model/component.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 
@@ -15,9 +16,9 @@ export function compareComponents(
     return { losses: [], notes: [] }
   const remaining = new Map(componentsOf(after).map((component) => [component.name, component]))
   const installed = componentsOf(before).filter(({ owner }) => owner === 'engine')
-  const losses = installed
-    .filter(({ name }) => Object.hasOwn(before.charts ?? {}, name))
-    .flatMap((chart) => chartLoss(chart, remaining.get(chart.name), file))
+  const losses = installed.flatMap((component) =>
+    chartLoss(component, remaining.get(component.name), file, Object.hasOwn(before.charts ?? {}, component.name)),
+  )
   // Components with data are rendered with the engine's no-prune settings, so their removal deletes none.
   const notes = installed
     .filter(({ name }) => !remaining.has(name))
@@ -32,20 +33,42 @@ export function compareComponents(
 }
 
 /** What a user's chart stores is unknown, so it is treated like a HelmRelease among the user's manifests. */
-function chartLoss(before: Component, after: Component | undefined, file: string): readonly DataLoss[] {
+function chartLoss(
+  before: Component,
+  after: Component | undefined,
+  file: string,
+  isUsers: boolean,
+): readonly DataLoss[] {
   const release = { kind: 'Helm release', name: `${before.namespace}/${before.name}`, file }
   if (after === undefined) {
     const detail = "with the release's objects, including volume claims"
-    return before.stateful ? [] : [{ ...possibleLoss({ ...release, detail }, 'removed'), certain: true }]
+    return before.stateful || !isUsers ? [] : [{ ...possibleLoss({ ...release, detail }, 'removed'), certain: true }]
   }
-  const anchors = dataAnchors(after)
-  const gone = dataAnchors(before).find((anchor) => !anchors.includes(anchor))
-  if (gone === undefined) return []
-  const detail = `its \`${gone.split(' ')[0]}\` changes, which deletes what it holds now`
-  return [possibleLoss({ ...release, detail }, anchors)]
+  const [old, now] = [chartUse(before, isUsers), chartUse(after, isUsers)]
+  const detail = old && now && chartRisk(old, now)
+  return detail === undefined ? [] : [possibleLoss({ ...release, detail }, [detail, now?.chart, now?.namespace])]
 }
 
-function dataAnchors({ namespace, source }: Component): readonly string[] {
-  if (source.from !== 'chart') return []
-  return [`namespace ${namespace}`, `chart ${source.chart}`, ...persistenceFlags(source.values)]
+function chartUse({ name, namespace, source, stateful }: Component, isUsers: boolean): ChartUse | undefined {
+  if (source.from !== 'chart') return undefined
+  return {
+    chart: source.chart,
+    origin: source.repository,
+    releaseName: name,
+    namespace,
+    // That depends on the engine, and Argo CD prunes in spite of Helm's mark.
+    installedByHelm: false,
+    stateless: !isUsers && !stateful,
+    values: [source.values],
+    unread: [],
+  }
+}
+
+/** True for one of Slipway's own components that stores no data, or that the spec no longer has. */
+export function isStatelessComponent(name: string, spec: ClusterSpec | undefined): boolean {
+  if (spec === undefined || Object.hasOwn(spec.charts ?? {}, name)) return false
+  const component = componentsOf(spec).find((one) => one.name === name)
+  // A removed component with data is not pruned.
+  if (component === undefined) return componentCharts.some((one) => one.name === name)
+  return !component.stateful && component.source.from !== 'path'
 }

@@ -1,18 +1,23 @@
 import { canonical } from '../core/canonical.ts'
 import { differingKeys } from '../core/differing-keys.ts'
-import { clusterFile, clusterOfFile, gitopsDirectory, pickFile, POLICY_FILE, yamlNames } from '../core/layout.ts'
+import { POLICY_FILE, yamlNames } from '../core/layout.ts'
 import { type ManifestCache, ReviewParser } from '../core/manifests/cache.ts'
-import { compareManifests, type DataLoss, type ManifestChanges, possibleLoss } from '../core/manifests/changes.ts'
-import { parseManifest, textAt } from '../core/manifests/documents.ts'
+import {
+  compareManifests,
+  type DataLoss,
+  type ManifestChanges,
+  NO_CHANGES,
+  possibleLoss,
+} from '../core/manifests/changes.ts'
 import { lossOf } from '../core/manifests/kinds.ts'
-import type { RepositoryFiles, ResolvedManifests, SyncTarget } from '../core/manifests/model.ts'
-import { joinPath } from '../core/manifests/paths.ts'
+import type { RepositoryFiles, ResolvedManifests } from '../core/manifests/model.ts'
 import { resolveChange } from '../core/manifests/resolve.ts'
 import { Problem } from '../core/model/problem.ts'
 import type { ManifestReview } from '../core/report/manifests.ts'
-import type { ClusterSpec, Repository } from '../core/spec/cluster-spec.ts'
+import type { Repository } from '../core/spec/cluster-spec.ts'
+import { type BundleChange, compareBundles } from './review-bundle.ts'
 import { compareComponents } from './review-components.ts'
-import { parseClusterSpec } from './spec.ts'
+import { appsUnitFiles, type ClusterSync, clustersWithEngine, specFiles, syncOf } from './review-target.ts'
 
 /** A repository before and after a change. */
 export interface RepositoryChange {
@@ -36,16 +41,12 @@ export async function reviewManifests(
   ]
   const userFiles = new Set(changed.filter((path) => !OWN_FILE.test(path) && !yamlNames(POLICY_FILE).includes(path)))
   const isTouched = (cluster: string): boolean => changed.some((path) => path.startsWith(`clusters/${cluster}/`))
-  const clusters = [...new Set([...before.files.keys()].flatMap((path) => clusterOfFile(path) ?? []))]
-    .filter((cluster) => userFiles.size > 0 || isTouched(cluster))
-    .sort()
-  const touched = clusters.filter(isTouched)
-  const specFiles = (names: readonly string[]): readonly string[] => names.map(clusterFile).flatMap(yamlNames)
+  const clusters = clustersWithEngine(before).filter((cluster) => userFiles.size > 0 || isTouched(cluster))
   const texts = {
-    before: await readExisting(before, [...specFiles(clusters), ...clusters.map(appsComponentFile)]),
-    after: await readExisting(after, specFiles(touched)),
+    before: await readExisting(before, [...clusters.flatMap(specFiles), ...clusters.flatMap(appsUnitFiles)]),
+    after: await readExisting(after, clusters.filter(isTouched).flatMap(specFiles)),
   }
-  const context = { ...change, userFiles, parser: new ReviewParser(cache) }
+  const context = { ...change, changed, userFiles, parser: new ReviewParser(cache) }
   const reviews: ManifestReview[] = []
   for (const cluster of clusters) {
     const old = syncOf(cluster, texts.before, change.repository)
@@ -53,14 +54,12 @@ export async function reviewManifests(
     // Without a valid spec with an engine the bundle is not rendered again, so the engine keeps syncing the same directory.
     const proposed = syncOf(cluster, texts.after, change.repository)
     const now = proposed?.spec === undefined ? old : proposed
-    const changes = await compareSyncs(context, old, now)
-    const { losses: charts, notes: components } = compareComponents(old.spec, now.spec, now.file)
-    const [losses, notes] = [
-      [...changes.losses, ...charts],
-      [...changes.notes, ...components],
-    ]
-    if (losses.length + changes.objects.length + notes.length > 0)
-      reviews.push({ cluster, engine: old.target.engine, objects: changes.objects, losses, notes })
+    const { losses, objects, notes } = combine([
+      await compareResolved(context, old, now),
+      { ...compareComponents(old.spec, now.spec, now.file), objects: [] },
+    ])
+    if (losses.length + objects.length + notes.length > 0)
+      reviews.push({ cluster, engine: old.target.engine, objects, losses, notes })
   }
   return reviews
 }
@@ -69,62 +68,68 @@ function readExisting(repository: RepositoryFiles, paths: readonly string[]): Pr
   return repository.read(paths.filter((path) => repository.files.has(path)))
 }
 
-const appsComponentFile = (name: string): string => `${gitopsDirectory({ name })}/components/apps.yaml`
-
-interface ClusterSync {
-  readonly file: string
-  readonly spec: ClusterSpec | undefined
-  readonly target: SyncTarget
-}
-
-/**
- * The directory that a cluster's engine syncs. The committed bundle decides, because it may lag behind the spec. An
- * invalid spec still has a running engine, so its fields are then read as they are. `undefined` for a cluster without an engine.
- */
-function syncOf(cluster: string, texts: ReadonlyMap<string, string>, repository: Repository): ClusterSync | undefined {
-  const { file, text = '' } = pickFile(clusterFile(cluster), texts)
-  const { spec } = parseClusterSpec(text, file, { repository })
-  const named = spec?.gitops.engine
-  if (named === 'none') return undefined
-  const written = spec === undefined ? parseManifest(text).documents[0]?.value : undefined
-  const engine = (['argocd', 'fleet'] as const).find((name) => name === textAt(written, 'spec', 'gitops', 'engine'))
-  const component = parseManifest(texts.get(appsComponentFile(cluster)) ?? '').documents[0]?.value
-  const directory = [
-    textAt(component, 'spec', 'path'),
-    textAt(component, 'spec', 'source', 'path'),
-    spec?.gitops.apps ?? textAt(written, 'spec', 'gitops', 'apps'),
-  ].find((path) => path !== '')
-  const target = {
-    engine: named ?? engine ?? 'flux',
-    directory: joinPath('', directory ?? `clusters/${cluster}/apps`) ?? '',
-    repositoryUrl: (spec?.gitops.repository ?? repository).sshUrl,
+/** Joins comparisons that may overlap. The first one to mention an object describes it. */
+function combine(all: readonly ManifestChanges[]): ManifestChanges {
+  const keyOf = ({ kind, name }: Pick<DataLoss, 'kind' | 'name'>): string => `${kind} ${name}`
+  const append = <T extends Pick<DataLoss, 'kind' | 'name'>>(known: readonly T[], more: readonly T[]): readonly T[] => {
+    const keys = new Set(more.length === 0 ? [] : known.map(keyOf))
+    return [...known, ...more.filter((one) => !keys.has(keyOf(one)))]
   }
-  return { file, spec, target }
+  return all.reduce((known, more) => ({
+    losses: append(known.losses, more.losses),
+    objects: append(known.objects, more.objects),
+    notes: [...known.notes, ...more.notes],
+  }))
 }
 
-interface ReviewContext extends RepositoryChange {
+interface ReviewContext extends BundleChange {
   readonly userFiles: ReadonlySet<string>
-  readonly parser: ReviewParser
+}
+
+async function compareResolved(context: ReviewContext, old: ClusterSync, now: ClusterSync): Promise<ManifestChanges> {
+  try {
+    return combine([
+      await compareSyncs(context, old, now),
+      await compareOldDirectory(context, old, now),
+      await compareBundles(context, old, now),
+    ])
+  } catch (error) {
+    if (!(error instanceof Problem) || error.code !== 'manifests.too-complex') throw error
+    const fields = { kind: 'the objects of', name: old.target.directory, detail: error.what, file: old.file }
+    const revision = [now.target, [...context.userFiles].map((path) => [path, context.after.files.get(path)])]
+    return { ...NO_CHANGES, losses: [possibleLoss(fields, revision)] }
+  }
 }
 
 async function compareSyncs(context: ReviewContext, old: ClusterSync, now: ClusterSync): Promise<ManifestChanges> {
   const { before, after, userFiles, parser } = context
   if (userFiles.size === 0 && canonical(old.target) === canonical(now.target) && sourceOf(old) === sourceOf(now))
-    return { losses: [], objects: [], notes: [] }
-  try {
-    const [previous, next] = await resolveChange(
-      { repository: before, target: old.target },
-      { repository: after, target: now.target },
-      parser,
-    )
-    const changes = compareManifests(previous, next)
-    return { ...changes, losses: [...changes.losses, ...sourceLoss(previous, old, now)] }
-  } catch (error) {
-    if (!(error instanceof Problem) || error.code !== 'manifests.too-complex') throw error
-    const fields = { kind: 'the objects of', name: old.target.directory, detail: error.what, file: old.file }
-    const revision = [now.target, [...userFiles].map((path) => [path, after.files.get(path)])]
-    return { losses: [possibleLoss(fields, revision)], objects: [], notes: [] }
-  }
+    return NO_CHANGES
+  const [previous, next] = await resolveChange(
+    { repository: before, target: old.target },
+    { repository: after, target: now.target },
+    parser,
+  )
+  const changes = compareManifests(previous, next)
+  return { ...changes, losses: [...changes.losses, ...sourceLoss(previous, old, now)] }
+}
+
+/**
+ * When `gitops.apps` moves, the engine may sync the merge from the old directory before it learns of the new one. Flux
+ * and Argo CD stop at a directory that is gone. Fleet keeps the old directory until the runner updates its GitRepo.
+ */
+async function compareOldDirectory(
+  context: ReviewContext,
+  old: ClusterSync,
+  now: ClusterSync,
+): Promise<ManifestChanges> {
+  const { directory, engine } = old.target
+  if (directory === now.target.directory) return NO_CHANGES
+  const remains = directory === '' || [...context.after.files.keys()].some((path) => path.startsWith(`${directory}/`))
+  if (!remains && engine !== 'fleet') return NO_CHANGES
+  const detail = `the engine may sync \`${directory}\` once more before it switches. Copy the files now, and remove the old ones after the switch`
+  const { losses } = await compareSyncs(context, old, old)
+  return { ...NO_CHANGES, losses: losses.map((loss) => ({ ...loss, certain: false, detail })) }
 }
 
 const sourceOf = ({ spec, target }: ClusterSync): string =>

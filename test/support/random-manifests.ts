@@ -22,6 +22,28 @@ const manifest = fc.oneof(
     ),
     'apiVersion: v1\nkind: Secret\nmetadata: { name: db }\nstringData: { password: hunter2hunter2 }\n',
     'kind: [',
+    claim('${APP:-one}'),
+    `${claim('loose')}status: [\n1]\n`,
+    'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: vars }\ndata: { APP: two }\n',
+  ),
+  directory.chain((path) =>
+    fc.constantFrom(
+      object(
+        'kustomize.toolkit.fluxcd.io/v1 Kustomization',
+        'variables',
+        `{ path: ${path}, sourceRef: { kind: GitRepository, name: flux-system }, postBuild: { substituteFrom: [{ kind: ConfigMap, name: vars }] } }`,
+      ),
+      object(
+        'helm.toolkit.fluxcd.io/v2 HelmRelease',
+        'release',
+        `{ chart: { spec: { chart: ${path}, sourceRef: { kind: GitRepository, name: flux-system } } }, valuesFrom: [{ kind: ConfigMap, name: vars }] }`,
+      ),
+      object(
+        'argoproj.io/v1alpha1 ApplicationSet',
+        'files',
+        `{ generators: [{ git: { files: [{ path: '*/values.yaml' }] } }], template: { metadata: { name: '{{name}}' }, spec: { source: { repoURL: '${REPOSITORY_URL}', path: '{{path}}', helm: { valueFiles: [/${path}/values.yaml] } } } } }`,
+      ),
+    ),
   ),
 )
 
@@ -33,6 +55,8 @@ const settings = fc.subarray([
   'components: [c]',
   'transformers: [b]',
   'secretGenerator: [{ name: env, envs: [values.env] }]',
+  'configMapGenerator: [{ name: vars, files: [values.yaml], literals: [APP=three] }]',
+  'helmCharts: [{ name: db, valuesFile: values.yaml }]',
 ])
 const CONTENTS = {
   'kustomization.yaml': fc
@@ -41,6 +65,9 @@ const CONTENTS = {
   'x.yaml': manifest,
   'y.yaml': manifest,
   'values.env': fc.constantFrom('PASSWORD=hunter2hunter2\n', '# empty\n'),
+  'values.yaml': fc.tuple(name, fc.boolean()).map(([one, on]) => `name: ${one}\npersistence: { enabled: ${on} }\n`),
+  'Chart.yaml': name.map((one) => `name: ${one}\ndependencies: [{ name: persistence }]\n`),
+  'templates/pvc.yaml': fc.constantFrom(`{{ if .Values.persistence.enabled }}\n${claim()}{{ end }}\n`, claim()),
   '.sourceignore': fc.constantFrom('x.yaml\n', 'c/\n'),
 }
 

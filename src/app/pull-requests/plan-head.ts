@@ -118,7 +118,7 @@ async function planClusters(
     clusters.push(affected)
     if (!pull.fork && policy?.bundles.commit) for (const [path, text] of bundleFiles) toCommit.set(path, text)
   }
-  const manifests = await reviewObjects(app, info, comparison)
+  const manifests = await reviewObjects(app, info, comparison, toCommit)
   return { clusters, trees: comparison.head.trees, changes, manifests, toCommit }
 }
 

@@ -21,24 +21,42 @@ const MAX_NEW_SECRETS = 100
 /**
  * Compares the user's objects on the base branch with those after the merge. It reads only the repository, so forks are
  * treated the same.
+ * @param bundles - The files that Slipway is about to commit to the branch; `null` deletes.
  */
 export async function reviewObjects(
   app: App,
   info: RepoInfo,
   comparison: Comparison,
+  bundles: ReadonlyMap<string, string | null>,
 ): Promise<readonly ManifestReview[]> {
   const { head, base, mergeBase } = comparison
-  const existing = [...base.trees.values()].filter(({ specBlob }) => specBlob !== undefined)
-  if (base.commit === undefined || existing.length === 0) return []
+  if (base.commit === undefined || base.trees.size === 0) return []
   try {
     const commits = { tip: base.commit, mergeBase: mergeBase.commit ?? base.commit, head: head.commit }
-    return await reviewManifests(await mergeResult(app, info, commits), app.manifestCache)
+    const change = await mergeResult(app, info, commits)
+    return await reviewManifests({ ...change, after: withFiles(change.after, bundles) }, app.manifestCache)
   } catch (error) {
     const { what } = permanentProblem(error)
     const fields = { kind: 'the objects of', name: info.fullName, detail: what, file: 'clusters' }
     const losses = [possibleLoss(fields, head.commit)]
     return [{ cluster: 'all clusters', losses, objects: [], notes: [] }]
   }
+}
+
+function withFiles(repository: RepositoryFiles, texts: ReadonlyMap<string, string | null>): RepositoryFiles {
+  if (texts.size === 0) return repository
+  const files = new Map(repository.files)
+  const written = new Map<string, string>()
+  for (const [path, text] of texts) {
+    if (text === null) files.delete(path)
+    else {
+      files.set(path, sha256Hex(text))
+      written.set(path, text)
+    }
+  }
+  const read: RepositoryFiles['read'] = async (paths) =>
+    new Map([...(await repository.read(paths.filter((path) => !texts.has(path)))), ...written])
+  return { ...repository, files, read }
 }
 
 /** The branch may have gained a claim, or a reference to a changed base, since the pull request left it. */

@@ -68,7 +68,8 @@ export const plan: CommandSpec<{
     for (const { cluster, plan: found, problems, denied } of planned) {
       const review = manifests.find((one) => one.cluster === cluster)
       const beyond = {
-        changes: review !== undefined || rootChangesOf(cluster).length > 0,
+        changes:
+          review !== undefined || rootChangesOf(cluster).length > 0 || base?.changedBundles.includes(cluster) === true,
         losses: (review?.losses.length ?? 0) > 0,
       }
       if (found === undefined) print(terminalProblems(problems))

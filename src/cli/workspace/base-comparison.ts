@@ -1,3 +1,4 @@
+import { changesBundle } from '../../blueprint/blueprint.ts'
 import type { RepositoryFiles } from '../../core/manifests/model.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { rootAccessChanges } from '../../core/policy/root-access.ts'
@@ -21,6 +22,8 @@ export interface BaseComparison {
   readonly manifests: readonly ManifestReview[]
   /** Changed mirrors, keys and packages, by cluster. */
   readonly rootChanges: ReadonlyMap<string, readonly string[]>
+  /** The clusters whose spec renders another bundle than before. */
+  readonly changedBundles: readonly string[]
 }
 
 /**
@@ -41,21 +44,25 @@ export async function compareWithBase(
     if (mergeBase === undefined) continue
     const before = await workspaceAt(copy, mergeBase)
     const existing = await clustersIn(before)
-    if (existing.length === 0) return undefined
-    const previous = new Map((await readClusters(before, existing)).map(({ cluster, spec }) => [cluster, spec]))
+    const old = await committedFiles(before, mergeBase)
+    if (![...old.files.keys()].some((path) => path.startsWith('clusters/'))) return undefined
+    const parsed = existing.length === 0 ? [] : await readClusters(before, existing)
+    const previous = new Map(parsed.map(({ cluster, spec }) => [cluster, spec]))
     const rootChanges = new Map(
       clusters.flatMap(({ cluster, spec }) =>
         spec && previous.has(cluster) ? [[cluster, rootAccessChanges(previous.get(cluster), spec)] as const] : [],
       ),
     )
-    const old = await committedFiles(before, mergeBase)
+    const changedBundles = clusters.flatMap(({ cluster, spec }) =>
+      changesBundle(previous.get(cluster), spec) ? [cluster] : [],
+    )
     const after =
       workspace.commit === undefined
         ? await filesOnDisk(workspace, mergeBase, old)
         : await committedFiles(workspace, commit)
     // Loaded here, so that commands without a base start quickly.
     const { reviewManifests } = await import('../../blueprint/review-manifests.ts')
-    return { name, rootChanges, manifests: await reviewManifests({ before: old, after, repository }) }
+    return { name, rootChanges, changedBundles, manifests: await reviewManifests({ before: old, after, repository }) }
   }
   return undefined
 }

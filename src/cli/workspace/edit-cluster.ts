@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
+import { changesBundle } from '../../blueprint/blueprint.ts'
 import { planWithFacts } from '../../blueprint/versions.ts'
-import { headline } from '../../core/report/plan-summary.ts'
+import { type BeyondPlan, headline } from '../../core/report/plan-summary.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
@@ -59,20 +60,26 @@ export async function editCluster(
   }
   if (changed) writeFileAtomic(path, Buffer.from(text), undefined, original)
   print(changed ? `~ ${file}\n` : `· ${file} (unchanged)\n`)
-  const summary = await planHeadline(call, workspace, after.spec)
+  const summary = await planHeadline(call, workspace, after.spec, { changes: changesBundle(before.spec, after.spec) })
   print(`${cluster}: ${summary}\n\nNext: ${invocation} plan ${cluster}\n`)
   json({ cluster, file, changed, headline: summary })
   return 0
 }
 
 /** The file is written by now, so a cluster that cannot be inspected does not fail the command. */
-async function planHeadline(call: Call<EditOptions>, { copy }: Workspace, spec: ClusterSpec): Promise<string> {
+async function planHeadline(
+  call: Call<EditOptions>,
+  { copy }: Workspace,
+  spec: ClusterSpec,
+  beyond: BeyondPlan,
+): Promise<string> {
   try {
     const config = await findRunnerConfig(copy.root, call.globals, call.terminal)
     const source = factsSource(call.options.facts, config, call.terminal)
     const { plan, problems } = planWithFacts(spec, await readFacts(source, spec))
     if (plan === undefined) return `no plan: ${problems.map(({ what }) => what).join('; ')}`
-    return source.from === 'none' ? `${headline(plan)} (no machines were inspected)` : headline(plan)
+    const summary = headline(plan, beyond)
+    return source.from === 'none' ? `${summary} (no machines were inspected)` : summary
   } catch (error) {
     return `no plan: ${asProblem(error).what}`
   }

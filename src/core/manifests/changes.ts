@@ -1,8 +1,9 @@
 import { canonical, digest } from '../canonical.ts'
+import { chartNotes, chartRisk } from './chart-values.ts'
 import { groupKind, isSameJson, textAt } from './documents.ts'
 import { ENGINE_RULES } from './engines.ts'
-import { dataAnchors, lossOf, storageSize } from './kinds.ts'
-import type { ManifestObject, ResolvedManifests, UnresolvedInput } from './model.ts'
+import { applicationSources, dataAnchors, deletesItsObjects, lossOf, storageSize } from './kinds.ts'
+import type { ChartUse, ManifestObject, ResolvedManifests, UnresolvedInput } from './model.ts'
 
 export interface ObjectChange {
   /** `retained`: removed from Git, but the engine leaves it in the cluster. */
@@ -33,6 +34,8 @@ export interface ManifestChanges {
   readonly notes: readonly string[]
 }
 
+export const NO_CHANGES: ManifestChanges = { losses: [], objects: [], notes: [] }
+
 /** Compares what an engine applies before and after a change. */
 export function compareManifests(before: ResolvedManifests, after: ResolvedManifests): ManifestChanges {
   const [old, now] = [indexed(before), indexed(after)]
@@ -50,6 +53,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     const lost = lossOf(object.body)
     if (lost === undefined) return []
     if (deleted.has(object)) {
+      if (isOnlyPointer(object)) return []
       const obstacle = [object.file, ...object.via].map((file) => obstacles.get(file)).find((one) => one !== undefined)
       return [
         obstacle === undefined ? loss(object, true, `with ${lost}`) : loss(object, false, describeInput(obstacle)),
@@ -69,12 +73,16 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     }),
   ]
   const repaired = [...old.inputs.values()].filter((input) => input.reason === 'invalid' && isResolved(input, now))
-  // The target of a link may have changed although the link has not.
-  const links = after.unresolved.filter(({ reason }) => reason === 'link')
+  // What these point to may have changed although they have not.
+  const links = after.unresolved.filter(({ reason }) => reason === 'link' || reason === 'computed-path')
   const notes = [
     ...[...links, ...changedInputs].map(
-      (input) => `${capitalize(describeInput(input))}, so its objects are not compared`,
+      (input) =>
+        `${capitalize(describeInput(input))}, so ${input.reason === 'variables' ? 'a rename would go unnoticed' : 'its objects are not compared'}`,
     ),
+    ...before.objects
+      .flatMap(({ id, charts }) => chartPairs(charts, now.objects.get(id)?.charts))
+      .flatMap(([one, other]) => (other ? chartNotes(one, other) : [])),
     ...repaired.map(({ name }) => `\`${name}\` was invalid before this change, so removals from it are not listed`),
   ]
   return { losses: [...losses, ...unresolvedLosses(old, now)], objects, notes: [...new Set(notes)] }
@@ -111,6 +119,7 @@ const contentOf = ({ body, patches, transformers }: ManifestObject): string => c
 const hasSameContent = (one: ManifestObject, other: ManifestObject): boolean =>
   isSameJson(one.body, other.body) &&
   isSameJson(one.patches, other.patches) &&
+  isSameJson(one.charts, other.charts) &&
   isSameJson(one.transformers, other.transformers)
 const displayName = ({ namespace, name }: ManifestObject): string => (namespace === '' ? name : `${namespace}/${name}`)
 const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
@@ -122,7 +131,14 @@ function change(kind: ObjectChange['change'], object: ManifestObject): ObjectCha
 function loss(object: ManifestObject, certain: boolean, detail: string, successor?: ManifestObject): DataLoss {
   const size = storageSize(object.body)
   const { id, kind, file } = object
-  const fingerprint = digest([id, size, certain, successor && contentOf(successor)])
+  // Values may come from other objects, so the successor alone does not identify what happens to a chart.
+  const fingerprint = digest([
+    id,
+    size,
+    certain,
+    successor && contentOf(successor),
+    ...(successor?.charts ? [detail] : []),
+  ])
   return { kind, name: displayName(object), ...(size !== undefined && { size }), certain, detail, file, fingerprint }
 }
 
@@ -143,6 +159,33 @@ function isPruned({ body, owner }: ManifestObject, old: Index, now: Index): bool
   return prunes && !rules.retains(body, false)
 }
 
+/**
+ * True for a Kustomization or Application whose deletion loses nothing by itself: it leaves its objects in place, or it
+ * is generated and its objects are compared one by one. A user's Application may have got its finalizer outside Git.
+ */
+function isOnlyPointer(object: ManifestObject): boolean {
+  const { body, owner } = object
+  const isFlux = groupKind(body) === 'Kustomization.kustomize.toolkit.fluxcd.io'
+  if (!isFlux && groupKind(body) !== 'Application.argoproj.io') return false
+  const isGenerated =
+    owner.id.startsWith('ApplicationSet.') || textAt(body, 'metadata', 'annotations', 'slipway.dev/component') !== ''
+  if (!deletesItsObjects(body)) return isFlux || isGenerated
+  return isGenerated && (isFlux || isFollowedApplication(object))
+}
+
+/** Pairs each chart of an object with what becomes of it. The sources of an Application may be reordered. */
+function chartPairs(
+  before: readonly ChartUse[] = [],
+  after: readonly ChartUse[] = [],
+): readonly (readonly [ChartUse, ChartUse | undefined])[] {
+  return before.map((one) => {
+    const same = after.filter(({ chart }) => chart === one.chart)
+    const position = before.filter(({ chart }) => chart === one.chart).indexOf(one)
+    const named = same.filter(({ releaseName }) => releaseName === one.releaseName)
+    return [one, named.length === 1 ? named[0] : same[position]]
+  })
+}
+
 /** Why an object that stays in Git may still lose its data. */
 function replacementRisk(before: ManifestObject, after: ManifestObject, old: Index, now: Index): string | undefined {
   const moves = before.owner.id !== after.owner.id || before.owner.release !== after.owner.release
@@ -153,12 +196,25 @@ function replacementRisk(before: ManifestObject, after: ManifestObject, old: Ind
   const rules = ENGINE_RULES[after.owner.engine]
   if ((rules.recreates(before.body) || rules.recreates(after.body)) && !hasSameContent(before, after))
     return 'its sync options make the engine delete and recreate it'
+  const risks = chartPairs(before.charts, after.charts).flatMap(
+    ([one, other]) => chartRisk(one, other ?? { ...one, chart: '' }) ?? [],
+  )
+  return anchorRisk(before, after, old, now) ?? (risks.join('; ') || undefined)
+}
+
+function anchorRisk(before: ManifestObject, after: ManifestObject, old: Index, now: Index): string | undefined {
   if (before.body === after.body) return undefined
   if (before.kind === 'PersistentVolumeClaim' && !isForced(after, now)) return undefined
-  const followed = old.owners.has(before.id)
+  const followed = old.owners.has(before.id) || isFollowedApplication(before)
   const anchors = new Set(dataAnchors(after.body, followed))
   const gone = dataAnchors(before.body, followed).find((anchor) => !anchors.has(anchor))
   return gone && `its \`${gone.split(' ')[0]}\` changes, which deletes what it holds now`
+}
+
+/** True for an Application whose sources are all known directories of this repository. */
+function isFollowedApplication({ body, charts }: ManifestObject): boolean {
+  if (groupKind(body) !== 'Application.argoproj.io' || charts !== undefined) return false
+  return applicationSources(body['spec']).every((source) => !textAt(source, 'path').includes('{{'))
 }
 
 function isForced({ body, owner }: ManifestObject, now: Index): boolean {
@@ -172,6 +228,11 @@ function unresolvedLosses(old: Index, now: Index): readonly DataLoss[] {
   const revisions = new Set([...now.inputs.values()].map(({ revision, scope }) => canonical([revision, scope])))
   return [...old.inputs.values()].flatMap((input) => {
     const successor = now.inputs.get(inputKey(input))
+    const risk = input.chart && successor?.chart && chartRisk(input.chart, successor.chart)
+    if (risk !== undefined) {
+      const name = [input.chart?.namespace, input.chart?.releaseName].filter(Boolean).join('/')
+      return [possibleLoss({ kind: 'Helm release', name, detail: risk, file: input.file }, risk)]
+    }
     // An unchanged file may have moved. A link that moves points elsewhere.
     const isUnchanged =
       input.reason === 'link'
@@ -198,6 +259,8 @@ function describeInput({ reason, name, file, line }: UnresolvedInput): string {
     unread: `\`${name}\` is beyond the limits on what is read`,
     missing: `\`${name}\`${file === name ? '' : `, which \`${file}\` refers to,`} is missing`,
     link: `the symbolic link or submodule \`${name}\` is not followed`,
+    variables: `the variables in \`${name}\` are secret or not in Git, and may be part of a name`,
+    'computed-path': `the path \`${name}\` in \`${file}\` cannot be computed`,
   }
   return descriptions[reason]
 }

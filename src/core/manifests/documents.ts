@@ -1,5 +1,6 @@
 import { valueAt } from '../json.ts'
 import { boundedDocuments } from '../yaml-documents.ts'
+import { toStrictYaml } from './lenient-yaml.ts'
 
 /** A parsed mapping from a user's file. Nothing is known about its fields. */
 export type Fields = Readonly<Record<string, unknown>>
@@ -21,8 +22,19 @@ export const OVERSIZED: ParsedFile = { documents: [], invalidLine: 1, oversized:
 /** Deeper than any CRD schema. Aliases can nest values further than the text does. */
 const MAX_DEPTH = 200
 
-/** Parses a YAML or JSON manifest. Parser messages are dropped, because they may quote a secret. */
+/**
+ * Parses a YAML or JSON manifest as the engines do, which accept more than YAML 1.2. Parser messages are dropped, because
+ * they may quote a secret.
+ */
 export function parseManifest(text: string): ParsedFile {
+  const parsed = parseStrictly(text)
+  if (parsed.invalidLine === undefined || parsed.oversized) return parsed
+  const strict = toStrictYaml(text)
+  const repaired = strict === text ? parsed : parseStrictly(strict)
+  return repaired.invalidLine === undefined ? repaired : parsed
+}
+
+function parseStrictly(text: string): ParsedFile {
   const read = boundedDocuments(text)
   if ('exceeded' in read) return OVERSIZED
   const documents: ParsedFile['documents'][number][] = []
@@ -33,7 +45,8 @@ export function parseManifest(text: string): ParsedFile {
     return line
   }
   for (const document of read.documents) {
-    const [error] = document.errors
+    // The last of two equal keys wins in a kustomization, in Helm values, and in Argo CD's plain directories.
+    const error = document.errors.find(({ code }) => code !== 'DUPLICATE_KEY')
     const start = lineAt(error?.pos[0] ?? document.contents?.range[0] ?? 0)
     try {
       if (error !== undefined) throw error

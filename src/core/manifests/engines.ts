@@ -1,9 +1,10 @@
 import { digest } from '../canonical.ts'
 import { valueAt } from '../json.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
+import { chartIdentity } from './chart-sources.ts'
 import { type Fields, groupKind, isFields, mergePatch, textAt } from './documents.ts'
-import { mentionsData, persistenceFlags } from './kinds.ts'
 import { kustomizationIn, kustomize, transform } from './kustomize.ts'
+import { type Installation, localChart, template } from './local-chart.ts'
 import { type Build, concatBuilds, unresolvedBuild } from './model.ts'
 import {
   ancestors,
@@ -21,7 +22,7 @@ import type { ManifestReader } from './reader.ts'
 /** How an engine reads a directory, and how an object opts out of pruning. */
 interface EngineRules {
   /** @param options - The source of an Argo CD Application, or the `fleet.yaml` of a Fleet bundle. */
-  read(reader: ManifestReader, directory: string, options?: unknown): Build
+  read(reader: ManifestReader, directory: string, options: unknown, installation: Installation): Build
   /** @param ownerDeleted - The object goes because its Kustomization, Application or bundle is deleted. */
   retains(object: Fields, ownerDeleted: boolean): boolean
   /** The engine deletes and recreates the object when an immutable field changes. */
@@ -81,7 +82,7 @@ function syncOption(object: Fields, option: string): boolean {
  * @see argoproj/argo-cd, reposerver/repository/repository.go, util/argo/argo.go and controller/appcontroller.go
  */
 const argocd: EngineRules = {
-  read(reader, directory, options) {
+  read(reader, directory, options, installation) {
     // The Application's name is not known here, so the override files of all Applications count.
     const overrideFiles = reader
       .below(directory)
@@ -91,7 +92,7 @@ const argocd: EngineRules = {
       .map((path) => reader.parse(reader.text(path) ?? '').documents[0]?.value)
       .filter(isFields)
       .reduce((merged, patch) => mergePatch(merged, patch), {})
-    const build = readArgoSource(reader, directory, mergePatch(options, override))
+    const build = readArgoSource(reader, directory, mergePatch(options, override), installation)
     return transform(reader, { fields: override['kustomize'], file: overrideFiles[0] ?? directory, directory }, build)
   },
   retains: (object, ownerDeleted) =>
@@ -109,11 +110,12 @@ function isSet(value: unknown): boolean {
   return typeof value === 'object' && value !== null ? Object.values(value).some(isSet) : Boolean(value)
 }
 
-function readArgoSource(reader: ManifestReader, directory: string, source: Fields): Build {
+function readArgoSource(reader: ManifestReader, directory: string, source: Fields, installation: Installation): Build {
   const type = ['directory', 'helm', 'plugin'].find((name) => isSet(source[name]))
   const kustomization = type === undefined || type === 'plugin' ? kustomizationIn(reader, directory) : undefined
   if (kustomization !== undefined) return kustomize(reader, kustomization)
-  if (type !== 'directory' && reader.isFile(childPath(directory, 'Chart.yaml'))) return chart(reader, directory)
+  if (type !== 'directory' && reader.isFile(childPath(directory, 'Chart.yaml')))
+    return localChart(reader, directory, installation)
   const options = source['directory']
   const included = wholeMatcher(flatGlobPattern(textAt(options, 'include') || '*'))
   const excluded = wholeMatcher(flatGlobPattern(textAt(options, 'exclude')))
@@ -136,14 +138,14 @@ const flatGlobPattern = (glob: string): string => globPattern(glob.replace(/\*{2
  * @see rancher/fleet, internal/bundlereader/style.go and internal/helmdeployer/render/helm.go
  */
 const fleet: EngineRules = {
-  read(reader, directory, options) {
+  read(reader, directory, options, installation) {
     const isPresent = (path: string): boolean =>
       !/(?:^|\/)\./.test(relative(directory, path)) &&
       !reader.isIgnored(path, '.fleetignore', directory, fleetIgnoreRules)
     const paths = reader.below(directory).filter(isPresent)
     const kustomization = joinPath(directory, `${textAt(options, 'kustomize', 'dir')}/kustomization.yaml`) ?? ''
     const built = [
-      ...fleetChart(reader, directory, options),
+      ...fleetChart(reader, directory, options, installation),
       ...(paths.includes(kustomization) ? [kustomize(reader, kustomization)] : []),
     ]
     if (built.length > 0) return concatBuilds(built)
@@ -160,21 +162,31 @@ const fleet: EngineRules = {
 }
 
 /** The bundle's chart, if it has one. A downloaded chart is a new release when its name or namespace changes. */
-function fleetChart(reader: ManifestReader, directory: string, options: unknown): readonly Build[] {
+function fleetChart(
+  reader: ManifestReader,
+  directory: string,
+  options: unknown,
+  installation: Installation,
+): readonly Build[] {
   const [name, repository] = [textAt(options, 'helm', 'chart'), textAt(options, 'helm', 'repo')]
   const local = repository === '' ? joinPath(directory, name) : undefined
   if (local !== undefined && reader.isFile(childPath(local, 'Chart.yaml')))
     return reader.isIgnored(childPath(local, 'Chart.yaml'), '.fleetignore', directory, fleetIgnoreRules)
       ? []
-      : [chart(reader, local)]
+      : [localChart(reader, local, installation)]
   if (name + repository === '') return []
-  const scope = [
-    fleetRelease(directory, options),
-    textAt(options, 'namespace') || textAt(options, 'defaultNamespace'),
-    ...persistenceFlags(valueAt(options, 'helm', 'values')),
+  const chart = { ...chartIdentity(repository, name), ...installation }
+  return [
+    unresolvedBuild({
+      reason: 'chart',
+      name: chart.chart,
+      file: childPath(directory, 'fleet.yaml'),
+      revision: digest([options, installation]),
+      scope: [chart.releaseName, chart.namespace],
+      mayHoldData: valueAt(options, 'keepResources') !== true,
+      chart,
+    }),
   ]
-  const file = childPath(directory, 'fleet.yaml')
-  return [unresolvedBuild({ reason: 'chart', name: name || repository, file, revision: digest(options), scope })]
 }
 
 /** Identifies the Helm release that Fleet installs a bundle as. */
@@ -183,31 +195,3 @@ export function fleetRelease(directory: string, options: unknown): string {
 }
 
 export const ENGINE_RULES: Readonly<Record<EngineName, EngineRules>> = { flux, argocd, fleet }
-
-/** Charts are not rendered. Files without template actions are still read as manifests. */
-function chart(reader: ManifestReader, directory: string): Build {
-  const file = childPath(directory, 'Chart.yaml')
-  const values = ['values.yaml', 'Chart.yaml'].map((name) => reader.revision(childPath(directory, name))).join(' ')
-  const templates = ['templates', 'crds']
-    .flatMap((name) => reader.below(childPath(directory, name)))
-    .filter((path) => /\.(?:ya?ml|json)$/.test(path))
-    .map((path) =>
-      reader.text(path)?.includes('{{') === true ? template(reader, path, values) : reader.manifest(path),
-    )
-  const dependencies = [valueAt(reader.parse(reader.text(file) ?? '').documents[0]?.value, 'dependencies') ?? []]
-    .flat()
-    .map((entry) => textAt(entry, 'alias') || textAt(entry, 'name'))
-    .map((name) => unresolvedBuild({ reason: 'chart', name, file, revision: values }))
-  return concatBuilds([...templates, ...dependencies])
-}
-
-function template(reader: ManifestReader, path: string, values = ''): Build {
-  const text = reader.text(path)
-  const mayHoldData = text === undefined || mentionsData(text)
-  return unresolvedBuild({
-    reason: 'template',
-    name: path,
-    revision: `${reader.revision(path)} ${values}`,
-    mayHoldData,
-  })
-}

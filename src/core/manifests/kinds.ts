@@ -1,6 +1,7 @@
 import { canonical } from '../canonical.ts'
 import { valueAt } from '../json.ts'
-import { type Fields, groupKind, groupOf, isFields, listAt, textAt } from './documents.ts'
+import { type Fields, groupKind, groupOf, isFields, listAt, textAt, textsAt } from './documents.ts'
+import { joinPath } from './paths.ts'
 
 /** The built-in kinds that kustomize knows to be cluster-scoped. It gives every other kind a namespace. */
 const BUILT_IN_CLUSTER_SCOPED = new Set([
@@ -115,43 +116,18 @@ export function dataAnchors(object: Fields, followed: boolean): readonly string[
   const fields = (value: unknown, ...paths: readonly string[]): readonly string[] =>
     paths.map((path) => `${path} ${textAt(value, ...path.split('.'))}`)
   switch (groupKind(object)) {
-    // helm-controller uninstalls the release when its name, its namespaces or the chart's name change.
-    case 'HelmRelease.helm.toolkit.fluxcd.io': {
-      const [name, namespace] = [textAt(object, 'metadata', 'name'), textAt(object, 'metadata', 'namespace')]
-      const target = textAt(spec, 'targetNamespace')
-      return [
-        `releaseName ${textAt(spec, 'releaseName') || (target === '' ? name : `${target}-${name}`)}`,
-        `targetNamespace ${target || namespace}`,
-        `storageNamespace ${textAt(spec, 'storageNamespace') || namespace}`,
-        `chart ${textAt(spec, 'chart', 'spec', 'chart') || textAt(spec, 'chartRef', 'name')}`,
-        ...persistenceFlags(valueAt(spec, 'values')),
-      ]
-    }
-    case 'HelmChart.helm.cattle.io':
-      return fields(spec, 'targetNamespace')
+    // helm-controller uninstalls the release when this changes.
+    case 'HelmRelease.helm.toolkit.fluxcd.io':
+      return [`storageNamespace ${textAt(spec, 'storageNamespace') || textAt(object, 'metadata', 'namespace')}`]
     case 'Kustomization.kustomize.toolkit.fluxcd.io':
       return followed ? [] : fields(spec, 'path', 'targetNamespace', 'sourceRef.name', 'namePrefix', 'nameSuffix')
     case 'Application.argoproj.io':
       return followed
         ? []
-        : [
-            ...fields(spec, 'destination.namespace'),
-            ...applicationSources(spec).flatMap((source) => [
-              ...fields(source, 'path', 'chart', 'helm.releaseName'),
-              ...persistenceFlags(valueAt(source, 'helm', 'valuesObject')),
-            ]),
-          ]
-    case 'ApplicationSet.argoproj.io':
-      return [
-        ...fields(spec, 'template.metadata.name', 'template.spec.destination.namespace', 'template.spec.source.path'),
-        ...listAt(spec, 'generators').flatMap((generator) =>
-          valueAt(generator, 'list') === undefined
-            ? [`generators ${canonical(generator)}`]
-            : listAt(generator, 'list', 'elements').map(
-                (item) => `generators ${textAt(item, 'name') || canonical(item)}`,
-              ),
-        ),
-      ]
+        : applicationSources(spec)
+            .map((source) => joinPath('', textAt(source, 'path')) ?? '')
+            .filter((path) => path !== '')
+            .map((path) => `path ${path}`)
     case 'GitRepo.fleet.cattle.io':
       return followed ? [] : listAt(spec, 'paths').map((path) => `paths ${canonical(path)}`)
     // These fields are immutable, so an engine that is told to force the change recreates the object.
@@ -164,11 +140,14 @@ export function dataAnchors(object: Fields, followed: boolean): readonly string[
   }
 }
 
-/** Charts conventionally create their claim only while `persistence.enabled` is true. */
-export function persistenceFlags(values: unknown, path = 'values'): readonly string[] {
-  if (!isFields(values)) return []
-  const own = /persistence(?:\.[^.]+)?$/.test(path) && values['enabled'] === true ? [`${path}.enabled true`] : []
-  return [...own, ...Object.entries(values).flatMap(([key, value]) => persistenceFlags(value, `${path}.${key}`))]
+export const APPLICATION_FINALIZER = 'resources-finalizer.argocd.argoproj.io'
+
+/** True if deleting a Flux Kustomization or an Argo CD Application deletes what it has applied. */
+export function deletesItsObjects(sync: Fields): boolean {
+  if (textAt(sync, 'kind') === 'Application')
+    return textsAt(sync, 'metadata', 'finalizers').some((name) => name.startsWith(APPLICATION_FINALIZER))
+  const policy = textAt(sync, 'spec', 'deletionPolicy') || 'MirrorPrune'
+  return policy === 'MirrorPrune' ? valueAt(sync, 'spec', 'prune') === true : policy !== 'Orphan'
 }
 
 /** The sources of an Argo CD Application's spec. `sources` overrides `source`. */

@@ -1,5 +1,6 @@
 import { digest } from '../canonical.ts'
 import { valueAt } from '../json.ts'
+import { kustomizeChart } from './chart-sources.ts'
 import { type Fields, groupKind, isFields, listAt, mergePatch, textAt, textsAt } from './documents.ts'
 import { isClusterScoped } from './kinds.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
@@ -41,9 +42,11 @@ export function kustomize(
 function buildKustomization(reader: ManifestReader, file: string, parents: readonly string[], input: Build): Build {
   const text = reader.text(file)
   const parsed = text === undefined ? undefined : reader.parse(text)
+  // Kustomize reads only the first document.
+  const [first] = parsed?.documents ?? []
   if (
     parsed === undefined ||
-    parsed.invalidLine !== undefined ||
+    (parsed.invalidLine !== undefined && (first === undefined || parsed.invalidLine <= first.line)) ||
     parents.includes(file) ||
     parents.length > MAX_NESTING
   ) {
@@ -51,7 +54,7 @@ function buildKustomization(reader: ManifestReader, file: string, parents: reado
     const line = parsed?.invalidLine ?? 1
     return concatBuilds([input, unresolvedBuild({ reason, name: file, line, revision: reader.revision(file) })])
   }
-  const kustomization = { fields: parsed.documents[0]?.value, file, directory: directoryOf(file) }
+  const kustomization = { fields: withFieldNames(first?.value), file, directory: directoryOf(file) }
   const { fields } = kustomization
   const chain = [...parents, file]
   const included = [...textsAt(fields, 'resources'), ...textsAt(fields, 'bases')].map((entry) =>
@@ -60,6 +63,20 @@ function buildKustomization(reader: ManifestReader, file: string, parents: reado
   const own = concatBuilds([...included, generated(reader, kustomization)])
   const resources = own.resources.map((one) => ({ ...one, via: [...one.via, file] }))
   return transform(reader, kustomization, concatBuilds([input, { ...own, resources }]), chain)
+}
+
+const FIELD_NAMES = new Map(
+  `resources bases components namespace namePrefix nameSuffix patches patchesStrategicMerge patchesJson6902
+  configMapGenerator secretGenerator helmCharts generators transformers replacements labels commonLabels
+  commonAnnotations images replicas`
+    .split(/\s+/)
+    .map((name) => [name.toLowerCase(), name]),
+)
+
+/** Kustomize ignores the case of a kustomization's keys. */
+function withFieldNames(fields: unknown): Fields {
+  const entries = Object.entries(isFields(fields) ? fields : {})
+  return Object.fromEntries(entries.map(([key, value]) => [FIELD_NAMES.get(key.toLowerCase()) ?? key, value]))
 }
 
 const REMOTE = /^(?:[a-z][a-z0-9+]*:\/\/|git::|[\w.-]+@[\w.-]+:|(?:github\.com|gitlab\.com|bitbucket\.org)[/:])/i
@@ -97,19 +114,14 @@ function generated(reader: ManifestReader, { fields, file, directory }: Kustomiz
     listAt(fields, field).map((entry) => {
       const inputs = [...textsAt(entry, 'files'), ...textsAt(entry, 'envs'), textAt(entry, 'env')].map(revision)
       const metadata = { name: textAt(entry, 'name'), namespace: textAt(entry, 'namespace') }
-      return resource({ apiVersion: 'v1', kind, metadata, data: digest([entry, inputs]) }, file, 1)
+      const body = { apiVersion: 'v1', kind, metadata, data: digest([entry, inputs]) }
+      return { ...resource(body, file, 1), generator: { entry, directory } }
     })
   const resources = [...generate('ConfigMap', 'configMapGenerator'), ...generate('Secret', 'secretGenerator')]
-  const charts = listAt(fields, 'helmCharts').map((chart) => {
-    const values = [textAt(chart, 'valuesFile'), ...textsAt(chart, 'additionalValuesFiles')].map(revision)
-    const scope = [textAt(chart, 'releaseName'), textAt(chart, 'namespace')]
-    return unresolvedBuild({
-      reason: 'chart',
-      name: textAt(chart, 'name'),
-      file,
-      revision: digest([chart, values]),
-      scope,
-    })
+  const charts = listAt(fields, 'helmCharts').map((entry) => {
+    const chart = kustomizeChart(reader, directory, entry)
+    const scope = [chart.releaseName, chart.namespace]
+    return unresolvedBuild({ reason: 'chart', name: chart.chart, file, revision: digest([entry, chart]), scope, chart })
   })
   const plugins = textsAt(fields, 'generators').map((entry) => {
     const path = joinPath(directory, entry) ?? ''

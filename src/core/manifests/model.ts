@@ -19,6 +19,10 @@ export interface SyncTarget {
   readonly directory: string
   /** The repository's URL. Applications and GitRepos that name it are followed. */
   readonly repositoryUrl: string
+  /** The `postBuild` of the Flux Kustomization that syncs the directory. */
+  readonly postBuild?: unknown
+  /** Follows only what points into this directory. */
+  readonly within?: string
 }
 
 /** What applies an object: the cluster's apps directory, or a Kustomization, Application or GitRepo found in it. */
@@ -32,6 +36,26 @@ export interface Owner {
   readonly prunes: boolean
   /** It deletes its objects when it is deleted. */
   readonly cascades: boolean
+}
+
+/** An installation of a Helm chart, whichever object or file declares it. */
+export interface ChartUse {
+  /** The name of the chart. */
+  readonly chart: string
+  /** Its repository. It may hold credentials, so it is only compared. */
+  readonly origin: string
+  /** Its directory, if it is in this repository. */
+  readonly directory?: string
+  readonly releaseName: string
+  readonly namespace: string
+  /** False if Helm only renders it, so that `helm.sh/resource-policy` does not prevent pruning. */
+  readonly installedByHelm: boolean
+  /** It is known to have no claims unless its values add one. */
+  readonly stateless?: boolean
+  /** Later values override earlier ones. */
+  readonly values: readonly unknown[]
+  /** Sources of values that are encrypted or not in Git. `content` is only compared. */
+  readonly unread: readonly { readonly name: string; readonly content: unknown }[]
 }
 
 /** An object as the engine applies it, after kustomize's namespace, name prefix and patches. */
@@ -52,11 +76,23 @@ export interface ManifestObject {
   /** Digests of transformers that are not evaluated and may rename or drop the object. */
   readonly transformers: readonly string[]
   readonly owner: Owner
+  readonly charts?: readonly ChartUse[]
 }
 
 /** Input whose objects are unknown. */
 export interface UnresolvedInput {
-  readonly reason: 'remote' | 'chart' | 'plugin' | 'template' | 'encrypted' | 'invalid' | 'unread' | 'missing' | 'link'
+  readonly reason:
+    | 'remote'
+    | 'chart'
+    | 'plugin'
+    | 'template'
+    | 'encrypted'
+    | 'invalid'
+    | 'unread'
+    | 'missing'
+    | 'link'
+    | 'variables'
+    | 'computed-path'
   /** A path, or a URL or chart without its version. */
   readonly name: string
   /** The file that has the error or the reference. */
@@ -68,6 +104,7 @@ export interface UnresolvedInput {
   readonly scope: readonly string[]
   /** False if it is known to hold no object whose deletion loses data. */
   readonly mayHoldData: boolean
+  readonly chart?: ChartUse
 }
 
 export interface ResolvedManifests {
@@ -75,12 +112,16 @@ export interface ResolvedManifests {
   readonly files: readonly string[]
   readonly objects: readonly ManifestObject[]
   readonly unresolved: readonly UnresolvedInput[]
+  /** What was not followed because of the target's `within`. It is only compared. */
+  readonly outside: readonly unknown[]
 }
 
 /** An object on its way through kustomize. */
 export interface Resource extends Pick<ManifestObject, 'file' | 'line' | 'via' | 'body' | 'patches' | 'transformers'> {
   /** Its earlier names and namespaces, which patches may still use. */
   readonly aliases: readonly { readonly name: string; readonly namespace: string }[]
+  /** The entry of `configMapGenerator` or `secretGenerator` that creates it. */
+  readonly generator?: { readonly entry: unknown; readonly directory: string }
 }
 
 /** The output of a directory or a file. */

@@ -1,9 +1,12 @@
 import { valueAt } from '../json.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
-import { type Fields, groupKind, listAt, textAt, textsAt } from './documents.ts'
+import { argoValues, fleetValues, referencedValueFile, valuesInFile } from './chart-sources.ts'
+import { groupKind, listAt, textAt, textsAt } from './documents.ts'
 import { fleetRelease } from './engines.ts'
-import { applicationSources } from './kinds.ts'
-import { baseName, directoryOf, globPattern, joinPath, wholeMatcher } from './paths.ts'
+import { applicationSources, deletesItsObjects } from './kinds.ts'
+import type { Installation } from './local-chart.ts'
+import type { ManifestObject } from './model.ts'
+import { baseName, directoryOf, globPattern, isSameRepository, joinPath, wholeMatcher } from './paths.ts'
 import type { ManifestReader } from './reader.ts'
 
 /** A further directory of the repository that one of the user's objects tells an engine to sync. */
@@ -20,8 +23,12 @@ export interface NestedSync {
   readonly release?: string
   /** An Argo CD source, or the content of a `fleet.yaml`. */
   readonly options?: unknown
-  /** Flux's `postBuild.substitute`. */
-  readonly variables?: unknown
+  /** How a chart in the directory is installed. */
+  readonly installation?: Installation
+  /** The directory is the chart of a HelmRelease. */
+  readonly isChart?: true
+  /** The `postBuild` of a Flux Kustomization. */
+  readonly postBuild?: unknown
 }
 
 export interface SyncContext {
@@ -31,31 +38,14 @@ export interface SyncContext {
   readonly fluxSources: ReadonlySet<string>
 }
 
-/** Compares the `owner/name` of two Git URLs. The host may differ between SSH and HTTPS. */
-export function isSameRepository(one: string, other: string): boolean {
-  const name = (url: string): string =>
-    url
-      .toLowerCase()
-      .replace(/(?:\.git)?\/?$/, '')
-      .split(/[/:]/)
-      .slice(-2)
-      .join('/')
-  return name(one) === name(other)
-}
-
-/** The directories of this repository that a Flux Kustomization, an Application, an ApplicationSet or a GitRepo syncs. */
-export function nestedSyncs(object: Fields, context: SyncContext): readonly NestedSync[] {
-  const spec = object['spec']
-  switch (groupKind(object)) {
+/** The directories of this repository that a Flux Kustomization, an Application or a GitRepo syncs. */
+export function nestedSyncs(object: ManifestObject, context: SyncContext): readonly NestedSync[] {
+  const spec = object.body['spec']
+  switch (groupKind(object.body)) {
     case 'Kustomization.kustomize.toolkit.fluxcd.io':
-      return fluxKustomization(spec, context)
-    case 'Application.argoproj.io': {
-      const finalizers = textsAt(object, 'metadata', 'finalizers')
-      const cascades = finalizers.some((name) => name.startsWith('resources-finalizer.argocd.argoproj.io'))
-      return application(spec, cascades, context)
-    }
-    case 'ApplicationSet.argoproj.io':
-      return applicationSet(spec, context)
+      return fluxKustomization(object, context)
+    case 'Application.argoproj.io':
+      return application(object, context)
     case 'GitRepo.fleet.cattle.io':
       return gitRepo(spec, context)
     default:
@@ -63,13 +53,13 @@ export function nestedSyncs(object: Fields, context: SyncContext): readonly Nest
   }
 }
 
-function fluxKustomization(spec: unknown, { fluxSources }: SyncContext): readonly NestedSync[] {
+function fluxKustomization({ body }: ManifestObject, { fluxSources }: SyncContext): readonly NestedSync[] {
+  const spec = body['spec']
   const directory = joinPath('', textAt(spec, 'path'))
   const isOwn =
     textAt(spec, 'sourceRef', 'kind') === 'GitRepository' && fluxSources.has(textAt(spec, 'sourceRef', 'name'))
   if (directory === undefined || !isOwn) return []
   const prunes = valueAt(spec, 'prune') === true
-  const policy = textAt(spec, 'deletionPolicy') || 'MirrorPrune'
   const overrides = {
     ...Object.fromEntries(
       ['namePrefix', 'nameSuffix', 'patches', 'images', 'components'].map((key) => [key, valueAt(spec, key)]),
@@ -78,44 +68,31 @@ function fluxKustomization(spec: unknown, { fluxSources }: SyncContext): readonl
     commonLabels: valueAt(spec, 'commonMetadata', 'labels'),
     commonAnnotations: valueAt(spec, 'commonMetadata', 'annotations'),
   }
-  const cascades = policy === 'MirrorPrune' ? prunes : policy !== 'Orphan'
-  const variables = valueAt(spec, 'postBuild', 'substitute')
-  return [{ engine: 'flux', directory, prunes, cascades, namespace: 'default', overrides, variables }]
+  const [cascades, postBuild] = [deletesItsObjects(body), valueAt(spec, 'postBuild')]
+  return [{ engine: 'flux', directory, prunes, cascades, namespace: 'default', overrides, postBuild }]
 }
 
 /** Without automated pruning the next manual sync may prune, so removals always count. */
-function application(spec: unknown, cascades: boolean, { repositoryUrl }: SyncContext): readonly NestedSync[] {
+function application({ body, name }: ManifestObject, { reader, repositoryUrl }: SyncContext): readonly NestedSync[] {
+  const spec = body['spec']
   const namespace = textAt(spec, 'destination', 'namespace') || 'default'
+  const cascades = deletesItsObjects(body)
   return applicationSources(spec).flatMap((source): readonly NestedSync[] => {
     const directory = joinPath('', textAt(source, 'path'))
     const isOwn = textAt(source, 'path') !== '' && isSameRepository(textAt(source, 'repoURL'), repositoryUrl)
     if (directory === undefined || !isOwn) return []
     const overrides = valueAt(source, 'kustomize')
-    return [{ engine: 'argocd', directory, prunes: true, cascades, namespace, overrides, options: source }]
-  })
-}
-
-/** Only the Git directory generator is expanded. Deleting one of its directories deletes an Application. */
-function applicationSet(spec: unknown, context: SyncContext): readonly NestedSync[] {
-  const template = JSON.stringify(valueAt(spec, 'template', 'spec') ?? {})
-  const cascades = valueAt(spec, 'syncPolicy', 'preserveResourcesOnDeletion') !== true
-  return listAt(spec, 'generators').flatMap((generator) => {
-    const entries = listAt(generator, 'git', 'directories')
-    const matching = (exclude: boolean): readonly string[] =>
-      entries
-        .filter((entry) => (valueAt(entry, 'exclude') === true) === exclude)
-        .flatMap((entry) => context.reader.directories().filter(wholeMatcher(globPattern(textAt(entry, 'path')))))
-    const excluded = new Set(matching(true))
-    return matching(false)
-      .filter((directory) => !excluded.has(directory))
-      .flatMap((directory) => {
-        const filled = template.replace(
-          /\{\{ ?\.?path(\.path|\.basename(?:Normalized)?)? ?\}\}/g,
-          (_, field?: string) =>
-            JSON.stringify(field?.startsWith('.basename') === true ? baseName(directory) : directory).slice(1, -1),
-        )
-        return application(JSON.parse(filled), cascades, context)
-      })
+    const installation = {
+      releaseName: textAt(source, 'helm', 'releaseName') || name,
+      namespace,
+      installedByHelm: false,
+      ...argoValues(reader, source, (entry) =>
+        valuesInFile(reader, directory, referencedValueFile(spec, entry, repositoryUrl)),
+      ),
+    }
+    return [
+      { engine: 'argocd', directory, prunes: true, cascades, namespace, overrides, options: source, installation },
+    ]
   })
 }
 
@@ -144,7 +121,9 @@ function gitRepo(spec: unknown, { reader, repositoryUrl }: SyncContext): readonl
       'default'
     const cascades = valueAt(spec, 'keepResources') !== true
     const release = fleetRelease(directory, options)
-    return { engine: 'fleet', directory, prunes: true, cascades, namespace, options, release }
+    const values = fleetValues(reader, directory, valueAt(options, 'helm'))
+    const installation = { releaseName: release, namespace, installedByHelm: true, ...values }
+    return { engine: 'fleet', directory, prunes: true, cascades, namespace, options, release, installation }
   })
 }
 

@@ -85,3 +85,15 @@ export function fleetIgnoreRules(text: string): readonly IgnoreRule[] {
       return { negated: false, matches }
     })
 }
+
+/** Compares the `owner/name` of two Git URLs. The host may differ between SSH and HTTPS. */
+export function isSameRepository(one: string, other: string): boolean {
+  const name = (url: string): string =>
+    url
+      .toLowerCase()
+      .replace(/(?:\.git)?\/?$/, '')
+      .split(/[/:]/)
+      .slice(-2)
+      .join('/')
+  return name(one) === name(other)
+}

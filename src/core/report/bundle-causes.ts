@@ -25,5 +25,5 @@ export function describeUnchangedSpec(changes: readonly BundleChange[]): string 
   if (changes.length === 0) return ''
   return changes.some(({ change }) => change === 'removed')
     ? '**The bundle loses files although `cluster.yaml` is unchanged here, and the engine may prune their objects.** Upgrading Slipway never causes that, so check the earlier commits to this cluster.'
-    : '`cluster.yaml` is unchanged here. The bundle changes because a newer Slipway renders it differently, unless an earlier commit was merged without its bundle. Upgrading Slipway prunes nothing.'
+    : '`cluster.yaml` is unchanged here. The bundle changes because a newer Slipway renders it differently, unless an earlier commit was merged without its bundle.'
 }

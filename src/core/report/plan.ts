@@ -97,10 +97,12 @@ export function reportPlan(report: PlanReport): string {
 }
 
 /** The title of a plan without markup, for checks and notifications. */
-export function planTitle({ cluster, plan, problems, removed, manifests, rootChanges }: ClusterPlanReport): string {
+export function planTitle(report: ClusterPlanReport): string {
+  const { cluster, plan, problems, removed, manifests, rootChanges, bundle } = report
   if (removed === true) return `${cluster}: no longer managed, machines keep running`
   if (plan === undefined) return `${cluster}: ${count(problems.length, 'problem')}, no plan`
-  return `${cluster}: ${headline(plan, { changes: manifests !== undefined || rootChanges !== undefined, losses: (manifests?.losses.length ?? 0) > 0 })}`
+  const changes = manifests !== undefined || rootChanges !== undefined || (bundle?.changes.length ?? 0) > 0
+  return `${cluster}: ${headline(plan, { changes, losses: (manifests?.losses.length ?? 0) > 0 })}`
 }
 
 function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): string {

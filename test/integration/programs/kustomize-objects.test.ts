@@ -7,7 +7,15 @@ import { parseAllDocuments } from 'yaml'
 import { textAt } from '../../../src/core/manifests/documents.ts'
 import { storageSize } from '../../../src/core/manifests/kinds.ts'
 import { resolveManifests } from '../../../src/core/manifests/resolve.ts'
-import { claim, deployment, kustomization, object, REPOSITORY_URL, repositoryOf } from '../../support/manifests.ts'
+import {
+  claim,
+  deployment,
+  type Files,
+  kustomization,
+  object,
+  REPOSITORY_URL,
+  repositoryOf,
+} from '../../support/manifests.ts'
 import { program } from './program.ts'
 
 const kustomize = program('kustomize')
@@ -44,6 +52,8 @@ const MARK = 'kustomize.toolkit.fluxcd.io/prune'
 test.each([
   '',
   'namespace: other',
+  'namespace: first\nnamespace: second',
+  'NamePrefix: a-\n---\nignored: [',
   'namePrefix: a-\nnameSuffix: -z',
   'components: [../extra]\nnamespace: other',
   'patches: [{ path: delete.yaml }]\nnamePrefix: a-',
@@ -60,7 +70,28 @@ test.each([
   `commonAnnotations: { ${MARK}: disabled }`,
   'configMapGenerator: [{ name: gen, literals: [a=b] }]\ngeneratorOptions: { disableNameSuffixHash: true }\nnamePrefix: a-',
 ])('finds the same objects, sizes and marks as kustomize with %j', async (fields) => {
-  const files = { ...BASE, 'apps/kustomization.yaml': kustomization(['../base'], fields) }
+  await expectSameObjects({ ...BASE, 'apps/kustomization.yaml': kustomization(['../base'], fields) })
+})
+
+const SCRIPT = 'script: |\n  echo "it\'s [\n  \techo\n'
+
+test.each([
+  ['a flow sequence that is not indented', `${claim()}status:\n  a: [\n1,\n  "x]",\n]\n`],
+  ['a flow mapping that is indented with tabs', `${claim()}status: {\n\ta: 1\n}\n`],
+  ['a quoted scalar that is not indented', `${claim()}status:\n  - a: "x\ny"\n    b: 'it''s\n'\n`],
+  ['such a scalar after a block scalar', `${SCRIPT}note: it's [plain\nother: "x\ny"\n${claim()}`],
+  ['comments without a space', `${claim()}a: "x"#c\nb: [1]#c\nc: |#c\n  x\n---#c\n${claim('b')}`],
+  ['an escaped apostrophe', `${claim()}a: "it\\'s"\n`],
+  ['an alias as a key', `${claim()}a: &key b\n*key: 1\n`],
+  ['anchors and merge keys', `x: &x { namespace: media }\n${claim('b', '<<: *x')}`],
+  ['a byte order mark and CRLF', `\ufeff${claim()}---\n${claim('b')}`.replaceAll('\n', '\r\n')],
+  ['CR', claim().replaceAll('\n', '\r')],
+  ['empty documents', `---\n# nothing\n---\n${claim()}---\n`],
+])('reads %s as kustomize does', async (_, text) => {
+  await expectSameObjects({ 'apps/kustomization.yaml': kustomization(['a.yaml']), 'apps/a.yaml': text })
+})
+
+async function expectSameObjects(files: Files): Promise<void> {
   using root = mkdtempDisposableSync(join(tmpdir(), 'slipway-kustomize-'))
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(join(root.path, dirname(path)), { recursive: true })
@@ -80,4 +111,4 @@ test.each([
   const expected = parseAllDocuments(built).map((document) => describe(document.toJS() as Record<string, unknown>))
   expect(objects.map(({ body }) => describe(body)).sort()).toEqual(expected.sort())
   expect(unresolved).toEqual([])
-})
+}

@@ -220,6 +220,28 @@ test.each([
     'failure',
     'may delete Helm release `db/db`',
   ],
+  [
+    'a chart whose default persistence is turned off',
+    withChart(),
+    withChart('values: { persistence: { enabled: false } }'),
+    'failure',
+    'values.persistence.enabled',
+  ],
+  ['a chart with other values', withChart(), withChart('values: { replicas: 2 }'), 'success', 'bundle: 1 file changed'],
+  [
+    'a component with data that is renamed',
+    withSection('components: { snapshots: {} }'),
+    withSection('components: { snapshots: { values: { fullnameOverride: cache } } }'),
+    'failure',
+    'values.fullnameOverride',
+  ],
+  [
+    'a component without data that is renamed',
+    withSection('components: { certManager: {} }'),
+    withSection('components: { certManager: { values: { fullnameOverride: m } } }'),
+    'success',
+    'bundle: 1 file changed',
+  ],
   ['a chart that gets prune', withChart(), withChart('prune: true'), 'success', '`home`'],
   [
     'a removed component without data',
@@ -242,4 +264,79 @@ test.each([
   const pull = await propose(await withClaim({}, before), { [SPEC]: after })
   expect(pull.comment()).toContain(text)
   expect(pull.check()?.state).toBe(state)
+})
+
+const GITOPS = 'clusters/home/gitops'
+const withEngine = (engine: string, spec = homeSpec()): string => spec.replace('engine: flux', `engine: ${engine}`)
+const withVariable = (value: string): string => withEngine(`flux, postBuild: { substitute: { APP: ${value} } }`)
+
+function edited(h: Harness, path: string, from: string | RegExp, to: string): Files {
+  const text = h.forge.text(h.forge.head('main'), path) ?? ''
+  expect(text).toMatch(from)
+  return { [path]: text.replace(from, to) }
+}
+
+test.each([false, true])('a variable of the spec that renames a claim needs approval (fork: %s)', async (fork) => {
+  const h = await withClaim({ [PVC]: claim('${APP}') }, withVariable('photos'))
+  expect((await propose(h, { [SPEC]: withVariable('pictures') }, fork)).check()).toMatchObject({
+    state: 'failure',
+    title: DELETES,
+  })
+})
+
+test.each([
+  ['drops the apps unit', 'kustomization.yaml', /.*components\/apps.yaml\n/, '', DELETES],
+  ['points the apps unit elsewhere', 'components/apps.yaml', './clusters/home/apps', './other', DELETES],
+  ['changes the branch', 'flux-system/gotk-sync.yaml', 'branch: main', 'branch: other', GITOPS],
+  ['drops the root', 'kustomization.yaml', /.*gotk-sync.yaml\n/, '', 'Kustomization flux-system/flux-system'],
+])('a fork that %s in the bundle needs approval', async (_, file, from, to, title) => {
+  const h = await withClaim({ 'other/web.yaml': deployment() })
+  const pull = await propose(h, edited(h, `${GITOPS}/${file}`, from, to), true)
+  expect(pull.check()).toMatchObject({ state: 'failure', title: expect.stringContaining(title) })
+})
+
+test('a harmless edit to the bundle passes, and is not called nothing', async () => {
+  const h = await withClaim()
+  const pull = await propose(h, edited(h, `${GITOPS}/components/apps.yaml`, 'interval: 10m', 'interval: 5m'), true)
+  expect(pull.check()?.state).toBe('success')
+  expect(pull.comment()).toContain('is not what the cluster file renders')
+})
+
+test.each(['flux', 'argocd', 'fleet'])('a %s bundle that catches up with a pushed spec is compared', async (engine) => {
+  const catchUp = async (before: string, pushed: string) => {
+    const h = await withClaim({}, withEngine(engine, before))
+    h.forge.push('main', { [SPEC]: withEngine(engine, pushed) })
+    return (await propose(h, { 'clusters/home/README.md': 'Hello' })).check()?.state
+  }
+  expect(await catchUp(withChart('prune: true'), withChart('prune: true, namespace: b'))).toBe('failure')
+  expect(await catchUp(withChart(), withChart('values: { persistence: { enabled: false } }'))).toBe('failure')
+  expect(await catchUp(withChart(), homeSpec())).toBe('success')
+  expect(await catchUp(withSection('components: { certManager: {} }'), homeSpec())).toBe('success')
+})
+
+test.each(['flux', 'argocd', 'fleet'])(
+  'the directory that %s syncs is guarded after the cluster file is gone',
+  async (engine) => {
+    const h = await withClaim({ 'other/pvc.yaml': claim() }, withEngine(engine, withApps('other')))
+    h.forge.push('main', { [SPEC]: null })
+    const pull = await propose(h, { 'other/pvc.yaml': deployment() })
+    expect(pull.check()).toMatchObject({ state: 'failure', title: DELETES })
+    expect(pull.comment()).toContain('merging deletes data')
+  },
+)
+
+test.each([
+  ['flux', 'keeps other files', {}, 'failure'],
+  ['flux', 'is gone', { [`${APPS}/web.yaml`]: null }, 'success'],
+  ['fleet', 'is gone', { [`${APPS}/web.yaml`]: null }, 'failure'],
+])('moving claims with %s while the old apps directory %s', async (engine, _, more, state) => {
+  const h = await withClaim({ [PVC]: claim() }, withEngine(engine))
+  const pull = await propose(h, {
+    [SPEC]: withEngine(engine, withApps('new')),
+    [PVC]: null,
+    'new/pvc.yaml': claim(),
+    ...more,
+  })
+  expect(pull.check()?.state).toBe(state)
+  expect(pull.comment().includes('once more before it switches')).toBe(state === 'failure')
 })

@@ -1,33 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { compareManifests, type ManifestChanges } from '../../../../src/core/manifests/changes.ts'
-import { resolveManifests } from '../../../../src/core/manifests/resolve.ts'
 import type { EngineName } from '../../../../src/core/spec/cluster-spec.ts'
-import {
-  claim,
-  deployment,
-  type Files,
-  kustomization,
-  object,
-  REPOSITORY_URL,
-  repositoryOf,
-} from '../../../support/manifests.ts'
-
-const resolve = (files: Files, engine: EngineName = 'flux') =>
-  resolveManifests(repositoryOf(files), { engine, directory: 'apps', repositoryUrl: REPOSITORY_URL })
-
-/** @param edits - `null` deletes a file. */
-async function compare(
-  files: Files,
-  edits: Readonly<Record<string, string | null>>,
-  engine: EngineName = 'flux',
-): Promise<ManifestChanges> {
-  const before = { 'apps/web.yaml': deployment(), ...files }
-  const after = Object.entries({ ...before, ...edits }).filter((entry): entry is [string, string] => entry[1] !== null)
-  return compareManifests(await resolve(before, engine), await resolve(Object.fromEntries(after), engine))
-}
-
-const lossesOf = ({ losses }: ManifestChanges): readonly string[] =>
-  losses.map(({ certain, name }) => `${certain ? '' : 'maybe '}${name}`)
+import { claim, deployment, type Files, kustomization, object, REPOSITORY_URL } from '../../../support/manifests.ts'
+import { compare, lossesOf, resolve } from './compare.ts'
 
 const K = 'apps/kustomization.yaml'
 const PVC = 'apps/pvc.yaml'
@@ -67,6 +41,7 @@ const CASES: readonly Case[] = [
   ['a no-prune mark that never reaches the cluster', LISTED, { [K]: kustomization(['web.yaml']), [PVC]: claim('photos', KEPT) }, PHOTOS],
   ['the no-prune mark of another engine', { [PVC]: claim('photos', 'annotations: { helm.sh/resource-policy: keep }') }, { [PVC]: null }, PHOTOS],
   ['a namespace with a marked claim', { [PVC]: claim('photos', `namespace: media, ${KEPT}`), 'apps/ns.yaml': object('Namespace', 'media') }, { 'apps/ns.yaml': null }, ['media', 'media/photos']],
+  ['a CRD with a marked object', { [PVC]: object('acme.io/v1 Db', 'db', '{ storage: { size: 1Gi } }', KEPT), 'apps/crd.yaml': object('apiextensions.k8s.io/v1 CustomResourceDefinition', 'dbs.acme.io', '{ group: acme.io, names: { kind: Db } }') }, { 'apps/crd.yaml': null }, ['dbs.acme.io', 'default/db']],
   ['a Helm release', { [PVC]: release('{}') }, { [PVC]: null }, ['default/db']],
   ['a Helm release that gets another name', { [PVC]: release('{}') }, { [PVC]: release('{ releaseName: pg }') }, ['maybe default/db']],
   ['a Helm release whose persistence is turned off', { [PVC]: release('{ values: { persistence: { enabled: true } } }') }, { [PVC]: release('{}') }, ['maybe default/db']],
@@ -90,6 +65,7 @@ const CASES: readonly Case[] = [
   ['a marked claim', { [PVC]: claim('photos', KEPT) }, { [PVC]: null }, []],
   ['a file that the kustomization never listed', { [K]: kustomization(['web.yaml']), [PVC]: claim() }, { [PVC]: null }, []],
   ['a nested Kustomization that does not prune', { 'apps/ks.yaml': sync('m', 'prune: false'), 'm/a.yaml': claim() }, { 'm/a.yaml': null }, []],
+  ['a removed Kustomization that does not prune', { 'apps/ks.yaml': sync('m', 'prune: false'), 'm/a.yaml': claim() }, { 'apps/ks.yaml': null }, []],
   ['a Helm release with new values', { [PVC]: release('{}') }, { [PVC]: release('{ releaseName: db, values: { a: 1 } }') }, []],
   ['an upgraded remote base', { [K]: kustomization([REMOTE]) }, { [K]: kustomization([REMOTE.replace('1.2', '1.3')]) }, []],
   ['an upgraded release URL', { [K]: kustomization(['https://a.example/v1.2.0/a.yaml']) }, { [K]: kustomization(['https://a.example/v1.3.0/a.yaml']) }, []],
