@@ -55,6 +55,19 @@ describe('task queue', () => {
     expect(await taskQueue(store).claim()).toBeUndefined()
   })
 
+  it('does not let a run whose lease has expired end the attempt of another process', async () => {
+    const { clock, runs, store, record } = setUp()
+    await taskQueue(store).schedule(task)
+    const stalled = await taskQueue(store).claim()
+    clock.now += TASK_LEASE_MS
+    expect(await taskQueue(store).claim()).toBeDefined()
+    await stalled?.run(async () => undefined)
+    // The second process crashes, so its attempt is retried.
+    clock.now += TASK_LEASE_MS
+    await taskQueue(store).runDue(record, 10)
+    expect(runs).toEqual([{ ...task, attempt: 3, crashes: 2 }])
+  })
+
   it('drops a task after its last attempt and leaves nothing behind', async () => {
     const { clock, runs, store } = setUp()
     const queue = taskQueue(store)
