@@ -58,11 +58,12 @@ const LAYERS = {
 const APP_LAYERS = [
   ['background', 'admin', 'dashboard'],
   ['events', 'runner-api'],
+  ['commands'],
   ['sync', 'notify', 'drift'],
   ['pull-requests', 'jobs'],
   ['rotation'],
   ['publish'],
-  ['status'],
+  ['status', 'approvals'],
   ['repository', 'runners', 'deploy-keys', 'tasks'],
   ['state'],
   ['app.ts', 'forge-terms.ts', 'permanent-problem.ts', 'problem-response.ts'],

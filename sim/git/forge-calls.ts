@@ -150,7 +150,12 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
       return showPullRequest(pull)
     },
     async comment(name, number, login, body) {
-      return showComment(hosting.addComment(pullNumbered(hosting, name, number), personNamed(hosting, login), body))
+      const pull = pullNumbered(hosting, name, number)
+      const author = personNamed(hosting, login)
+      // A user reads before replying, so the reply never has the same timestamp as what it replies to.
+      if (pull.comments.some((comment) => comment.author !== author && comment.updatedAt === hosting.now()))
+        await new Promise((resolve) => setTimeout(resolve, 1_010 - (hosting.clock.now() % 1_000)))
+      return showComment(hosting.addComment(pull, author, body))
     },
     async editComment(name, commentId, login, body) {
       const found = hosting.findComment(findRepository(hosting, name), commentId)

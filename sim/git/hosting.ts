@@ -399,6 +399,8 @@ export class Hosting {
     const before = comment.body
     comment.body = body
     comment.updatedAt = this.now()
+    // GitLab's `Note` touches its merge request on every save.
+    pull.updatedAt = comment.updatedAt
     this.#onEvent({ kind: 'comment', action: 'edited', pull, comment, actor, before })
   }
 

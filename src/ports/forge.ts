@@ -56,7 +56,7 @@ export interface Check {
   readonly summary: string
   readonly detailsUrl?: string
   readonly annotations: readonly FileProblem[]
-  /** ID of the delivery that requested a re-run. It forces a write even if the result is unchanged. */
+  /** ID of the delivery or comment that requested a re-run. It forces a write even if the result is unchanged. */
   readonly asked?: string
 }
 
@@ -78,12 +78,17 @@ export interface PullRequestComment {
   readonly authorIsBot: boolean
   readonly body: string
   readonly edited: boolean
+  /** When it was created and last changed, by the forge's clock (UTC, ISO 8601). GitHub and Gitea report whole seconds. */
+  readonly writtenAt: string
+  readonly updatedAt: string
 }
 
-/** A comment with its pull request number and creation time (UTC, ISO 8601). */
+/** One of the app's comments, as the forge stored it. */
+export type PublishedComment = Pick<PullRequestComment, 'id' | 'body' | 'updatedAt'>
+
+/** A comment with its pull request number. */
 export interface ListedComment extends PullRequestComment {
   readonly number: number
-  readonly writtenAt: string
 }
 
 /** A hint from a webhook. State is read again from the API before any decision. */
@@ -145,6 +150,8 @@ export interface ForgeReader {
   mergeBase(repo: RepoRef, a: string, b: string): Promise<string | undefined>
   /** Commits awaiting checks in a branch's merge queue. Only GitHub implements this. */
   mergeQueue?(repo: RepoRef, branch: string): Promise<readonly string[]>
+  /** The ID of a merge request's head pipeline, if any. Only GitLab has this: a new pipeline has no earlier statuses. */
+  headPipeline?(repo: RepoRef, number: number): Promise<string | undefined>
   /** Sorted paths that `head` added or modified since its merge base with `base`. Deletions are omitted. */
   changedFiles(repo: RepoRef, base: string, head: string): Promise<readonly string[]>
   pullRequest(repo: RepoRef, number: number): Promise<PullRequest | undefined>
@@ -152,7 +159,7 @@ export interface ForgeReader {
   /** Sorted numbers of the pull requests merged at or after `since`. */
   mergedSince(repo: RepoRef, since: string): Promise<readonly number[]>
   comment(repo: RepoRef, number: number, commentId: string): Promise<PullRequestComment | undefined>
-  /** Comments created at or after `since` on pull requests in any state. */
+  /** Comments created or edited at or after `since` on pull requests in any state. */
   commentsSince(repo: RepoRef, since: string): Promise<readonly ListedComment[]>
   /** A user's current permission. An unknown user or a non-member has `none`. */
   permission(repo: RepoRef, login: string): Promise<Permission>
@@ -162,11 +169,8 @@ export interface ForgeReader {
 export interface ForgePublisher {
   /** Maximum comment length in characters, with some headroom below the forge's limit. */
   readonly commentLimit: number
-  /**
-   * Creates or updates the one comment for a topic, found by its hidden marker and the app's author ID.
-   * @returns The comment's URL.
-   */
-  upsertComment(repo: RepoRef, number: number, topic: Topic, markdown: string): Promise<string>
+  /** Creates or updates the one comment for a topic, found by its hidden marker and the app's author ID. */
+  upsertComment(repo: RepoRef, number: number, topic: Topic, markdown: string): Promise<PublishedComment>
   /** One check per name and commit: GitHub check run with annotations; GitLab commit status and discussions on lines. */
   upsertCheck(repo: RepoRef, number: number | undefined, check: Check): Promise<void>
   /** Creates or updates a cluster's deployment (environment `slipway/<cluster>`) for a commit. */

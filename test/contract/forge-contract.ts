@@ -94,10 +94,16 @@ export function forgeContract(place: HostedFixture<ForgeDriver>): void {
 
   test('keeps one comment per topic, edited in place', async () => {
     const { number } = await newPullRequest()
-    const url = await forge.upsertComment(repo, number, 'plan', 'first')
-    expect(await forge.upsertComment(repo, number, 'plan', 'second')).toBe(url)
+    const first = await forge.upsertComment(repo, number, 'plan', 'first')
+    expect(await forge.comment(repo, number, first.id)).toMatchObject(first)
+    // Forges report whole seconds.
+    await new Promise((resolve) => setTimeout(resolve, 1_100))
+    const second = await forge.upsertComment(repo, number, 'plan', 'second')
+    expect(second.id).toBe(first.id)
+    expect(Date.parse(second.updatedAt)).toBeGreaterThan(Date.parse(first.updatedAt))
     await forge.upsertComment(repo, number, 'run', 'running')
-    await forge.upsertComment(repo, number, 'plan', 'second')
+    expect(await forge.upsertComment(repo, number, 'plan', 'second')).toEqual(second)
+    expect(await forge.comment(repo, number, first.id)).toMatchObject(second)
     const comments = await sim.comments(FULL, number)
     expect(comments.map(({ body }) => body.split('\n').slice(1).join('\n'))).toEqual(['second', 'running'])
     expect(comments.every(({ byApp }) => byApp)).toBe(true)
@@ -138,6 +144,9 @@ export function forgeContract(place: HostedFixture<ForgeDriver>): void {
     const since = new Date(Date.parse(written.createdAt)).toISOString()
     const listed = (await forge.commentsSince(repo, since)).find(({ id }) => id === String(written.id))
     expect(listed).toMatchObject({ number, author: 'ada', body: '/slipway apply', edited: true, writtenAt: since })
+    // An edit is listed although the comment was created earlier.
+    expect(Date.parse(listed!.updatedAt)).toBeGreaterThan(Date.parse(since))
+    expect(await forge.commentsSince(repo, listed!.updatedAt)).toContainEqual(listed)
     expect(await forge.commentsSince(repo, new Date(Date.now() + 60_000).toISOString())).toEqual([])
   })
 

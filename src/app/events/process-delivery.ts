@@ -9,7 +9,7 @@ import { syncPullRequest } from '../sync/sync-pull-request.ts'
 import { planMergeQueueCommit, replanMergeQueueCommit } from '../pull-requests/plan-merge-queue.ts'
 import { abandonMergeQueueCommit, abandonPlan } from '../pull-requests/abandon-plan.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
-import { abandonCommand, runCommand } from './run-command.ts'
+import { abandonCommand, runCommand } from '../commands/run-command.ts'
 
 /** How long a processed delivery is stored. Users can redeliver for three days on GitHub and seven on GitLab. */
 const DELIVERY_RETENTION_MS = 8 * 24 * 3_600_000

@@ -16,12 +16,13 @@ import {
 import { schedulePublish } from '../publish/publish.ts'
 import { jobText } from '../../secrets/signing.ts'
 import { CHECK_CLUSTER, scheduleRepair } from '../tasks/cluster-tasks.ts'
+import { whyDestructionWaits } from './confirm-destruction.ts'
 import { scheduleTask } from '../tasks/task.ts'
 
 export type Claim =
   | { readonly outcome: 'claimed'; readonly job: SignedJob }
   | { readonly outcome: 'nothing' }
-  /** A job is queued, but this runner must upload facts first. */
+  /** A job is queued, but it cannot start yet. With `needsFacts`, this runner must upload facts first. */
   | { readonly outcome: 'not-yet'; readonly why: string; readonly needsFacts: boolean }
 
 /**
@@ -59,11 +60,16 @@ export async function claimJob(
     }
   }
 
-  const until = after(now, LEASE_MS)
+  const why = (stored.plan?.destroys.length ?? 0) > 0 ? await whyDestructionWaits(app, cluster, stored) : undefined
+  if (why !== undefined) return { outcome: 'not-yet', why, needsFacts: false }
+
+  const until = after(await app.store.now(), LEASE_MS)
   await scheduleRepair(app, repo, name)
   await scheduleTask(app, CHECK_CLUSTER, cluster, until)
   const leased = await updateDocument<ClusterDocument>(app.store, keys.cluster(repo, name), (current) => {
     if (!current || current.job !== id || leasedByOther(current, runner.id, now)) return undefined
+    // A cancel drops the approvals before it ends the job.
+    if (current.cancelledAt !== cluster.cancelledAt) return undefined
     const fence = nextFence(current.fence, Date.parse(now))
     return { ...current, fence, acceptedCommit: job.order.commit, lease: { job: id, runner: runner.id, fence, until } }
   })

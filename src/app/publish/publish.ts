@@ -3,8 +3,10 @@ import type { Instant } from '../../core/model/facts.ts'
 import type { Job } from '../../core/model/job.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { offlineSince } from '../../core/report/offline-runner.ts'
-import type { DeploymentState } from '../../ports/forge.ts'
+import type { DeploymentState, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf, isDue } from '../app.ts'
+import { type CommentRef, isRecorded, type ListingComment, publishComment } from '../approvals/listed-changes.ts'
+import { assertNotWithdrawn } from '../approvals/unread-cancels.ts'
 import { updateDocument } from '../state/update-document.ts'
 import {
   type ClusterDocument,
@@ -52,6 +54,15 @@ export async function schedulePublish(app: App, subject: Subject): Promise<void>
   await scheduleTask(app, publishTask, subject, heldUntil(shown, await app.store.now()))
 }
 
+/**
+ * Posts a failing check again if the head pipeline has changed, because a pipeline without it lets the merge through.
+ * This costs a request, so a passing check, whose absence changes nothing, is left to the pipeline's webhook.
+ */
+export async function republishFailingCheck(app: App, repo: RepoRef, number: number): Promise<void> {
+  const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
+  if (pull && pull.check.state !== 'success') await schedulePublish(app, { repo, kind: 'plan', number })
+}
+
 /** Publishes the progress of a run that started at the given time. */
 export async function scheduleProgress(app: App, subject: Subject, startedAt: Instant): Promise<void> {
   const now = await app.store.now()
@@ -76,12 +87,13 @@ export const publishTask: TaskDefinition<Subject> = {
     const save = (next: ShownDocument) =>
       updateDocument(app.store, shownKey(subject), () => next, { expiresAt: after(now, RETENTION_MS) })
     const before = shown?.parts ?? {}
+    const parts = { ...before }
     try {
-      const parts = await writeChangedParts(app, subject, before)
+      await writeChangedParts(app, subject, parts, () => save({ ...shown, parts }))
       if (shown?.trouble || digest(parts) !== digest(before)) await save({ parts, at: await app.store.now() })
     } catch (error) {
       const trouble = backoffAfter(error, shown?.trouble?.attempts ?? 0, await app.store.now())
-      await save({ ...shown, parts: before, trouble })
+      await save({ ...shown, parts, trouble })
       app.log[trouble.attempts === 0 ? 'error' : 'warn']('failed to publish', { subject: path(subject), error })
       if (trouble.attempts > 0) await scheduleTask(app, publishTask, subject, trouble.notBefore)
     }
@@ -105,17 +117,19 @@ function backoffAfter(error: unknown, before: number, now: string): NonNullable<
   }
 }
 
-/** Writes the parts that changed since they were last published, and returns the new digests. */
+/** Writes the parts that changed since they were last published, and updates their digests in `parts`. */
 async function writeChangedParts(
   app: App,
   subject: Subject,
-  before: Readonly<Record<string, string>>,
-): Promise<Readonly<Record<string, string>>> {
+  parts: Record<string, string>,
+  saveParts: () => Promise<unknown>,
+): Promise<void> {
   const forge = forgeOf(app, subject.repo)
-  const parts: Record<string, string> = { ...before }
   const once = async (part: string, value: unknown, write: () => Promise<unknown>): Promise<void> => {
     const hash = digest(value)
     if (parts[part] === hash) return
+    // A write that fails may still have had its effect.
+    parts[part] = ''
     await write()
     parts[part] = hash
   }
@@ -135,29 +149,42 @@ async function writeChangedParts(
       })
       parts['pending'] = state.state === 'queued' || state.state === 'in-progress' ? job : ''
     }
-    return parts
+    return
   }
   if (subject.kind === 'queued') {
     const queued = (await app.store.get<MergeQueueDocument>(keys.queued(subject.repo, subject.commit)))?.value
     if (queued) await once('check', queued.check, () => forge.upsertCheck(subject.repo, undefined, queued.check))
-    return parts
+    return
   }
   const pull = (await app.store.get<PullRequestDocument>(keys.pull(subject.repo, subject.number)))?.value
-  if (!pull) return parts
-  if (subject.kind === 'run') {
-    const markdown = await runComment(app, pull, forge.commentLimit)
-    if (markdown !== undefined) {
-      await once('run', markdown, () => forge.upsertComment(subject.repo, subject.number, 'run', markdown))
-    }
-    return parts
-  }
-  const { comment, check } = pull
+  if (!pull) return
+  const { repo, number, kind: topic } = subject
+  const comment = topic === 'run' ? await runComment(app, pull, forge.commentLimit) : planComment(pull)
   if (comment !== undefined) {
-    await once('plan', comment, () => forge.upsertComment(subject.repo, subject.number, 'plan', comment))
+    const ref: CommentRef = { repo, number, topic }
+    // A user has edited the comment, or an earlier release wrote it.
+    if (!(await isRecorded(app, ref, comment.changes))) parts[topic] = ''
+    await once(topic, comment.markdown, () => publishComment(app, ref, comment))
   }
   // Checks belong to open pull requests. After the merge, deployments report progress.
-  if (pull.state === 'open') await once('check', check, () => forge.upsertCheck(subject.repo, subject.number, check))
-  return parts
+  if (topic === 'run' || pull.state !== 'open') return
+  const { check, deletions } = pull
+  const passesDeletions = check.state === 'success' && deletions !== undefined
+  // The approvals have just changed, and the check is computed again.
+  if (passesDeletions && !deletions.approved) return
+  const pipeline = await forge.headPipeline?.(repo, number)
+  await once('check', pipeline === undefined ? check : { check, pipeline }, async () => {
+    if (passesDeletions) {
+      await assertNotWithdrawn(app, pull)
+      // After a crash, the earlier failing check must not be taken to be still shown.
+      await saveParts()
+    }
+    await forge.upsertCheck(repo, number, check)
+  })
+}
+
+function planComment({ comment, deletions }: PullRequestDocument): ListingComment | undefined {
+  return comment === undefined ? undefined : { markdown: comment, changes: deletions?.losses ?? [] }
 }
 
 const DEPLOYMENT: { readonly [S in Job['state']]: DeploymentState } = {

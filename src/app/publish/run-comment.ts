@@ -7,6 +7,7 @@ import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { rotationSection } from '../../core/report/deploy-key-rotation.ts'
 import { type AnyRotation, requestingPullRequest } from '../../core/rotation/base.ts'
 import type { App } from '../app.ts'
+import { destructionKeys, type ListingComment } from '../approvals/listed-changes.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
@@ -20,10 +21,15 @@ import { plannerMismatch } from '../runners/planner-mismatch.ts'
 import { eligibleRunners, enrolledRunners } from '../runners/eligible-runners.ts'
 
 /** A pull request's run comment: its jobs and the reply to the last command. `undefined` if there is neither. */
-export async function runComment(app: App, pull: PullRequestDocument, limit: number): Promise<string | undefined> {
+export async function runComment(
+  app: App,
+  pull: PullRequestDocument,
+  limit: number,
+): Promise<ListingComment | undefined> {
   const enrolled = await enrolledRunners(app, pull.repo)
   const now = await app.store.now()
   const runs = []
+  const changes = [...(pull.answer?.lists ?? [])]
   for (const [cluster, id] of Object.entries(pull.jobs)) {
     const document = (await app.store.get<JobDocument>(keys.job(id)))?.value
     if (!document) continue
@@ -36,12 +42,15 @@ export async function runComment(app: App, pull: PullRequestDocument, limit: num
       .sort((a, b) => (a < b ? -1 : 1))
       .at(-1)
     const mismatches = runners.flatMap((runner) => plannerMismatch(runner.id, runner.planners) ?? [])
+    const pending = job.state === 'succeeded' || job.state === 'superseded' ? undefined : plan
+    if (pending) changes.push(...destructionKeys(pending))
     runs.push({
       cluster,
       job,
       runners: runners.length,
       ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
       ...(plan && { steps: plan.steps }),
+      ...(pending && { destroys: pending.destroys }),
       ...(durations && { durations }),
       ...(facts && job.state === 'succeeded' && { facts }),
       ...(runnerSeen !== undefined && { runnerSeen }),
@@ -58,7 +67,8 @@ export async function runComment(app: App, pull: PullRequestDocument, limit: num
   if (runs.length === 0 && queued.length === 0 && keyParts.rotations.length === 0 && reply === undefined)
     return undefined
   const prefix = pullRequestPrefix(pull.repo.forge)
-  return reportRun({ runs, queued, ...keyParts, ...(reply && { reply }), prefix, now: app.clock.now(), limit })
+  const report = { runs, queued, ...keyParts, ...(reply && { reply }), prefix, now: app.clock.now(), limit }
+  return { markdown: reportRun(report), changes }
 }
 
 /** The rotations that involve this pull request, and the key table of its clusters. */

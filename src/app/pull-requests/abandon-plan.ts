@@ -40,7 +40,10 @@ export async function abandonPlan(
   await updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, number),
-    (current) => (!outdated && current?.head === pull.head && current.state === 'open' ? undefined : document),
+    (current) =>
+      !outdated && current?.head === pull.head && current.state === 'open'
+        ? undefined
+        : { ...document, ...(current?.lastCancel && { lastCancel: current.lastCancel }) },
     { expiresAt: after(plannedAt, RETENTION_MS) },
   )
   // New facts must not plan it again.

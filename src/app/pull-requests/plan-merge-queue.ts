@@ -7,6 +7,7 @@ import { planHead, withBundles } from './plan-head.ts'
 import { lossKeys } from './review-objects.ts'
 import { listAll } from '../state/update-document.ts'
 import type { DeletionDecision } from '../../core/policy/deletion-approval.ts'
+import { assertNotWithdrawn } from '../approvals/unread-cancels.ts'
 import { schedulePublish } from '../publish/publish.ts'
 import { StoredRepo } from '../state/document-parts.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
@@ -85,6 +86,8 @@ async function queuedDeletions(
   const approved = pulls.flatMap(({ value: { state, deletions } }) =>
     state === 'open' && deletions?.approved ? [deletions] : [],
   )
+  for (const { value: pull } of pulls)
+    if (pull.state === 'open' && pull.deletions?.approved) await assertNotWithdrawn(app, pull)
   const covered = new Set(approved.flatMap((deletions) => deletions.losses))
   if (!losses.every((loss) => covered.has(loss))) return { state: 'not-reviewed' }
   return { state: 'approved', by: approved.flatMap(({ approvals }) => approvals.map(({ login }) => login)) }

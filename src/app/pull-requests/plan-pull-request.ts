@@ -131,7 +131,7 @@ async function reviewDeletions(
   const losses = lossKeys(manifests)
   if (losses.length === 0) return undefined
   const now = await app.store.now()
-  const deletions = trackDeletions(before?.deletions, losses, now)
+  const deletions = trackDeletions(before?.deletions, losses)
   const rules = policy && proposed?.policy ? stricter(policy, proposed.policy) : policy
   return { deletions, decision: decideDeletions(rules, deletions, now) }
 }
@@ -224,6 +224,7 @@ async function buildDocument(
     changes,
     reviews,
     jobs: before?.jobs ?? {},
+    ...(before?.lastCancel && { lastCancel: before.lastCancel }),
     ...(before?.answer === undefined ? {} : { answer: before.answer }),
   }
 }

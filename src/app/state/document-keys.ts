@@ -1,5 +1,5 @@
 import { sha256Hex } from '../../core/canonical.ts'
-import type { ForgeName, RepoRef } from '../../ports/forge.ts'
+import type { ForgeName, RepoRef, Topic } from '../../ports/forge.ts'
 
 /** IDs come from forges and users. One that is not safe in a key is replaced by its digest. */
 function segment(text: string): string {
@@ -18,6 +18,8 @@ export const keys = {
   repositories: (forge: ForgeName) => `repositories/${forge}`,
   delivery: (forge: ForgeName, delivery: string) => `delivery/${forge}/${segment(delivery)}`,
   command: (repo: RepoRef, number: number, comment: string) => `command/${of(repo)}/${number}/${segment(comment)}`,
+  listed: (repo: RepoRef, number: number, topic: Topic) => `listed/${of(repo)}/${number}/${topic}`,
+  confirming: (repo: RepoRef, cluster: string) => `confirming/${of(repo)}/${segment(cluster)}`,
   commentsRead: (repo: RepoRef) => `comments-read/${of(repo)}`,
   mergesRead: (repo: RepoRef) => `merges-read/${of(repo)}`,
   pulls: (repo: RepoRef) => `pull/${of(repo)}/`,

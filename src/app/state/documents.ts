@@ -40,6 +40,12 @@ const PlanOutline = StoredPlan.pick({ digest: true, machines: true, destroys: tr
 const Review = PlanOutline.extend({ factsHash: z.string().exactOptional() })
 export type Review = Infer<typeof Review>
 
+/** When a `/slipway cancel` was given, by the forge's clock. */
+const CancelTime = z.object({ at: Timestamp, comment: z.string().exactOptional() })
+
+/** An approval: `at` is when the app recorded it, and `writtenAt` the forge's time of its comment. */
+const Approver = z.object({ login: z.string(), at: Timestamp, writtenAt: Timestamp.exactOptional() })
+
 /** What Slipway last reported on a pull request. `pull/<forge>/<repository>/<number>` */
 const PullRequestDocument = z.object({
   repo: StoredRepo,
@@ -63,18 +69,21 @@ const PullRequestDocument = z.object({
   deletions: z
     .object({
       losses: Names,
-      since: Timestamp,
-      approvals: z.array(z.object({ login: z.string(), at: Timestamp })),
+      /** No longer written. */
+      since: Timestamp.exactOptional(),
+      approvals: z.array(Approver),
       /** The destroy policy was satisfied when it was last planned. */
       approved: z.boolean(),
     })
     .exactOptional(),
+  /** The newest cancel. An earlier approval of deletions that arrives later has no effect. */
+  lastCancel: CancelTime.exactOptional(),
   /** The job that it created for each cluster. */
   jobs: TextByName,
   /** For a cluster without a job: the pull request whose job includes this one's change. */
   heldBy: z.record(z.string(), z.int()).exactOptional(),
-  /** The reply to the last comment command; `to` is the login of its author. */
-  answer: z.object({ text: z.string(), at: Timestamp, to: z.string() }).exactOptional(),
+  /** The reply to the last comment command; `to` is the login of its author, `lists` its destructive changes. */
+  answer: z.object({ text: z.string(), at: Timestamp, to: z.string(), lists: Names.exactOptional() }).exactOptional(),
 })
 export type PullRequestDocument = Infer<typeof PullRequestDocument>
 
@@ -106,9 +115,7 @@ export type OpenPullRequestDocument = Infer<typeof OpenPullRequestDocument>
 const Approval = z.object({
   plan: PlanOutline,
   people: z.array(
-    z.object({
-      login: z.string(),
-      at: Timestamp,
+    Approver.extend({
       /** The command that gave the approval. Only `/slipway destroy` counts towards destroying a whole cluster. */
       word: z.literal('destroy').exactOptional(),
     }),
@@ -156,8 +163,10 @@ const ClusterDocument = z.object({
   job: z.string().exactOptional(),
   /** The request generation (`asked`) of the newest job. It outlives the job's own document. */
   served: z.int().exactOptional(),
-  /** Time of the newest cancel command. An older apply command that is retried later has no effect. */
+  /** When a cancel command last arrived. */
   cancelledAt: Timestamp.exactOptional(),
+  /** The newest cancel. An earlier apply command that arrives later has no effect. */
+  lastCancel: CancelTime.exactOptional(),
   /** The number of the newest lease; rises with every claim and never falls. */
   fence: z.int(),
   lease: z.object({ job: z.string(), runner: z.string(), fence: z.int(), until: Timestamp }).exactOptional(),
@@ -397,10 +406,25 @@ export type WatchedPullRequestsDocument = Infer<typeof WatchedPullRequestsDocume
 /** A comment whose commands were run. `command/<forge>/<repository>/<pull>/<comment>` */
 const CommandDocument = z.object({
   at: Timestamp,
+  /** Digest of the text that was run; empty if its commands were given up. */
+  text: z.string().exactOptional(),
   /** The replies to its first commands, while the others are still to run. */
   begun: Names.exactOptional(),
 })
 export type CommandDocument = Infer<typeof CommandDocument>
+
+/** The destructive changes that one of the app's comments lists. `listed/<forge>/<repository>/<pull>/<topic>` */
+const ListedDocument = z.object({
+  /** The comment's ID, the digest of its text and the forge's time of its last change. */
+  comment: z.string(),
+  text: z.string(),
+  updatedAt: Timestamp,
+  /** Since when each change has been listed, by the forge's clock. */
+  changes: z.record(z.string(), Timestamp),
+  /** The app has begun to replace the text. */
+  writing: z.literal(true).exactOptional(),
+})
+export type ListedDocument = Infer<typeof ListedDocument>
 
 /** One thing that Slipway publishes on a forge. */
 export const Subject = z.discriminatedUnion('kind', [
@@ -429,7 +453,7 @@ export type ShownDocument = Infer<typeof ShownDocument>
 const NotificationDocument = z.object({ notification: Notification, pending: Names })
 export type NotificationDocument = Infer<typeof NotificationDocument>
 
-/** When something last happened: a request for facts; in format version 1 also a sweep or the use of a nonce. */
+/** When something last happened: a request for facts, a read before a destructive run; in format version 1 also a sweep or the use of a nonce. */
 const TimestampDocument = z.object({ at: Timestamp })
 
 /**
@@ -441,6 +465,8 @@ export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
     inbox: InboxDocument,
     delivery: DeliveryDocument,
     command: CommandDocument,
+    listed: ListedDocument,
+    confirming: TimestampDocument,
     'comments-read': CursorDocument,
     'merges-read': CursorDocument,
     'watched-pulls': WatchedPullRequestsDocument,

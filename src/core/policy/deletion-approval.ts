@@ -6,17 +6,15 @@ import type { Policy } from './policy.ts'
 export interface Deletions {
   /** `cluster/fingerprint` of each loss. */
   readonly losses: readonly string[]
-  /** When the list last grew. An earlier comment cannot have approved it. */
-  readonly since: Instant
   readonly approvals: readonly { readonly login: string; readonly at: Instant }[]
 }
 
 /** Carries approvals over to a new push, unless it deletes something that they did not cover. */
-export function trackDeletions(before: Deletions | undefined, losses: readonly string[], now: Instant): Deletions {
+export function trackDeletions(before: Deletions | undefined, losses: readonly string[]): Deletions {
   const known = new Set(before?.losses)
   return before !== undefined && losses.every((loss) => known.has(loss))
-    ? { losses, since: before.since, approvals: before.approvals }
-    : { losses, since: now, approvals: [] }
+    ? { losses, approvals: before.approvals }
+    : { losses, approvals: [] }
 }
 
 export type DeletionDecision =

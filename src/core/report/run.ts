@@ -8,6 +8,7 @@ import type { ProblemFields } from '../model/problem.ts'
 import type { PlannedStep, StepId } from '../model/step.ts'
 import { type QueuedChange, queuedSection } from './queued.ts'
 import { certificateExpiry } from './certificates.ts'
+import { destructionList, type ListedDestruction } from './destructions.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
 import { type KeyRow, keyTable } from './key-table.ts'
@@ -23,6 +24,8 @@ export interface ClusterRunReport {
   readonly job: Job
   /** The plan's steps, if it is still stored. Used for the time remaining and the steps that a failure blocked. */
   readonly steps?: readonly Omit<PlannedStep, 'step'>[]
+  /** What the plan is still to destroy. */
+  readonly destroys?: readonly ListedDestruction[]
   /** Step durations measured in earlier runs, the same that the plan comment used. */
   readonly durations?: StepDurations
   /** The facts that the runner reported at the end. */
@@ -124,7 +127,7 @@ function runTitle(
 
 function section(run: ClusterRunReport, now: number, full: boolean, prefix: PullRequestPrefix): string {
   const { cluster, job } = run
-  const parts = [`### ${inlineCode(cluster)}: ${runTitle(run, now)}`]
+  const parts = [`### ${inlineCode(cluster)}: ${runTitle(run, now)}`, destructionList(run.destroys ?? [])]
   switch (job.state) {
     case 'waiting':
       parts.push(sentence(job.why), next(job.why, 'Comment `/slipway apply` to apply the current spec.'))

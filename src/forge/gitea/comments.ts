@@ -16,7 +16,6 @@ export const Comment = z.object({
   id: z.int(),
   body: z.string(),
   user: User,
-  html_url: z.string(),
   /** A web URL. Empty for a comment on an issue. */
   pull_request_url: z.string(),
   created_at: Time,
@@ -51,6 +50,7 @@ export function giteaComments(client: GiteaClient): Pick<ForgeReader, 'comment' 
       edited: !looksUnedited(comment) || isUnconfirmed(comment),
       number: pullNumber(comment),
       writtenAt: comment.created_at,
+      updatedAt: comment.updated_at,
     }))
   }
 
@@ -66,7 +66,7 @@ export function giteaComments(client: GiteaClient): Pick<ForgeReader, 'comment' 
       const listed = await client.in(repo).list('comments', Comment, path)
       return describe(
         repo,
-        listed.filter((comment) => pullNumber(comment) > 0 && Date.parse(comment.created_at) >= Date.parse(since)),
+        listed.filter((comment) => pullNumber(comment) > 0 && Date.parse(comment.updated_at) >= Date.parse(since)),
       )
     },
   }

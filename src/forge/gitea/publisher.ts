@@ -41,7 +41,7 @@ export function giteaPublisher(client: GiteaClient, reader: ForgeReader, readTre
       const self = await client.self()
       // This route has no pages.
       const path = `/issues/${number}/comments`
-      const comment = await ensureExists(
+      let comment = await ensureExists(
         async () =>
           (await api.get('listing comments', z.array(Comment), path)).find(
             (found) => found.user.id === self.id && hasMarker(topic, found.body),
@@ -49,10 +49,10 @@ export function giteaPublisher(client: GiteaClient, reader: ForgeReader, readTre
         () => api.send('writing a comment', Comment, 'POST', path, { body }),
       )
       if (comment.body.replaceAll('\r\n', '\n') !== body)
-        await withRetry(() =>
+        comment = await withRetry(() =>
           api.send('editing a comment', Comment, 'PATCH', `/issues/comments/${comment.id}`, { body }),
         )
-      return comment.html_url
+      return { id: String(comment.id), body: comment.body, updatedAt: comment.updated_at }
     },
 
     async upsertCheck(repo, _number, { name, commit, state, title, detailsUrl = '' }) {

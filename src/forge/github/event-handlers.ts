@@ -68,7 +68,7 @@ export function registerHandlers(app: Probot, emit: (payload: object, event: For
     'pull_request',
     handler(PullRequest, ({ pull_request }) => ({ kind: 'pull-changed', number: pull_request.number })),
   )
-  // Edited comments never act: another user may have changed the text.
+  // An edited comment runs only a cancel, which the catch-up finds.
   app.on(
     'issue_comment.created',
     handler(PullRequestComment, ({ issue, comment }) => ({

@@ -1,6 +1,14 @@
 import { sha256Hex } from '../../core/canonical.ts'
 import { Problem } from '../../core/model/problem.ts'
-import type { Check, DeploymentState, ForgePublisher, ForgeReader, RepoRef, Topic } from '../../ports/forge.ts'
+import type {
+  Check,
+  DeploymentState,
+  ForgePublisher,
+  ForgeReader,
+  RepoRef,
+  PublishedComment,
+  Topic,
+} from '../../ports/forge.ts'
 import { ensureExists, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { isProblem, type GithubClient, type ResolvedRepo } from './client.ts'
@@ -38,11 +46,7 @@ export function githubPublisher(client: GithubClient, reader: ForgeReader): Forg
     return client.request(`${operation} of ${at.owner}/${at.repo}`, () => request(at))
   }
 
-  async function findComment(
-    repo: RepoRef,
-    number: number,
-    topic: Topic,
-  ): Promise<{ readonly id: number; readonly body: string; readonly url: string } | undefined> {
+  async function findComment(repo: RepoRef, number: number, topic: Topic): Promise<PublishedComment | undefined> {
     const bot = await client.botLogin()
     const ours = (comment: {
       readonly user: { readonly login: string } | null
@@ -56,7 +60,7 @@ export function githubPublisher(client: GithubClient, reader: ForgeReader): Forg
         if (isProblem(error, 'forge.not-found')) return { data: undefined }
         throw error
       })
-      if (data !== undefined && ours(data)) return { id: data.id, body: data.body ?? '', url: data.html_url }
+      if (data !== undefined && ours(data)) return published(data)
       commentIds.delete(`${repo.id}/${number}/${topic}`)
     }
     const comments = await named(repo, 'listing comments', ({ octokit, owner, repo: name }) =>
@@ -65,7 +69,7 @@ export function githubPublisher(client: GithubClient, reader: ForgeReader): Forg
     const found = comments.find(ours)
     if (found === undefined) return undefined
     commentIds.set(`${repo.id}/${number}/${topic}`, found.id)
-    return { id: found.id, body: found.body ?? '', url: found.html_url }
+    return published(found)
   }
 
   return {
@@ -79,16 +83,16 @@ export function githubPublisher(client: GithubClient, reader: ForgeReader): Forg
             octokit.rest.issues.createComment({ owner, repo: name, issue_number: number, body }),
           )
           commentIds.set(`${repo.id}/${number}/${topic}`, data.id)
-          return { id: data.id, body, url: data.html_url }
+          return published(data)
         },
       )
-      if (present.body.replaceAll('\r\n', '\n') !== body)
-        await withRetry(() =>
-          named(repo, 'editing a comment', ({ octokit, owner, repo: name }) =>
-            octokit.rest.issues.updateComment({ owner, repo: name, comment_id: present.id, body }),
-          ),
-        )
-      return present.url
+      if (present.body.replaceAll('\r\n', '\n') === body) return present
+      const { data } = await withRetry(() =>
+        named(repo, 'editing a comment', ({ octokit, owner, repo: name }) =>
+          octokit.rest.issues.updateComment({ owner, repo: name, comment_id: Number(present.id), body }),
+        ),
+      )
+      return published(data)
     },
 
     async upsertCheck(repo, _number, check) {
@@ -329,4 +333,12 @@ function progressOf(
     default:
       return check.state satisfies never
   }
+}
+
+function published(data: {
+  readonly id: number
+  readonly body?: string | null | undefined
+  readonly updated_at: string
+}): PublishedComment {
+  return { id: String(data.id), body: data.body ?? '', updatedAt: new Date(data.updated_at).toISOString() }
 }

@@ -218,12 +218,12 @@ export function githubReader(client: GithubClient): ForgeReader {
           per_page: 100,
         }),
       )
-      // The listing also includes issue comments, and old comments that were edited.
+      // The listing also includes issue comments.
       return listed.flatMap((data) => {
         const number = /\/pull\/(\d+)#/.exec(data.html_url)?.[1]
-        return number === undefined || Date.parse(data.created_at) < Date.parse(since)
+        return number === undefined || Date.parse(data.updated_at) < Date.parse(since)
           ? []
-          : [{ ...commentOf(data), number: Number(number), writtenAt: new Date(data.created_at).toISOString() }]
+          : [{ ...commentOf(data), number: Number(number) }]
       })
     },
     permission: (repo, login) => permissionOf(client, repo, login),
@@ -357,6 +357,8 @@ export function commentOf(data: {
     authorIsBot: data.user?.type === 'Bot' || (via !== null && via !== undefined),
     body: data.body ?? '',
     edited: data.updated_at !== data.created_at,
+    writtenAt: new Date(data.created_at).toISOString(),
+    updatedAt: new Date(data.updated_at).toISOString(),
   }
 }
 

@@ -23,7 +23,12 @@ const DESCRIPTION_LIMIT = 255
 const PIPELINE_WAITS_MS = [1_000, 2_000, 4_000, 8_000] as const
 const CI_FILE = '.gitlab-ci.yml'
 
-const Note = z.looseObject({ id: z.int(), body: z.string(), author: z.looseObject({ id: z.int() }) })
+const Note = z.looseObject({
+  id: z.int(),
+  body: z.string(),
+  updated_at: z.string(),
+  author: z.looseObject({ id: z.int() }),
+})
 const Status = z.looseObject({
   name: z.string(),
   status: z.string(),
@@ -59,7 +64,6 @@ const DEPLOYMENT_STATES: Readonly<Record<DeploymentState, 'running' | 'success' 
 export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, source: FileSource): ForgePublisher {
   const { api } = client
   const id = (repo: RepoRef): number => Number(repo.id)
-  const webUrls = new Map<string, string>()
 
   async function findNote(repo: RepoRef, number: number, topic: Topic): Promise<z.infer<typeof Note> | undefined> {
     const self = await client.self()
@@ -70,12 +74,6 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
       ),
     )
     return notes.find((note) => note.author.id === self.id && hasMarker(topic, note.body))
-  }
-
-  async function webUrl(repo: RepoRef): Promise<string> {
-    const known = webUrls.get(repo.id) ?? (await reader.repository(repo)).webUrl
-    webUrls.set(repo.id, known)
-    return known
   }
 
   /**
@@ -158,17 +156,15 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
     commentLimit: COMMENT_LIMIT,
     async upsertComment(repo, number, topic, markdown) {
       const body = withMarker(topic, markdown)
-      const note = await ensureExists(
+      let note = await ensureExists(
         () => withRetry(() => findNote(repo, number, topic)),
         () => client.request('writing a note', Note, () => api.MergeRequestNotes.create(id(repo), number, body)),
       )
       if (note.body.replaceAll('\r\n', '\n') !== body)
-        await withRetry(() =>
-          client.request('editing a note', z.unknown(), () =>
-            api.MergeRequestNotes.edit(id(repo), number, note.id, { body }),
-          ),
+        note = await withRetry(() =>
+          client.request('editing a note', Note, () => api.MergeRequestNotes.edit(id(repo), number, note.id, { body })),
         )
-      return `${await webUrl(repo)}/-/merge_requests/${number}#note_${note.id}`
+      return { id: String(note.id), body: note.body, updatedAt: new Date(note.updated_at).toISOString() }
     },
 
     async upsertCheck(repo, number, check) {

@@ -182,6 +182,10 @@ export function gitlabReader(client: GitlabClient, source: FileSource): ForgeRea
       )
       return merge === undefined ? undefined : pullOf(repo, merge)
     },
+    async headPipeline(repo, number) {
+      const merge = await read('reading a merge request', MergeRequest, () => api.MergeRequests.show(id(repo), number))
+      return merge.head_pipeline?.id.toString()
+    },
     async openPullRequests(repo) {
       const listed = await read('listing merge requests', z.array(MergeRequest), () =>
         complete('open merge requests', api.MergeRequests.all({ projectId: id(repo), state: 'opened', ...ALL_PAGES })),
@@ -212,7 +216,7 @@ export function gitlabReader(client: GitlabClient, source: FileSource): ForgeRea
       return note === undefined ? undefined : commentOf(note)
     },
     async commentsSince(repo, since) {
-      // Adding a note updates its merge request's `updated_at`.
+      // Saving a note updates its merge request's `updated_at`.
       const touched = await read(
         'listing merge requests',
         z.array(z.looseObject({ iid: z.int(), updated_at: z.string() })),
@@ -232,8 +236,8 @@ export function gitlabReader(client: GitlabClient, source: FileSource): ForgeRea
           ),
         )
         for (const note of notes) {
-          const writtenAt = new Date(note.created_at).toISOString()
-          if (note.system !== true && writtenAt >= since) found.push({ ...commentOf(note), number, writtenAt })
+          const comment = commentOf(note)
+          if (note.system !== true && comment.updatedAt >= since) found.push({ ...comment, number })
         }
       }
       return found
@@ -313,5 +317,7 @@ function commentOf(note: z.infer<typeof Note>): PullRequestComment {
     authorIsBot: bot,
     body: note.body,
     edited: note.updated_at !== note.created_at,
+    writtenAt: new Date(note.created_at).toISOString(),
+    updatedAt: new Date(note.updated_at).toISOString(),
   }
 }

@@ -32,6 +32,8 @@ export interface FakeForge extends Forge {
   readonly people: Map<string, Permission['level']>
   /** The calls that changed something on the forge. */
   readonly writes: string[]
+  /** The forge's own clock, in epoch milliseconds. It reports whole seconds, like GitHub and Gitea. */
+  clock: { now(): number; advance(ms: number): void }
   /** Commits on top of a branch; `null` deletes. A branch that does not exist starts at the default branch. */
   push(branch: string, files: Readonly<Record<string, string | null>>, from?: string): string
   open(branch: string, options?: { readonly fork?: boolean; readonly author?: string; readonly base?: string }): number
@@ -41,12 +43,15 @@ export interface FakeForge extends Forge {
    * @param at - The merge time, for queries by time.
    */
   merge(number: number, both?: Readonly<Record<string, string>>, at?: string): string
+  /** Posts a comment. Without `at`, the user first takes a second to read the page. */
   say(
     number: number,
     author: string,
     body: string,
     options?: { readonly edited?: boolean; readonly bot?: boolean; readonly at?: string },
   ): string
+  /** Changes a comment's text. The IDs of the app's comments are the keys of `comments`. */
+  edit(comment: string, body: string): void
   text(commit: string, path: string): string | undefined
   head(branch: string): string
   /** Renames the default branch. */
@@ -81,6 +86,8 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
   const failures = new Map<string, Error[]>()
   let counter = 0
   let keyIds = 0
+  const ownUpdatedAt = new Map<string, string>()
+  const now = (): string => new Date(Math.floor(forge.clock.now() / 1_000) * 1_000).toISOString()
 
   const add = (parents: readonly string[], files: ReadonlyMap<string, string>): string => {
     counter += 1
@@ -144,6 +151,7 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
     keys: [],
     people: new Map([['ada', 'admin']]),
     writes: [],
+    clock: { now: () => Date.now(), advance: () => undefined },
 
     push(branch, files, from) {
       const parent = branches.get(branch) ?? branches.get(from ?? info.defaultBranch)!
@@ -189,9 +197,18 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
     },
     say(number, author, body, options = {}) {
       const comment = String(reply.size + 1)
-      const { edited = false, bot = false, at: writtenAt = '' } = options
-      reply.set(comment, { id: comment, number, author, body, edited, authorIsBot: bot, writtenAt })
+      if (options.at === undefined) forge.clock.advance(1_000)
+      const { edited = false, bot = false, at = now() } = options
+      reply.set(comment, { id: comment, number, author, body, edited, authorIsBot: bot, writtenAt: at, updatedAt: at })
       return comment
+    },
+    edit(comment, body) {
+      const known = reply.get(comment)
+      if (known) reply.set(comment, { ...known, body, edited: true, updatedAt: now() })
+      else {
+        forge.comments.set(comment, body)
+        ownUpdatedAt.set(comment, now())
+      }
     },
     text: (commit, path) => commits.get(commit)?.files.get(path),
     head: (branch) => branches.get(branch)!,
@@ -274,12 +291,16 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
       return [...mergedAt].flatMap(([number, at]) => (at >= since ? [number] : []))
     },
     async comment(_asked, number, comment) {
+      check('comment')
+      const [body, at] = [forge.comments.get(comment), ownUpdatedAt.get(comment)]
+      if (body !== undefined && at !== undefined)
+        return { id: comment, author: 'slipway', authorIsBot: true, body, edited: false, writtenAt: at, updatedAt: at }
       const found = reply.get(comment)
       return found?.number === number ? found : undefined
     },
     async commentsSince(_asked, since) {
       check('commentsSince')
-      return [...reply.values()].filter(({ writtenAt }) => writtenAt >= since)
+      return [...reply.values()].filter(({ updatedAt }) => updatedAt >= since)
     },
     async permission(_asked, login) {
       check('permission')
@@ -288,9 +309,11 @@ export function fakeForge(name: ForgeName = 'github', id = '4711'): FakeForge {
     async upsertComment(_asked, number, topic: Topic, markdown) {
       check('upsertComment')
       const key = `${number}/${topic}`
-      if (forge.comments.get(key) !== markdown) forge.writes.push(`comment ${key}`)
-      forge.comments.set(key, markdown)
-      return `${info.webUrl}/pull/${number}#${topic}`
+      if (forge.comments.get(key) !== markdown) {
+        forge.writes.push(`comment ${key}`)
+        forge.edit(key, markdown)
+      }
+      return { id: key, body: markdown, updatedAt: ownUpdatedAt.get(key) ?? now() }
     },
     async upsertCheck(_asked, _number, wanted) {
       check('upsertCheck')

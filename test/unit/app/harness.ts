@@ -51,6 +51,7 @@ export async function harness(
 ): Promise<Harness> {
   let now = START
   const forge = options.forge ?? fakeForge()
+  forge.clock = { now: () => now, advance: (ms) => void (now += ms) }
   const store = (options.store ?? memoryStore)(() => now)
   const queue = taskQueue(store)
   const logged: string[] = []

@@ -74,7 +74,7 @@ test.each([
   const { status, body } = await runner.poll({ planners: [planner] })
   expect(status).toBe(200)
   expect(Object.keys(body).toSorted()).toEqual(['factsWanted', 'note', 'paceMs'])
-  expect(await runComment(h.app, (await pullRequestOf(h, number))!, 60_000)).toContain(advice)
+  expect((await runComment(h.app, (await pullRequestOf(h, number))!, 60_000))?.markdown).toContain(advice)
 })
 
 test.each(['cluster', 'job', 'facts'] as const)(
