@@ -6,7 +6,7 @@ import { bodyOf, Flag } from './body.ts'
 import { actorOf, callerOf, projectFor, findProject } from './caller.ts'
 import { commitsJson, diffJson } from './commits.ts'
 import { pageOf } from './page.ts'
-import { headPipeline, pipelineJson } from './pipelines.ts'
+import { createPipeline, headPipeline, pipelineJson } from './pipelines.ts'
 import { forbidden, notFound, ApiError } from './errors.ts'
 import { userJson } from './users.ts'
 import { withMilliseconds, type GitlabWorld } from './world.ts'
@@ -303,6 +303,13 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
     .get('/projects/:id/merge_requests/:iid/approvals', (context) =>
       context.json(approvalsJson(mergeRequestOf(context, projectFor(context, world, 'read')))),
     )
+    .post('/projects/:id/merge_requests/:iid/pipelines', (context) => {
+      const { repository, number, headSha: sha } = mergeRequestOf(context, projectFor(context, world, 'write'))
+      const ref = `refs/merge-requests/${number}/head`
+      return context.json(
+        pipelineJson(world, createPipeline(world, { repository, sha, ref, source: 'merge_request_event' })),
+      )
+    })
     .post('/projects/:id/merge_requests/:iid/approve', async (context) => {
       const pull = mergeRequestOf(context, projectFor(context, world, 'write'))
       const { sha } = await bodyOf(context, z.object({ sha: z.string().optional() }))

@@ -1,5 +1,6 @@
 import type { RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf, isDue } from '../app.ts'
+import { republishFailingCheck } from '../publish/publish.ts'
 import { planMergeQueueTask } from '../pull-requests/plan-merge-queue.ts'
 import {
   keys,
@@ -31,6 +32,7 @@ export async function findChangedPullRequests(app: App, repo: RepoInfo): Promise
   for (const { number, head, baseBranch } of open) {
     if (baseBranch === branch && planned.get(number) !== head)
       await scheduleTask(app, syncPullRequestTask, { repo, number })
+    else if (forge.headPipeline && planned.has(number)) await republishFailingCheck(app, repo, number)
     planned.delete(number)
   }
   for (const number of planned.keys()) await scheduleTask(app, syncPullRequestTask, { repo, number })

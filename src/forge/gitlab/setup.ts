@@ -52,7 +52,7 @@ export async function ensureGitlabWebhook(
   if ((await accessLevel(client, project)) < ROLES.Maintainer) return 'forbidden'
   const hooks = await client.request('listing webhooks', z.array(Hook), () => api.ProjectHooks.all(project, ALL_PAGES))
   if (hooks.some((known) => known.url === hook.url)) return 'exists'
-  const events = { pushEvents: true, mergeRequestsEvents: true, noteEvents: true }
+  const events = { pushEvents: true, mergeRequestsEvents: true, noteEvents: true, pipelineEvents: true }
   await client.request('creating the webhook', Hook, () =>
     api.ProjectHooks.add(project, hook.url, { ...events, token: hook.secret, enableSslVerification: true }),
   )

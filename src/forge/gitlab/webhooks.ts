@@ -21,7 +21,7 @@ const Payload = z.looseObject({
       noteable_type: z.string().optional(),
     })
     .optional(),
-  merge_request: z.looseObject({ iid: z.int() }).optional(),
+  merge_request: z.looseObject({ iid: z.int() }).nullish(),
 })
 
 const encoder = new TextEncoder()
@@ -92,13 +92,16 @@ function eventOf(name: string, delivery: string, text: string): ForgeEvent | und
   const base = { repo: { forge: 'gitlab' as const, id: String(id) }, delivery }
   if (name === 'Merge Request Hook' && object_attributes?.iid !== undefined)
     return { ...base, kind: 'pull-changed', number: object_attributes.iid }
-  // Edited notes never run commands: another user may have changed the text.
+  // A new pipeline lacks the app's status. The payload of a branch pipeline names no merge request, so the catch-up
+  // finds those.
+  if (name === 'Pipeline Hook' && merge_request) return { ...base, kind: 'pull-changed', number: merge_request.iid }
+  // An edited note runs only a cancel, which the catch-up finds.
   if (
     name === 'Note Hook' &&
     object_attributes?.noteable_type === 'MergeRequest' &&
     (object_attributes.action ?? 'create') === 'create' &&
     object_attributes.id !== undefined &&
-    merge_request !== undefined
+    merge_request
   )
     return { ...base, kind: 'comment-added', number: merge_request.iid, commentId: String(object_attributes.id) }
   if (name === 'Push Hook' && ref?.startsWith('refs/heads/') === true && after !== undefined && !/^0+$/.test(after))

@@ -71,6 +71,41 @@ test('a check joins the pipeline that CI creates a moment later, and stays there
   expect((await sim.checks('home/two', headSha)).length).toBe(1)
 })
 
+test('reports a second pipeline for the same commit, and posts the check there too', async () => {
+  const repo = await repository('home/four')
+  const files = { [SPEC]: 'kind: Clister\n' }
+  const { number, headSha } = await sim.openPullRequest('home/four', { branch: 'x', files, title: 'x', author: 'ada' })
+  expect(await forge.headPipeline?.(repo, number)).toBeUndefined()
+  await forge.upsertCheck(repo, number, checkOf(headSha))
+  const first = await forge.headPipeline?.(repo, number)
+  const credentials = await sim.credentials()
+  if (credentials.kind !== 'gitlab') throw new Error('not GitLab')
+  await fetch(`${credentials.url}/api/v4/projects/${repo.id}/merge_requests/${number}/pipelines`, {
+    method: 'POST',
+    headers: { 'private-token': credentials.token },
+  })
+  expect(await headPipeline(repo, number)).toMatchObject({ status: 'success' })
+  expect([undefined, first]).not.toContain(await forge.headPipeline?.(repo, number))
+  await forge.upsertCheck(repo, number, checkOf(headSha))
+  expect(await headPipeline(repo, number)).toMatchObject({ source: 'merge_request_event', status: 'failed' })
+})
+
+test.each([
+  [{ iid: 3 }, { kind: 'event', event: { kind: 'pull-changed', number: 3 } }],
+  [null, { kind: 'ignored' }],
+])('reads a pipeline webhook whose merge request is %j', async (merge, expected) => {
+  const credentials = await sim.credentials()
+  const headers = {
+    'x-gitlab-event': 'Pipeline Hook',
+    'x-gitlab-event-uuid': 'one',
+    'x-gitlab-token': credentials.webhookSecret,
+  }
+  const payload = { object_attributes: { id: 31, iid: 9 }, merge_request: merge, project: { id: 7 } }
+  expect(await forge.receive({ headers, body: new TextEncoder().encode(JSON.stringify(payload)) })).toMatchObject(
+    expected,
+  )
+})
+
 test('reports a problem on its line even if the merge request does not change that line', async () => {
   const lines = Array.from({ length: 30 }, (_, at) => `line: ${at + 1}`)
   const repo = await repository('home/three', { [SPEC]: `${lines.join('\n')}\n`, 'other.yaml': 'a: 1\n' })

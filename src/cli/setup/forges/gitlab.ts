@@ -78,6 +78,6 @@ async function connectGitlab(
   else if (outcome === 'exists') dialog.done(`The webhook ${hook.url} exists. Its secret token must be ${withSecret}`)
   else
     dialog.warn(
-      `Only a Maintainer can add the webhook. At ${url}/${project}/-/hooks, add ${hook.url} for push, comment and merge request events, with ${withSecret}`,
+      `Only a Maintainer can add the webhook. At ${url}/${project}/-/hooks, add ${hook.url} for push, comment, merge request and pipeline events, with ${withSecret}`,
     )
 }
