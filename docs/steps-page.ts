@@ -11,6 +11,7 @@ const FAMILIES = {
   k3s: 'K3s',
   node: 'Nodes',
   gitops: 'Network and GitOps',
+  volumes: 'Volumes',
   backup: 'Backups',
   destroy: 'Destroying a cluster',
 }

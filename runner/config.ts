@@ -8,7 +8,7 @@ import { readSource } from '../src/core/spec/source-text.ts'
 import { IMPACTS, STEP_KINDS } from '../src/core/model/step.ts'
 import { spelled, textSpelling } from '../src/core/spec/normalize/spelling.ts'
 import { hostKeySpelling } from '../src/core/spec/normalize/names.ts'
-import { hostOrAddress, port, userName } from '../src/core/spec/notation.ts'
+import { duration, hostOrAddress, port, userName } from '../src/core/spec/notation.ts'
 
 /** A fingerprint as OpenSSL prints it, or without colons. */
 const fingerprintSpelling = textSpelling(
@@ -161,6 +161,11 @@ const Allow = z
       .describe('Step kinds that may run, or `all`'),
     impact: z.enum(IMPACTS).default('reboot').describe('The most disruptive impact that a step may have'),
     destroys: z.int().min(0).max(100).default(0).describe('Number of machines that one job may destroy or reset'),
+    purgeVolumesAfter: duration
+      .optional()
+      .describe(
+        'Allows deleting the data of expired volumes, and sets the minimum time since their release, such as `1d`. Without it nothing is purged, even with `steps: all`',
+      ),
   })
   .prefault({})
   .describe('What a plan may do on this runner; anything not listed is denied')

@@ -35,6 +35,7 @@ import { wireProblem } from './wire-event.ts'
 import { emergencyStop, watchEmergencyStop } from '../state/emergency-stop.ts'
 import { executePlan } from '../workflows/apply/execute-plan.ts'
 import type { LanAccess } from '../workflows/lan-access.ts'
+import type { StoredCluster } from '../workflows/volumes.ts'
 
 /** The poll interval while the app is unreachable. It limits load, yet notices recovery within a minute. */
 const RETRY_MS = 10_000
@@ -53,6 +54,8 @@ export interface RunnerDependencies<Lan> {
   readonly clock: Clock
   readonly log: Log
   readonly version: string
+  /** The clusters whose facts to upload although the app has not requested them. */
+  readonly outdatedFacts?: () => readonly StoredCluster[]
 }
 
 /** A running agent: its dependencies and its open mirrors, by repository. */
@@ -119,9 +122,10 @@ async function backUp<Lan>(
   await tryUpload(agent, repository, await agent.lan.gather(spec, lan))
 }
 
-/** Gathers and uploads the facts that the app requested. A failure for one cluster does not affect the others. */
+/** Gathers and uploads the facts that are requested or outdated. A failure for one cluster does not affect the others. */
 async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, response: PollResponse): Promise<void> {
-  for (const requested of response.factsWanted) {
+  const wanted = [...response.factsWanted, ...(agent.outdatedFacts?.() ?? [])]
+  for (const requested of new Map(wanted.map((one) => [`${one.repository}/${one.cluster}`, one])).values()) {
     try {
       const mirror = mirrorOf(agent, requested.repository)
       const tip = await mirror.fetch()

@@ -11,6 +11,7 @@ import { runnerLoop } from './loop.ts'
 import { holderText, lockFile } from '../state/process-lock.ts'
 import { systemClock } from '../clients/system-clock.ts'
 import { journalOf, lanAccess } from '../workflows/lan-access.ts'
+import { startVolumeTimer } from './volume-timer.ts'
 
 /** The version reported to the app. */
 export const RUNNER_VERSION = '0.1.0'
@@ -53,12 +54,14 @@ export async function runAgent(
 ): Promise<void> {
   const { identity, signingKey } = readEnrolment(keys)
   const client = await appClient(identity, signingKey, systemClock, transport)
+  const archive = factsArchive(keys)
+  await using volumes = startVolumeTimer({ identity, config, keys, archive, clock: systemClock, log })
   await runnerLoop<Lan>(
     {
       identity,
       config,
       keys,
-      archive: factsArchive(keys),
+      archive,
       client,
       journal: journalOf(keys),
       actions,
@@ -66,6 +69,7 @@ export async function runAgent(
       clock: systemClock,
       log,
       version: RUNNER_VERSION,
+      outdatedFacts: () => volumes.takeOutdated(),
     },
     signal,
   )

@@ -31,8 +31,10 @@ export interface KubeApi {
   ): Promise<void>
   /** Applies a JSON merge patch and returns the patched object. */
   patch(ref: ObjectRef, patch: Readonly<Record<string, unknown>>): Promise<KubeObject>
-  /** Deletes an object. A missing object is not an error. */
-  delete(ref: ObjectRef): Promise<void>
+  /** Creates an object. Fails with 409 if it exists. */
+  create(object: KubeObject): Promise<void>
+  /** Deletes an object. A missing object is not an error. Fails with 409 if the object has another `uid`. */
+  delete(ref: ObjectRef, preconditions?: { readonly uid: string }): Promise<void>
   /** Evicts a Pod. Returns `budget` if a PodDisruptionBudget currently forbids it. */
   evict(namespace: string, pod: string): Promise<'evicted' | 'gone' | 'budget'>
   close(): Promise<void>

@@ -118,9 +118,26 @@ export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeAp
         body: { contentType: PatchStrategy.MergePatch, value: patch },
       })
     },
-    async delete(ref) {
+    async create(object) {
+      await client.requestJson({
+        method: HttpMethod.POST,
+        path: await client.specUriPath(headerOf(refOf(object)), 'create'),
+        query: { fieldManager: FIELD_MANAGER },
+        body: { contentType: 'application/json', value: object },
+      })
+    },
+    async delete(ref, preconditions) {
       try {
-        await client.delete(headerOf(ref))
+        await client.requestJson({
+          method: HttpMethod.DELETE,
+          path: await client.specUriPath(headerOf(ref), 'delete'),
+          ...(preconditions && {
+            body: {
+              contentType: 'application/json',
+              value: { apiVersion: 'v1', kind: 'DeleteOptions', preconditions },
+            },
+          }),
+        })
       } catch (error) {
         if (!hasStatus(error, 404)) throw error
       }

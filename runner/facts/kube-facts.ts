@@ -13,7 +13,8 @@ import { readKubeconfig } from '../clients/kubeconfig.ts'
 import type { Lan } from '../lan/lan.ts'
 import { cniVersion } from './cni-version.ts'
 import { engineStatus } from '../cluster/gitops/engine-status.ts'
-import { localVolumes } from './local-volumes.ts'
+import { localVolumes, volumeFacts } from '../../src/core/volumes/facts.ts'
+import { readVolumeState } from '../cluster/volumes/state.ts'
 import { FLANNEL, immutableSettings } from './immutable-settings.ts'
 
 /** Values that a kubelet reports are truncated, so that one bad node cannot invalidate the whole facts document. */
@@ -35,8 +36,10 @@ export async function kubeFacts(
   const controlPlanes = controlPlaneVersions(
     await kube.list('v1', 'Pod', { namespace: 'kube-system', labelSelector: 'tier=control-plane' }),
   )
-  const volumes = localVolumes(await kube.list('v1', 'PersistentVolume'))
   const record = await readRecord(kube)
+  const volumeState = await readVolumeState(kube, record)
+  const local = localVolumes(volumeState.volumes)
+  const volumes = volumeFacts(volumeState, nodes)
   const components = Object.fromEntries(
     [...record].flatMap(([key, value]) =>
       key.startsWith('component.') && DIGEST.test(value) ? [[key.slice('component.'.length), value] as const] : [],
@@ -48,7 +51,7 @@ export async function kubeFacts(
       nodes: Object.fromEntries(
         nodes.map((node) => {
           const { name } = node.metadata
-          const nodeVolumes = volumes.get(name)
+          const nodeVolumes = local.get(name)
           return [
             name,
             {
@@ -62,6 +65,7 @@ export async function kubeFacts(
       ...(await cniVersion(kube, lan.spec.network.cni.kind)),
       ...(await managedGates(kube, record.get(GATES_RECORD))),
       ...(await managedOidc(kube, record.get(OIDC_RECORD))),
+      ...(volumes && { volumes }),
       components,
     },
     ...(await gitopsFacts(lan, kube, record)),

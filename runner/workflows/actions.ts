@@ -22,6 +22,7 @@ import { labelNode } from '../cluster/label-node.ts'
 import { removeNode } from '../cluster/remove-node.ts'
 import { uncordonNode } from '../cluster/uncordon-node.ts'
 import { providerActions } from '../providers/index.ts'
+import { setVolumeRetention } from '../cluster/volumes/set-retention.ts'
 
 /** A new step kind does not compile until it has an action. */
 export const actions: Actions<Lan> = {
@@ -39,6 +40,7 @@ export const actions: Actions<Lan> = {
   'label-node': labelNode,
   'await-mig': awaitMig,
   'await-cluster': awaitCluster,
+  'set-volume-retention': setVolumeRetention,
   'snapshot-etcd': snapshotEtcd,
   'renew-certificates': renewCertificates,
   'apply-component': applyComponent,

@@ -98,6 +98,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   import: "Convert another tool's configuration to a cluster file",
   export: "Convert a cluster file to another tool's configuration",
   backup: 'Create, inspect and restore encrypted cluster backups',
+  volumes: 'List, restore and purge the volumes of deleted claims',
   runner: 'Manage runners, the agents that apply plans on your network',
   worker: 'Run the app on Cloudflare Workers',
   database: "Manage the app's database",

@@ -23,7 +23,7 @@ export function storageClassWarnings(components: {
   return `Storage classes are immutable: after the merge, delete ${them} so that ${they} recreated: \`kubectl delete storageclass ${names.join(' ')}\`; existing volumes keep their settings${changesCephCluster ? ', but those on the previous Ceph cluster can no longer be mounted, so copy their data first' : ''}`
 }
 
-function classesOf(components: readonly Component[]): readonly KubeObject[] {
+export function classesOf(components: readonly Component[]): readonly KubeObject[] {
   return components.flatMap(({ source }) =>
     source.from === 'objects' ? source.objects.filter(({ kind }) => kind === 'StorageClass') : [],
   )

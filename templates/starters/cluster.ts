@@ -139,6 +139,7 @@ spec:
     services: 10.96.0.0/16
     cni: { kind: flannel }
 ${machines}  upgrades: { osPackages: security } # plans include security updates; automatic updates are turned off
+  storage: { retainDeleted: 7d } # a volume's data is kept this long after its claim is deleted
   gitops: { engine: ${engine}${secrets} }
 ${
   recovery === undefined

@@ -436,7 +436,9 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
     spied,
     kindsDone: () => [...done].toSorted(),
     allow,
-    spec: `${starterCluster({ ...STARTER, engine }).replace(/(engine: \w+) }/, sops ? '$1, secrets: { sops: true } }' : '$1 }')}  mirrors:
+    spec: `${starterCluster({ ...STARTER, engine })
+      .replace(/^ {2}storage: .*\n/m, '')
+      .replace(/(engine: \w+) }/, sops ? '$1, secrets: { sops: true } }' : '$1 }')}  mirrors:
     manifests:
       https://github.com: ${mirror}/github.com
       https://raw.githubusercontent.com: ${mirror}/raw.githubusercontent.com

@@ -43,6 +43,7 @@ export const TEST_OF_STEP: { readonly [K in StepKind]: string } = {
   'store-oidc': 'test/integration/runner/distributions/kubeadm/access.test.ts',
   'reset-host': 'test/unit/runner/host/reset-host.test.ts',
   'remove-deploy-key': 'test/integration/e2e/destroy.test.ts',
+  'set-volume-retention': 'test/unit/runner/volumes/retention.test.ts',
   'snapshot-etcd': 'test/unit/runner/backup/snapshot-etcd.test.ts',
 }
 

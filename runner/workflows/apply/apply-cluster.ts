@@ -1,7 +1,7 @@
 import { planWithFacts, resolveVersions } from '../../../src/blueprint/versions.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
-import type { ProblemFields } from '../../../src/core/model/problem.ts'
+import { Problem, type ProblemFields } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { backupProblems } from '../policy/backup-policy.ts'
 import { mirrorProblems } from '../policy/mirror-policy.ts'
@@ -19,6 +19,8 @@ import { awaitDeployKey } from '../manual-deploy-key.ts'
 import { limitedPlan, planOfParts } from './limited-plan.ts'
 import { runId, runLocally, type RunView } from './local-run.ts'
 import type { Part } from '../../../src/core/model/step.ts'
+import { maintainVolumes } from '../../cluster/volumes/maintain.ts'
+import { volumeMaintenance } from '../volumes.ts'
 
 export interface ApplyRequest {
   readonly config: RunnerConfig
@@ -47,6 +49,8 @@ export interface ApplyUi {
   deployKeyObsolete(fingerprint: string): void
   /** Prints instructions during the run. */
   show(text: string): void
+  /** Reports a volume that was protected, stamped or purged. */
+  volumeChanged(text: string): void
 }
 
 export type ApplyResult =
@@ -105,6 +109,20 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
     const selected = request.parts === undefined ? planned.plan : planOfParts(planned.plan, request.parts)
     const plan = request.limit === undefined ? selected : limitedPlan(selected, request.limit)
     ui.planned(plan)
+    // The work of a runner's timer. It comes before the steps, so that neither a denied plan nor a failure skips it.
+    const isWhole = request.limit === undefined && request.parts === undefined
+    if (isWhole && !request.dryRun && observed.kubernetes?.volumes !== undefined) {
+      const site = { config, keys, clock: lan.clock }
+      const report = (text: string): void => ui.volumeChanged(text)
+      await maintainVolumes(
+        await lan.kube(),
+        volumeMaintenance(site, { repository, cluster: spec.name }, report),
+      ).catch((error: unknown) => {
+        // The plan may be what repairs the cluster.
+        if (!(error instanceof Problem)) throw error
+        report(`cannot check the volumes: ${error.what}`)
+      })
+    }
     if (plan.steps.length === 0) return { outcome: 'nothing-to-do' }
 
     const denied = localPolicyProblems(plan, spec, observed, config)
@@ -126,8 +144,7 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
       onEvent: (event) => view.event(event),
       signal: request.signal,
     }).finally(() => view.end())
-    if (outcome.outcome === 'succeeded' && request.limit === undefined && request.parts === undefined)
-      recordAppliedSpec(keys, repository, resolveVersions(spec, observed))
+    if (outcome.outcome === 'succeeded' && isWhole) recordAppliedSpec(keys, repository, resolveVersions(spec, observed))
     return { outcome: outcome.outcome, job, facts, notes }
   })
 }

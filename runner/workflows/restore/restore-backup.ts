@@ -29,6 +29,7 @@ import {
 } from './preflight.ts'
 import { restorePlan } from './restore-plan.ts'
 import type { BackupContents } from '../../lan/backup.ts'
+import { restartRetention } from '../../state/retention-start.ts'
 
 export interface RestoreBackupRequest {
   readonly config: RunnerConfig
@@ -125,6 +126,7 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
     }).finally(() => view.end())
     if (outcome.outcome !== 'succeeded') return { outcome: 'not-prepared', proposal }
 
+    restartRetention(keys, repository, spec.name, systemClock.now())
     await openBackup(fileStream(file), identities, (reread, snapshot) => {
       if (reread.manifest.snapshot.sha256 !== contents.manifest.snapshot.sha256)
         throw new Problem({ code: 'backup.archive', what: `${file} changed during the restore`, retry: 'later' })

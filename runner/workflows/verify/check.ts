@@ -2,9 +2,10 @@ import type { Finding } from '../../../src/core/model/finding.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
+import { VERIFY_NAMESPACE } from '../../../src/core/volumes/protect.ts'
 
 /** Holds the temporary test objects and nothing else. */
-export const NAMESPACE = 'slipway-verify'
+export const NAMESPACE = VERIFY_NAMESPACE
 
 export interface CheckContext {
   readonly lan: Lan

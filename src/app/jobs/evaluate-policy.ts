@@ -161,7 +161,10 @@ function approvers({ approval }: DesiredState, plan: Plan): readonly Approver[] 
 }
 
 function describeDestruction(plan: Plan): string {
-  const names = plan.destroys.slice(0, MAX_LISTED_RISKS).map(({ kind, name }) => `${kind} ${name}`)
+  if (plan.destroys.every(({ kind }) => kind === 'retention')) return 'the plan weakens volume retention'
+  const names = plan.destroys
+    .slice(0, MAX_LISTED_RISKS)
+    .map(({ kind, name }) => (kind === 'retention' ? 'part of the volume retention' : `${kind} ${name}`))
   const more = plan.destroys.length > MAX_LISTED_RISKS ? ` and ${plan.destroys.length - MAX_LISTED_RISKS} more` : ''
   return `the plan destroys ${names.join(', ')}${more}`
 }

@@ -26,6 +26,7 @@ import {
 } from './events.ts'
 import { NOTIFY_JOB, scheduleWatch, WATCH_CLUSTER, WATCH_RUNNER } from '../tasks/watch-tasks.ts'
 import { notify } from './send.ts'
+import { volumeEvents } from './volume-events.ts'
 
 /** Adding a destination does not report runs that ended longer ago. */
 const RECENT_RUN_MS = 24 * 3_600_000
@@ -48,7 +49,7 @@ export const notifyJobTask: TaskDefinition<string> = {
   },
 }
 
-/** Reports drift and overdue backups, keys and certificates. New facts start it, and so does the next due date. */
+/** Reports drift, released volumes and overdue backups, keys and certificates. New facts start it, and so does the next due date. */
 export const watchClusterTask: TaskDefinition<ClusterKey> = {
   ...WATCH_CLUSTER,
   async run(app, source) {
@@ -72,7 +73,10 @@ export const watchClusterTask: TaskDefinition<ClusterKey> = {
     const backup = facts && inspection?.spec && backupState(inspection.spec, facts)
     const certificates = certificateRows(name, facts)
     const rotated = rows.filter((row) => row.state === 'in use' && !certificates.some(({ what }) => what === row.what))
+    const volumes = volumeEvents(name, facts?.kubernetes?.volumes?.released ?? [], now)
+    upcoming.push(...volumes.upcoming)
     const events = [
+      ...volumes.due,
       drift && driftEvent(name, drift),
       backup && backupEvent(name, backup),
       certificateEvent(

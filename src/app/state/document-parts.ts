@@ -84,7 +84,7 @@ export const StoredPlan = z.object({
   ),
   destroys: z.array(
     z.object({
-      kind: z.enum(['machine', 'disk', 'volume', 'cluster']),
+      kind: z.enum(['machine', 'disk', 'volume', 'cluster', 'retention']),
       name: z.string(),
       /** Absent in format version 1. */
       fingerprint: z.string().exactOptional(),

@@ -1,5 +1,5 @@
 import type { Job } from '../../core/model/job.ts'
-import type { Instant } from '../../core/model/facts.ts'
+import type { Instant, VolumeFacts } from '../../core/model/facts.ts'
 import { offlineSince } from '../../core/report/offline-runner.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
@@ -24,6 +24,7 @@ export interface ClusterStatus {
   /** Set if the job is running but its lease has expired: when its runner last reported. */
   readonly silentSince?: Instant
   readonly facts?: { readonly takenAt: Instant; readonly runner: string; readonly hash: string }
+  readonly volumes?: VolumeFacts
   readonly drift?: CurrentDrift
 }
 
@@ -46,6 +47,7 @@ export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly C
       ...(job === undefined ? {} : { job: job.value.job }),
       ...(offline === undefined ? {} : { silentSince: offline }),
       ...(facts && { facts: { takenAt: facts.facts.takenAt, runner: facts.runner, hash: facts.hash } }),
+      ...(facts?.facts.kubernetes?.volumes && { volumes: facts.facts.kubernetes.volumes }),
       ...(drift && { drift }),
     })
   })

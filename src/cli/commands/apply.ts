@@ -24,6 +24,7 @@ import { sourceWarningText, assertHostKeysKnown } from '../workspace/gitops-sour
 import { requireRunnerConfig, runnerWarningText } from '../workspace/runner-file.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { type Part, PARTS } from '../../core/model/step.ts'
+import { visible } from '../../core/report/escape.ts'
 
 interface ApplyOptions {
   readonly yes?: boolean
@@ -48,7 +49,7 @@ export const apply: CommandSpec<ApplyOptions> = {
     ['-v, --verbose', 'Show the scripts that run on hosts and the API requests, without their parameters'],
   ],
   details:
-    'Uses the same executor and policy checks as a runner, with your own `runner.yaml`. It inspects the machines, shows the plan, asks for confirmation, and resumes where an earlier run stopped. Only one process at a time can change a cluster. The first Ctrl-C lets running steps finish, and the second exits immediately; either way, the next run detects what is already done. `--only` and `--skip` never touch another part, so a step that must follow a skipped one is skipped too. The part `components` is what the runner installs itself, such as the CNI.',
+    'Uses the same executor and policy checks as a runner, with your own `runner.yaml`. It inspects the machines, shows the plan, asks for confirmation, and resumes where an earlier run stopped. Only one process at a time can change a cluster. The first Ctrl-C lets running steps finish, and the second exits immediately; either way, the next run detects what is already done. `--only` and `--skip` never touch another part, so a step that must follow a skipped one is skipped too. Unless the run is partial, it first protects, stamps and purges [retained volumes](../how-to/restore-a-volume.md) as a runner does. The part `components` is what the runner installs itself, such as the CNI.',
   output:
     "one JSON document per line: { kind: 'plan', plan: Plan }, each RunEvent as it occurs, { kind: 'deploy-key', title, publicKey, page } when a key must be registered, and finally { kind: 'result', outcome: 'nothing-to-do' | 'planned' | 'declined' | 'succeeded' | 'stopped' | 'cancelled', job?, notes?: string[] }",
   exits: {
@@ -115,6 +116,7 @@ export const apply: CommandSpec<ApplyOptions> = {
           view?.print(`Remove the deploy key ${fingerprint} at ${page}: no cluster needs it any more.`)
         },
         show: (text) => view?.print(text),
+        volumeChanged: (text) => call.printError(`· ${visible(text)}\n`),
       },
     )
     return report(spec.name, result, call)

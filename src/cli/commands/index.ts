@@ -113,6 +113,21 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./backup/restore.ts')).backupRestore,
   },
   {
+    name: 'volumes list',
+    summary: 'List the volumes that are kept after their claims were deleted',
+    load: async () => (await import('./volumes/list.ts')).volumesList,
+  },
+  {
+    name: 'volumes restore',
+    summary: 'Bind a retained volume to a claim again',
+    load: async () => (await import('./volumes/restore.ts')).volumesRestore,
+  },
+  {
+    name: 'volumes purge',
+    summary: "Delete a retained volume's data before it expires",
+    load: async () => (await import('./volumes/purge.ts')).volumesPurge,
+  },
+  {
     name: 'import kubespray',
     summary: 'Write a cluster file from a Kubespray inventory',
     load: async () => (await import('./kubespray/import.ts')).importKubespray,

@@ -24,6 +24,7 @@ import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { assertStatusOptions, onlyCluster, type StatusOptions } from '../status/options.ts'
 import { printPods } from '../status/pods.ts'
 import { table } from '../output/table.ts'
+import { volumesText } from '../output/volumes.ts'
 
 export const status: CommandSpec<StatusOptions> = {
   arguments: '[cluster...]',
@@ -38,7 +39,7 @@ export const status: CommandSpec<StatusOptions> = {
   details:
     'Inspects the machines using `runner.yaml`. With `--database` or an admin URL, it shows what the app has recorded instead. Both show drift from the applied spec. `--pods` and `--watch` read only the Kubernetes API and the local journal; see [Watch and diagnose a cluster](../how-to/watch-and-diagnose.md). Changes nothing.',
   output:
-    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, commit?, pull?, job?: Job, silentSince?: string, facts?, drift?: { since: string, differences, remedy } }[] }',
+    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, commit?, pull?, job?: Job, silentSince?: string, facts?, volumes?, drift?: { since: string, differences, remedy } }[] }',
   exits: { 0: 'all clusters were inspected', 1: 'error' },
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
@@ -137,7 +138,9 @@ function unknownState(machines: readonly string[]): ProblemFields {
 
 function statusText({ cluster, facts, plan, drift, backup, problems }: Inspection): string {
   const backupInfo = backup === undefined ? '' : backupLine(backup, cluster)
-  const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}`
+  const volumes = facts?.kubernetes?.volumes
+  const volumeInfo = facts && volumes ? volumesText(cluster, volumes, Date.parse(facts.takenAt)) : ''
+  const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}${volumeInfo}`
   const notes = (plan?.notes ?? []).map((note) => `! ${visible(note)}\n`).join('')
   const output = `${state}${notes}${problems.length === 0 ? '' : terminalProblems(problems)}`
   if (problems.length > 0 && plan === undefined) return output
@@ -158,6 +161,8 @@ async function fromApp({ options, args, terminal, print, json }: Call<AdminOptio
   if (clusters.length === 0) print("No matching clusters in the app's database.\n")
   else print(table([['cluster', 'repository', 'commit', 'last run', 'last inspected'], ...clusters.map(appRow)]))
   for (const { cluster, drift } of clusters) if (drift !== undefined) print(`\n${driftText(cluster, drift)}`)
+  for (const { cluster, volumes, facts } of clusters)
+    if (volumes && facts) print(`\n${cluster}:\n${volumesText(cluster, volumes, Date.parse(facts.takenAt))}`)
   json({ clusters })
   return 0
 }

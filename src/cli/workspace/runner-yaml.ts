@@ -33,14 +33,15 @@ const COMMENTS = new Map(
     mirrors: "URL prefixes that a spec's mirrors may use, such as https://mirror.lan; a mirror gets root",
     impact: 'most disruptive impact allowed: nothing, live, restart, drain, reboot, replace, data-loss',
     destroys: 'number of machines that one run may destroy',
+    purgeVolumesAfter: 'expired volumes are purged, but never sooner than this after their claim was deleted',
   }),
 )
 
-/** The text of a `runner.yaml` with these settings. Mirrors and deletions stay denied. */
+/** The text of a `runner.yaml` with these settings. Mirrors and destroying machines stay denied. */
 export function runnerYaml({ allow, ...site }: RunnerSettings): string {
   const document = new Document({
     ...site,
-    allow: { ...allow, mirrors: [], steps: 'all', impact: 'reboot', destroys: 0 },
+    allow: { ...allow, mirrors: [], steps: 'all', impact: 'reboot', destroys: 0, purgeVolumesAfter: '1d' },
   })
   document.commentBefore = HEADER
   document.comment = FOOTER

@@ -1,6 +1,7 @@
 import type { Addon } from '../catalog/catalog.ts'
 import type { EngineName, Role, OsUpdatePolicy } from '../spec/cluster-spec.ts'
 import { type Membership, isInThisCluster } from './membership.ts'
+import type { Retention } from '../volumes/retention.ts'
 
 /** UTC, ISO 8601 with milliseconds: `2026-11-21T12:00:00.000Z`. */
 export type Instant = string
@@ -228,6 +229,35 @@ export interface LocalVolume {
   readonly size?: string
 }
 
+/** A volume that Slipway keeps although it has no claim. */
+export interface ReleasedVolume extends LocalVolume {
+  /** `restoring`: it is reserved for `claim`, or was made available by hand. It does not expire in that state. */
+  readonly state: 'retained' | 'restoring' | 'purging'
+  readonly storageClass: string
+  /** The only node that can reach it. */
+  readonly node?: string
+  /** When its period started and when it ends. Absent until a runner has stamped it. */
+  readonly releasedAt?: Instant
+  readonly expiresAt?: Instant
+  /** It was bound for less than an hour. It is kept for one day, without notifications. */
+  readonly shortLived?: true
+  readonly purgeStartedAt?: Instant
+  /** Its node is short of disk space. */
+  readonly diskPressure?: true
+}
+
+export interface VolumeFacts {
+  /** The settings in force. Absent if retention is off. */
+  readonly retention?: Retention
+  /** The numbers of bound volumes that Slipway retains, and that would be deleted with their claims without being exempt. */
+  readonly protected: number
+  readonly unprotected: number
+  /** Up to 200. */
+  readonly released: readonly ReleasedVolume[]
+  /** The retained volumes, bound or not, that only one node can reach. That node may have been deleted. */
+  readonly retainedByNode: Readonly<Record<string, readonly LocalVolume[]>>
+}
+
 export interface NodeFacts {
   readonly ready: boolean
   readonly role: Role
@@ -288,6 +318,8 @@ export interface KubernetesFacts {
   readonly featureGates?: { readonly stored: GateFlags; readonly interrupted?: true }
   /** The same for the API server's OIDC flags, as sorted words `name=value`. */
   readonly oidc?: { readonly stored: string; readonly interrupted?: true }
+  /** Absent if retention is off and no volume is retained or at risk. */
+  readonly volumes?: VolumeFacts
   /** Digest of each component that the runner applied, by name. */
   readonly components: Readonly<Record<string, string>>
 }

@@ -15,6 +15,10 @@ export const Notification = z.object({
     'backup.overdue',
     'key.overdue',
     'certificate.expiring',
+    'volume.released',
+    'volume.expiring',
+    'volume.purge-failed',
+    'volume.disk-pressure',
   ]),
   timestamp: Timestamp,
   /** `owner/name` */

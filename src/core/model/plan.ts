@@ -10,7 +10,8 @@ export const PLANNER = 2
 
 /** Something that the plan destroys permanently. */
 export interface Destruction {
-  readonly kind: 'machine' | 'disk' | 'volume' | 'cluster'
+  /** `retention`: nothing is deleted yet, but volumes lose some of their protection. */
+  readonly kind: 'machine' | 'disk' | 'volume' | 'cluster' | 'retention'
   readonly name: string
   /** Digest of the values that identify what is lost, such as VM ID, node and disks. Approvals compare this, never `detail`. */
   readonly fingerprint: string

@@ -7,6 +7,7 @@ import { k3sSteps } from './steps/k3s.ts'
 import { kubeadmSteps } from './steps/kubeadm.ts'
 import { nodeSteps } from './steps/node.ts'
 import { proxmoxSteps } from './steps/proxmox.ts'
+import { volumeSteps } from './steps/volumes.ts'
 
 const STEPS = {
   ...proxmoxSteps,
@@ -15,6 +16,7 @@ const STEPS = {
   ...k3sSteps,
   ...nodeSteps,
   ...gitopsSteps,
+  ...volumeSteps,
   ...backupSteps,
   ...destroySteps,
 }

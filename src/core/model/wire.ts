@@ -200,6 +200,32 @@ const TaintJson = z.strictObject({
 })
 const Labels = z.record(z.string().max(320), z.string().max(63))
 
+const LocalVolume = z.strictObject({
+  name: z.string().max(253),
+  claim: z.string().max(320).optional(),
+  size: z.string().max(60).optional(),
+})
+const VolumeFacts = z.strictObject({
+  retention: z.strictObject({ days: z.int(), exemptClasses: z.array(z.string().max(253)).max(100) }).optional(),
+  protected: z.int(),
+  unprotected: z.int(),
+  released: z
+    .array(
+      LocalVolume.extend({
+        state: z.enum(['retained', 'restoring', 'purging']),
+        storageClass: z.string().max(253),
+        node: z.string().max(253).optional(),
+        releasedAt: InstantText.optional(),
+        expiresAt: InstantText.optional(),
+        shortLived: z.literal(true).optional(),
+        purgeStartedAt: InstantText.optional(),
+        diskPressure: z.literal(true).optional(),
+      }),
+    )
+    .max(200),
+  retainedByNode: z.record(z.string().max(253), z.array(LocalVolume).max(100)),
+})
+
 export const FactsJson = z.strictObject({
   cluster: ClusterName,
   takenAt: InstantText,
@@ -352,16 +378,7 @@ export const FactsJson = z.strictObject({
           drained: z.boolean().optional(),
           ours: z.literal(true).optional(),
           leaving: z.literal(true).optional(),
-          volumes: z
-            .array(
-              z.strictObject({
-                name: z.string().max(253),
-                claim: z.string().max(320).optional(),
-                size: z.string().max(60).optional(),
-              }),
-            )
-            .max(100)
-            .optional(),
+          volumes: z.array(LocalVolume).max(100).optional(),
           managedLabels: z.array(z.string().max(320)).max(200),
           managedTaints: z.array(z.string().max(320)).max(100),
         }),
@@ -386,6 +403,7 @@ export const FactsJson = z.strictObject({
       calico: z.string().max(60).optional(),
       oidc: z.strictObject({ stored: z.string().max(20_000), interrupted: z.literal(true).optional() }).optional(),
       featureGates: z.strictObject({ stored: GateFlags, interrupted: z.literal(true).optional() }).optional(),
+      volumes: VolumeFacts.optional(),
       components: z.record(z.string().max(63), Hex64),
     })
     .optional(),

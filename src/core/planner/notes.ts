@@ -13,6 +13,7 @@ import { componentNotes } from './component.ts'
 import { hostNameNotes } from '../hosts/names.ts'
 import { platformNotes } from '../hosts/platform.ts'
 import { CONTROL_PLANE_TAINT } from '../hosts/scheduling.ts'
+import { retentionNotes } from '../volumes/plan.ts'
 
 /** Warnings that accompany the steps. A note has no final period. */
 export function planNotes(context: PlanContext): readonly string[] {
@@ -39,6 +40,7 @@ export function planNotes(context: PlanContext): readonly string[] {
     ...undeclaredGpuNotes(context),
     ...unknownUpdateNotes(context),
     ...updatesOffNotes(context),
+    ...retentionNotes(context),
     ...pendingFixNotes(context),
   ]
 }

@@ -27,6 +27,7 @@ import { checkRenames } from './preflight/renamed.ts'
 import { destructions, lateWorkerAddresses, planRebuilds, planRemovals } from './removal.ts'
 import { planInitialUpdates } from './updates.ts'
 import { planUpgrades } from './upgrade.ts'
+import { planVolumeRetention, retentionLosses } from '../volumes/plan.ts'
 
 /**
  * Compares the spec with the facts and returns the steps that reconcile them. Empty facts ({@link noFacts}) give the
@@ -63,6 +64,7 @@ export function planCluster(
   planInitialGpuDrivers(context, draft)
   distribution.planNodeNetwork(context, draft)
   planInit(context, draft)
+  planVolumeRetention(context, draft)
   planComponents(context, draft)
   planCertificates(context, draft)
   planUpgrades(transition, draft)
@@ -76,7 +78,8 @@ export function planCluster(
   return { plan: toPlan(context, draft), problems: [] }
 }
 
-function toPlan(context: PlanContext, { steps }: PlanDraft): Plan {
+function toPlan(context: PlanContext, draft: PlanDraft): Plan {
+  const { steps } = draft
   // These steps download software or give keys access.
   const installs = steps.some(({ step }) => hasRole(step.kind, 'prepare', 'install', 'upgrade'))
   const notes = [...planNotes(context), ...(installs ? rootAccessNotes(context.spec) : [])]
@@ -85,7 +88,7 @@ function toPlan(context: PlanContext, { steps }: PlanDraft): Plan {
     specDigest: digestSpec(context.spec),
     steps,
     machines: machineImpacts(context, steps),
-    destroys: destructions(context),
+    destroys: [...destructions(context), ...retentionLosses(context, draft)],
     ...(notes.length === 0 ? {} : { notes }),
   })
 }

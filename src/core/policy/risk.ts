@@ -21,7 +21,7 @@ export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] 
   const reviewedMachines = new Map(reviewed.machines.map((machine) => [machine.machine, machine]))
   const risks = now.destroys
     .filter((destruction) => !approved.has(identify(destruction)))
-    .map(({ kind, name, detail }) => `${kind} ${name} would be destroyed: ${detail}`)
+    .map(({ kind, name, detail }) => (kind === 'retention' ? detail : `${kind} ${name} would be destroyed: ${detail}`))
   for (const machine of now.machines) {
     const before = reviewedMachines.get(machine.machine)
     if (IMPACTS.indexOf(machine.impact) > IMPACTS.indexOf(approvedImpact(before)))

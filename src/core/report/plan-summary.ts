@@ -39,10 +39,13 @@ export function headline(
   const phrases = parts.filter((part) => part !== '')
   if (phrases.length === 0) phrases.push('cluster-level changes only')
   const destroysCluster = plan.destroys.some(({ kind }) => kind === 'cluster')
-  const lost = plan.destroys.filter(({ kind }) => kind !== 'cluster').length
+  const lost = plan.destroys.filter(({ kind }) => kind === 'machine' || kind === 'disk').length
+  const volumes = plan.destroys.filter(({ kind }) => kind === 'volume').length
+  if (volumes > 0) phrases.push(`${count(volumes, 'volume')} ${volumes === 1 ? 'is' : 'are'} lost`)
+  if (plan.destroys.some(({ kind }) => kind === 'retention')) phrases.push('volume retention is weakened')
   if (destroysCluster)
     phrases.push(lost === 0 ? 'the cluster is destroyed' : `the cluster is destroyed with ${count(lost, 'machine')}`)
-  else if (lost === 0 && beyond.losses === true) phrases.push('no machine is destroyed')
+  else if (lost === 0 && (beyond.losses === true || plan.destroys.length > 0)) phrases.push('no machine is destroyed')
   else phrases.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
   return phrases.join(', ')
 }

@@ -161,8 +161,10 @@ const OMITTED: Readonly<Record<Exclude<Depth, 'everything'>, string>> = {
 
 /** Destructive changes are listed first. */
 function destroys(plan: PlanView): readonly string[] {
-  return plan.destroys.map(
-    (loss) => `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}. Its data is permanently lost.**`,
+  return plan.destroys.map((loss) =>
+    loss.kind === 'retention'
+      ? `**Weakens volume retention: ${plainText(loss.detail)}. Volumes that are already released keep their expiry.**`
+      : `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}. Its data is permanently lost.**`,
   )
 }
 

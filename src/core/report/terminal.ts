@@ -14,7 +14,11 @@ import {
 /** Renders a plan as aligned plain text, one line per machine. With `steps`, it also lists every step. */
 export function terminalPlan(plan: PlanView, options: { readonly steps: boolean } & BeyondPlan): string {
   const lines = [`${plan.cluster}: ${headline(plan, options)}`]
-  for (const loss of plan.destroys) lines.push('', `  ! destroys ${loss.name}: ${visible(describeLoss(loss))}`)
+  for (const loss of plan.destroys)
+    lines.push(
+      '',
+      `  ! ${loss.kind === 'retention' ? 'weakens volume retention' : `destroys ${visible(loss.name)}`}: ${visible(describeLoss(loss))}`,
+    )
   for (const note of plan.notes ?? []) lines.push('', `  · ${visible(note)}.`)
   if (plan.steps.length === 0) return `${lines.join('\n')}\n`
   lines.push('')

@@ -8,6 +8,7 @@ import { ignoredMetadata } from './document/metadata.ts'
 import { mirrors } from './document/mirrors.ts'
 import { endpoint, network } from './document/network.ts'
 import { access, backup, upgrades } from './document/operations.ts'
+import { storage } from './document/storage.ts'
 import { dnsLabel } from './notation.ts'
 
 /**
@@ -41,6 +42,7 @@ export const clusterDocument = (components: z.ZodType<ComponentSettings>) =>
           charts,
           mirrors,
           access,
+          storage,
           backup,
           upgrades,
         })

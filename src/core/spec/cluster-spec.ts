@@ -38,6 +38,8 @@ export interface ClusterSpec {
   readonly mirrors: Mirrors
   readonly upgrades: Upgrades
   readonly access?: Access
+  /** Absent until the user decides. `retainDeleted` is a number of days such as `7d`, or `off`. */
+  readonly storage?: { readonly retainDeleted: string; readonly exemptClasses: readonly string[] }
   /** Absent: the datastore is not backed up. */
   readonly backup?: Backup
   /** `backup.volumes` in the file. */

@@ -82,6 +82,7 @@ export function resolve(
       ...(input.upgrades?.window === undefined ? {} : { window: input.upgrades.window }),
     },
     ...resolveAccess(input.access),
+    ...(input.storage && { storage: input.storage }),
     ...resolveBackup(input.backup),
     ...(input.backup?.volumes === undefined ? {} : { volumeBackup: input.backup.volumes }),
     floatingVersions: floatingVersions(input),

@@ -35,6 +35,7 @@ import {
   type Status,
   table,
 } from './widgets.ts'
+import { volumesSection } from './volumes-section.ts'
 
 export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<RunView>, now: number): Markup {
   const { repository, document, facts, job, keys } = view
@@ -57,6 +58,7 @@ export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<Run
         ['Inspected', facts ? html`${relativeTime(facts.receivedAt, now)} by ${facts.runner}` : 'never'],
       ])}
       ${section('Nodes', nodes(view))} ${section('Components', components(view))}
+      ${volumesSection(cluster, facts?.facts.kubernetes?.volumes, now)}
       ${section('History', html`${runsTable(history.items, now)}${pager(`${clusterPath(repository, cluster)}/runs`, undefined, history.next)}`)}
       ${section(
         'Keys',

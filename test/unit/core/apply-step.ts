@@ -214,6 +214,17 @@ export function factsAfter(step: Step, facts: Facts): Facts {
           : {}),
         components: { ...kubernetes.components, [step.component.name]: step.componentDigest },
       }))
+    case 'set-volume-retention':
+      return withKubernetes(facts, (kubernetes) => {
+        const { retention: _, ...volumes } = {
+          protected: 0,
+          unprotected: 0,
+          released: [],
+          retainedByNode: {},
+          ...kubernetes.volumes,
+        }
+        return { ...kubernetes, volumes: { ...volumes, ...(step.retention && { retention: step.retention }) } }
+      })
     case 'remove-component':
       return withKubernetes(facts, (kubernetes) => ({
         ...kubernetes,

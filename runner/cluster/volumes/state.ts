@@ -1,0 +1,35 @@
+import { tryJson } from '../../../src/core/json.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import type { VolumeState } from '../../../src/core/volumes/facts.ts'
+import { readClaim, readVolume, type VolumePatch } from '../../../src/core/volumes/objects.ts'
+import { Retention } from '../../../src/core/volumes/retention.ts'
+import type { KubeApi } from '../../clients/kube-api.ts'
+import { readRecord } from '../gitops/record.ts'
+
+/** The entry of the cluster's record that holds the retention settings. */
+export const RETENTION_RECORD = 'volumes.retention'
+
+/** Claims are read after volumes, so the claim of a bound volume is missing only if it was deleted. */
+export async function readVolumeState(kube: KubeApi, record?: ReadonlyMap<string, string>): Promise<VolumeState> {
+  const volumes = (await kube.list('v1', 'PersistentVolume')).map(readVolume)
+  const claims = volumes.length === 0 ? [] : (await kube.list('v1', 'PersistentVolumeClaim')).map(readClaim)
+  // Unreadable settings count as none, which takes no volume's protection away. The next plan writes them again.
+  const retention = Retention.safeParse(tryJson((record ?? (await readRecord(kube))).get(RETENTION_RECORD) ?? '')).data
+  return { volumes, claims, retention }
+}
+
+/** @returns false if the volume has changed or disappeared since it was read. */
+export function patchVolume(kube: KubeApi, name: string, patch: VolumePatch): Promise<boolean> {
+  return unlessChanged(kube.patch({ apiVersion: 'v1', kind: 'PersistentVolume', name }, patch))
+}
+
+/** @returns false if the request lost a race with another client, so that the caller must read and decide again. */
+export async function unlessChanged(request: Promise<unknown>): Promise<boolean> {
+  try {
+    await request
+    return true
+  } catch (error) {
+    if (error instanceof Problem && 'status' in error && (error.status === 404 || error.status === 409)) return false
+    throw error
+  }
+}

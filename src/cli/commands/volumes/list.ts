@@ -1,0 +1,25 @@
+import { listVolumes } from '../../../../runner/index.ts'
+import type { CommandSpec } from '../../command.ts'
+import { volumesText } from '../../output/volumes.ts'
+import { withNamedCluster } from './connect.ts'
+
+export const volumesList: CommandSpec<Readonly<Record<string, never>>> = {
+  arguments: '<cluster>',
+  argumentText: 'Name of a running cluster',
+  details:
+    'Shows the former claim, size, node and expiry of each volume, and counts the bound volumes that are not protected. See [Restore a deleted volume](../how-to/restore-a-volume.md). Changes nothing.',
+  output:
+    "{ cluster: string, retention?: { days: number, exemptClasses: string[] }, protected: number, unprotected: number, released: { name, state: 'retained' | 'restoring' | 'purging', claim?, size, storageClass, node?, releasedAt?, expiresAt?, shortLived?: true, purgeStartedAt?, diskPressure?: true }[] }",
+  exits: { 0: 'the volumes were listed', 1: 'error' },
+  run: (call) =>
+    withNamedCluster(call, async (lan) => {
+      const cluster = lan.spec.name
+      const { facts, released } = await listVolumes(await lan.kube())
+      const all = { protected: 0, unprotected: 0, retainedByNode: {}, ...facts, released }
+      const { retainedByNode: _, ...listed } = all
+      call.print(volumesText(cluster, all, lan.clock.now()))
+      if (released.length === 0) call.print('  No volume has lost its claim.\n')
+      call.json({ cluster, ...listed })
+      return 0
+    }),
+}

@@ -1,0 +1,28 @@
+import type { VolumeFacts } from '../../core/model/facts.ts'
+import { visible } from '../../core/report/escape.ts'
+import { describeExpiry, describeProtection, restoreCommand, volumeWarnings } from '../../core/report/volumes.ts'
+import { table } from './table.ts'
+
+/** Formats the protection of a cluster's volumes, and those that have lost their claims. */
+export function volumesText(cluster: string, facts: VolumeFacts, now: number): string {
+  const { released } = facts
+  const summary = `${facts.unprotected > 0 ? '!' : ' '} ${describeProtection(facts)}\n`
+  if (released.length === 0) return summary
+  const rows = released.map((volume) => [
+    volume.name,
+    volume.claim ?? '',
+    volume.size ?? '',
+    volume.node ?? '',
+    describeExpiry(volume, now),
+  ])
+  const restorable = released.filter(({ state }) => state !== 'purging')
+  const [only] = restorable
+  const command = only && restoreCommand(cluster, restorable.length === 1 ? only : { ...only, name: 'VOLUME' })
+  return [
+    summary,
+    '! These volumes have lost their claims:\n',
+    table([['volume', 'claim', 'size', 'node', 'expires'], ...rows]),
+    command === undefined ? '' : `  → to get the data back: ${visible(command)}\n`,
+    ...volumeWarnings(cluster, released, now).map(({ what, remedy }) => `! ${visible(what)}\n  → ${visible(remedy)}\n`),
+  ].join('')
+}

@@ -1,0 +1,68 @@
+import { formatMinute } from '../model/backup-state.ts'
+import type { Instant, ReleasedVolume, VolumeFacts } from '../model/facts.ts'
+import { count } from './plan-summary.ts'
+
+/** Provisioners delete a volume within a minute or two. */
+const PURGE_STUCK_MS = 15 * 60_000
+
+interface Warning {
+  readonly what: string
+  readonly remedy: string
+}
+
+export function restoreCommand(cluster: string, { name }: ReleasedVolume): string {
+  return `slipway volumes restore ${cluster} ${name}`
+}
+
+/** `3 volumes protected for 7d, 1 not protected` */
+export function describeProtection({ retention, protected: safe, unprotected }: VolumeFacts): string {
+  const period = retention === undefined ? '' : ` for ${retention.days}d`
+  const counts = `${count(safe, 'volume')} protected${period}, ${unprotected} not protected`
+  return retention === undefined ? `${counts}; retention is off` : counts
+}
+
+/** What will happen to a released volume, for a table cell. */
+export function describeExpiry({ state, expiresAt }: ReleasedVolume, now: number): string {
+  if (state === 'purging') return 'being purged'
+  if (state === 'restoring') return 'never: a restore is unfinished'
+  if (expiresAt === undefined) return 'not set yet'
+  return `${formatMinute(expiresAt)}${Date.parse(expiresAt) <= now ? ' (expired)' : ''}`
+}
+
+/** When a purge that is still running counts as stuck. */
+export function stuckAt({ purgeStartedAt }: ReleasedVolume): Instant | undefined {
+  return purgeStartedAt && new Date(Date.parse(purgeStartedAt) + PURGE_STUCK_MS).toISOString()
+}
+
+export function stuckPurge({ name, node }: ReleasedVolume): Warning {
+  const where = node === undefined ? '' : `, and ${node} must be a running node`
+  return {
+    what: `the purge of ${name} has not finished`,
+    remedy: `See \`kubectl describe pv ${name}\`. Its provisioner must be running${where}.`,
+  }
+}
+
+/** One warning for each node that is short of disk space and holds released volumes. */
+export function diskPressureWarnings(cluster: string, released: readonly ReleasedVolume[]): readonly Warning[] {
+  const held = released.filter(({ state, diskPressure }) => state === 'retained' && diskPressure === true)
+  return [...new Set(held.map(({ node }) => node))].map((node) => ({
+    what: `${node} is short of disk space and holds released volumes`,
+    remedy: `Slipway never purges to free space. Purge those that you do not need: \`slipway volumes purge ${cluster} VOLUME\`.`,
+  }))
+}
+
+/** What the user should act on, apart from the released volumes themselves. */
+export function volumeWarnings(cluster: string, released: readonly ReleasedVolume[], now: number): readonly Warning[] {
+  const isPast = (time: Instant | undefined, byMs = 0): boolean => time !== undefined && Date.parse(time) + byMs <= now
+  const overdue = released.filter(({ state, expiresAt }) => state === 'retained' && isPast(expiresAt, PURGE_STUCK_MS))
+  const notPurged: Warning = {
+    what: `${count(overdue.length, 'expired volume')} still ${overdue.length === 1 ? 'takes' : 'take'} up space`,
+    remedy:
+      'Only a running runner or `slipway apply` purges, and only as `allow.purgeVolumesAfter` in runner.yaml permits.',
+  }
+  return [
+    ...released.filter((volume) => isPast(stuckAt(volume))).map(stuckPurge),
+    ...diskPressureWarnings(cluster, released),
+    ...(overdue.length === 0 ? [] : [notPurged]),
+  ]
+}

@@ -1,0 +1,26 @@
+import { html } from 'hono/html'
+import type { VolumeFacts } from '../../core/model/facts.ts'
+import { describeExpiry, restoreCommand, volumeWarnings } from '../../core/report/volumes.ts'
+import { type Content, figures, mark, notice, section, table } from './widgets.ts'
+
+export function volumesSection(cluster: string, volumes: VolumeFacts | undefined, now: number): Content {
+  if (volumes === undefined) return undefined
+  const { retention, released, unprotected } = volumes
+  const rows = released.map((volume) => [
+    volume.claim ?? volume.name,
+    volume.size,
+    volume.node,
+    describeExpiry(volume, now),
+    volume.state !== 'purging' && html`<code>${restoreCommand(cluster, volume)}</code>`,
+  ])
+  return section(
+    'Volumes',
+    html`${volumeWarnings(cluster, released, now).map((warning) => notice('warn', warning))}
+    ${figures([
+      ['Retention', retention === undefined ? mark(['warn', 'Off']) : `${retention.days}d`],
+      ['Protected', volumes.protected],
+      ['Not protected', unprotected === 0 ? 0 : mark(['warn', String(unprotected)])],
+    ])}
+    ${table(['Deleted claim', 'Size', 'Node', 'Expires', 'Restore with'], rows, 'No volume is waiting to be restored or purged.')}`,
+  )
+}

@@ -1,0 +1,248 @@
+import { describe, expect, test } from 'vitest'
+import { purgeVolume } from '../../../../runner/cluster/volumes/purge.ts'
+import { setVolumeRetention } from '../../../../runner/cluster/volumes/set-retention.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
+import { listVolumes } from '../../../../runner/workflows/volumes.ts'
+import type { Step } from '../../../../src/core/model/step.ts'
+import { kindsCoveredBy } from '../../../e2e/step-coverage.ts'
+import { DAY, HOUR, storageCluster, type StorageCluster } from './storage-cluster.ts'
+
+const MARK = 'slipway.dev/retention'
+const signal = new AbortController().signal
+const daysLeft = async (site: StorageCluster) =>
+  (await site.released()).map(({ expiresAt = '' }) => (Date.parse(expiresAt) - site.time.cluster) / DAY)
+const passAfter = (site: StorageCluster, ms: number) => (site.advance(ms), site.pass())
+const record = (site: StorageCluster) => site.find('ConfigMap', 'slipway', 'slipway-system')
+
+describe('protection', () => {
+  test('retains a provisioned volume, and a second pass changes nothing', async () => {
+    const site = storageCluster()
+    const name = site.bind('data')
+    expect((await listVolumes(site.kube)).facts).toMatchObject({ protected: 0, unprotected: 1 })
+    await site.pass()
+    const protectedVolume = site.volume(name)
+    expect(site.policy(name)).toBe('Retain')
+    expect((await listVolumes(site.kube)).facts).toMatchObject({ protected: 1, unprotected: 0 })
+    await site.pass()
+    expect(site.volume(name)).toEqual(protectedVolume)
+  })
+
+  const ownedByPod = {
+    metadata: { ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name: 'db-0', controller: true }] },
+  }
+  test('leaves ephemeral, exempt and static volumes alone, but not that of a StatefulSet that scales down', async () => {
+    const site = storageCluster()
+    const names = [
+      site.bind('db-0-tmp', ownedByPod),
+      site.bind('cache', { spec: { storageClassName: 'scratch' } }),
+      site.bind('static'),
+      site.bind('data-db-0', ownedByPod),
+    ]
+    site.edit(site.volume(names[2]!), { metadata: { annotations: null } })
+    await site.pass()
+    expect(names.map(site.policy)).toEqual(['Delete', 'Delete', 'Delete', 'Retain'])
+  })
+
+  test('retries a volume that changed during the pass', async () => {
+    const site = storageCluster()
+    const name = site.bind('data')
+    let requests = 0
+    site.beforeRequest = () => void (++requests === 3 && site.edit(site.volume(name), {}))
+    await site.pass()
+    expect(site.policy(name)).toBe('Retain')
+  })
+
+  test.each([null, 'nonsense', '{"days":1,"exemptClasses":["local-path"]}'])(
+    'survives settings that became %s without a plan',
+    async (text) => {
+      const site = storageCluster()
+      site.bind('data')
+      await site.pass()
+      site.edit(record(site), { data: { 'volumes.retention': text } })
+      await passAfter(site, 2 * HOUR)
+      site.deleteClaim('data')
+      await site.pass()
+      expect(await daysLeft(site)).toEqual([7])
+    },
+  )
+})
+
+describe('expiry', () => {
+  test('purges a volume when its period ends, and not before', async () => {
+    const site = storageCluster()
+    const name = await site.release('data')
+    expect(await site.released()).toMatchObject([{ name, claim: 'shop/data', size: '1Gi', state: 'retained' }])
+    await passAfter(site, 7 * DAY - 1)
+    expect(site.policy(name)).toBe('Retain')
+    await passAfter(site, 1)
+    expect(site.volume(name)).toBeUndefined()
+  })
+
+  test('keeps a short-lived volume for a day, even if it is first seen much later', async () => {
+    const site = storageCluster()
+    site.bind('data')
+    await site.pass()
+    site.deleteClaim('data')
+    await passAfter(site, 30 * DAY)
+    expect(await site.released()).toMatchObject([{ shortLived: true }])
+    expect(await daysLeft(site)).toEqual([1])
+  })
+
+  const userRetain = [{ manager: 'kubectl', fieldsV1: { 'f:spec': { 'f:persistentVolumeReclaimPolicy': {} } } }]
+  test.each<[string, (site: StorageCluster, name: string) => unknown]>([
+    ['runner.yaml has no purge key', (site) => (site.purgeAfterMs = undefined)],
+    ['the minimum of runner.yaml is longer', (site) => (site.purgeAfterMs = 9 * DAY)],
+    ["only the runner's clock says so", (site) => (site.time.cluster -= 8 * DAY)],
+    ["only the cluster's clock says so", (site) => (site.time.runner -= 8 * DAY)],
+    ['the datastore was restored', (site) => (site.restartedAt = site.time.runner)],
+    ['a new claim names it', (site, name) => site.addClaim('new', { spec: { volumeName: name } })],
+    [
+      'another claim has used it since',
+      (site, name) => site.edit(site.volume(name), { spec: { claimRef: { uid: 'b' } } }),
+    ],
+    ['it is reserved', (site, name) => site.edit(site.volume(name), { spec: { claimRef: { uid: null } } })],
+    ['its mark is gone', (site, name) => site.edit(site.volume(name), { metadata: { annotations: { [MARK]: null } } })],
+    [
+      'its mark is unreadable',
+      (site, name) => site.edit(site.volume(name), { metadata: { annotations: { [MARK]: '{' } } }),
+    ],
+    [
+      'the user applied Retain too',
+      (site, name) => site.edit(site.volume(name), { metadata: { managedFields: userRetain } }),
+    ],
+  ])('does not purge an expired volume if %s', async (_, change) => {
+    const site = storageCluster()
+    const name = await site.release('data')
+    site.advance(8 * DAY)
+    change(site, name)
+    await site.pass()
+    await site.pass()
+    expect(site.policy(name)).toBe('Retain')
+  })
+
+  test('does not purge a volume that is reserved at any point of the pass', async () => {
+    for (let point = 1; point <= 5; point++) {
+      const site = storageCluster()
+      const name = await site.release('data')
+      let requests = 0
+      site.beforeRequest = () =>
+        void (++requests === point && site.edit(site.volume(name), { spec: { claimRef: { uid: null } } }))
+      await passAfter(site, 8 * DAY)
+      expect([point, site.policy(name)]).toEqual([point, 'Retain'])
+    }
+  })
+
+  test('holds a forged stamp to the minimum of runner.yaml', async () => {
+    const site = storageCluster()
+    const name = await site.release('data')
+    const forged = site.volume(name).metadata.annotations[MARK].replaceAll('2026-', '2020-')
+    site.edit(site.volume(name), { metadata: { annotations: { [MARK]: forged } } })
+    await passAfter(site, DAY - 1)
+    expect(site.policy(name)).toBe('Retain')
+  })
+
+  test("gives the full period although the runner's clock is behind", async () => {
+    const site = storageCluster()
+    site.time.runner = 0
+    await site.release('data')
+    expect(await daysLeft(site)).toEqual([7])
+  })
+
+  test('restarts a period once, and never moves an expiry earlier', async () => {
+    const site = storageCluster()
+    const name = await site.release('data')
+    site.advance(6 * DAY)
+    site.restartedAt = site.time.runner
+    await site.pass()
+    await passAfter(site, DAY)
+    expect(await daysLeft(site)).toEqual([6])
+    site.advance(-5 * DAY)
+    site.edit(site.volume(name), { spec: { claimRef: { uid: 'another' } } })
+    site.restartedAt = 0
+    await site.pass()
+    expect(await daysLeft(site)).toEqual([11])
+  })
+})
+
+describe('set-volume-retention', () => {
+  const KIND = 'set-volume-retention'
+  async function run(site: StorageCluster, fields: Omit<Step<typeof KIND>, 'kind' | 'cluster'>) {
+    const step: Step<typeof KIND> = { kind: KIND, cluster: 'home', ...fields }
+    const lan = { kube: async () => site.kube, clock: site.clock } as unknown as Lan
+    const context = { progress: () => undefined, signal, deadline: Number.POSITIVE_INFINITY }
+    expect(await setVolumeRetention.check(step, lan, context)).toBe('needed')
+    await setVolumeRetention.apply(step, lan, context)
+    expect(await setVolumeRetention.check(step, lan, context)).toBe('done')
+  }
+
+  test('protects the existing volumes at once', async () => {
+    expect(kindsCoveredBy('test/unit/runner/volumes/retention.test.ts')).toEqual([KIND])
+    const site = storageCluster()
+    site.edit(record(site), { data: null })
+    const name = site.bind('data')
+    await site.pass()
+    expect(site.policy(name)).toBe('Delete')
+    await run(site, { retention: { days: 7, exemptClasses: [] } })
+    expect(site.policy(name)).toBe('Retain')
+  })
+
+  test('refuses to weaken retention unless the plan listed that', async () => {
+    await expect(run(storageCluster(), {})).rejects.toMatchObject({ code: 'volume.not-approved' })
+  })
+
+  test.each([
+    ['a shorter period', { days: 2, exemptClasses: ['scratch'] }, [2, 7, 7, 7]],
+    ['an exemption', { days: 7, exemptClasses: ['local-path'] }, [7, 7, 7]],
+    ['turning it off', undefined, [7, 7, 7]],
+  ])('%s affects no volume whose claim was deleted before', async (_, retention, days) => {
+    const site = storageCluster()
+    for (const name of ['stamped', 'unstamped', 'terminating', 'bound']) site.bind(name)
+    await site.pass()
+    site.advance(2 * HOUR)
+    site.deleteClaim('stamped')
+    await site.pass()
+    site.deleteClaim('unstamped')
+    site.edit(site.claim('terminating'), { metadata: { deletionTimestamp: '2026-11-21T14:00:00Z' } })
+    await run(site, { ...(retention && { retention }), weakens: true })
+    site.deleteClaim('bound')
+    await site.pass()
+    expect(await daysLeft(site)).toEqual(days)
+  })
+})
+
+describe('an early purge', () => {
+  const purge = (site: StorageCluster, volume: string, confirm = async () => true) =>
+    purgeVolume(site.kube, { cluster: 'home', volume, clock: site.clock, signal, confirm })
+
+  test('deletes the volume only when confirmed', async () => {
+    const site = storageCluster()
+    const name = await site.release('data')
+    expect(await purge(site, name, async () => false)).toBe('declined')
+    expect(site.policy(name)).toBe('Retain')
+    expect(await purge(site, name)).toBe('purged')
+    expect(site.volume(name)).toBeUndefined()
+  })
+
+  test('refuses a volume that was restored, or used and released again, while the prompt was open', async () => {
+    for (const releasedAgain of [false, true]) {
+      const site = storageCluster()
+      const name = await site.release('data')
+      const confirm = async () => {
+        await site.restore(name)
+        if (releasedAgain) site.deleteClaim('data')
+        return true
+      }
+      await expect(purge(site, name, confirm)).rejects.toMatchObject({ code: 'volume.not-purgeable' })
+      expect(site.policy(name)).toBe('Retain')
+    }
+  })
+
+  test('reports a provisioner that does not delete the volume', async () => {
+    const site = storageCluster()
+    const name = await site.release('data')
+    site.provisionerRuns = false
+    await expect(purge(site, name)).rejects.toMatchObject({ code: 'volume.purge-stuck' })
+    expect(await site.released()).toMatchObject([{ state: 'purging', purgeStartedAt: expect.any(String) }])
+    await expect(site.restore(name)).rejects.toMatchObject({ code: 'volume.purging' })
+  })
+})
