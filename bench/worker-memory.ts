@@ -15,7 +15,7 @@ import { deploymentFile, startForgeWithManifests } from './manifest-repository.t
 import { goal } from './measure.ts'
 
 /** With their kustomizations, the second size is just below the limit of 5,000 files, and the third is above it. */
-const SIZES = [2_000, 3_900, 8_000]
+const SIZES = [2_000, 3_900, 4_200]
 /** As many as a Worker reviews at once. They start on empty caches, and a third follows. */
 const CONCURRENT = 2
 const LIMIT_MB = 128

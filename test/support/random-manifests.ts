@@ -1,5 +1,5 @@
 // Small random repositories below `apps/`. Names come from short lists, so that files often refer to each other.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { claim, deployment, type Files, kustomization, object, REPOSITORY_URL } from './manifests.ts'
 
 const DIRECTORIES = ['apps', 'apps/a', 'apps/b', 'apps/a/c', 'base']

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { planHead } from '../../../src/app/pull-requests/plan-head.ts'
 import { ManifestCache } from '../../../src/core/manifests/cache.ts'

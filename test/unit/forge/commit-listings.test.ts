@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { sha256Hex } from '../../../src/core/canonical.ts'
 import { ancestors, directoryOf } from '../../../src/core/manifests/paths.ts'

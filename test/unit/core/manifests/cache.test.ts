@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ManifestCache, ReviewParser } from '../../../../src/core/manifests/cache.ts'
 import { resolveChange, resolveManifests } from '../../../../src/core/manifests/resolve.ts'
