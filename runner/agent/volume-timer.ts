@@ -11,7 +11,7 @@ import type { FactsArchive } from '../state/facts-archive.ts'
 import type { RunnerIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { LOCAL_REPOSITORY } from '../state/stored-clusters.ts'
-import { listVolumes, openKube, type StoredCluster, volumeMaintenance } from '../workflows/volumes.ts'
+import { isListed, listVolumes, openKube, type StoredCluster, volumeMaintenance } from '../workflows/volumes.ts'
 
 const INTERVAL_MS = 60_000
 
@@ -110,7 +110,7 @@ function managedClusters({ identity, config, keys }: TimerDependencies): readonl
   const enrolled = identity.repositories.filter(({ fullName }) => config.repositories.includes(fullName))
   return [LOCAL_REPOSITORY, ...enrolled.map(({ repository }) => repository)].flatMap((repository) =>
     clustersIn(keys, repository)
-      .filter((cluster) => config.clusters.includes('*') || config.clusters.includes(cluster))
+      .filter((cluster) => isListed(config, cluster))
       .map((cluster) => ({ repository, cluster })),
   )
 }

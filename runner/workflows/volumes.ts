@@ -27,6 +27,10 @@ interface Site {
   readonly clock: Clock
 }
 
+export function isListed({ clusters }: RunnerConfig, cluster: string): boolean {
+  return clusters.includes('*') || clusters.includes(cluster)
+}
+
 /** The limits of this machine on a pass over the volumes. With the stop file, volumes are protected but not purged. */
 export function volumeMaintenance(
   { config, keys, clock }: Site,
@@ -37,7 +41,8 @@ export function volumeMaintenance(
     clock,
     report,
     limits() {
-      const minimum = emergencyStop(keys) === undefined ? config.allow.purgeVolumesAfter : undefined
+      const mayPurge = isListed(config, cluster) && emergencyStop(keys) === undefined
+      const minimum = mayPurge ? config.allow.purgeVolumesAfter : undefined
       return {
         restartedAt: retentionStart(keys, repository, cluster, clock.now()),
         purgeAfterMs: minimum === undefined ? undefined : durationSeconds(minimum) * 1_000,

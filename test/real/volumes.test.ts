@@ -183,7 +183,8 @@ describe.skipIf(missing !== undefined)(
         expect(await onNode(`cat ${await directoryOf(original.get(app))}/file`)).toBe(`written by ${app}`)
       const status = await checkout.run('slipway status home || true')
       console.log(status)
-      for (const app of ALL) expect(status).toMatch(new RegExp(`${original.get(app)} +${app}/${CLAIMS[app]} +16Mi +cp-1`))
+      for (const app of ALL)
+        expect(status).toMatch(new RegExp(`${original.get(app)} +${app}/${CLAIMS[app]} +16Mi +cp-1`))
     })
 
     test('each file is back in its pod after `slipway volumes restore`', async () => {

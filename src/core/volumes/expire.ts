@@ -63,7 +63,9 @@ function stamp(volume: Volume, mark: Mark, claimUid: string, context: ExpiryCont
   const since = Math.max(context.runnerNow, context.clusterNow ?? 0, volume.phaseSince || 0, context.restartedAt)
   // Unknown or negative lifetimes compare false, and get the full period.
   const lifetimeMs = volume.phaseSince - volume.createdAt
-  const shortLived = mark.fullPeriod !== true && lifetimeMs >= 0 && lifetimeMs < SHORT_LIVED_MS
+  // A volume with an earlier stamp was used again, or may have been since the snapshot that brought the stamp back.
+  const isFirstUse = mark.fullPeriod !== true && mark.released === undefined
+  const shortLived = isFirstUse && lifetimeMs >= 0 && lifetimeMs < SHORT_LIVED_MS
   const earlier = mark.released === undefined ? 0 : Date.parse(mark.released.expiresAt)
   const expiresAt = instant(Math.max(since + (shortLived ? 1 : mark.days) * DAY_MS, earlier))
   return {

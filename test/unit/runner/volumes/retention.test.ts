@@ -86,6 +86,10 @@ describe('expiry', () => {
     await passAfter(site, 30 * DAY)
     expect(await site.released()).toMatchObject([{ shortLived: true }])
     expect(await daysLeft(site)).toEqual([1])
+    // It may have been restored and used since the snapshot was taken.
+    site.restartedAt = site.time.runner + 1
+    await passAfter(site, 1)
+    expect(await daysLeft(site)).toEqual([7])
   })
 
   const userRetain = [{ manager: 'kubectl', fieldsV1: { 'f:spec': { 'f:persistentVolumeReclaimPolicy': {} } } }]

@@ -21,7 +21,7 @@ const configOf = (allow: object) => ({
 })
 
 test('protects a volume without the app or Git, beside an unreachable cluster, and asks for new facts', async () => {
-  await using started = await startedCluster()
+  await using started = await startedCluster({}, { certSANs: ['127.0.0.1'] })
   const keys = newKeystore()
   const kubeconfig = started.cluster.kubeconfig('admin', `https://127.0.0.1:${started.cluster.loopbackPort}`)
   keys.write('clusters/77/home/kubeconfig', kubeconfig)
@@ -30,7 +30,7 @@ test('protects a volume without the app or Git, beside an unreachable cluster, a
   await using kube = await openKube(site, HOME)
   await writeRecord(kube, { 'volumes.retention': '{"days":7,"exemptClasses":[]}' })
 
-  const warn = vi.fn()
+  const warn = vi.fn<() => void>()
   const repositories = [{ repository: '77', fullName: 'ada/lab', sshUrl: '', branch: 'main', knownHosts: [] }]
   await using timer = startVolumeTimer({
     ...site,
@@ -43,8 +43,10 @@ test('protects a volume without the app or Git, beside an unreachable cluster, a
     kind: 'PersistentVolume',
     metadata: { name: 'pvc-1', annotations: { 'pv.kubernetes.io/provisioned-by': 'example.org' } },
     spec: { claimRef: { namespace: 'default', name: 'data', uid: 'a' }, persistentVolumeReclaimPolicy: 'Delete' },
-    status: { phase: 'Bound' },
   })
+  const { api } = started.cluster
+  const kind = api.kind('v1', 'PersistentVolume')
+  api.mutate(kind, api.store.list(kind)[0]!, (draft) => void (draft['status'] = { phase: 'Bound' }))
   const volumes = async () => (await kube.list('v1', 'PersistentVolume')).map(readVolume)
   await expect.poll(volumes, { timeout: 20_000 }).toMatchObject([{ reclaimPolicy: 'Retain', mark: { days: 7 } }])
   await expect.poll(() => timer.takeOutdated(), { timeout: 20_000 }).toEqual([HOME])
@@ -64,7 +66,11 @@ test('only its own key in runner.yaml allows purging, and not while the stop fil
 test('periods restart on a new runner and after a restore, and at no other time', () => {
   const keys = newKeystore()
   const restartedAt = (now: number) =>
-    volumeMaintenance({ config: configOf({}), keys, clock: { ...systemClock, now: () => now } }, HOME, () => undefined).limits().restartedAt
+    volumeMaintenance(
+      { config: configOf({}), keys, clock: { ...systemClock, now: () => now } },
+      HOME,
+      () => undefined,
+    ).limits().restartedAt
   expect([restartedAt(1_000), restartedAt(2_000)]).toEqual([1_000, 1_000])
   restartRetention(keys, HOME.repository, HOME.cluster, 3_000)
   expect(restartedAt(4_000)).toBe(3_000)
