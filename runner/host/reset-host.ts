@@ -42,7 +42,7 @@ export const resetHost: Action<'reset-host', Lan> = {
       timeoutMs: TIMEOUT_MS,
       signal: context.signal,
       mark: step.mark,
-      parameters: { DIALED: step.target.address, VIP: virtualIp(lan.spec) },
+      parameters: { DIALED: step.target.address, VIP: virtualIp(lan.spec), CNI: lan.spec.network.cni.kind },
       failure: { operation: `resetting ${machine}`, ...HINT },
     })
     lan.keys.forgetHostKey(machine)

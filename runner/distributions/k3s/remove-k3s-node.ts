@@ -53,7 +53,7 @@ async function runIfReachable(target: SshTarget, script: string, lan: Lan, conte
       timeoutMs: RESET_TIMEOUT_MS,
       signal: context.signal,
       mark: ownerMark(lan.spec, machine),
-      parameters: { DIALED: target.address, VIP: virtualIp(lan.spec) },
+      parameters: { DIALED: target.address, VIP: virtualIp(lan.spec), CNI: lan.spec.network.cni.kind },
       failure: {
         operation: `uninstalling K3s from ${machine}`,
         code: 'k3s.reset',

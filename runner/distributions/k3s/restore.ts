@@ -52,6 +52,7 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
       ID: id,
       SHA256: contents.manifest.snapshot.sha256,
       DATASTORE: contents.manifest.datastore,
+      CNI: lan.spec.network.cni.kind,
       CONFIG: yamlDocument(step.config).trimEnd(),
       NODE_INTERFACE: step.nodeInterface ?? '',
       TOKEN: token,

@@ -38,6 +38,7 @@ export async function startK3s(
     mark,
     parameters: {
       ROLE: role,
+      CNI: lan.spec.network.cni.kind,
       CONFIG: yamlDocument(config).trimEnd(),
       NODE_INTERFACE: nodeInterface,
       TOKEN: tokens.token,

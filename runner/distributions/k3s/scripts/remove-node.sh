@@ -1,5 +1,5 @@
 # Uninstalls K3s from a node that leaves the cluster and restores the host's settings. Parameters: FENCE, MARK, DIALED,
-# VIP.
+# VIP, CNI.
 
 set -eu
 source ../../../host/scripts/guard.sh

@@ -1,7 +1,7 @@
 # Uninstalls K3s and restores the host's settings. A host that was prepared but never joined has no marker yet, and is
 # recognized by the first line of config.yaml. /var/lib/slipway goes last: while it exists, the host counts as not yet
 # reset.
-# Parameters: FENCE, MARK, DIALED, VIP.
+# Parameters: FENCE, MARK, DIALED, VIP, CNI.
 
 set -u
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin

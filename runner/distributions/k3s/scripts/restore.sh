@@ -1,8 +1,8 @@
 # Puts the datastore in place and leaves K3s stopped. K3s decrypts its CAs and keys from the datastore with the token,
 # so those of the previous cluster are moved aside with its data. Images and manifests from host preparation stay.
 # The marker `restoring` exists from before the first change until K3s is ready; a run that finds it starts over.
-# Parameters: FENCE, MARK, OVER, ID, SHA256, DATASTORE, CONFIG, TOKEN, PASSWORD, RESET_TIMEOUT_S, and NODE_INTERFACE and
-# AGENT_TOKEN (both may be empty).
+# Parameters: FENCE, MARK, OVER, ID, SHA256, DATASTORE, CNI, CONFIG, TOKEN, PASSWORD, RESET_TIMEOUT_S, and NODE_INTERFACE
+# and AGENT_TOKEN (both may be empty).
 # https://docs.k3s.io/datastore/backup-restore
 
 set -eu
@@ -30,7 +30,7 @@ if [ -e $server/token ] || [ -e $server/db/etcd ] || [ -e $server/db/state.db ] 
   close_aside
   rm -f $server/db/reset-flag /etc/rancher/k3s/k3s.yaml /var/lib/slipway/joined
 fi
-printf '%s\n' "$MARK" > /var/lib/slipway/cluster
+source ./claim-host.sh
 echo "$ID" > /var/lib/slipway/restoring
 umask 077
 mkdir -p /etc/rancher/k3s/config.yaml.d /etc/rancher/node $server/db /run/slipway

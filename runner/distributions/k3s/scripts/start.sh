@@ -2,8 +2,8 @@
 # reset; the marker `joined` records that it came up. Only root can read the token files.
 # All servers must agree on the agent token, so it is not part of the host recipe: a server that restarts with a
 # different one locks agents out, and its cred/passwd no longer matches the datastore (rancher/rke2#5785).
-# Parameters: FENCE, MARK, ROLE (`server` or `agent`), CONFIG, TOKEN, AGENT_TOKEN and NODE_INTERFACE (both may be
-# empty), RESTART (`yes` to restart although nothing changed), RESTORING (`yes` during a restore, whose marker then
+# Parameters: FENCE, MARK, ROLE (`server` or `agent`), CNI, CONFIG, TOKEN, AGENT_TOKEN and NODE_INTERFACE (both may
+# be empty), RESTART (`yes` to restart although nothing changed), RESTORING (`yes` during a restore, whose marker then
 # stays).
 
 set -u
@@ -11,7 +11,7 @@ export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 source ./guard.sh
 source ../../../host/scripts/node-address.sh
 source ./restart.sh
-printf '%s\n' "$MARK" > /var/lib/slipway/cluster || fail "writing /var/lib/slipway/cluster"
+source ./claim-host.sh
 [ "$RESTORING" = yes ] || rm -f /var/lib/slipway/restoring || fail "removing /var/lib/slipway/restoring"
 if [ "$ROLE" = server ]; then unit=k3s.service; else unit=k3s-agent.service; fi
 # The Node can appear long before the join completes. This marker tells the planner that it is incomplete.

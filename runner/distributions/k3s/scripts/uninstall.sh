@@ -1,6 +1,6 @@
 # Uninstalls K3s from a host that has this cluster's marker: its containers, mounts, links, rules, data and prepared
 # files. The host leaves the tailnet if Slipway made it join. local-path volumes stay, and so do Tailscale's advertised
-# routes, which upstream's script would clear. Parameters: DIALED, VIP.
+# routes, which upstream's script would clear. Parameters: DIALED, VIP, CNI.
 
 for unit in k3s.service k3s-agent.service; do
   [ -e "/etc/systemd/system/$unit" ] || continue
@@ -29,12 +29,13 @@ empty() {
 }
 for link in cni0 flannel.1 flannel-wg kube-ipvs0 cilium_host cilium_net cilium_vxlan; do ip link delete "$link" 2>/dev/null || true; done
 source ../../../host/scripts/clean-node-network.sh
+source ./remove-cni-files.sh
 for entry in /var/lib/rancher/k3s/*; do
   case "$entry" in */storage) ;; *) rm -rf "$entry" ;; esac
 done
 empty /run/k3s
 empty /var/lib/kubelet
-rm -rf /etc/rancher/k3s /etc/rancher/node /run/flannel /etc/cni/net.d/* \
+rm -rf /etc/rancher/k3s /etc/rancher/node /run/flannel \
   /etc/systemd/system/k3s.service.d /etc/systemd/system/k3s-agent.service.d /run/systemd/system/k3s.service.d
 if [ "$(readlink /usr/local/bin/kubectl 2>/dev/null)" = k3s ]; then rm -f /usr/local/bin/kubectl; fi
 rm -f /usr/local/bin/k3s /etc/systemd/system/k3s.service /etc/systemd/system/k3s-agent.service

@@ -1,9 +1,4 @@
-# Moves existing CNI configuration aside before a host joins a cluster. The container runtime uses the first file by
-# name, so a file left by `kubeadm reset` would win permanently, and podman's until the cluster's own exists.
+# Disables the pod network that a host had before it joins a cluster.
 
-for file in /etc/cni/net.d/*; do
-  [ -e "$file" ] || continue
-  mkdir -p /etc/cni/before-slipway
-  mv -f "$file" /etc/cni/before-slipway/
-done
+source ../../../host/scripts/move-cni-aside.sh
 source ./remove-links.sh
