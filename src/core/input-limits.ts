@@ -5,10 +5,12 @@ import type { FileProblem } from './model/problem.ts'
 
 /** The largest file that the app and the runner read from a repository. */
 const MAX_INPUT_BYTES = 1024 * 1024
-/** Tokens in one file. A megabyte of CustomResourceDefinitions has about 120,000. */
+/** Tokens in one file, or in each MiB of a file that may be larger. A megabyte of CustomResourceDefinitions has about 120,000. */
 const MAX_TOKENS = 200_000
 /** Nesting of maps and lists. Kubernetes objects stay below 20 levels, and their OpenAPI schemas below 60. */
 const MAX_NESTING = 128
+/** A text of this length is cheap to parse whatever it holds, so a caller may skip the check. */
+export const ALWAYS_CHEAP_CHARACTERS = 16 * 1024
 /** The parser's stack also holds the document and the current scalar. */
 const STACK_OVERHEAD = 2
 
@@ -29,10 +31,12 @@ export function exceededLimit(text: string, maxBytes = MAX_INPUT_BYTES): Exceede
     return { limit: 'size', offset: 0, what: `the file is larger than ${maxBytes / 1024} KiB`, remedy: SPLIT }
   const parser = new Parser()
   let tokens = 0
+  let countedFrom = 0
   for (const lexeme of new Lexer().lex(text)) {
+    if (parser.offset - countedFrom > MAX_INPUT_BYTES) [tokens, countedFrom] = [0, parser.offset]
     tokens += weightOf(lexeme)
     if (tokens > MAX_TOKENS) {
-      const what = `the file has more than ${formatCount(MAX_TOKENS)} YAML tokens`
+      const what = `the file has more than ${formatCount(MAX_TOKENS)} YAML tokens${text.length > MAX_INPUT_BYTES ? ' in one MiB' : ''}`
       return { limit: 'tokens', offset: parser.offset, what, remedy: SPLIT }
     }
     Array.from(parser.next(lexeme))

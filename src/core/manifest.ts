@@ -1,4 +1,5 @@
 import { Document, isScalar, parseDocument, visit } from 'yaml'
+import { ALWAYS_CHEAP_CHARACTERS, exceededLimit, withoutStackTraces } from './input-limits.ts'
 import type { KubeObject } from './model/component.ts'
 
 /**
@@ -40,7 +41,11 @@ function needsQuotes(text: string): boolean {
   const cached = quotingCache.get(text)
   if (cached !== undefined) return cached
   const isAmbiguous = (['1.1', '1.2'] as const).some((version) => {
-    const doc = parseDocument(text, { version, uniqueKeys: false, prettyErrors: false, logLevel: 'silent' })
+    // The text may come from a spec. A plain scalar is one token, so a text beyond the limits is something else.
+    if (text.length > ALWAYS_CHEAP_CHARACTERS && exceededLimit(text, Infinity) !== undefined) return true
+    const doc = withoutStackTraces(() =>
+      parseDocument(text, { version, uniqueKeys: false, prettyErrors: false, logLevel: 'silent' }),
+    )
     return doc.errors.length > 0 || !isScalar(doc.contents) || doc.contents.value !== text
   })
   if (quotingCache.size >= MAX_CACHE_ENTRIES) quotingCache.clear()

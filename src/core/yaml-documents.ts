@@ -1,5 +1,6 @@
 import {
   type Document,
+  type DocumentOptions,
   isAlias,
   isCollection,
   isNode,
@@ -7,6 +8,7 @@ import {
   isScalar,
   parse,
   parseAllDocuments,
+  type SchemaOptions,
   visit,
   YAMLParseError,
 } from 'yaml'
@@ -24,19 +26,24 @@ export function yamlDocuments(text: string): readonly Document.Parsed[] {
   const read = boundedDocuments(text)
   if ('documents' in read) return read.documents
   const { offset, what } = read.exceeded
-  const refused = parseDocuments('---')
+  const refused = parseDocuments('---', YAML_1_2)
   for (const { errors } of refused) errors.push(new YAMLParseError([offset, offset], 'RESOURCE_EXHAUSTION', what))
   return refused
 }
+
+/** The YAML version and schema. */
+type Dialect = Pick<DocumentOptions & SchemaOptions, 'version' | 'schema' | 'merge'>
+const YAML_1_2: Dialect = { version: '1.2', schema: 'core', merge: false }
 
 /** Parses untrusted YAML or JSON within the limits on size, tokens, nesting and alias expansion. */
 export function boundedDocuments(
   text: string,
   maxBytes?: number,
+  dialect = YAML_1_2,
 ): { readonly documents: readonly Document.Parsed[] } | { readonly exceeded: ExceededLimit } {
   const exceeded = exceededLimit(text, maxBytes)
   if (exceeded !== undefined) return { exceeded }
-  const documents = parseDocuments(text)
+  const documents = parseDocuments(text, dialect)
   const offset = text.includes('*') ? excessiveAlias(documents) : undefined
   if (offset === undefined) return { documents }
   const what = `aliases expand to more than ${formatCount(MAX_ALIASED_VALUES)} values or ${MAX_ALIASED_CHARACTERS / 1024 / 1024} MiB`
@@ -45,12 +52,10 @@ export function boundedDocuments(
 }
 
 /** Duplicate keys are detected here, because the library's own check takes a minute for a mapping with 60,000 keys. */
-function parseDocuments(text: string): readonly Document.Parsed[] {
+function parseDocuments(text: string, dialect: Dialect): readonly Document.Parsed[] {
   return withoutStackTraces(() => {
     const documents: readonly Document.Parsed[] = parseAllDocuments(text, {
-      version: '1.2',
-      schema: 'core',
-      merge: false,
+      ...dialect,
       uniqueKeys: false,
       prettyErrors: false,
       logLevel: 'silent',

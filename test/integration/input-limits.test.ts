@@ -17,11 +17,25 @@ test('every reader refuses expensive input under a 256 MB heap, and names the fi
     manifest: refusal('input.too-large', 'app.yaml', limit),
     rules: refusal('sops.too-large', '.sops.yaml', limit),
     documents: { what: expect.stringContaining(limit) },
+    check: refusal(expect.stringMatching(/^(input|sops)\.too-large$/), 's.yaml', limit),
+    sops: refusal('sops.too-large', 'db.sops.yaml', ''),
+    inventory: refusal('kubespray.inventory', 'hosts.yaml', limit),
+    edit: { code: 'cli.edit' },
   })
   expect(JSON.parse(output)).toMatchObject({
     commas: everywhere('spec.file-too-large', '256 KiB', '200,000 YAML tokens'),
+    'commas within the size of a SOPS file': {
+      check: refusal('sops.too-large', 's.yaml', '200,000 YAML tokens'),
+      sops: refusal('sops.too-large', 'db.sops.yaml', '200,000 YAML tokens'),
+    },
     'commas within the size of a spec': everywhere('spec.too-many-values', '200,000 YAML tokens'),
-    'commas within the token limit': { spec: { code: 'spec.yaml-syntax' }, secret: { code: 'sops.yaml' } },
+    'commas within the token limit': {
+      spec: { code: 'spec.yaml-syntax' },
+      secret: { code: 'sops.yaml' },
+      inventory: { code: 'kubespray.inventory' },
+      edit: { code: 'cli.edit' },
+      value: { what: '- "' },
+    },
     'invalid escapes': everywhere('spec.file-too-large', '256 KiB', '200,000 YAML tokens'),
     brackets: everywhere('spec.too-deep', '128 levels'),
     'nested lists': everywhere('spec.too-deep', '128 levels'),

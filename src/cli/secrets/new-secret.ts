@@ -3,6 +3,7 @@ import { basename, dirname, join, relative } from 'node:path'
 import { isMap, isSeq, parseDocument } from 'yaml'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { CredentialKey } from '../../core/model/component.ts'
+import { limitProblem } from '../../core/input-limits.ts'
 import { manifest } from '../../core/manifest.ts'
 import { KUSTOMIZATION_FILES } from '../../core/manifests/kustomize.ts'
 import { Problem } from '../../core/model/problem.ts'
@@ -17,6 +18,7 @@ import {
   secretSelection,
 } from '../../core/encrypted-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
+import { boundedDocuments } from '../../core/yaml-documents.ts'
 import { ageRecipient } from '../../secrets/age.ts'
 import { describeEncrypted } from '../../secrets/check/delivery.ts'
 import { encryptFile } from '../../secrets/sops/encrypted-file.ts'
@@ -224,10 +226,14 @@ async function pipedValues(
 
 /** Adds files to a kustomization's resources, preserving its comments. Returns undefined if all are already listed. */
 function withResources(path: string, args: readonly string[]): Uint8Array | undefined {
-  const document = parseDocument(readFileSync(path, 'utf8'))
+  const text = readFileSync(path, 'utf8')
+  const read = boundedDocuments(text)
+  if ('exceeded' in read) throw new Problem(limitProblem(read.exceeded, text, path))
+  // A file with only comments has no document.
+  const [document = parseDocument(text), second] = read.documents
   const { contents, errors } = document
   const present = document.get('resources') ?? undefined
-  const isReadable = errors.length === 0 && (contents === null || isMap(contents))
+  const isReadable = errors.length === 0 && second === undefined && (contents === null || isMap(contents))
   if (!isReadable || !(present === undefined || isSeq(present)))
     throw new Problem({
       code: 'secrets.kustomization',

@@ -4,6 +4,7 @@ import { planWithFacts } from '../../blueprint/versions.ts'
 import { type BeyondPlan, headline } from '../../core/report/plan-summary.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
+import { isOverLimit } from '../../core/spec/source-text.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
 import type { Call } from '../call.ts'
 import { asProblem } from '../output/failure.ts'
@@ -43,7 +44,7 @@ export async function editCluster(
     json({ problems })
     return 1
   }
-  if (before === undefined || before.text === '') return reject(before?.problems ?? [])
+  if (before === undefined || before.text === '' || before.problems.some(isOverLimit)) return reject(before?.problems ?? [])
   const { cluster, file } = before
   const path = writablePath(workspace.copy.root, file)
   const original = readFileSync(path)

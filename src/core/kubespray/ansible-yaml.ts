@@ -2,6 +2,7 @@ import { parseDocument, visit } from 'yaml'
 import { yamlDocument } from '../manifest.ts'
 import { isRecord } from '../model/conditions.ts'
 import { Problem } from '../model/problem.ts'
+import { boundedDocuments } from '../yaml-documents.ts'
 
 export type Variables = Readonly<Record<string, unknown>>
 
@@ -31,13 +32,16 @@ export function ansibleYaml(value: Variables): string {
 
 /** Parses a map as Ansible does: YAML 1.1 with merge keys, where the last of two equal keys wins. */
 export function readAnsibleYaml(text: string, file: string): Variables {
-  const document = parseDocument(text, { version: '1.1', uniqueKeys: false, logLevel: 'silent' })
+  const at = (offset: number): string => `${file}:${text.slice(0, offset).split('\n').length}`
+  const read = boundedDocuments(text, undefined, { version: '1.1' })
+  if ('exceeded' in read) throw inventoryProblem(at(read.exceeded.offset), read.exceeded.what, read.exceeded.remedy)
+  const [document, second] = read.documents
   // The parser's message quotes the line, which may hold a password.
-  const [error] = document.errors
-  if (error !== undefined) throw inventoryProblem(`${file}:${error.linePos?.[0].line ?? 1}`, 'the YAML is not valid')
+  const errorAt = document?.errors.find(({ code }) => code !== 'DUPLICATE_KEY')?.pos[0] ?? second?.range[0]
+  if (errorAt !== undefined) throw inventoryProblem(at(errorAt), 'the YAML is not valid')
   let value: unknown
   try {
-    value = document.toJS() ?? {}
+    value = document?.toJS() ?? {}
     JSON.stringify(value)
   } catch {
     throw inventoryProblem(file, 'an alias is undefined, circular or expands too far')

@@ -22,6 +22,11 @@ const LIMIT_PROBLEMS: Readonly<Record<ExceededLimit['limit'], { readonly code: s
   aliases: { code: 'spec.too-many-values' },
 }
 
+/** True if the problem refuses a whole file because of an input limit. */
+export function isOverLimit({ code }: ProblemFields): boolean {
+  return Object.values(LIMIT_PROBLEMS).some((problem) => problem.code === code)
+}
+
 export type { Path } from './yaml-value.ts'
 
 /** A parsed YAML file with the source position of every key and value. */

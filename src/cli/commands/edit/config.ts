@@ -3,6 +3,7 @@ import { valueAt } from '../../../core/json.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { resolveKey } from '../../../core/spec/edit/key-path.ts'
 import { parseYaml, setValue, textAt } from '../../../core/spec/edit/splice.ts'
+import { isOverLimit } from '../../../core/spec/source-text.ts'
 import type { CommandSpec } from '../../command.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
@@ -18,6 +19,8 @@ export const configGet: CommandSpec<unknown> = {
   async run({ args: [name = '', key = ''], globals, terminal, print, json }) {
     const [found] = await readClusters(await openWorkspace(globals, terminal), [name])
     const { cluster = name, file = '', text = '' } = found ?? {}
+    const refused = found?.problems.find(isOverLimit)
+    if (refused !== undefined) throw new Problem(refused)
     const data = parseYaml(text)?.data
     const path = resolveKey(data, key)
     const value = valueAt(data, ...path)

@@ -6,13 +6,13 @@ import {
   isScalar,
   isSeq,
   type Node,
-  parseAllDocuments,
   stringify,
   type YAMLSeq,
 } from 'yaml'
 import { canonical } from '../../canonical.ts'
 import { valueAt } from '../../json.ts'
 import { Problem } from '../../model/problem.ts'
+import { boundedDocuments } from '../../yaml-documents.ts'
 import type { Path } from '../yaml-value.ts'
 
 /** The first document of a file that has content: its nodes, and its data with aliases and merge keys resolved. */
@@ -21,9 +21,10 @@ export interface ParsedYaml {
   readonly data: unknown
 }
 
-/** Returns `undefined` if the text is not valid YAML. */
+/** Returns `undefined` if the text is not valid YAML, or exceeds an input limit. */
 export function parseYaml(text: string): ParsedYaml | undefined {
-  const documents = parseAllDocuments(text, { merge: true })
+  const read = boundedDocuments(text, undefined, { merge: true })
+  const documents = 'documents' in read ? read.documents : []
   const document = documents.find(({ contents }) => isCollection(contents)) ?? documents[0]
   if (document === undefined || documents.some(({ errors }) => errors.length > 0)) return undefined
   try {

@@ -15,8 +15,8 @@ import {
   type YAMLMap,
   type YAMLSeq,
 } from 'yaml'
-import { withoutStackTraces } from '../../../core/input-limits.ts'
-import { checkDepth, MAX_DOCUMENTS, MAX_EXPANDED_CHARACTERS, MAX_NODES } from '../limits.ts'
+import { ALWAYS_CHEAP_CHARACTERS, exceededLimit, withoutStackTraces } from '../../../core/input-limits.ts'
+import { checkDepth, MAX_DOCUMENTS, MAX_EXPANDED_CHARACTERS, MAX_FILE_BYTES, MAX_NODES } from '../limits.ts'
 import { sopsError, type Where } from '../error.ts'
 import { comment, entry, mapping, sequence, type Comment, type Entry, type Mapping, type Node } from '../tree.ts'
 import { readScalar } from './yaml-scalar.ts'
@@ -28,9 +28,11 @@ const OUTDENTED_BRACE = /(\n +)(#[^\n]*)\n([}\]])(?=\r?\n|$)/g
  * Parses YAML into one mapping per document, as SOPS does with go-yaml 3: aliases are expanded, tags are resolved and
  * dropped, merge keys stay as the key `<<`, and each comment line becomes a sibling of the node it belongs to.
  * @throws Problem `sops.yaml` with line and column for invalid YAML and for YAML that SOPS rejects: top-level lists or
- * scalars, duplicate keys and non-string keys.
+ * scalars, duplicate keys and non-string keys. `sops.too-large` if the text exceeds an input limit.
  */
 export function readYaml(text: string, where: Where): readonly Mapping[] {
+  const exceeded = text.length > ALWAYS_CHEAP_CHARACTERS ? exceededLimit(text, MAX_FILE_BYTES) : undefined
+  if (exceeded !== undefined) throw sopsError('too-large', exceeded.what, where, exceeded.remedy)
   const source = new Source(
     (text.startsWith('\ufeff') ? text.slice(1) : text).replace(OUTDENTED_BRACE, '$1$2$1$3'),
     where,
