@@ -22,6 +22,8 @@ function offer(name: string, version: string, more: Partial<AvailablePackage> = 
 export function archiveDriverPackages(os: Os): readonly AvailablePackage[] {
   const headers = [os.kernel, 'cloud-amd64'].map((flavour) => offer(`linux-headers-${flavour}`, '6.1.148-1'))
   if (os.id !== 'ubuntu') return headers
+  // Not in Ubuntu's archive. It stands for a user's package that was built for one branch.
+  headers.push(offer('fan-control', '1.0', { depends: ['nvidia-utils-570-server'] }))
   const drivers = UBUNTU_BRANCHES.flatMap((branch) => {
     const version = `${VERSIONS[branch]}-0ubuntu1`
     const conflicts = UBUNTU_BRANCHES.filter((other) => other !== branch).map((other) => `nvidia-utils-${other}-server`)

@@ -44,7 +44,8 @@ export async function editCluster(
     json({ problems })
     return 1
   }
-  if (before === undefined || before.text === '' || before.problems.some(isOverLimit)) return reject(before?.problems ?? [])
+  if (before === undefined || before.text === '' || before.problems.some(isOverLimit))
+    return reject(before?.problems ?? [])
   const { cluster, file } = before
   const path = writablePath(workspace.copy.root, file)
   const original = readFileSync(path)

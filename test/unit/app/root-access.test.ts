@@ -4,6 +4,7 @@ import { type Harness, harness, homeSpec } from './harness.ts'
 import { jobOf, merged } from './scenario.ts'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl mallory'
+const RECIPIENT = `age1${'q'.repeat(58)}`
 const MIRROR = "  mirrors: { packages: { 'https://download.docker.com': 'http://mirror.example/d' } }\n"
 
 /** A cluster whose spec was on the default branch before Slipway was installed. */
@@ -19,6 +20,7 @@ test.each([
   ['authorized key', homeSpec().replace('vmbr0,', `vmbr0, authorizedKeys: ['${KEY}'],`), KEY],
   ['package', homeSpec().replace('containerd }', 'containerd, packages: [telnetd] }'), 'telnetd'],
   ['image', homeSpec().replace('debian-13', 'debian-12'), 'debian-12'],
+  ['backup recipient', `${homeSpec()}  backup: { etcd: { recipients: [${RECIPIENT}] } }\n`, RECIPIENT],
 ])('a changed %s is named and waits for approval on an existing cluster', async (_, spec, named) => {
   const h = await existing()
   const number = await merged(h, { spec })

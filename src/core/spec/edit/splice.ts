@@ -1,14 +1,5 @@
 // Edits YAML by replacing only the text of the affected node, so that comments, quoting and layout stay as they are.
-import {
-  isCollection,
-  isMap,
-  isNode,
-  isScalar,
-  isSeq,
-  type Node,
-  stringify,
-  type YAMLSeq,
-} from 'yaml'
+import { isCollection, isMap, isNode, isScalar, isSeq, type Node, stringify, type YAMLSeq } from 'yaml'
 import { canonical } from '../../canonical.ts'
 import { valueAt } from '../../json.ts'
 import { Problem } from '../../model/problem.ts'
