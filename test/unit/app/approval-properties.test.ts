@@ -35,9 +35,9 @@ test('a runner gets a destructive job only with standing approvals of everything
     /** The runner polls. Its runs stop, so that there is always something left to destroy. */
     const attempt = async (): Promise<boolean> => {
       const { job } = (await runner.poll()).body
-      if (job) {
-        const order = JSON.parse(job.order) as JobRequest
-        expect(world.unapproved(vmsByFacts.get(order.factsHash)!)).toEqual([])
+      const order = job && (JSON.parse(job.order) as JobRequest)
+      expect(world.unapproved(order ? vmsByFacts.get(order.factsHash)! : [])).toEqual([])
+      if (job && order) {
         await runner.events(order.id, job.fence, numbered([{ kind: 'finished', outcome: 'stopped', notes: [] }]))
       }
       await h.drain()
@@ -120,7 +120,7 @@ test('a check passes only with standing approvals of everything that the merge d
     }
     // A check that passed before a cancel fails once the app can read it.
     await world.recover()
-    if (passes()) expect(world.unapproved(deletedBy(forge.head(branch)))).toEqual([])
+    expect(world.unapproved(passes() ? deletedBy(forge.head(branch)) : [])).toEqual([])
     await world.approveAll(page)
     expect({ violations, passes: passes() }).toEqual({ violations: [], passes: true })
   })
