@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimPullRequest } from '../../../sim/forge.ts'
 import { FILE, REPOSITORY, serveInProcess, type SiteForge, siteOnForge } from '../../e2e/environment.ts'
@@ -92,6 +93,8 @@ test("with webhooks and manual deploy keys, a removal needs two approvals in the
 
   const pull = await site.mergedPullRequest({ [FILE]: site.spec.replace('w-{1..2} #', 'w-{1..1} #') })
   expect(await site.run(pull, (body) => body.includes('waiting'))).toContain('it needs 2 approvals and has 0')
+  // An approval counts only from the second after the one in which the plan was shown.
+  await sleep(1_100)
   const remark = await forge.comment(REPOSITORY, pull.number, 'grace', 'Not yet.')
   await forge.editComment(REPOSITORY, remark.id, 'ada', '/slipway apply')
   await forge.comment(REPOSITORY, pull.number, 'mallory', '/slipway apply')
