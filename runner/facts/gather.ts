@@ -7,6 +7,7 @@ import type { Lan } from '../lan/lan.ts'
 import { fetchCredentials } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
+import { inheritedVmFacts } from './inherited-vms.ts'
 import { keystoreFacts, kubeFacts } from './kube-facts.ts'
 import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
 import { withPins } from '../host/host-names.ts'
@@ -24,9 +25,15 @@ const PARALLEL_HOSTS = 16
 export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Facts> {
   const takenAt = new Date(lan.clock.now()).toISOString()
   await lan.distribution.facts.refreshCredentials(lan)
-  const pendingHosts = allHosts(spec, [...spec.machines, ...formerHosts(spec, before)], lan)
+  const pendingInventories = readInventories(spec, lan)
+  const pendingHosts = allHosts([...spec.machines, ...formerHosts(spec, before)], async (machine) => {
+    const host = await hostFacts(spec, machine, lan)
+    if (host !== undefined || lan.keys.kubeconfig() !== undefined) return host
+    const vm = (await pendingInventories).get(machine.kind)?.machineFacts(machine.name, undefined)?.vm
+    return vm?.owner === 'this-cluster' ? inheritedVmFacts(spec, machine, lan) : undefined
+  })
   const [inventories, hosts, kubernetes] = await Promise.all([
-    readInventories(spec, lan),
+    pendingInventories,
     pendingHosts,
     clusterFacts(lan, pendingHosts),
   ])
@@ -98,15 +105,14 @@ function backupFacts(spec: ClusterSpec, { backups, clock }: Lan): Pick<Facts, 'b
 }
 
 async function allHosts(
-  spec: ClusterSpec,
   machines: readonly Machine[],
-  lan: Lan,
+  inspect: (machine: Machine) => Promise<HostFacts | undefined>,
 ): Promise<ReadonlyMap<string, HostFacts>> {
   const found = new Map<string, HostFacts>()
   const queue = [...machines]
   const worker = async (): Promise<void> => {
     for (let machine = queue.shift(); machine !== undefined; machine = queue.shift()) {
-      const host = await hostFacts(spec, machine, lan)
+      const host = await inspect(machine)
       if (host !== undefined) found.set(machine.name, host)
     }
   }

@@ -29,6 +29,7 @@ const HOST_FACTS = shellScript('facts/scripts/host-facts.sh')
 const LIST_UPDATES = shellScript('host/scripts/list-updates.sh')
 
 const UNREACHABLE: HostFacts = { reachable: false, kubeadm: 'none' }
+export const LOGIN_REFUSED: HostFacts = { ...UNREACHABLE, loginRefused: true }
 
 /** Inspects a host over SSH. Returns `undefined` for a VM that has never booted and so has no recorded host key. */
 export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): Promise<HostFacts | undefined> {
@@ -83,6 +84,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
           )),
     }
   } catch (error) {
+    if (error instanceof Problem && error.code === 'ssh.login') return LOGIN_REFUSED
     // The step that needs the host reports why it is unreachable.
     if (error instanceof Problem && !FORMAT_PROBLEMS.has(error.code)) return UNREACHABLE
     throw error

@@ -21,7 +21,7 @@ const LOGIN_DENIED_CODES = ['ssh.login', 'ssh.no-sudo']
 
 const CLOUD_INIT_STATUS = shellScript('host/scripts/cloud-init-status.sh')
 
-const MAC_ADDRESSES = 'cat /sys/class/net/*/address'
+export const MAC_ADDRESSES = 'cat /sys/class/net/*/address'
 
 export const awaitHost: Action<'await-host', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -112,7 +112,7 @@ async function recordHostKey(step: Step<'await-host'>, lan: Lan, context: Action
   lan.keys.recordHostKey(target.machine, hostKey)
 }
 
-function assertMac({ machine, address }: SshTarget, mac: string | undefined, guestMacs: string): void {
+export function assertMac({ machine, address }: SshTarget, mac: string | undefined, guestMacs: string): void {
   if (mac !== undefined && guestMacs.toLowerCase().split(/\s+/).includes(mac)) return
   throw new Problem({
     code: 'host.wrong-address',

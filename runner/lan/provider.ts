@@ -26,6 +26,8 @@ export interface Provider<Lan> {
    * @throws Problem if the provider cannot vouch for the machine.
    */
   expectedMacAddress(step: Step<'await-host'>, lan: Lan): Promise<string | undefined>
+  /** True if the provider created the machine, and did not authorize this runner's SSH key on it. */
+  wasCreatedForAnotherKey(machine: Machine, lan: Lan): Promise<boolean>
   /** What the user should check when a machine does not accept SSH connections. */
   readonly unreachableRemedy: string
 }

@@ -58,10 +58,12 @@ async function hostFinding(host: ExistingHost, lan: Lan): Promise<Finding> {
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'ssh.login') throw error
     const { publicKey } = await lan.keys.site()
+    const mayBeLost = lan.keys.kubeconfig() === undefined
+    const hint = `. If ${lan.spec.name} is running and its runner was lost, run \`slipway recover ${lan.spec.name}\``
     return {
       about,
       state: 'problem',
-      what: error.what,
+      what: `${error.what}${mayBeLost ? hint : ''}`,
       remedy: `Add this key to ~${host.user}/.ssh/authorized_keys on the host: ${publicKey}`,
     }
   }

@@ -25,5 +25,6 @@ export const existingHost = {
       retry: 'never',
     })
   },
+  wasCreatedForAnotherKey: async () => false,
   unreachableRemedy: 'Check that the machine is running, has this address, and lets the runner reach its SSH port.',
 } satisfies Provider<Lan>

@@ -1,3 +1,4 @@
+import { unescape } from 'node:querystring'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
@@ -45,4 +46,15 @@ export async function expectedMacAddress({ target, vm }: Step<'await-host'>, lan
       retry: 'later',
     })
   return /[0-9a-f]{2}(?::[0-9a-f]{2}){5}/.exec(String(found.config['net0']).toLowerCase())?.[0]
+}
+
+/** True if the VM's cloud-init settings authorize SSH keys, and this runner's is not among them. */
+export async function wasCreatedForAnotherKey(machine: Machine, lan: Lan): Promise<boolean> {
+  if (machine.kind !== 'vm') return false
+  const provider = lan.spec.providers[machine.provider]
+  const vm = provider && (await proxmoxApi(lan, provider.connection).findVm(machine.vmid))
+  const authorized = vm?.config['sshkeys']
+  if (typeof authorized !== 'string') return false
+  const [, blob = ''] = (await lan.keys.site()).publicKey.split(' ')
+  return !unescape(authorized).includes(blob)
 }

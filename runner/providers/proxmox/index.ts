@@ -6,7 +6,7 @@ import { destroyVm } from './destroy-vm.ts'
 import { proxmoxFindings } from './doctor.ts'
 import { proxmoxInventory } from './facts.ts'
 import { fetchImage } from './fetch-image.ts'
-import { expectedMacAddress, ownerMarkers } from './identity.ts'
+import { expectedMacAddress, ownerMarkers, wasCreatedForAnotherKey } from './identity.ts'
 import { resizeVm } from './resize-vm.ts'
 import { startVm } from './start-vm.ts'
 import { tagVm } from './tag-vm.ts'
@@ -30,5 +30,6 @@ export const proxmox = {
   doctor: proxmoxFindings,
   ownerMarkers,
   expectedMacAddress,
+  wasCreatedForAnotherKey,
   unreachableRemedy: "Check the VM's console in Proxmox. The usual causes are a wrong address, gateway or bridge.",
 } satisfies Provider<Lan>

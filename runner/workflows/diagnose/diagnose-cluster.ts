@@ -1,9 +1,13 @@
 import type { HostFacts, KubernetesFacts } from '../../../src/core/model/facts.ts'
 import type { Finding } from '../../../src/core/model/finding.ts'
 import { getOwn } from '../../../src/core/planner/context.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { listNames } from '../../../src/core/planner/name-list.ts'
+import { refusedLoginRemedy } from '../../../src/core/planner/preflight/login.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { hostFacts } from '../../facts/host-facts.ts'
+import { inheritedVmFacts } from '../../facts/inherited-vms.ts'
 import { kubeFacts } from '../../facts/kube-facts.ts'
 import { type Check, type Diagnosis, failedCheck, mapHosts } from './check.ts'
 import { certificates } from './checks/certificates.ts'
@@ -27,10 +31,11 @@ const CHECKS: Readonly<Record<string, Check>> = {
   GPUs: gpus,
 }
 
-/** Checks a running cluster and changes nothing in it. Yields nothing unless the runner has its credentials. */
+/** Checks a running cluster and changes nothing in it. Without its credentials, only the login to its VMs is checked. */
 export async function* diagnoseCluster(lan: Lan): AsyncGenerator<Finding> {
   const { spec } = lan
-  if (lan.keys.kubeconfig() === undefined || spec.lifecycle === 'destroy') return
+  if (spec.lifecycle === 'destroy') return
+  if (lan.keys.kubeconfig() === undefined) return yield* await refusedVms(lan)
   await lan.distribution.facts.refreshCredentials(lan)
   const named = (finding: Finding): Finding => ({ ...finding, about: `${spec.name} ${finding.about}` })
   const [cluster, hosts] = await Promise.all([
@@ -55,6 +60,27 @@ export async function* diagnoseCluster(lan: Lan): AsyncGenerator<Finding> {
     yield* (await check(diagnosis).catch((error: unknown) => [failedCheck(about, error)])).map(named)
 }
 
+/** Existing hosts are left to their provider's checks. */
+async function refusedVms(lan: Lan): Promise<readonly Finding[]> {
+  const { spec } = lan
+  const refused = await mapHosts(spec.machines, async (machine) => {
+    const host = await inheritedVmFacts(spec, machine, lan).catch((error: unknown) => {
+      // The provider's checks report a broken connection.
+      if (!(error instanceof Problem)) throw error
+    })
+    return host?.loginRefused === true ? [machine.name] : []
+  })
+  if (refused.flat().length === 0) return []
+  return [
+    {
+      about: `${spec.name} login`,
+      state: 'problem',
+      what: `the runner's SSH login is refused on ${listNames(refused.flat())}, created for another runner's key`,
+      remedy: refusedLoginRemedy(spec.name, (await lan.keys.site()).publicKey),
+    },
+  ]
+}
+
 function nodeFault(
   cluster: string,
   machine: Machine,
@@ -67,6 +93,13 @@ function nodeFault(
   const node = getOwn(kubernetes?.nodes ?? {}, name)
   if (kubernetes !== undefined && node === undefined)
     return { about, state: 'warning', what: `${name} has not joined`, remedy: `See \`slipway plan ${cluster}\`.` }
+  if (host?.loginRefused === true)
+    return {
+      about,
+      state,
+      what: `${name} refuses the runner's SSH login`,
+      remedy: "Add `site/key.pub` from the runner's state directory to `~/.ssh/authorized_keys` there.",
+    }
   if (host?.reachable !== true)
     return {
       about,

@@ -141,6 +141,8 @@ export interface VmFacts {
 
 export interface HostFacts {
   readonly reachable: boolean
+  /** The host rejects the runner's SSH key, or is a VM that was created for another runner's. */
+  readonly loginRefused?: true
   /** The recorded host key that the host presented. */
   readonly hostKey?: string
   /** The SSH login that was used. Needed to plan the machine's removal from the spec. */

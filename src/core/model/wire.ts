@@ -269,6 +269,7 @@ export const FactsJson = z.strictObject({
       host: z
         .strictObject({
           reachable: z.boolean(),
+          loginRefused: z.literal(true).optional(),
           hostKey: z.string().max(1000).optional(),
           login: z.strictObject({ address: z.string().max(63), port: z.int(), user: z.string().max(63) }).optional(),
           os: z

@@ -103,14 +103,28 @@ function unreachableApiNotes(context: PlanContext): readonly string[] {
 
 /** A host that could not be inspected may hold anything, including another cluster. */
 function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
-  const names = machines
-    .filter(
-      (view) => view.presence === 'preexisting' && !view.skipped && !isMember(view) && view.host?.reachable === false,
-    )
-    .map(({ machine }) => `${machine.name} (${machine.address})`)
-  if (names.length === 0) return []
+  const list = (views: readonly MachineView[]): string =>
+    listNames(views.map(({ machine }) => `${machine.name} (${machine.address})`))
+  const refusing = machines.filter(({ host }) => host?.loginRefused === true)
+  const silent = machines.filter(
+    (view) =>
+      view.presence === 'preexisting' &&
+      !view.skipped &&
+      !isMember(view) &&
+      view.host?.reachable === false &&
+      !refusing.includes(view),
+  )
   return [
-    `${listNames(names)} did not respond to SSH. The run inspects each host before changing it, and stops if it finds another cluster`,
+    ...(refusing.length === 0
+      ? []
+      : [
+          `The runner's SSH login is refused on ${list(refusing)}. Add its public key, which \`slipway doctor\` prints, to \`~/.ssh/authorized_keys\` there`,
+        ]),
+    ...(silent.length === 0
+      ? []
+      : [
+          `${list(silent)} did not respond to SSH. The run inspects each host before changing it, and stops if it finds another cluster`,
+        ]),
   ]
 }
 

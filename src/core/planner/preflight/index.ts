@@ -8,6 +8,7 @@ import { engineHosts } from '../gitops.ts'
 import { checkRemainingCapacity } from './capacity.ts'
 import { checkCiliumUpgrade } from './cilium.ts'
 import { checkImmutableSettings } from './immutable.ts'
+import { checkLogins } from './login.ts'
 import { checkDiskMounts, checkGpuDrivers, checkMachine } from './machines.ts'
 import { notSupported } from './problems.ts'
 import { checkQuorum } from './quorum.ts'
@@ -18,6 +19,9 @@ import { isInThisCluster } from '../../model/membership.ts'
 
 /** Returns every problem that prevents a plan. */
 export function preflight(context: PlanContext): readonly ProblemFields[] {
+  const refused = checkLogins(context)
+  // The other checks would draw conclusions from machines that could not be inspected.
+  if (refused.length > 0) return refused
   return [
     ...checkHostNames(context.spec, context.facts),
     ...checkPlatforms(context),

@@ -1,0 +1,29 @@
+import type { ProblemFields } from '../../model/problem.ts'
+import { getOwn, type PlanContext } from '../context.ts'
+import { listNames } from '../name-list.ts'
+
+/** What to do about machines that refuse a runner which has no credentials for their cluster. */
+export function refusedLoginRemedy(cluster: string, publicKey = 'see `slipway doctor`'): string {
+  return `If ${cluster} is running and its runner was lost, run \`slipway recover ${cluster}\` with a backup. Otherwise add the runner's public key to \`~/.ssh/authorized_keys\` on each machine: ${publicKey}`
+}
+
+/** A machine that refuses the login may run the cluster, so a plan must not treat the cluster as new. */
+export function checkLogins({ spec, facts, machines }: PlanContext): readonly ProblemFields[] {
+  if (facts.kubernetes !== undefined) return []
+  const refuses = (name: string): boolean => getOwn(facts.machines, name)?.host?.loginRefused === true
+  const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
+  // The cluster is known to exist, and a control plane that accepts the runner may be enough to bring its API back.
+  if (facts.apiSilent === true && !controlPlanes.every(({ name }) => refuses(name))) return []
+  const names = machines
+    .filter(({ machine }) => !machine.optional && refuses(machine.name))
+    .map(({ machine }) => machine.name)
+  if (names.length === 0) return []
+  return [
+    {
+      code: 'plan.login-refused',
+      what: `the runner's SSH login is refused on ${listNames(names)}, so the state of cluster ${spec.name} is unknown`,
+      remedy: refusedLoginRemedy(spec.name),
+      retry: 'later',
+    },
+  ]
+}
