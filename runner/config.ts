@@ -202,6 +202,17 @@ export const RunnerConfigDocument = z.strictObject({
     .optional()
     .describe('Passwords for machines on which sudo asks for one; the first matching entry is used'),
   ssh: Ssh.optional().describe('How the runner reaches machines over SSH'),
+  backups: z
+    .strictObject({
+      copyTo: z
+        .string()
+        .min(1)
+        .describe(
+          'An existing directory on another machine or disk, such as a mounted share. Copies are never deleted',
+        ),
+    })
+    .optional()
+    .describe('Where every encrypted backup is copied, besides the bucket that a spec may name'),
   allow: Allow,
   tools: z
     .strictObject({
@@ -281,6 +292,7 @@ export function readRunnerConfig(file: string): RunnerConfig {
     state: path(data.state),
     ...(typeof data.ssh?.agent === 'string' ? { ssh: { ...data.ssh, agent: path(data.ssh.agent) } } : {}),
     ...(data.sudo && { sudo: data.sudo.map((entry) => ({ ...entry, passwordFile: path(entry.passwordFile) })) }),
+    ...(data.backups && { backups: { copyTo: path(data.backups.copyTo) } }),
     tools: { ...data.tools, ...(helm === undefined ? {} : { helm }) },
     connections: Object.fromEntries(
       Object.entries(data.connections).map(([name, connection]) => [name, withPaths(connection, path)]),

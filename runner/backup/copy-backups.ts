@@ -6,6 +6,7 @@ import { redact } from '../../src/secrets/redact.ts'
 import { type BucketKey, MAX_OBJECT_BYTES, bucketAddress } from '../clients/buckets.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { BackupRecord } from '../state/backup-record.ts'
+import { copyToDirectory } from './copy-to-directory.ts'
 
 /** The location and fields of the bucket's Secret, the same that K3s uses for its own snapshots. */
 const NAMESPACE = 'kube-system'
@@ -19,8 +20,9 @@ export const COPY_TIMEOUT_MS = 10 * 60_000
 export const LONG_COPY_TIMEOUT_MS = 3_600_000
 
 /**
- * Runs {@link copyBackups} with a timeout. An unreachable, slow or misconfigured bucket does not fail the caller, and
- * the missing copies are retried with the next backup.
+ * Copies backups to the bucket and the directory, with a timeout. An unreachable, slow or misconfigured destination does
+ * not fail the caller, and the missing copies are retried with the next backup.
+ * @returns The backups that were uploaded to the bucket.
  * @param report - Receives a message about what was not copied and why.
  * @throws Only the abort reason of `signal`.
  */
@@ -31,19 +33,27 @@ export async function tryCopyBackups(
   timeoutMs: number,
 ): Promise<readonly BackupRecord[]> {
   const deadline = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)])
-  try {
-    return await copyBackups(lan, report, deadline)
-  } catch (error) {
-    signal.throwIfAborted()
-    const reason =
-      error instanceof Problem
-        ? `${error.what}${error.remedy === undefined ? '' : ` → ${error.remedy}`}`
-        : deadline.aborted
-          ? `the upload took longer than ${timeoutMs / 60_000} minutes`
-          : redact(String(error))
-    report(`stored on the runner; the copy is retried with the next backup: ${reason}`)
-    return []
+  const attempt = async <T>(copy: () => Promise<T>): Promise<T | undefined> => {
+    try {
+      return await copy()
+    } catch (error) {
+      signal.throwIfAborted()
+      const reason =
+        error instanceof Problem
+          ? `${error.what}${error.remedy === undefined ? '' : ` → ${error.remedy}`}`
+          : deadline.aborted
+            ? `the upload took longer than ${timeoutMs / 60_000} minutes`
+            : redact(String(error))
+      report(`stored on the runner; the copy is retried with the next backup: ${reason}`)
+      return undefined
+    }
   }
+  const { backupCopies } = lan
+  const [uploaded] = await Promise.all([
+    attempt(() => copyBackups(lan, report, deadline)),
+    backupCopies === undefined ? undefined : attempt(() => copyToDirectory(lan, backupCopies, deadline)),
+  ])
+  return uploaded ?? []
 }
 
 /**

@@ -47,6 +47,8 @@ export interface Lan extends Pick<Facts, 'hostAddresses'> {
   readonly sources: Sources
   readonly keys: LanKeys
   readonly backups: BackupDirectory
+  /** The directory that backups are copied to, if `runner.yaml` names one. */
+  readonly backupCopies?: string
   readonly buckets: Buckets
   readonly engine: GitopsEngine<ClusterSpec['gitops']['engine']>
   readonly forge: {

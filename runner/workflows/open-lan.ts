@@ -109,6 +109,7 @@ export async function openLan(
     sources: fetchedSources(routes.direct, lanKeys, config.tools.helm),
     keys: lanKeys,
     backups: fileBackups(keys, repository, spec.name),
+    ...(config.backups && { backupCopies: config.backups.copyTo }),
     buckets: s3Buckets(routes.direct, clock, config.allow.buckets),
     engine: engineOf(spec.gitops.engine),
     forge: {

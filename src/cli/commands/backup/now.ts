@@ -14,7 +14,7 @@ export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
   arguments: '<cluster>',
   argumentText: 'Cluster name',
   details:
-    'Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. The runner also takes backups on the schedule in `backup.etcd.schedule`. The file is encrypted to `backup.etcd.recipients`. If `backup.etcd.s3` is set, it is also copied to that bucket; a failed copy is reported and retried with the next backup.',
+    'Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. The runner also takes backups on the schedule in `backup.etcd.schedule`. The file is encrypted to `backup.etcd.recipients`. It is also copied to the bucket in `backup.etcd.s3` and to `backups.copyTo` of `runner.yaml`, if they are set; a failed copy is reported and retried with the next backup.',
   output: '{ cluster: string, file: string, backup: BackupRecord }',
   exits: { 0: 'the backup was taken and verified', 1: 'error' },
   async run({ args, globals, terminal, print, json }) {
@@ -27,12 +27,14 @@ export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
       const record = await backupCluster(lan, 'by hand', terminal.interrupted)
       const file = lan.backups.path(record)
       print(
-        `✔ ${file}\n  ${mebibytes(record.snapshotBytes)} at revision ${record.revision}, encrypted to ${record.recipients.length === 1 ? 'one recipient' : `${record.recipients.length} recipients`}\n\nNext: copy the backup to another machine, in case this one is lost.\n`,
+        `✔ ${file}\n  ${mebibytes(record.snapshotBytes)} at revision ${record.revision}, encrypted to ${record.recipients.length === 1 ? 'one recipient' : `${record.recipients.length} recipients`}\n`,
       )
       json({ cluster: spec.name, file, backup: record })
       const report = (text: string): void => print(`! ${text}\n`)
       const copied = await tryCopyBackups(lan, report, terminal.interrupted, LONG_COPY_TIMEOUT_MS)
       for (const one of copied) print(`✔ ${one.file} copied to ${spec.backup?.etcd.s3?.bucket ?? ''}\n`)
+      if (spec.backup?.etcd.s3 === undefined && config.backups === undefined)
+        print('\nNext: copy the backup to another machine, in case this one is lost.\n')
       return 0
     })
   },
